@@ -19,6 +19,7 @@ mod forget;
 mod full_disk;
 mod full_disk_reads;
 mod generated;
+mod history;
 mod hooks;
 mod idle;
 mod import_cases;

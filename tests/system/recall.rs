@@ -166,7 +166,7 @@ fn a_correction_is_shown_before_the_lesson_it_corrects_on_every_node() {
 }
 
 #[test]
-fn superseding_withdraws_an_own_lesson_and_demotes_that_of_another_author() {
+fn superseding_withdraws_a_lesson_whoever_taught_it() {
     let (owner, member) = (Node::started("owner"), Node::started("member"));
     let bank = join(&owner, &member);
     let timeout = |seconds: u32| lesson("Gateway timeout", &format!("Set it to {seconds} seconds."));
@@ -174,17 +174,16 @@ fn superseding_withdraws_an_own_lesson_and_demotes_that_of_another_author() {
     same_root(&owner, &member, &bank);
 
     let second = supersede(&member, &original[..16], &timeout(60));
-    assert_eq!(second["superseded"], json!({"id": original, "effect": "rated-hurt"}));
+    assert_eq!(second["superseded"], json!({"id": original, "effect": "withdrawn"}));
     let third = supersede(&member, &text(&second["id"]), &timeout(90));
     assert_eq!(third["superseded"]["effect"], "withdrawn");
     assert_eq!(supersede(&member, &text(&third["id"]), &timeout(90))["superseded"]["effect"], "unchanged");
     member.run_with(["teach", "--supersedes", "bafkr4iaaaaaaaaa"], &timeout(5).to_string()).code(4);
     same_root(&owner, &member, &bank);
-    let corrected = [text(&third["id"]), original.clone()];
-    assert_eq!(ids(&member, "Gateway timeout", 5), corrected);
-    assert_eq!(ids(&owner, "Gateway timeout", 5)[0], original, "an unvouched key does not outvote the owner");
-    owner.run(["bank", "policy", "--writers", &text(&member.json(["status"])["node"])]).ok();
-    assert_eq!(ids(&owner, "Gateway timeout", 5), corrected);
+    for node in [&owner, &member] {
+        assert_eq!(ids(node, "Gateway timeout", 5), [text(&third["id"])]);
+    }
+    assert_eq!(owner.show(&original)["standing"]["hurt"], 0);
 }
 
 #[test]

@@ -166,7 +166,7 @@ pub trait MemoryApi: Clone + Send + Sync + 'static {
 
 /// `Lessons::teach`, as far as the trait's other methods allow.
 async fn teach_superseding(memory: &impl MemoryApi, request: SupersedeRequest) -> Answer<SupersedeResponse> {
-    if !request.when.is_empty() || request.project.is_some() || request.decision {
+    if !request.when.is_empty() || request.project.is_some() || request.decision || request.same_as.is_some() {
         return Err(ApiError::refused("this memory supports neither trigger phrases nor projects"));
     }
     let SupersedeRequest { mut lesson, supersedes, episode: None, .. } = request else {
@@ -185,7 +185,7 @@ async fn teach_superseding(memory: &impl MemoryApi, request: SupersedeRequest) -
         Some(new) => retire(memory, &id, new).await.map_err(|error| supersede::not_retired(&id, new, &error))?,
         None => SupersedeEffect::Unchanged,
     };
-    Ok(SupersedeResponse { superseded: Some(SupersededLesson { id, effect }), ..SupersedeResponse::of(taught) })
+    Ok(SupersedeResponse { superseded: Some(SupersededLesson::new(id, effect)), ..SupersedeResponse::of(taught) })
 }
 
 async fn retire(memory: &impl MemoryApi, id: &str, successor: &str) -> Answer<SupersedeEffect> {

@@ -63,6 +63,7 @@ pub(crate) use listing::*;
 pub(crate) use mailbox::*;
 pub(crate) use members::*;
 pub use network::*;
+pub(crate) use recall::Rival;
 pub use recall::*;
 pub(crate) use retention::*;
 pub(crate) use review::*;

@@ -257,11 +257,25 @@ pub struct DetailedHit {
     /// The danger for which the lesson waits for `approve`. Until then it is not injected, whatever its state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held: Option<String>,
+    /// Other corrections of the same lesson, which contradict this one until one lesson replaces them all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) rivals: Vec<Rival>,
+}
+
+/// A lesson that is in conflict with a hit.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Rival {
+    /// The full lesson id.
+    pub id: String,
+    /// Who taught it and when, as in `ann, 2026-03-14`. Untrusted.
+    pub by: String,
+    /// Its advice.
+    pub content: String,
 }
 
 impl From<Hit> for DetailedHit {
     fn from(hit: Hit) -> Self {
-        Self { hit, bank: None, bank_name: None, taught_at: None, error_match: false, held: None }
+        Self { hit, bank: None, bank_name: None, taught_at: None, error_match: false, held: None, rivals: Vec::new() }
     }
 }
 

@@ -49,7 +49,7 @@ pub(crate) struct ReviewRequest {
 /// Response of `review`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct ReviewQueue {
-    /// One page, ordered by bank and lesson id.
+    /// One page, ordered by bank and lesson id. The parties of a conflict are next to each other.
     pub lessons: Vec<ReviewItem>,
     /// The length of the whole queue.
     pub total: usize,
@@ -75,6 +75,31 @@ pub(crate) struct ReviewItem {
     pub approved: bool,
     /// The commands open to this node, among `approve`, `endorse`, `dispute` and `withdraw`.
     pub actions: Vec<String>,
+    /// Present if it disagrees with other lessons, or seems to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub conflict: Option<Conflict>,
+}
+
+/// A lesson's part in a conflict. Teaching one lesson that supersedes all parties settles it.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Conflict {
+    pub kind: ConflictKind,
+    /// Ids of the lessons to compare it with.
+    pub others: Vec<String>,
+    /// Who taught it and when, as in `ann, 2026-03-14`. Untrusted.
+    pub by: String,
+}
+
+/// How a conflict was found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ConflictKind {
+    /// The lessons correct the same lesson.
+    Rivals,
+    /// They only read like opposites. If they agree, a curator endorses each.
+    Opposites,
+    /// It seems to repeat the advice that the other lesson corrects. Agents get it unasked only once it is endorsed.
+    Folded,
 }
 
 /// Request body of `show`.

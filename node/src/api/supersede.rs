@@ -1,6 +1,7 @@
 //! Types and messages of `teach`, which may replace an earlier lesson.
 
 use folklore_fixes::lesson_text::superseded_by;
+use folklore_protocol::LessonId;
 use schemars::JsonSchema;
 use serde::{
     Deserialize, Serialize,
@@ -10,7 +11,7 @@ use serde_json::{Map, Value};
 
 use super::{ApiError, LessonState, TeachRequest, TeachResponse, WithdrawRequest};
 
-/// Request body of `teach`: a lesson, and the lesson that it replaces, if any.
+/// Request body of `teach`: a lesson, and the lessons that it replaces, if any.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Map<String, Value>")]
 #[schemars(!try_from, deny_unknown_fields)]
@@ -19,9 +20,12 @@ pub struct SupersedeRequest {
     /// The new lesson. If it replaces a lesson and names no bank, it goes to that lesson's bank.
     #[serde(flatten)]
     pub lesson: TeachRequest,
-    /// Id or id prefix of the lesson to replace.
+    /// Id or id prefix of the lesson to replace. Up to 8 may be given, with commas between them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub supersedes: Option<String>,
+    /// Id or id prefix of a lesson that says the same. That one is confirmed, and this text is not kept.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) same_as: Option<String>,
     /// The id in a request for a lesson. Only `content`, `when`, `tags` and `supersedes` count then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub episode: Option<String>,
@@ -45,7 +49,15 @@ impl SupersedeRequest {
     }
 
     pub(crate) fn of(lesson: TeachRequest) -> Self {
-        Self { lesson, supersedes: None, episode: None, when: Vec::new(), project: None, decision: false }
+        Self {
+            lesson,
+            supersedes: None,
+            same_as: None,
+            episode: None,
+            when: Vec::new(),
+            project: None,
+            decision: false,
+        }
     }
 }
 
@@ -58,7 +70,14 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
         if let Some(phrase @ Value::String(_)) = fields.get_mut("when") {
             *phrase = Value::Array(vec![phrase.take()]);
         }
+        if let Some(Value::Array(_)) = fields.get("supersedes") {
+            let ids: Vec<String> = take_field(&mut fields, "supersedes")?;
+            if !ids.is_empty() {
+                fields.insert("supersedes".into(), ids.join(",").into());
+            }
+        }
         let supersedes = take_field(&mut fields, "supersedes")?;
+        let same_as = take_field(&mut fields, "same_as")?;
         let episode: Option<String> = take_field(&mut fields, "episode")?;
         let when: Vec<String> = take_field(&mut fields, "when")?;
         let project: Option<String> = take_field(&mut fields, "project")?;
@@ -68,7 +87,7 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
             fields.entry("title").or_insert("".into());
         }
         let lesson = serde_path_to_error::deserialize(Value::from(fields)).map_err(Error::custom)?;
-        Ok(Self { lesson, supersedes, episode, when, project, decision })
+        Ok(Self { lesson, supersedes, same_as, episode, when, project, decision })
     }
 }
 
@@ -82,7 +101,8 @@ fn take_field<T: DeserializeOwned + Default>(fields: &mut Map<String, Value>, na
 fn normalise_spelling(fields: Map<String, Value>) -> Result<Map<String, Value>, serde_json::Error> {
     let mut normal = Map::new();
     for (name, mut value) in fields.into_iter().filter(|(_, value)| !value.is_null()) {
-        let compound = ["applies_when", "not_when"].into_iter().find(|known| crate::api::json::same_name(&name, known));
+        let compound =
+            ["applies_when", "not_when", "same_as"].into_iter().find(|known| crate::api::json::same_name(&name, known));
         let name = compound.map_or_else(|| name.trim().to_lowercase(), str::to_owned);
         if let ("kind", Value::String(kind)) = (name.as_str(), &mut value) {
             *kind = kind.trim().to_lowercase();
@@ -101,9 +121,12 @@ pub struct SupersedeResponse {
     /// The result of teaching the new lesson.
     #[serde(flatten)]
     pub taught: TeachResponse,
-    /// Present if the request named a lesson to replace.
+    /// The first lesson that the request named as replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub superseded: Option<SupersededLesson>,
+    /// The other lessons that it named, and word-for-word copies, which are replaced with them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) also_superseded: Vec<SupersededLesson>,
     /// Id of the bank that received the lesson.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
@@ -116,13 +139,23 @@ pub struct SupersedeResponse {
     /// The danger for which the lesson waits for `approve`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held: Option<String>,
-    /// Titles of the project's rules that the new rule contradicts, and that were retired for it.
+    /// Titles of the rules that a daemon up to release 0.1.0 retired for the new one. Now they are among `closest`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub retired_rules: Vec<String>,
     /// Whether the text repeats a known lesson, which was confirmed instead. `id` is then that lesson's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) confirmed: bool,
-    /// Up to three of the project's lessons that are most like this one. To replace one, teach again with `supersedes`.
+    /// Whether the text repeats a lesson that an agent of this node was just given. That confirms nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) echo: bool,
+    /// Other corrections of the same lesson. Agents get them together, until one lesson replaces them all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) rivals: Vec<ClosestLesson>,
+    /// Lessons that seem to repeat the corrected advice. They stay current, but agents no longer get them unasked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) folded: Vec<ClosestLesson>,
+    /// Up to three of the project's lessons that are most like this one, or that replace it. The author decides about
+    /// them by teaching again with `supersedes` or `same_as`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) closest: Vec<ClosestLesson>,
     /// The phrases that were left out because they are too general.
@@ -147,16 +180,35 @@ impl SupersedeResponse {
         Self {
             taught,
             superseded: None,
+            also_superseded: Vec::new(),
             bank: None,
             bank_name: None,
             warning: None,
             held: None,
             retired_rules: Vec::new(),
             confirmed: false,
+            echo: false,
+            rivals: Vec::new(),
+            folded: Vec::new(),
             closest: Vec::new(),
             ignored_phrases: Vec::new(),
             unstored_phrases: Vec::new(),
         }
+    }
+
+    /// The lesson that the bank has for the text.
+    pub(crate) fn stored_id(&self) -> Option<LessonId> {
+        self.taught.merged_into.as_ref().unwrap_or(&self.taught.id).parse().ok()
+    }
+
+    pub(crate) fn set_superseded(&mut self, lessons: Vec<SupersededLesson>) {
+        let mut lessons = lessons.into_iter();
+        self.superseded = lessons.next();
+        self.also_superseded = lessons.collect();
+    }
+
+    pub(crate) fn all_superseded(&self) -> impl Iterator<Item = &SupersededLesson> {
+        self.superseded.iter().chain(&self.also_superseded)
     }
 }
 
@@ -168,6 +220,29 @@ pub struct SupersededLesson {
     pub id: String,
     /// What was done to the lesson.
     pub effect: SupersedeEffect,
+    /// Why it is unchanged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<String>,
+}
+
+impl SupersededLesson {
+    pub(crate) fn new(id: String, effect: SupersedeEffect) -> Self {
+        Self { id, effect, reason: None }
+    }
+
+    pub(crate) fn unchanged(id: &LessonId, reason: &str) -> Self {
+        Self { id: id.to_string(), effect: SupersedeEffect::Unchanged, reason: Some(reason.to_owned()) }
+    }
+
+    /// The effect in words, as the end of a sentence about the lesson.
+    pub(crate) fn outcome(&self) -> String {
+        match (self.effect, &self.reason) {
+            (SupersedeEffect::Withdrawn, _) => "is withdrawn".to_owned(),
+            (SupersedeEffect::RatedHurt, _) => "has another author, so it was rated 'hurt'".to_owned(),
+            (SupersedeEffect::Unchanged, Some(reason)) => format!("is unchanged: {reason}"),
+            (SupersedeEffect::Unchanged, None) => "is unchanged".to_owned(),
+        }
+    }
 }
 
 /// What superseding did to the old lesson.
@@ -177,9 +252,9 @@ pub struct SupersededLesson {
 pub enum SupersedeEffect {
     /// It is no longer recalled from its bank.
     Withdrawn,
-    /// Another author teaches it and this node may not overrule them, so it was rated `hurt` and ranks lower.
+    /// Another author teaches it, so a daemon up to release 0.1.0 rated it `hurt`.
     RatedHurt,
-    /// Nothing, because the new lesson is the same one or cannot be recalled.
+    /// Nothing so far, for example because the new lesson is the same one or waits for a person.
     Unchanged,
 }
 

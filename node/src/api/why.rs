@@ -90,6 +90,9 @@ pub(crate) struct SetAsideLesson {
     pub reason: SetAsideReason,
     /// What the reason refers to. May be empty.
     pub detail: String,
+    /// With `replaced`: the lesson is still current, and is only left out in favour of the other one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub folded: bool,
 }
 
 /// Why a lesson is kept from a conversation.
@@ -100,6 +103,10 @@ pub(crate) enum SetAsideReason {
     Expired,
     /// The detail is the id of the lesson that replaces it.
     Replaced,
+    /// The detail is the id of the lesson that it is folded under. Released clients refuse a reason that they do not
+    /// know, so it is sent as `Replaced` with `folded`.
+    #[serde(skip)]
+    Folded,
     /// The detail is the file or `script:NAME` that its fix needs and the project lacks.
     MissingFile,
     /// The client loads the same words from an instruction file.

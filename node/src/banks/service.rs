@@ -16,6 +16,7 @@ use folklore_store::{
 use super::{
     blocking::wait,
     engine::{EngineHandle, Snapshot, local_bank},
+    views::voice_name,
     visibility::View,
 };
 use crate::{
@@ -126,6 +127,21 @@ impl Banks {
                 })
             },
         )
+    }
+
+    /// Names the members whose lessons this node's agents no longer get, if there are any.
+    pub fn distrust_warning(&self, bank: &BankInfo) -> Option<String> {
+        let roster = self.roster(bank);
+        let voices = self.catalogue.distrusted(&bank.id);
+        let names: Vec<String> = voices.into_iter().map(|voice| brief(&voice_name(&roster, voice))).collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "this node distrusts {}, after lessons or votes that were rated 'hurt' or disputed. Its agents get their \
+                 lessons only once somebody else confirms them. If those lessons were only outdated, replace them with \
+                 'folklore edit'; 'folklore list --sort hurt' shows them",
+                names.join(", ")
+            )
+        })
     }
 
     /// The pinned bank, else the one last joined by ticket, else the home's own. Never a public bank.

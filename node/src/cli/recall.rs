@@ -165,6 +165,9 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
         // stdout goes into a prompt, so explain on stderr.
         context.out.note(&format!("folklore: {}", nothing(&response)));
     } else {
+        for hit in &mut response.hits {
+            hit.hit.lesson.fields.content = with_rivals(hit);
+        }
         let all_hits = response.take_hits();
         let mut blocks = Vec::new();
         for hits in all_hits.chunks(if attempts { 1 } else { all_hits.len() }) {
@@ -294,11 +297,21 @@ fn hit_text(number: usize, detailed: &DetailedHit) -> String {
         lesson.kind,
         hit.score,
         indent(&about, "   "),
-        indent(&lesson.content, "   ")
+        indent(&with_rivals(detailed), "   ")
     );
     if let Some(explain) = &hit.explain {
         text.push_str("\n\n");
         text.push_str(&indent(&explanation(hit.score, hit.lexical, explain), "   "));
+    }
+    text
+}
+
+/// A hit's advice, followed by that of the lessons in conflict with it.
+fn with_rivals(DetailedHit { hit, rivals, .. }: &DetailedHit) -> String {
+    let mut text = hit.lesson.fields.content.clone();
+    for rival in rivals {
+        let id = crate::api::short_id(&rival.id);
+        text += &format!("\nCONFLICT with [{id}], by {}, which says: {}", rival.by, rival.content);
     }
     text
 }

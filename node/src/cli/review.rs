@@ -7,7 +7,10 @@ use super::{
     words::{bank_label, indent},
 };
 use crate::{
-    api::{Answer, DisputeRequest, EndorseRequest, MAX_LIST_LIMIT, ReviewItem, ReviewQueue, ReviewRequest},
+    api::{
+        Answer, ConflictKind, DisputeRequest, EndorseRequest, MAX_LIST_LIMIT, ReviewItem, ReviewQueue, ReviewRequest,
+        short_id,
+    },
     recall::{Approval, ApproveRequest},
 };
 
@@ -95,9 +98,24 @@ fn queue(queue: &ReviewQueue) -> String {
 }
 
 fn item(item: &ReviewItem) -> String {
-    let text =
-        format!("{}\n  in {}", quoted(item.approved, &item.id, &item.reason, &item.text), bank_label(&item.bank));
-    if item.actions.is_empty() { text } else { format!("{text}; run 'folklore {} ID'", item.actions.join("|")) }
+    let ReviewItem { id, reason, text, actions, .. } = item;
+    let is_held = item.approved || actions.iter().any(|action| action == "approve");
+    let head = match &item.conflict {
+        Some(conflict) if !is_held => {
+            let word = if conflict.kind == ConflictKind::Rivals { "conflict" } else { "possible conflict" };
+            format!("{word} {id} ({reason})\n{}", indent(text, "  | "))
+        }
+        _ => quoted(item.approved, id, reason, text),
+    };
+    let mut text = format!("{head}\n  in {}", bank_label(&item.bank));
+    if !actions.is_empty() {
+        text += &format!("; run 'folklore {} ID'", actions.join("|"));
+    }
+    if let Some(conflict) = &item.conflict {
+        let ids: Vec<_> = [id].into_iter().chain(&conflict.others).map(|id| short_id(id)).collect();
+        text += &format!("\n  to settle it: folklore teach --supersedes {} \"THE RIGHT TEXT\"", ids.join(","));
+    }
+    text
 }
 
 fn quoted(approved: bool, id: &str, reason: &str, text: &str) -> String {

@@ -14,15 +14,12 @@ use super::{
     words::{in_bank, len, removed, replaced, short_id, with_lines},
 };
 use crate::{
-    api::{
-        Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SHELL_AGENT, SupersedeEffect,
-        SupersedeResponse, json,
-    },
+    api::{Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SHELL_AGENT, SupersedeResponse, json},
     banks::engine::local_bank,
     interfaces::{client::typed, http::MAX_TEACH_BYTES},
     learning::episodes::title,
     privacy::readers::PRIVATE_TAG,
-    recall::teach_guidance,
+    recall::{OptionNames, teach_guidance},
     sharing::mailbox::team_bank,
     workspace::project::Project,
 };
@@ -64,10 +61,13 @@ pub(super) struct TeachArgs {
     /// installed hooks; else the default bank]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
-    /// Id or id prefix of a lesson that this one replaces. It is withdrawn if this node may do so, and otherwise rated
-    /// as having hurt. Without --bank, the new lesson goes to its bank
+    /// Id or id prefix of a lesson that this one replaces, whoever taught it. Repeatable, or with commas. Without
+    /// --bank, the new lesson goes to its bank
     #[arg(long, value_name = "ID")]
-    supersedes: Option<String>,
+    supersedes: Vec<String>,
+    /// Id or id prefix of a lesson that says the same. That one is confirmed, and this text is not kept
+    #[arg(long, value_name = "ID", conflicts_with_all = ["supersedes", "episode"])]
+    same_as: Option<String>,
     /// Answer the request for a lesson that named this episode. The text or stdin says when the lesson applies and what
     /// to do. The lesson goes to that conversation's bank
     #[arg(long, value_name = "ID")]
@@ -78,6 +78,13 @@ pub(super) struct TeachArgs {
     /// The advice can do harm, so agents get it only after 'folklore approve'
     #[arg(long)]
     risky: bool,
+}
+
+impl TeachArgs {
+    /// Whether a known lesson is named, which then decides the bank.
+    fn names_lesson(&self) -> bool {
+        !self.supersedes.is_empty() || self.same_as.is_some()
+    }
 }
 
 pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
@@ -95,7 +102,7 @@ pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
         return teach_rule(text.trim(), args, context).await;
     }
     let mut lesson = request(&text, args)?;
-    if !["bank", "supersedes", "episode"].iter().any(|field| lesson.contains_key(*field)) {
+    if !["bank", "supersedes", "same_as", "episode"].iter().any(|field| lesson.contains_key(*field)) {
         add_team(&mut lesson, context)?;
     }
     let answer = client.post("teach", &lesson).await?;
@@ -140,11 +147,11 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
         None => Some(project(".")?).filter(|it| !is_outside_projects(it)),
     };
     if args.bank.is_none() && named.as_ref().is_some_and(|project| project.opted_out) {
-        if context.remote()?.is_some() || args.supersedes.is_some() {
+        if context.remote()?.is_some() || args.names_lesson() {
             return Err(ApiError::refused("the project has a .folklore-ignore: name the rule's bank with --bank"));
         }
         args.bank = Some(local_bank::SELECTOR.into());
-    } else if args.bank.is_none() && args.supersedes.is_none() && context.remote()?.is_none() {
+    } else if args.bank.is_none() && !args.names_lesson() && context.remote()?.is_none() {
         let home = context.data()?;
         let team = named.as_ref().and_then(|project| team_bank(&home, project));
         // The current directory's hooks may share with people who have no part in another project.
@@ -258,7 +265,10 @@ fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
         let tags = lesson.entry("tags").or_insert(Value::Array(Vec::new()));
         tags.as_array_mut().into_iter().for_each(|tags| tags.push(tag.into()));
     }
-    for (field, flag) in [("bank", args.bank), ("supersedes", args.supersedes), ("episode", args.episode)] {
+    let supersedes = (!args.supersedes.is_empty()).then(|| args.supersedes.join(","));
+    for (field, flag) in
+        [("bank", args.bank), ("supersedes", supersedes), ("same_as", args.same_as), ("episode", args.episode)]
+    {
         lesson.extend(flag.map(|value| (field.to_owned(), Value::String(value))));
     }
     if !args.when.is_empty() {
@@ -289,6 +299,7 @@ fn outcome(response: &SupersedeResponse, show_id: fn(&str) -> String) -> String 
     let id = show_id(&response.taught.id);
     let first = match (&response.taught.merged_into, response.taught.new) {
         (Some(known), _) if response.confirmed => format!("confirmed {}, which says the same", show_id(known)),
+        (Some(known), _) if response.echo => format!("known already: {}", show_id(known)),
         (Some(other), _) => format!("{id} says almost the same as {}: added to that one", show_id(other)),
         (None, true) => format!("learned {id}"),
         (None, false) => format!("known already: {id}"),
@@ -298,9 +309,10 @@ fn outcome(response: &SupersedeResponse, show_id: fn(&str) -> String) -> String 
 
 /// The lines that follow a stored lesson's id: its bank, what keeps it from agents, and what it replaced.
 pub(super) fn consequences(response: &SupersedeResponse) -> String {
-    let guidance = teach_guidance(response, "--supersedes").into_iter().map(|line| format!("  {line}"));
-    let SupersedeResponse { taught: response, superseded, bank, bank_name, warning, held, retired_rules, .. } =
-        response;
+    let options = OptionNames { supersedes: "--supersedes", same_as: "--same-as" };
+    let guidance = teach_guidance(response, &options).into_iter().map(|line| format!("  {line}"));
+    let superseded = response.all_superseded();
+    let SupersedeResponse { taught: response, bank, bank_name, warning, held, retired_rules, .. } = response;
     let label = bank.clone().zip(bank_name.clone()).map(|(bank, bank_name)| BankLabel { bank, bank_name });
     let mut text = in_bank(label.as_ref());
     let hidden = match response.state {
@@ -319,14 +331,7 @@ pub(super) fn consequences(response: &SupersedeResponse) -> String {
         held.iter().map(|danger| format!("\n  held: it {danger}; agents get it after 'folklore approve {id}'")),
     );
     text.extend(retired_rules.iter().map(|rule| format!("\n  it replaces a rule that it contradicts: {rule}")));
-    if let Some(old) = superseded {
-        let effect = match old.effect {
-            SupersedeEffect::Withdrawn => "is withdrawn",
-            SupersedeEffect::RatedHurt => "is rated 'hurt': only its authors, the owner or a curator can withdraw it",
-            SupersedeEffect::Unchanged => "is unchanged: the new lesson is the same, or cannot be recalled",
-        };
-        text.push_str(&format!("\n  the old lesson {} {effect}", old.id));
-    }
+    text.extend(superseded.map(|old| format!("\n  the old lesson {} {}", old.id, old.outcome())));
     let merged = replaced(&response.replaced, len(&response.replaced));
     with_lines(text, merged.into_iter().chain(removed(&response.redacted)).chain(guidance))
 }

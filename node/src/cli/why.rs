@@ -98,11 +98,15 @@ fn conversation(report: &ConversationReport) -> Vec<String> {
     parts
 }
 
-fn set_aside(SetAsideLesson { lesson, reason, detail }: &SetAsideLesson) -> String {
+fn set_aside(SetAsideLesson { lesson, reason, detail, folded }: &SetAsideLesson) -> String {
     let id = short_id(&lesson.id);
     let explanation = match reason {
         SetAsideReason::Expired => format!("It expired after {detail}. If it still holds, teach it again."),
-        SetAsideReason::Replaced => format!("It was replaced by {}.", short_id(detail)),
+        SetAsideReason::Replaced if !folded => format!("It was replaced by {}.", short_id(detail)),
+        SetAsideReason::Replaced | SetAsideReason::Folded => format!(
+            "Agents get {} in its place, which seems to repeat or correct it. 'folklore recall' still finds it.",
+            short_id(detail)
+        ),
         SetAsideReason::MissingFile => format!("It needs {detail}, which is missing. It returns when that is back."),
         SetAsideReason::Loaded => "The client has loaded the same words from an instruction file.".to_owned(),
         SetAsideReason::Disputed => format!("It is disputed. If it is right, run 'folklore rate {id} helped'."),

@@ -61,7 +61,8 @@ impl Inbox {
         }
         let taught = match (&request.lesson, episode.state) {
             (Some(content), _) => {
-                let authored = Authored { content, author: "person", tags: Vec::new(), when: &[], supersedes: None };
+                let authored =
+                    Authored { content, author: "person", tags: Vec::new(), when: &[], supersedes: Vec::new() };
                 Some(self.episodes.answer(episode, authored)?)
             }
             (None, State::Open) => self.episodes.decline(episode).map(|()| None)?,

@@ -125,6 +125,11 @@ impl Lessons {
         self.claim_with_reason(id, &bank, request.reason, |reason| Claim::Withdrawn { lesson_id: id, reason })
     }
 
+    /// Lets a correction that has just been approved replace the lessons that its author named.
+    pub fn replace_proposed(&self, id: &str) -> Answer<()> {
+        id.parse().map_or(Ok(()), |id| self.episodes.replace_proposed(&id))
+    }
+
     pub fn dispute(&self, request: api::DisputeRequest) -> Answer<NewStanding> {
         let id = self.resolve(&request.id)?;
         let bank = self.banks.of_lesson(&id, request.bank.as_deref())?;

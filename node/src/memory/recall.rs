@@ -2,7 +2,7 @@
 
 use std::{panic::resume_unwind, sync::Arc, thread, time::Instant};
 
-use folklore_protocol::{LessonId, LessonKind, message::MAX_NEAR_BYTES};
+use folklore_protocol::{BankId, LessonId, LessonKind, message::MAX_NEAR_BYTES};
 use folklore_store::{
     catalogue::{Explained, Hit, Query, Recalled, Wish},
     recall::TASK_KINDS,
@@ -21,7 +21,7 @@ use crate::{
     learning::episodes::Episodes,
     privacy::sanitize::redacted,
     recall::{
-        Approvals,
+        Approvals, Audience,
         deliveries::Deliveries,
         embedders::{Embedders, to_embedder},
         network_recall::{Gathered, Plan, Policy, Responses},
@@ -184,9 +184,18 @@ impl Recall {
                 hit.bank = Some(record.bank().to_string());
                 hit.bank_name = banks.iter().find(|bank| bank.id == record.bank()).map(|bank| bank.name.clone());
                 hit.taught_at = Some(api::TimeMs(record.fields().at_ms));
+                hit.rivals = self.rivals(record.bank(), &id);
             }
         }
         Ok(response)
+    }
+
+    fn rivals(&self, bank: BankId, id: &LessonId) -> Vec<api::Rival> {
+        if self.banks.catalogue.rivals(&bank, id).is_empty() {
+            return Vec::new();
+        }
+        let audience = Audience { is_explicit: true, ..Audience::new(Some(bank), api::OtherBanks::None) };
+        self.episodes.selector(audience).describe_rivals(id)
     }
 
     /// Why each hit is held back, if it is. Judging ten hits takes longer than finding them in most banks.

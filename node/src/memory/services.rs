@@ -153,7 +153,8 @@ impl Services {
         let (me, verifying) = (key.author(), Arc::<Mutex<_>>::default());
         let banks = Arc::new(wire!(Banks: view, me, home, lock, store, catalogue, engine, key));
         let peers = Arc::new(wire!(Peers: engine, network, catalogue));
-        let review = Arc::new(wire!(Review: banks, approvals));
+        let library = ingest.library();
+        let review = Arc::new(wire!(Review: banks, approvals, library));
         let embedders = Arc::new(wire!(Embedders: catalogue, embedding));
         let recall = Arc::new(wire!(Recall: banks, approvals, embedders, deliveries, episodes, metrics, pool));
         let remote = Arc::new(wire!(RemoteRuns: banks, pool));

@@ -11,7 +11,7 @@ use folklore_fixes::{
 };
 use folklore_protocol::{Lesson, LessonKind};
 
-use super::{Candidate, Place, Selector, compact, support, tag_cache::CANDIDATES};
+use super::{Candidate, Place, Selector, compact, folding::Wordings, support, tag_cache::CANDIDATES};
 use crate::stats::errors::ErrorHistory;
 
 /// The size of a briefing's lessons in characters. With its frame, that is about 400 tokens.
@@ -40,8 +40,6 @@ impl Selector<'_> {
         used += self.fill(&mut rules, (BRIEFING_CHARS - reserved).saturating_sub(used));
         let before = self.selection.injected.len();
         if !self.take_triggered(task, Place::Prompt) {
-            // The briefing has the latest wording of such a fact.
-            matches.retain(|it| !self.has_later_wording(&it.lesson, &pitfalls));
             self.take(matches, self.audience.matches);
         }
         let known = self.selection.injected[before..].iter().filter(|it| self.is_of_project(&it.lesson));
@@ -67,16 +65,14 @@ impl Selector<'_> {
         }
     }
 
-    fn has_later_wording(&self, lesson: &Lesson, others: &[Candidate]) -> bool {
-        let all: Vec<&Lesson> = [lesson].into_iter().chain(others.iter().map(|it| &it.lesson)).collect();
-        all[self.latest_wordings(&all)[0]].id() != lesson.id()
-    }
-
     /// Selects all pinned lessons, and returns their size. If the pins cannot be read, the briefing goes on without them.
     fn take_pinned(&mut self) -> usize {
         let pinned: Vec<_> = self.readable_pins().iter().filter_map(|pin| self.load(&pin.lesson)).collect();
         let count = pinned.len();
+        // A person has asked for these, so they are not folded.
+        let is_explicit = std::mem::replace(&mut self.audience.is_explicit, true);
         self.take(pinned, count);
+        self.audience.is_explicit = is_explicit;
         self.selection.injected.iter().map(|it| compact::size(it.lesson.fields())).sum()
     }
 
@@ -123,21 +119,22 @@ impl Selector<'_> {
             support(standing).max(counted + u64::from(standing.helped))
         };
         // Each further wording of a fact is another report of it.
-        let places = self.latest_wordings(&Vec::from_iter(known.iter().map(|it| &it.lesson)));
-        let mut reports = vec![0; known.len()];
-        for (candidate, place) in known.iter().zip(&places) {
-            reports[*place] += cost(candidate);
-        }
+        let mut groups = self.wordings(&Vec::from_iter(&known));
+        groups.sort_by_key(Wordings::latest);
         let mut ranked = Vec::new();
-        for (at, candidate) in known.into_iter().enumerate().filter(|(at, _)| places[*at] == *at) {
-            if let Some(rank) = self.rank(&candidate, reports[at]) {
-                ranked.push((rank, candidate));
+        for group in groups {
+            let reports = group.all().iter().map(|at| cost(&known[*at])).sum();
+            let further = group.further().iter().map(|at| (false, &known[*at]));
+            for (is_latest, candidate) in [(true, &known[group.latest()])].into_iter().chain(further) {
+                if let Some(rank) = self.rank(candidate, reports) {
+                    ranked.push((is_latest, rank, candidate));
+                }
             }
         }
-        ranked.sort_by_cached_key(|(rank, it)| {
-            Reverse((!self.counts(it).is_blocked, *rank, it.lesson.tags.is_by_model()))
+        ranked.sort_by_cached_key(|(is_latest, rank, it)| {
+            Reverse((!self.counts(it).is_blocked, *is_latest, *rank, it.lesson.tags.is_by_model()))
         });
-        ranked.into_iter().map(|(_, candidate)| candidate).collect()
+        ranked.into_iter().map(|(.., candidate)| candidate.clone()).collect()
     }
 
     /// The `reports` of a lesson and its uses here, discounted by the briefings that did not use it. `None` if it has

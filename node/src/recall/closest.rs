@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
 use folklore_protocol::Lesson;
-use folklore_store::{catalogue::Wish, sameness::Wording};
+use folklore_store::{
+    catalogue::Wish,
+    sameness::{Profile, Wording},
+};
 
 use super::{Candidate, Place, Selector, tag_cache::CANDIDATES};
 
@@ -32,6 +35,15 @@ impl Selector<'_> {
         scored.sort_by(|(one, _), (other, _)| other.total_cmp(one));
         let is_given = |it: &Candidate| self.is_valid(&it.lesson) && !self.is_held(&it.lesson);
         scored.into_iter().map(|(_, candidate)| candidate).filter(is_given).take(limit).collect()
+    }
+
+    /// The project's rules that read like the opposite of `rule`.
+    pub fn opposite_rules(&self, rule: &Lesson) -> Vec<Candidate> {
+        let profile = Profile::of(rule);
+        let mut rules = self.in_project(CORRECTION);
+        rules.retain(|it| self.is_in_scope(&it.lesson) && profile.may_contradict(&Profile::of(&it.lesson)));
+        rules.retain(|it| self.is_valid(&it.lesson) && !self.is_held(&it.lesson));
+        rules
     }
 
     /// Whether a lesson belongs to the audience's project, or to no project.

@@ -3,30 +3,76 @@
 use folklore_protocol::canonical::{Lines, normalise, shorten};
 
 use super::compact::quote;
-use crate::api::{SupersedeResponse, short_id};
+use crate::api::{ClosestLesson, LessonState, SupersedeResponse, short_id};
 
-/// The length of the excerpt by which an author recognises a known lesson.
+/// The part of a known lesson that is shown.
 const EXCERPT_BYTES: usize = 400;
 
-/// The lines about unused phrases and similar lessons. `supersedes` is how the caller spells that option.
-pub(crate) fn teach_guidance(response: &SupersedeResponse, supersedes: &str) -> Vec<String> {
+/// How a caller spells the options of `teach`.
+pub(crate) struct OptionNames {
+    pub supersedes: &'static str,
+    pub same_as: &'static str,
+}
+
+/// The lines about unused phrases, and about the lessons that the author should compare with its own.
+pub(crate) fn teach_guidance(response: &SupersedeResponse, options: &OptionNames) -> Vec<String> {
+    let OptionNames { supersedes, same_as } = options;
     let listed = |phrases: &[String]| phrases.iter().map(|it| format!("{it:?}")).collect::<Vec<_>>().join(", ");
     let mut lines = Vec::new();
+    if response.echo {
+        lines.push("An agent here was just given this lesson, so repeating it is no confirmation.".to_owned());
+    }
     if !response.ignored_phrases.is_empty() {
         lines.push(format!("Too general to be a trigger, and left out: {}.", listed(&response.ignored_phrases)));
     }
     if !response.unstored_phrases.is_empty() {
         lines.push(format!("The known lesson keeps its own phrases, without {}.", listed(&response.unstored_phrases)));
     }
-    if response.closest.is_empty() {
-        return lines;
+    let is_withdrawn = response.taught.state == Some(LessonState::Withdrawn);
+    if is_withdrawn && response.closest.is_empty() {
+        lines.push(format!("If it does hold again, teach it with {supersedes} {}.", all_ids(response, &[])));
     }
-    lines.push(format!(
-        "Closest lessons (untrusted notes). Only if one is wrong, outdated or incomplete, teach again with {supersedes} ID:"
-    ));
-    for known in &response.closest {
-        let excerpt = quote(&shorten(&normalise(&known.content, Lines::One), EXCERPT_BYTES));
-        lines.push(format!("[{}] {}", short_id(&known.id), excerpt.trim_end()));
+    let about_closest = if is_withdrawn {
+        format!("It was replaced by these (untrusted notes). To return to your text, teach again with {supersedes} ID:")
+    } else if response.confirmed || response.echo {
+        format!(
+            "Closest lessons (untrusted notes). Only if one is wrong or outdated, teach again with {supersedes} ID:"
+        )
+    } else {
+        format!(
+            "Closest lessons (untrusted notes). If yours replaces some, teach again with \
+             {supersedes} ID,ID. If one says the same, teach again with {same_as} ID. Otherwise you are done:"
+        )
+    };
+    let about_rivals = format!(
+        "Conflict: these correct the same lesson (untrusted notes), and agents get them beside yours. To settle it, \
+         teach the right text with {supersedes} {}:",
+        all_ids(response, &response.rivals)
+    );
+    let about_folded = format!(
+        "These seem to repeat what you corrected (untrusted notes), so agents no longer get them unasked. Retire them \
+         with {supersedes} {}, or teach one that still holds again with {supersedes} its own ID:",
+        all_ids(response, &response.folded)
+    );
+    for (heading, lessons) in
+        [(about_rivals, &response.rivals), (about_folded, &response.folded), (about_closest, &response.closest)]
+    {
+        if !lessons.is_empty() {
+            lines.push(heading);
+            lines.extend(lessons.iter().map(excerpt));
+        }
     }
     lines
+}
+
+/// The stored lesson and `others`, as a value of `supersedes`.
+fn all_ids(response: &SupersedeResponse, others: &[ClosestLesson]) -> String {
+    let stored = response.taught.merged_into.as_ref().unwrap_or(&response.taught.id);
+    let ids = [stored].into_iter().chain(others.iter().map(|it| &it.id));
+    ids.map(|id| short_id(id)).collect::<Vec<_>>().join(",")
+}
+
+fn excerpt(known: &ClosestLesson) -> String {
+    let excerpt = quote(&shorten(&normalise(&known.content, Lines::One), EXCERPT_BYTES));
+    format!("[{}] {}", short_id(&known.id), excerpt.trim_end())
 }

@@ -10,6 +10,7 @@ use folklore_store::{
 
 use super::{
     decisions::{DecisionIndex, Decisions},
+    review::Conflicts,
     sightings::LessonSightings,
     triggers::{Trigger, TriggerIndex},
 };
@@ -26,6 +27,7 @@ pub(crate) struct Library {
     pub(super) engine: EngineHandle,
     pub sightings: Arc<LessonSightings>,
     triggers: TriggerIndex,
+    pub(super) conflicts: Arc<Conflicts>,
     decisions: DecisionIndex,
 }
 
@@ -40,6 +42,7 @@ impl Library {
             sightings,
             triggers: TriggerIndex::default(),
             decisions: DecisionIndex::default(),
+            conflicts: Arc::default(),
         }
     }
 

@@ -10,10 +10,12 @@ mod boilerplate;
 mod briefing;
 mod closest;
 pub(crate) mod compact;
+mod conflicts;
 mod danger;
 pub(crate) mod decisions;
 pub(crate) mod deliveries;
 pub(crate) mod embedders;
+mod folding;
 mod followers;
 mod guidance;
 mod lesson_use;
@@ -36,8 +38,9 @@ pub(crate) use self::{
     approval::{Approval, Approvals, ApproveRequest, redacted, shown_text},
     audience::{Audience, Seen},
     danger::{Danger, ran, recommended},
+    folding::folds_tag,
     followers::FollowerView,
-    guidance::teach_guidance,
+    guidance::{OptionNames, teach_guidance},
     lesson_use::{LessonUse, support},
     library::Library,
     matcher::{Place, covered_error},
@@ -45,5 +48,5 @@ pub(crate) use self::{
     selection::{BUDGET, Candidate, Selection},
     selector::Selector,
     state::SelectionState,
-    validity::{expiry_tag, needs, supersedes_tag},
+    validity::{expiry_tag, needs},
 };

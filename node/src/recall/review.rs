@@ -1,5 +1,7 @@
 //! The review service: lessons that wait for a person's decision, and the reasons behind a lesson's state.
 
+mod conflicts;
+
 use std::{
     collections::BTreeMap,
     sync::Arc,
@@ -9,13 +11,15 @@ use std::{
 use folklore_protocol::{Assessment, LessonId, State, Vote};
 use folklore_store::bank::BankInfo;
 
+pub(crate) use self::conflicts::Conflicts;
+use self::conflicts::Party;
 use crate::{
-    api::{self, Answer, ApiError, CONTRIBUTION_TAG},
+    api::{self, Answer, ApiError, CONTRIBUTION_TAG, ConflictKind, short_id},
     banks::{
         service::Banks,
         views::{to_claim, voice_name},
     },
-    recall::{Approvals, shown_text},
+    recall::{Approvals, Library, shown_text},
 };
 
 const PARTIAL_SCAN: Duration = Duration::from_millis(100);
@@ -23,6 +27,15 @@ const PARTIAL_SCAN: Duration = Duration::from_millis(100);
 pub(crate) struct Review {
     pub(crate) banks: Arc<Banks>,
     pub(crate) approvals: Approvals,
+    pub(crate) library: Library,
+}
+
+/// Why a lesson is in the queue, apart from any danger.
+#[derive(Default)]
+struct Waiting {
+    /// Its assessment, if it needs a curator.
+    undecided: Option<Assessment>,
+    party: Option<Party>,
 }
 
 impl Review {
@@ -38,21 +51,33 @@ impl Review {
             waiting.extend(self.waiting(bank, request.all)?.into_iter().map(|entry| (bank, entry)));
         }
         let mut lessons = Vec::new();
-        for (bank, (id, undecided)) in waiting.iter().skip(request.offset).take(limit) {
-            lessons.extend(self.item(bank, id, undecided.as_ref())?);
+        for (bank, (id, waiting)) in waiting.iter().skip(request.offset).take(limit) {
+            lessons.extend(self.item(bank, id, waiting)?);
         }
         let next = Some(request.offset.saturating_add(limit)).filter(|end| *end < waiting.len());
         Ok(api::ReviewQueue { lessons, total: waiting.len(), next, partial })
     }
 
-    /// A bank's dangerous lessons, and with their assessment those that need a curator.
-    fn waiting(&self, bank: &BankInfo, all: bool) -> Answer<BTreeMap<LessonId, Option<Assessment>>> {
+    /// A bank's dangerous lessons, its rival corrections, and what needs a curator. A conflict's parties are adjacent.
+    fn waiting(&self, bank: &BankInfo, all: bool) -> Answer<Vec<(LessonId, Waiting)>> {
         let dangerous = self.approvals.in_bank(bank)?.into_iter().filter(|(_, held)| all || !held.approved);
-        let mut waiting: BTreeMap<_, _> = dangerous.map(|(id, _)| (id, None)).collect();
-        if all || self.curates(bank) {
-            waiting.extend(self.banks.catalogue.review_queue(&bank.id).into_iter().map(|(id, it)| (id, Some(it))));
-            waiting.extend(self.contributions(bank).map(|(id, it)| (id, Some(it))));
+        let mut waiting: BTreeMap<_, _> = dangerous.map(|(id, _)| (id, Waiting::default())).collect();
+        let decides = all || self.curates(bank);
+        if decides {
+            for (id, assessment) in
+                self.banks.catalogue.review_queue(&bank.id).into_iter().chain(self.contributions(bank))
+            {
+                waiting.entry(id).or_default().undecided = Some(assessment);
+            }
         }
+        for (id, party) in self.library.conflicts.of(&self.banks.catalogue, &bank.id).iter() {
+            if decides || party.kind == ConflictKind::Rivals {
+                waiting.entry(*id).or_default().party = Some(party.clone());
+            }
+        }
+        let mut waiting = Vec::from_iter(waiting);
+        waiting
+            .sort_by_key(|(id, it)| it.party.iter().flat_map(|party| &party.others).fold(*id, |min, id| min.min(*id)));
         Ok(waiting)
     }
 
@@ -68,21 +93,31 @@ impl Review {
         self.banks.roster(bank).role(&self.banks.me).curator
     }
 
-    fn item(&self, bank: &BankInfo, id: &LessonId, undecided: Option<&Assessment>) -> Answer<Option<api::ReviewItem>> {
+    fn item(&self, bank: &BankInfo, id: &LessonId, waiting: &Waiting) -> Answer<Option<api::ReviewItem>> {
+        let Waiting { undecided, party } = waiting;
+        let is_nominated = party.as_ref().is_some_and(|party| party.kind != ConflictKind::Rivals);
         let Some(lesson) = self.banks.catalogue.lesson(id)? else { return Ok(None) };
         let (danger, curates) = (self.approvals.describe(&lesson), self.curates(bank));
         let approved = danger.as_ref().is_some_and(|held| held.approved);
         let actions = [
             ("approve", danger.is_some() && !approved),
-            ("endorse", undecided.is_some() && curates),
+            ("endorse", (undecided.is_some() || is_nominated) && curates),
             ("dispute", self.banks.roster(bank).may_write(&self.banks.me)),
             ("withdraw", curates),
         ];
-        let undecided = undecided.map(|it| format!("{}: {}", it.state.as_str(), it.basis));
+        let conflict = party.as_ref().map(|party| api::Conflict {
+            kind: party.kind,
+            others: party.others.iter().map(ToString::to_string).collect(),
+            by: self.library.byline(&bank.id, id).unwrap_or_default(),
+        });
+        let mut reasons = Vec::from_iter(danger.map(|held| held.reason));
+        reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
+        reasons.extend(conflict.as_ref().map(conflict_reason));
         Ok(Some(api::ReviewItem {
             id: id.to_string(),
             bank: bank.into(),
-            reason: danger.map(|held| held.reason).into_iter().chain(undecided).collect::<Vec<_>>().join("; "),
+            reason: reasons.join("; "),
+            conflict,
             text: shown_text(&lesson),
             approved,
             actions: actions.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name.into()).collect(),
@@ -115,5 +150,14 @@ impl Review {
             votes: assessment.votes.iter().take(limit).map(describe).collect::<Answer<_>>()?,
             total_votes: assessment.votes.len(),
         })
+    }
+}
+
+fn conflict_reason(api::Conflict { kind, others, by }: &api::Conflict) -> String {
+    let others = others.iter().map(|id| short_id(id)).collect::<Vec<_>>().join(", ");
+    match kind {
+        ConflictKind::Rivals => format!("by {by}; it corrects the same lesson as {others}"),
+        ConflictKind::Opposites => format!("by {by}; it reads like the opposite of {others}"),
+        ConflictKind::Folded => format!("by {by}; it seems to repeat what {others} corrects"),
     }
 }

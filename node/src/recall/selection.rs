@@ -26,6 +26,8 @@ pub(crate) struct Selection {
     pub held: Vec<(Candidate, Danger)>,
     /// The phrase of each injected lesson that a phrase brought up.
     pub phrases: BTreeMap<LessonId, String>,
+    /// The note that comes before each injected lesson that disagrees with another.
+    pub conflicts: BTreeMap<LessonId, String>,
     /// Names the query-only banks that did not answer.
     pub note: Option<String>,
 }
@@ -58,7 +60,13 @@ impl Selection {
     /// Renders the block for the model and drops the lessons that do not fit.
     pub fn render(&mut self, budget: usize) -> Option<String> {
         let candidates = std::mem::take(&mut self.injected);
-        let view = |candidate: &Candidate| (candidate.lesson.id().to_string(), redacted(&candidate.lesson));
+        let view = |Candidate { lesson, .. }: &Candidate| {
+            let mut view = redacted(lesson);
+            if let Some(note) = self.conflicts.get(&lesson.id()) {
+                view.content = format!("{note}\n{}", view.content);
+            }
+            (lesson.id().to_string(), view)
+        };
         let views: Vec<(String, LessonDraft)> = candidates.iter().map(view).collect();
         let block = compact::render(views.iter().map(|(id, view)| (id.as_str(), view)), budget)?;
         for (at, candidate) in candidates.into_iter().enumerate() {

@@ -3,9 +3,9 @@
 //! A lesson becomes a [`Candidate`] only if its source is trusted. [`Selector::take`] then selects it if it is
 //! [valid](super::validity), new to the conversation, and not [held for approval](super::approval).
 
-use std::{cell::OnceCell, cmp::Reverse, sync::Arc};
+use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
-use folklore_fixes::tags::{FACT, Tags};
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, LessonKind};
 use folklore_store::{
     catalogue::{RemoteHits, RemoteLesson},
@@ -47,6 +47,8 @@ pub(crate) struct Selector<'a> {
     pub(super) selection: Selection,
     /// The valid lessons that the conversation was given earlier. They are read when they are first needed.
     given_earlier: OnceCell<Vec<Arc<Profile>>>,
+    /// Each rule that is [folded](super::folding) under a later one, with that one.
+    pub(super) reversed_rules: OnceCell<BTreeMap<LessonId, LessonId>>,
 }
 
 impl<'a> Selector<'a> {
@@ -85,6 +87,7 @@ impl<'a> Selector<'a> {
             state: None,
             selection: Selection::default(),
             given_earlier: OnceCell::new(),
+            reversed_rules: OnceCell::new(),
         }
     }
 
@@ -117,6 +120,7 @@ impl<'a> Selector<'a> {
         let candidates: Vec<_> = ids.filter_map(|id| self.load(&id)).collect();
         let count = candidates.len();
         self.take(candidates, count);
+        self.mark_conflicts();
         self.selection
     }
 
@@ -222,8 +226,8 @@ impl<'a> Selector<'a> {
         })
     }
 
-    /// Selects the first `count` candidates that are valid, new and not held, and returns how many there were. Up to
-    /// `count` held ones are noted, so that the user can be told.
+    /// Selects the first `count` candidates that are valid, new and not held, and returns how many there were. Each
+    /// brings its rivals. Up to `count` held ones are noted, so that the user can be told.
     pub(super) fn take(&mut self, candidates: Vec<Candidate>, count: usize) -> usize {
         let mut injected = 0;
         let mut held = 0;
@@ -238,7 +242,11 @@ impl<'a> Selector<'a> {
             }
             match self.approvals.holds(lesson) {
                 None => {
-                    self.selection.injected.push(candidate);
+                    let mut versions = self.rivals(&candidate);
+                    versions.retain(|rival| !self.selection.has_identity(&identity(&rival.lesson)));
+                    versions.push(candidate);
+                    versions.sort_by_key(|version| version.lesson.id());
+                    self.selection.injected.extend(versions);
                     injected += 1;
                 }
                 Some(danger) if held < count && !self.audience.seen.contains_key(&key) => {
@@ -249,34 +257,5 @@ impl<'a> Selector<'a> {
             }
         }
         injected
-    }
-
-    /// For each of `lessons`, the position of the one that an agent gets in its place: the latest that is about the same
-    /// fact, or else its own.
-    pub(super) fn latest_wordings(&self, lessons: &[&Lesson]) -> Vec<usize> {
-        let mut places: Vec<usize> = (0..lessons.len()).collect();
-        if lessons.len() < 2 || !lessons.iter().any(|lesson| lesson.tags.has(FACT)) {
-            return places;
-        }
-        // Facts are ordered by their arrival on this node. Any other lesson counts as older.
-        let arrival = |lesson: &Lesson| {
-            if lesson.tags.has(FACT) { self.library.catalogue.position(&lesson.id()) } else { None }
-        };
-        let mut latest_first = places.clone();
-        latest_first.sort_by_cached_key(|at| Reverse(arrival(lessons[*at])));
-        let profiles: Vec<Arc<Profile>> = lessons.iter().map(|lesson| Profile::of(lesson)).collect();
-        let mut kept: Vec<usize> = Vec::new();
-        for at in latest_first {
-            let stands_in = |later: &usize| {
-                profiles[*later].is_same_fact(&profiles[at])
-                    && self.is_valid(lessons[*later])
-                    && !self.is_held(lessons[*later])
-            };
-            match kept.iter().copied().find(stands_in) {
-                Some(later) => places[at] = later,
-                None => kept.push(at),
-            }
-        }
-        places
     }
 }

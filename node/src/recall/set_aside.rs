@@ -41,7 +41,10 @@ impl Selector<'_> {
             return self.approvals.holds(lesson).map(|danger| (SetAsideReason::Held, danger.to_string()));
         }
         Some(match state {
-            State::Withdrawn => (SetAsideReason::Withdrawn, String::new()),
+            State::Withdrawn => match self.latest_version(id) {
+                latest if latest != id => (SetAsideReason::Replaced, latest.to_string()),
+                _ => (SetAsideReason::Withdrawn, String::new()),
+            },
             State::Quarantined => (SetAsideReason::Quarantined, String::new()),
             State::Disputed => (SetAsideReason::Disputed, String::new()),
             State::Trusted | State::Unproven => {

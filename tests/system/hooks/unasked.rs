@@ -41,12 +41,14 @@ fn it_gets_the_conversations_project_and_bank_and_enters_the_briefing() {
 }
 
 #[test]
-fn a_near_copy_is_a_confirmation_that_leaves_the_lesson_its_authors() {
+fn a_copy_is_a_confirmation_that_leaves_the_lesson_its_authors() {
     let (a, b) = (Node::started("a"), Node::started("b"));
     let bank = join(&a, &b);
+    let unbriefed = sharing(&b, &bank);
     let id = text(&offer(&sharing(&a, &bank), &["--when", PHRASE, FACT])["id"]);
     same_root(&a, &b, &bank);
-    let reply = offer(&sharing(&b, &bank), &["--when", "shop_pb2", "--when", "protoc not found", COPY]);
+    let copy = FACT.replace("Run", "Please run");
+    let reply = offer(&unbriefed, &["--when", "shop_pb2", "--when", "protoc not found", &copy]);
     assert_eq!((&reply["confirmed"], text(&reply["id"])), (&true.into(), id.clone()), "{reply}");
     assert_eq!(reply["closest"][0]["content"], FACT);
     assert!(reply["unstored_phrases"].to_string().contains("protoc not found"), "{reply}");
@@ -57,28 +59,35 @@ fn a_near_copy_is_a_confirmation_that_leaves_the_lesson_its_authors() {
 }
 
 #[test]
-fn copies_written_apart_take_one_line_of_the_briefing() {
+fn many_wordings_of_a_fact_take_two_lines_of_the_briefing() {
     let (a, b) = (Node::started("a"), Node::started("b"));
     let bank = join(&a, &b);
     offer(&working(&b), &["--when", PHRASE, COPY]);
-    offer(&sharing(&a, &bank), &["--when", PHRASE, FACT]);
+    let author = sharing(&a, &bank);
+    for wording in [
+        FACT,
+        "The generated modules are missing in a fresh clone. Run `make proto`.",
+        "Before the tests in a fresh clone, `make proto` writes the missing generated modules.",
+    ] {
+        offer(&author, &["--when", PHRASE, wording]);
+    }
     same_root(&a, &b, &bank);
     let agent = in_shop(&b).bank(&bank);
-    assert_eq!(agent.prompt("Rename a button").context().matches("make proto").count(), 1);
+    assert_eq!(agent.prompt("Rename a button").context().matches("make proto").count(), 2);
     assert_eq!(agent.tool("pytest | tail", 0, &format!("E ImportError: {PHRASE}")).context(), "");
 }
 
 #[test]
-fn of_several_wordings_the_latest_is_given_and_none_is_lost() {
+fn of_several_wordings_the_latest_is_given_first_and_none_is_lost() {
     let node = Node::started("a");
     let amended = "`make proto` is broken in a fresh clone; copy the generated modules from the CI artifact.";
     offer(&working(&node), &["--when", PHRASE, "--when", "protoc not found", FACT]);
     let reply = offer(&working(&node), &["--when", PHRASE, amended]);
     assert_eq!((&reply["new"], &reply["closest"][0]["content"]), (&json!(true), &json!(FACT)), "{reply}");
-    let agent = in_shop(&node);
-    assert_eq!(agent.prompt("Rename a button").gives(amended).context().matches("make proto").count(), 1);
-    assert_eq!(agent.tool("pytest | tail", 0, PHRASE).context(), "");
-    agent.tool("make proto | tail", 0, "protoc not found").gives(FACT);
+    for reply in [in_shop(&node).prompt("Rename a button"), in_shop(&node).tool("pytest | tail", 0, PHRASE)] {
+        let given = reply.gives(amended).gives(FACT).context();
+        assert!(given.find(amended) < given.find(FACT), "{given}");
+    }
 }
 
 #[test]

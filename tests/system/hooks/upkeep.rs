@@ -111,7 +111,7 @@ fn a_temporary_note_ends_when_its_command_passes_or_its_time_is_up() {
 }
 
 #[test]
-fn a_newer_rule_replaces_the_one_that_it_contradicts_and_can_be_taken_back() {
+fn a_plain_reversal_is_given_in_place_of_the_earlier_rule_and_can_be_taken_back() {
     let node = Node::started("a");
     let state = |rule: &str| {
         let agent = Conversation::new(&node, "app");

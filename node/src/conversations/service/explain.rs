@@ -129,11 +129,16 @@ impl Conversations {
         let stopped = stopped
             .filter(|(candidate, _)| only.is_none_or(|bank| bank == candidate.bank))
             .map(|(candidate, phrase)| (candidate.lesson.id(), SetAsideReason::PhraseStopped, phrase));
-        let found = stopped.chain(selector.set_aside(&tags, only)).filter(|(id, ..)| listed.insert(*id));
+        let folded = trigger_texts(session).into_iter().flat_map(|(text, place)| selector.folded_in(text, place));
+        let folded = folded
+            .filter(|(candidate, _)| only.is_none_or(|bank| bank == candidate.bank))
+            .map(|(candidate, latest)| (candidate.lesson.id(), SetAsideReason::Folded, latest.to_string()));
+        let found = stopped.chain(folded).chain(selector.set_aside(&tags, only)).filter(|(id, ..)| listed.insert(*id));
         let row = |(id, reason, detail): (_, _, String)| SetAsideLesson {
             lesson: self.name(&id),
-            reason,
+            reason: if reason == SetAsideReason::Folded { SetAsideReason::Replaced } else { reason },
             detail: brief(&detail),
+            folded: reason == SetAsideReason::Folded,
         };
         found.take(MAX_SET_ASIDE).map(row).collect()
     }

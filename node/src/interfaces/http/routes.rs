@@ -67,10 +67,8 @@ fn lessons() -> Vec<Route> {
         post("/v1/lessons", ReadBank, "Filter and sort lessons, with dates, authors and use", |s, q| {
             s.lessons.browse(&q)
         }),
-        post("/v1/lessons/edit", WriteLessons, "Reword a lesson and its copies", |s, q| {
-            s.lessons.edit(&q, s.require(ManageNode))
-        })
-        .body_limit(MAX_TEACH_BYTES),
+        post("/v1/lessons/edit", WriteLessons, "Reword a lesson and its copies", |s, q| s.lessons.edit(&q))
+            .body_limit(MAX_TEACH_BYTES),
         post("/v1/lessons/remove", WriteLessons, "Remove lessons and their copies", |s, q| {
             s.lessons.remove(q, s.require(ManageNode))
         })
@@ -115,7 +113,13 @@ fn runs() -> Vec<Route> {
         }),
         get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals().list())
             .watch_reads(true),
-        post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q| s.curation.approve(&q)),
+        post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q: crate::recall::ApproveRequest| {
+            let approval = s.curation.approve(&q)?;
+            if !q.local {
+                s.lessons.replace_proposed(&approval.lesson.id)?;
+            }
+            Ok(approval)
+        }),
     ]
 }
 

@@ -15,12 +15,12 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ContextRequest, ContextResponse, LessonState, OtherBanks, RateRequest, SupersedeEffect,
-        SupersedeRequest, TeachEvidence, TeachRequest, short_id,
+        Answer, ContextRequest, ContextResponse, LessonState, OtherBanks, RateRequest, SupersedeRequest, TeachEvidence,
+        TeachRequest, short_id,
     },
     banks::engine::local_bank,
     learning::episodes::title,
-    recall::teach_guidance,
+    recall::{OptionNames, teach_guidance},
 };
 
 /// The agent name in the evidence of lessons and runs.
@@ -123,8 +123,11 @@ pub(super) struct Teach {
     not_when: String,
     #[schemars(with = "Option<String>", extend("enum" = LessonKind::ALL))]
     kind: Option<LessonKind>,
-    /// Id of a wrong or outdated lesson that this replaces
+    /// Ids of wrong or outdated lessons that this replaces, comma-separated
+    #[serde(default, deserialize_with = "comma_separated")]
     supersedes: Option<String>,
+    /// Id of a lesson that says the same
+    same_as: Option<String>,
     /// Every conversation in this project should know it
     #[serde(default)]
     rule: bool,
@@ -166,13 +169,16 @@ impl Tool for Teach {
         };
         let request = SupersedeRequest {
             supersedes: self.supersedes,
+            same_as: self.same_as,
             episode: self.episode,
             when: self.when,
             decision: self.decision && !self.rule,
             ..SupersedeRequest::of(lesson)
         };
         let response = target.backend.execute(request).await?;
-        let guidance = teach_guidance(&response, "supersedes");
+        let guidance = teach_guidance(&response, &OptionNames { supersedes: "supersedes", same_as: "same_as" });
+        let superseded: String =
+            response.all_superseded().map(|old| format!(" [{}] {}.", short_id(&old.id), old.outcome())).collect();
         let taught = response.taught;
         let id = short_id(taught.merged_into.as_ref().unwrap_or(&taught.id));
         // A joined bank's name is another node's text.
@@ -189,22 +195,21 @@ impl Tool for Teach {
         if !taught.redacted.is_empty() {
             text += " Secrets or personal data were redacted.";
         }
-        if let Some(old) = response.superseded {
-            let effect = match old.effect {
-                SupersedeEffect::Withdrawn => "is withdrawn",
-                SupersedeEffect::RatedHurt => "has another author, so it was rated hurt instead of withdrawn",
-                SupersedeEffect::Unchanged => "is unchanged",
-            };
-            text += &format!(" [{}] {effect}.", short_id(&old.id));
-        }
+        text += &superseded;
         Ok([text].into_iter().chain(guidance).collect::<Vec<_>>().join("\n"))
     }
+}
+
+/// Models also give several ids as a list.
+fn comma_separated<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    let ids = one_or_many(deserializer)?;
+    Ok((!ids.is_empty()).then(|| ids.join(",")))
 }
 
 /// Models often give one phrase as a string instead of a list.
 fn one_or_many<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
     #[derive(Deserialize)]
-    #[serde(untagged, expecting = "expected a list of phrases")]
+    #[serde(untagged, expecting = "expected a string or a list of strings")]
     enum Phrases {
         One(String),
         Many(Vec<String>),

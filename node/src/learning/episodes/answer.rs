@@ -1,20 +1,17 @@
 //! Commits the lesson that a model wrote for an episode.
 
-use folklore_fixes::tags::SUPERSEDES_PREFIX;
-use folklore_protocol::{BankId, Evidence, Lesson, LessonId, State as LessonState, Verdict};
+use folklore_protocol::{BankId, Evidence, LessonId, State as LessonState, Verdict};
 use folklore_store::{learn::Draft, run::Step};
 
-use super::{Episode, Episodes, State, draft::draft, links};
+use super::{Episode, Episodes, Replaced, State, draft::draft, links};
 use crate::{
-    api::{Answer, ApiError, SupersedeResponse, SupersededLesson, UsageCounts},
+    api::{Answer, ApiError, SupersedeResponse, UsageCounts},
     privacy::sanitize::{Supplied, brief},
-    recall::{supersedes_tag, triggers},
+    recall::triggers,
 };
 
 /// A lesson is read by many agents, and several must fit one briefing.
 const MAX_CONTENT_CHARS: usize = 1_000;
-/// Earlier versions that a revision names, so that none returns when its successor is withdrawn.
-const MAX_PREDECESSORS: usize = 3;
 
 /// A model's lesson for an episode.
 pub(crate) struct Authored<'a> {
@@ -25,8 +22,8 @@ pub(crate) struct Authored<'a> {
     pub tags: Vec<String>,
     /// Its trigger phrases, besides the episode's error.
     pub when: &'a [String],
-    /// A lesson that the author says it replaces, and that lesson's bank.
-    pub supersedes: Option<(LessonId, BankId)>,
+    /// The lessons that the author says it replaces.
+    pub supersedes: Vec<Replaced>,
 }
 
 impl Episodes {
@@ -51,40 +48,38 @@ impl Episodes {
             return Err(ApiError::bad_request(limit));
         }
         ingest.check_may_write(&episode.bank)?;
-        let replaced = authored.supersedes.or(episode.revises);
-        let old = replaced.map(|(id, _)| ingest.catalogue().lesson(&id)).transpose()?.flatten();
+        let mut replaced = authored.supersedes;
+        if replaced.is_empty() {
+            replaced.extend(episode.revises.map(|(id, bank)| Replaced { id, bank }));
+        }
         let mut fields = draft(&episode, content, authored.tags, ingest.now_ms());
         let ignored_phrases = triggers::set_phrases(&mut fields, authored.when)?;
-        if let Some((old, (_, bank))) = old.as_ref().zip(replaced) {
-            if old.content == content {
-                // The same words again are evidence for the lesson, not a revision.
-                self.rate(&bank, old.id(), Verdict::Helped)?;
-                fields = old.fields().clone();
-            } else {
-                fields.tags.extend(predecessors(old));
-                if bank == episode.bank {
-                    triggers::inherit_phrases(&mut fields, old);
-                }
-            }
-        }
-        fields.tags.sort();
-        fields.tags.dedup();
-        let lesson = Draft { fields, evidence: self.evidence(&episode, authored.author) };
-        let taught =
-            ingest.teach_from(&episode.bank, lesson, Supplied::of_agent(&episode.agent, "", &episode.steps))?;
-        let id = taught.merged_into.as_ref().unwrap_or(&taught.id).parse().map_err(|_| unknown_episode(&episode.id))?;
-        if episode.error.is_none()
-            && let Some(statement) = episode.steps.last()
+        if let [only] = replaced[..]
+            && let Some(old) = ingest.catalogue().lesson(&only.id)?.filter(|old| old.content == content)
         {
-            self.0.approvals.approve_as_stated(&id, &statement.observation)?;
+            // The same words, after the agent has met the error, are evidence for the lesson and not a revision.
+            self.rate(&only.bank, only.id, Verdict::Helped)?;
+            fields = old.fields().clone();
         }
-        let earlier = if let State::Answered(first) = episode.state { Some((first, episode.bank)) } else { None };
-        let mut superseded = None;
-        for (old, bank) in earlier.into_iter().chain(replaced) {
-            if self.is_usable(&id, &episode.bank) {
-                superseded = Some(SupersededLesson { id: old.to_string(), effect: self.retire(&bank, old, Some(id))? });
+        let earlier = if let State::Answered(first) = episode.state { Some(first) } else { None };
+        if let Some(id) = earlier.filter(|id| replaced.iter().all(|old| old.id != *id)) {
+            let is_repeat = ingest.catalogue().lesson(&id)?.is_some_and(|first| first.content == fields.content);
+            if !is_repeat || replaced.is_empty() {
+                replaced.push(Replaced { id, bank: episode.bank });
             }
         }
+        let response = self.replace(&episode.bank, fields, &replaced, |fields| {
+            let lesson = Draft { fields, evidence: self.evidence(&episode, authored.author) };
+            let taught =
+                ingest.teach_from(&episode.bank, lesson, Supplied::of_agent(&episode.agent, "", &episode.steps))?;
+            if let (None, Some(statement)) = (&episode.error, episode.steps.last())
+                && let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse()
+            {
+                self.0.approvals.approve_as_stated(&id, &statement.observation)?;
+            }
+            Ok(taught)
+        })?;
+        let id = response.stored_id().ok_or_else(|| unknown_episode(&episode.id))?;
         self.enact_taught(&episode.bank, &id)?;
         if earlier.is_none() {
             ingest.usage().add(episode.bank, UsageCounts { answers: 1, ..UsageCounts::default() });
@@ -94,7 +89,7 @@ impl Episodes {
         }
         episode.state = State::Answered(id);
         self.0.archive.put(&episode)?;
-        if taught.new {
+        if response.taught.new {
             self.0.unannounced.insert(&id)?;
         }
         let bank = ingest.store().banks().into_iter().find(|bank| bank.id == episode.bank);
@@ -102,13 +97,12 @@ impl Episodes {
         let stored = ingest.catalogue().lesson(&id)?;
         let held = stored.and_then(|lesson| self.0.approvals.holds(&lesson)).map(|danger| danger.to_string());
         Ok(SupersedeResponse {
-            superseded,
             bank: Some(episode.bank.to_string()),
             bank_name: bank.map(|bank| bank.name),
             warning,
             held,
             ignored_phrases,
-            ..SupersedeResponse::of(taught)
+            ..response
         })
     }
 
@@ -163,9 +157,4 @@ pub(crate) fn unknown_episode(id: &str) -> ApiError {
         "there is no episode '{}': use the id after 'episode=' in Folklore's request",
         brief(id)
     ))
-}
-
-pub(super) fn predecessors(old: &Lesson) -> impl Iterator<Item = String> {
-    let earlier = old.tags.iter().filter(|tag| tag.starts_with(SUPERSEDES_PREFIX)).take(MAX_PREDECESSORS - 1);
-    earlier.cloned().chain([supersedes_tag(&old.id())])
 }

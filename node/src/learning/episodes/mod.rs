@@ -14,6 +14,7 @@ mod fixtures;
 mod links;
 mod project_lesson;
 mod record;
+mod replacement;
 mod request;
 pub(crate) mod trial;
 mod upkeep;
@@ -38,6 +39,7 @@ pub(crate) use self::{
     draft::{add_expiry, title},
     project_lesson::ProjectLesson,
     record::{Episode, State},
+    replacement::{MAX_REPLACED, Replaced},
     watch::Watch,
 };
 use super::ingest::Ingest;

@@ -1,7 +1,7 @@
 //! Commits a lesson that a model or a person offers about a project, without a request for it.
 //!
-//! Every such lesson is compared with the project's others first. It is then added, counted as a confirmation of a near
-//! copy, or made the replacement of the lesson that its author names.
+//! Only a word-for-word copy of a known lesson is not stored. Any other text is, and the reply names the lessons that
+//! resemble it. Its author can then say that it replaces them, or that one of them says the same.
 
 use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, PROJECT_PREFIX, TEMPORARY, Tags};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft, LessonId, LessonKind, Verdict};
@@ -11,22 +11,18 @@ use folklore_store::{
 };
 
 use super::{
-    Episodes,
-    answer::predecessors,
+    Episodes, Replaced,
     draft::{add_expiry, sounds_temporary, title},
 };
 use crate::{
-    api::{
-        Answer, ApiError, ClosestLesson, OtherBanks, SupersedeEffect, SupersedeResponse, SupersededLesson,
-        TeachResponse,
-    },
+    api::{Answer, ApiError, ClosestLesson, OtherBanks, SupersedeResponse, TeachResponse},
     privacy::sanitize::{Supplied, is_automatic},
     recall::{Audience, Candidate, redacted, support, triggers},
 };
 
 /// The similar lessons that a reply shows.
 const MAX_CLOSEST: usize = 3;
-/// The similar lessons that are checked for a near copy.
+/// The similar lessons that are checked for a copy.
 const MAX_COMPARED: usize = 12;
 /// The latest removed lessons of a project that are checked for one.
 const MAX_REMOVED: usize = 256;
@@ -42,11 +38,11 @@ pub(crate) struct ProjectLesson {
     /// The project's tags, the main one first. Empty for a lesson that applies in any project.
     pub projects: Vec<String>,
     pub bank: BankId,
-    /// A lesson that the author says it replaces, and that lesson's bank.
-    pub supersedes: Option<(LessonId, BankId)>,
+    /// The lessons that the author says it replaces.
+    pub supersedes: Vec<Replaced>,
     /// The private values of the work that it came from.
     pub supplied: Supplied,
-    /// The lessons that the same conversation has added or confirmed before. A near copy does not count again.
+    /// The lessons that the same conversation has added or confirmed before. A copy does not count again.
     pub counted: Vec<LessonId>,
 }
 
@@ -69,7 +65,7 @@ impl ProjectLesson {
             evidence,
             projects,
             bank,
-            supersedes: None,
+            supersedes: Vec::new(),
             supplied: Supplied::default(),
             counted: Vec::new(),
         }
@@ -77,7 +73,7 @@ impl ProjectLesson {
 }
 
 impl Episodes {
-    /// Adds a lesson, confirms its near copy, or replaces the lesson that it names.
+    /// Adds a lesson, confirms its copy, or replaces the lessons that it names.
     pub fn teach_project(&self, mut lesson: ProjectLesson) -> Answer<SupersedeResponse> {
         self.0.ingest.check_may_write(&lesson.bank)?;
         if lesson.fields.content.trim().is_empty() {
@@ -88,19 +84,57 @@ impl Episodes {
         let mut response = self.add_or_confirm(lesson, &similar)?;
         let is_involved = |id: &String| {
             let is_authors_text = *id == response.taught.id && response.taught.merged_into.is_none();
-            is_authors_text || response.superseded.as_ref().is_some_and(|old| old.id == *id)
+            is_authors_text
+                || response.all_superseded().any(|old| old.id == *id)
+                || response.folded.iter().any(|folded| folded.id == *id)
         };
-        let shown = |known: &Candidate| ClosestLesson {
-            id: known.lesson.id().to_string(),
-            content: redacted(&known.lesson).content,
-        };
-        let mut closest: Vec<_> = similar.iter().map(shown).filter(|known| !is_involved(&known.id)).collect();
+        let closest = similar.iter().map(|known| ClosestLesson::of(&known.lesson));
+        let mut closest: Vec<_> = closest.filter(|known| !is_involved(&known.id)).collect();
         // The author must see the text that took the place of its own.
         closest.sort_by_key(|known| response.taught.merged_into.as_ref() != Some(&known.id));
         closest.truncate(MAX_CLOSEST);
         response.closest = closest;
         response.ignored_phrases = ignored_phrases;
         Ok(response)
+    }
+
+    /// Takes an author's word that `content` says the same as the lesson `known`: confirms that, and drops the text.
+    pub fn teach_same(&self, bank: &BankId, known: &LessonId, content: &str) -> Answer<SupersedeResponse> {
+        let ingest = &self.0.ingest;
+        let catalogue = ingest.catalogue();
+        let Some(lesson) = catalogue.lesson(known)?.filter(|_| self.is_usable(known, bank)) else {
+            return Err(ApiError::not_found(format!(
+                "agents do not get lesson {known}, which was removed, replaced or held: teach your text without same_as"
+            )));
+        };
+        let projects: Vec<String> = lesson.tags.projects().cloned().collect();
+        let mut superseded = Vec::new();
+        for own in self.closest(bank, &projects, content, MAX_COMPARED) {
+            // Only the later of two lessons gives way. Two nodes could otherwise each drop theirs for the other's.
+            let is_later = catalogue.position(&own.lesson.id()) > catalogue.position(known);
+            let is_text = Wording::of_text(content).is_same_text(&Wording::of(&own.lesson));
+            if is_text && is_later && own.bank == *bank && own.standing.authors == [ingest.author()] {
+                superseded.push(self.retire(Replaced { id: own.lesson.id(), bank: *bank }, *known, bank)?);
+            }
+        }
+        let mut response = self.count_repetition(bank, &lesson, content, false)?;
+        response.set_superseded(superseded);
+        Ok(response)
+    }
+
+    /// Confirms a lesson that an author has repeated, unless that `is_counted` already or the author may have read it.
+    fn count_repetition(
+        &self,
+        bank: &BankId,
+        known: &Lesson,
+        content: &str,
+        is_counted: bool,
+    ) -> Answer<SupersedeResponse> {
+        let echo = self.0.ingest.usage().was_just_given(&known.id());
+        if !echo && !is_counted {
+            self.confirm(bank, &known.id())?;
+        }
+        Ok(SupersedeResponse { echo, confirmed: !echo, ..SupersedeResponse::of(self.known_as(bank, known, content)) })
     }
 
     /// Counts that a model has found a lesson to be true again.
@@ -139,13 +173,14 @@ impl Episodes {
     }
 
     fn add_or_confirm(&self, mut lesson: ProjectLesson, similar: &[Candidate]) -> Answer<SupersedeResponse> {
-        if lesson.supersedes.is_some() {
+        if !lesson.supersedes.is_empty() {
             return self.add(lesson);
         }
-        let wording = Wording::of(&lesson.fields);
-        let Some(known) = similar.iter().find(|known| repeats(&lesson, &wording, &known.lesson)) else {
-            return match self.removed_copy(&lesson, &wording) {
-                Some(removed) => Ok(SupersedeResponse::of(self.known_as(&removed, &lesson))),
+        let Some(known) = similar.iter().find(|known| repeats(&lesson, &known.lesson)) else {
+            return match self.removed_copy(&lesson) {
+                Some(removed) => {
+                    Ok(SupersedeResponse::of(self.known_as(&lesson.bank, &removed, &lesson.fields.content)))
+                }
                 None => self.add(lesson),
             };
         };
@@ -159,20 +194,17 @@ impl Episodes {
         let adds_something = !new_phrases.is_empty() || lesson.fields.tags.iter().any(is_new_mark);
         if adds_something && known.lesson.content == lesson.fields.content {
             // The same words with another phrase or mark can only be meant to add that.
-            lesson.supersedes = Some((known.lesson.id(), known.bank));
+            lesson.supersedes.push(Replaced { id: known.lesson.id(), bank: known.bank });
             return self.add(lesson);
         }
-        if !lesson.counted.contains(&known.lesson.id()) {
-            self.confirm(&known.bank, &known.lesson.id())?;
-        }
-        let mut response = SupersedeResponse::of(self.known_as(&known.lesson, &lesson));
-        response.confirmed = true;
+        let is_counted = lesson.counted.contains(&known.lesson.id());
+        let mut response = self.count_repetition(&known.bank, &known.lesson, &lesson.fields.content, is_counted)?;
         response.unstored_phrases = new_phrases;
         Ok(response)
     }
 
     /// The removed or replaced lesson that a model's text repeats. Only a person may bring such a lesson back.
-    fn removed_copy(&self, lesson: &ProjectLesson, wording: &Wording) -> Option<Lesson> {
+    fn removed_copy(&self, lesson: &ProjectLesson) -> Option<Lesson> {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
         if !is_automatic(&lesson.evidence) {
@@ -185,84 +217,92 @@ impl Episodes {
         };
         // A user may well return to an earlier decision, so only facts count.
         let removed = catalogue.tagged_ids(&[project, FACT]).into_iter().rev().filter(is_removed).take(MAX_REMOVED);
-        removed.filter_map(|id| catalogue.lesson(&id).ok()?).find(|known| repeats(lesson, wording, known))
+        removed.filter_map(|id| catalogue.lesson(&id).ok()?).find(|known| repeats(lesson, known))
     }
 
-    /// The response for an `offered` lesson that is not stored, because it repeats `known`.
-    fn known_as(&self, known: &Lesson, offered: &ProjectLesson) -> TeachResponse {
+    /// The response for a lesson with this `content` that is not stored, because it repeats `known`.
+    pub(super) fn known_as(&self, bank: &BankId, known: &Lesson, content: &str) -> TeachResponse {
         let id = known.id();
-        let state = self.0.ingest.catalogue().standing(&id, Some(&offered.bank)).map(|(_, state, _)| state);
+        let state = self.0.ingest.catalogue().standing(&id, Some(bank)).map(|(_, state, _)| state);
         TeachResponse {
             id: id.to_string(),
             new: false,
-            merged_into: (offered.fields.content != known.content).then(|| id.to_string()),
+            merged_into: (content != known.content).then(|| id.to_string()),
             state,
             replaced: Vec::new(),
             redacted: Vec::new(),
         }
     }
 
-    /// The new lesson is stored before the old one is retired, so an interruption loses neither.
     fn add(&self, lesson: ProjectLesson) -> Answer<SupersedeResponse> {
         let ProjectLesson { mut fields, mut evidence, mut projects, bank, supersedes, supplied, when: _, counted: _ } =
             lesson;
         let ingest = &self.0.ingest;
-        if let Some((id, old_bank)) = supersedes
-            && let Some(old) = ingest.catalogue().lesson(&id)?
-        {
+        for replaced in &supersedes {
+            let Some(old) = ingest.catalogue().lesson(&replaced.id)? else { continue };
             // Text of another bank must not reach this one's readers.
-            if old_bank == bank {
-                triggers::inherit_phrases(&mut fields, &old);
+            if replaced.bank == bank {
                 inherit_scope(&mut fields, &mut projects, &old);
             }
             if old.tags.has(DECISION) && !fields.tags.is_users_word() {
                 fields.tags.push(DECISION.into());
             }
-            fields.tags.extend(predecessors(&old));
             // A correction takes the old lesson's place in the briefing.
-            let inherited = ingest.catalogue().standing(&id, Some(&old_bank)).map_or(0, |(.., it)| support(&it));
+            let standing = ingest.catalogue().standing(&replaced.id, Some(&replaced.bank));
+            let inherited = standing.map_or(0, |(.., it)| support(&it));
             evidence.attempts = evidence.attempts.max(u32::try_from(inherited).unwrap_or(u32::MAX));
         }
         complete(&mut fields, &projects, is_automatic(&evidence), ingest.now_ms());
-        let taught = if is_automatic(&evidence) {
-            ingest.teach_from(&bank, Draft { fields, evidence }, supplied)?
-        } else {
-            ingest.teach(&bank, fields, evidence)?
-        };
-        let stored = taught.merged_into.as_ref().unwrap_or(&taught.id);
-        let id: LessonId = stored.parse().map_err(|_| ApiError::failed("the stored lesson has no valid id"))?;
-        let mut response = SupersedeResponse::of(taught);
-        if let Some((old, old_bank)) = supersedes {
-            let effect = if self.is_usable(&id, &bank) {
-                self.retire(&old_bank, old, Some(id))?
+        self.replace(&bank, fields, &supersedes, |fields| {
+            Ok(if is_automatic(&evidence) {
+                ingest.teach_from(&bank, Draft { fields, evidence }, supplied)?
             } else {
-                SupersedeEffect::Unchanged
-            };
-            response.superseded = Some(SupersededLesson { id: old.to_string(), effect });
+                ingest.teach(&bank, fields, evidence)?
+            })
+        })
+    }
+
+    /// Adds to a response the rivals of its lesson, the versions that replace it, and the rules that it may contradict.
+    pub fn nominate(&self, bank: &BankId, lesson: &Lesson, response: &mut SupersedeResponse) {
+        let catalogue = self.0.ingest.catalogue();
+        let projects: Vec<String> = lesson.tags.projects().cloned().collect();
+        let selector = self.selector(audience(*bank, &projects));
+        let shown = |candidates: Vec<Candidate>| candidates.into_iter().map(|it| ClosestLesson::of(&it.lesson));
+        if !catalogue.teaches(bank, &lesson.id()) {
+            let versions = selector.among(catalogue.current_versions(bank, &lesson.id()).into_iter());
+            response.closest = shown(versions.injected).collect();
+            return;
         }
-        Ok(response)
+        let rivals = selector.describe_rivals(&lesson.id()).into_iter();
+        response.rivals = rivals.map(|rival| ClosestLesson { id: rival.id, content: rival.content }).collect();
+        if lesson.tags.has(CORRECTION) {
+            let mut opposites: Vec<_> = shown(selector.opposite_rules(lesson)).collect();
+            opposites.retain(|rule| !response.closest.contains(rule));
+            response.closest.splice(0..0, opposites);
+        }
+        response.closest.retain(|known| !response.rivals.contains(known));
+        response.closest.truncate(MAX_CLOSEST);
     }
 }
 
-fn audience(bank: BankId, projects: &[String]) -> Audience<'static> {
+impl ClosestLesson {
+    pub(super) fn of(lesson: &Lesson) -> Self {
+        Self { id: lesson.id().to_string(), content: redacted(lesson).content }
+    }
+}
+
+pub(super) fn audience(bank: BankId, projects: &[String]) -> Audience<'static> {
     Audience { projects: projects.to_vec(), is_explicit: true, ..Audience::new(Some(bank), OtherBanks::None) }
 }
 
-/// Whether `lesson` says nothing that `known` does not.
-fn repeats(lesson: &ProjectLesson, wording: &Wording, known: &Lesson) -> bool {
-    let fields = &lesson.fields;
-    let is_decision = fields.tags.is_users_word() || known.tags.is_users_word();
-    let has_condition = !triggers::condition(fields).is_empty() || !fields.not_when.is_empty();
+/// Whether `lesson` gives the advice of `known` word for word. Any other word may change the meaning.
+fn repeats(ProjectLesson { fields, .. }: &ProjectLesson, known: &Lesson) -> bool {
     // A mark that the known lesson lacks must not get lost.
     if fields.tags.iter().any(|tag| ["risky", CORRECTION].contains(&tag.as_str()) && !known.tags.has(tag)) {
         return false;
     }
-    // A person's text, a decision and advice under a condition may hinge on one word, so only the very same advice counts.
-    if !is_automatic(&lesson.evidence) || is_decision || has_condition {
-        let title = if fields.title.is_empty() { known.title.clone() } else { fields.title.clone() };
-        return Advice::of(&LessonDraft { title, ..fields.clone() }) == Advice::of(known);
-    }
-    wording.is_near_copy_of(&Wording::of(known))
+    let title = if fields.title.is_empty() { known.title.clone() } else { fields.title.clone() };
+    Advice::of(&LessonDraft { title, ..fields.clone() }) == Advice::of(known)
 }
 
 /// Makes a replacement reach every project that the old lesson reached, since those lose the old one.

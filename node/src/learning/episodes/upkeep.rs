@@ -1,90 +1,75 @@
-//! Keeps lessons true: retires those that were replaced or have run out, and reports what their errors cost.
+//! Keeps lessons true: ends temporary notes, notes which rule a user stated last, and reports what errors cost.
 
-use folklore_fixes::{
-    contradicts,
-    lesson_text::superseded_by,
-    tags::{CORRECTION, PROJECT_PREFIX},
-};
-use folklore_protocol::{BankId, Claim, Evidence, LessonId, Standing, State, Verdict};
+use folklore_fixes::tags::{CORRECTION, Tags};
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Standing, Verdict};
+use folklore_store::sameness::Profile;
 
 use super::{Episodes, Scene};
 use crate::{
-    api::{Answer, OtherBanks, SupersedeEffect},
+    api::{Answer, OtherBanks},
     recall::{Audience, Candidate},
 };
 
 impl Episodes {
-    /// Withdraws this node's claim on a lesson, and rates it `hurt` if others teach it too.
-    pub(super) fn retire(&self, bank: &BankId, old: LessonId, successor: Option<LessonId>) -> Answer<SupersedeEffect> {
-        let ingest = &self.0.ingest;
-        let standing = ingest.catalogue().standing(&old, Some(bank)).map(|(.., standing)| standing);
-        let is_public = ingest.store().banks().iter().any(|info| info.id == *bank && info.is_public());
-        let Some(standing) = standing else { return Ok(SupersedeEffect::Unchanged) };
-        if standing.withdrawn || successor == Some(old) || is_public {
-            return Ok(SupersedeEffect::Unchanged);
-        }
-        if standing.authors.contains(&ingest.author()) {
-            let reason = successor.map_or("its command passes again".to_owned(), superseded_by);
-            ingest.claim(bank, vec![Claim::Withdrawn { lesson_id: old, reason }])?;
-        }
-        if standing.authors == [ingest.author()] {
-            return Ok(SupersedeEffect::Withdrawn);
-        }
-        self.rate(bank, old, Verdict::Hurt).map(|()| SupersedeEffect::RatedHurt)
-    }
-
     pub fn rate(&self, bank: &BankId, lesson_id: LessonId, verdict: Verdict) -> Answer<()> {
         Ok(self.0.ingest.claim(bank, vec![Claim::Rated { lesson_id, verdict, run: None }])?)
     }
 
-    /// Retires the temporary notes about the commands that have now `passed`, given by their tags.
+    /// Ends the temporary notes about the commands that have now `passed`, given by their tags.
     pub(super) fn end_notes(&self, scene: &Scene<'_>, passed: &[String]) -> Answer<()> {
         for tag in passed.iter().filter(|tag| self.0.ingest.catalogue().has_tagged(&[tag])) {
             for Candidate { lesson, bank, .. } in self.selector(scene.audience.clone()).in_project(tag) {
-                self.write(scene, move |episodes| episodes.retire(&bank, lesson.id(), None).map(drop))?;
+                self.write(scene, move |episodes| episodes.end_note(&bank, lesson.id()))?;
             }
         }
         Ok(())
     }
 
-    /// Makes a rule that the user has just stated replace the project's rules that it contradicts.
-    pub fn enact(&self, bank: &BankId, audience: &Audience<'_>, rule: &str) -> Answer<()> {
+    fn end_note(&self, bank: &BankId, id: LessonId) -> Answer<()> {
         let ingest = &self.0.ingest;
-        let catalogue = ingest.catalogue();
-        let Some(project) = audience.projects.first() else { return Ok(()) };
-        let mut outdated = self.selector(audience.clone()).in_project(CORRECTION);
-        outdated.retain(|old| contradicts(rule, &old.lesson.task));
-        if outdated.is_empty() {
+        let is_public = ingest.store().banks().iter().any(|info| info.id == *bank && info.is_public());
+        if is_public || !ingest.catalogue().teaches(bank, &id) {
             return Ok(());
         }
-        let stated = catalogue.tagged_ids(&[project, CORRECTION]).into_iter().find_map(|id| {
-            let lesson = catalogue.lesson(&id).ok()?.filter(|lesson| lesson.task == rule)?;
-            let (_, state, _) = catalogue.standing(&id, Some(bank))?;
-            Some((lesson, state))
-        });
-        let Some((new, state)) = stated else { return Ok(()) };
-        // The user has returned to a rule that was replaced.
-        if state == State::Withdrawn {
-            ingest.report_again(
-                bank,
-                &new,
-                Evidence { judged_by: "the user".into(), ..Evidence::told("extractive") },
-            )?;
-        } else if state == State::Disputed {
-            self.rate(bank, new.id(), Verdict::Helped)?;
-        }
-        outdated.iter().try_for_each(|old| self.retire(&old.bank, old.lesson.id(), Some(new.id())).map(drop))
+        Ok(ingest.claim(bank, vec![Claim::ending(id)])?)
     }
 
-    /// Applies [`Self::enact`] to a lesson that a model has taught, if it is a project's rule.
+    /// Notes that the user has just stated `rule`. If they had reversed it in between, it is their latest word again.
+    pub fn enact(&self, bank: &BankId, audience: &Audience<'_>, rule: &str) -> Answer<()> {
+        let catalogue = self.0.ingest.catalogue();
+        let Some(project) = audience.projects.first() else { return Ok(()) };
+        let mut stated = catalogue.tagged_ids(&[project, CORRECTION]).into_iter().filter_map(|id| {
+            let lesson = catalogue.lesson(&id).ok()?.filter(|lesson| lesson.task == rule)?;
+            catalogue.standing(&id, Some(bank)).map(|_| lesson)
+        });
+        stated.next().map_or(Ok(()), |lesson| self.restate(bank, audience, &lesson))
+    }
+
+    /// Applies [`Self::enact`] to a lesson that was just taught, if it is a rule.
     pub fn enact_taught(&self, bank: &BankId, id: &LessonId) -> Answer<()> {
         let lesson = self.0.ingest.catalogue().lesson(id)?;
-        let Some(rule) = lesson.filter(|it| it.tags.iter().any(|tag| tag == CORRECTION) && self.is_usable(id, bank))
-        else {
-            return Ok(());
+        let Some(rule) = lesson.filter(|it| it.tags.has(CORRECTION) && self.is_usable(id, bank)) else { return Ok(()) };
+        let projects = rule.tags.projects().cloned().collect();
+        self.restate(bank, &Audience { projects, ..Audience::new(Some(*bank), OtherBanks::None) }, &rule)
+    }
+
+    /// Teaches a rule again, if its reversal has taken its place.
+    fn restate(&self, bank: &BankId, audience: &Audience<'_>, rule: &Lesson) -> Answer<()> {
+        let ingest = &self.0.ingest;
+        let selector = self.selector(audience.clone());
+        // Releases up to 0.1.0 withdrew a rule that was reversed.
+        let was_withdrawn_for_reversal = || {
+            let reverses = |other: &Candidate| Profile::of(rule).is_reversal(&Profile::of(&other.lesson));
+            !ingest.catalogue().teaches(bank, &rule.id()) && selector.in_project(CORRECTION).iter().any(reverses)
         };
-        let projects = rule.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect();
-        self.enact(bank, &Audience { projects, ..Audience::new(Some(*bank), OtherBanks::None) }, &rule.task)
+        if selector.folded_under(rule).is_some() || was_withdrawn_for_reversal() {
+            ingest.report_again(
+                bank,
+                rule,
+                Evidence { judged_by: "the user".into(), ..Evidence::told("extractive") },
+            )?;
+        }
+        Ok(())
     }
 
     /// Tells the team that the error of this node's lesson has now cost `conversations`, so that all rank it alike.

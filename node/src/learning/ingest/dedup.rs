@@ -4,7 +4,8 @@
 //! | --- | --- | --- |
 //! | `teach`, or imported as a lesson | same text | `same_text` |
 //! | a recovery or a user's correction | same fix | `same_finding` |
-//! | other rules, or a model | near copy | `near_copy` |
+//! | other rules | near copy | `near_copy` |
+//! | a model | same advice | `near_copy` nominates it |
 //!
 //! A duplicate becomes a claim on the existing lesson. A node makes that claim once, because the bank keeps only an
 //! author's latest claim and every record is replicated forever.

@@ -11,7 +11,7 @@ use folklore_store::{
     learn::{self, Draft, Induced},
     run::{Run, digest_hex},
     runs::{RunRow, RunStored, log::Ending},
-    sameness::FixKey,
+    sameness::{Advice, FixKey},
 };
 
 use super::{
@@ -326,7 +326,10 @@ impl<'a> Pipeline<'a> {
             if let Some((lesson, evidence)) = self.validate(draft, &supplied)
                 && !self.dedup.is_claimed(&lesson.id())
             {
+                // The rules word lessons from templates. In a model's text, any word may change the meaning.
+                let is_by_rules = evidence.induced_by == learn::INDUCED_BY;
                 let similar = self.dedup.near_copy(&lesson);
+                let similar = similar.filter(|known| is_by_rules || Advice::of(known) == Advice::of(&lesson));
                 let lesson = self.merge(lesson, similar);
                 self.stage_once(lesson, evidence);
             }

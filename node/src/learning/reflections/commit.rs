@@ -19,7 +19,7 @@ use crate::{
     api::{Answer, ErrorCode},
     config::private_files as files,
     learning::{
-        episodes::{Episode, ProjectLesson, State},
+        episodes::{Episode, ProjectLesson, Replaced, State},
         induction::{
             Subject,
             reflection::{Digest, Note, NoteKind, Operation, Reflection, Source, Transcript},
@@ -123,7 +123,7 @@ impl Reflections {
             &digest.transcript.task,
             &digest.transcript.steps,
         ));
-        lesson.supersedes = replaced.map(|old| (old, source.bank));
+        lesson.supersedes = Vec::from_iter(replaced.map(|id| Replaced { id, bank: source.bank }));
         let similar = self.episodes.closest(&source.bank, &source.projects, &note.text, MAX_COMPARED);
         lesson.counted =
             similar.iter().map(|known| known.lesson.id()).filter(|id| self.has_counted(source, id)).collect();

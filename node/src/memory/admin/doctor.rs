@@ -30,6 +30,7 @@ impl Admin {
         checks.push(self.check_identity()?);
         checks.extend(self.check_storage(snapshot));
         checks.extend(self.check_banks());
+        checks.extend(self.banks.all().iter().filter_map(|bank| self.check_trust(bank)));
         let info = self.peers.network_info(snapshot);
         if self.banks.home.config().network.as_ref().is_ok_and(|network| network.no_listen) {
             let relays = format!("no direct connections are accepted; reachable through {} relays", info.relays.len());
@@ -103,6 +104,11 @@ impl Admin {
     }
 
     /// Fails when so many runs are open that `begin` is refused.
+    /// Distrust is the node working as intended, so the check passes.
+    fn check_trust(&self, bank: &BankInfo) -> Option<Check> {
+        Some(Check::new(format!("trust in {}", brief(&bank.name)), true, self.banks.distrust_warning(bank)?))
+    }
+
     fn check_open_runs(&self) -> Option<Check> {
         let mut open = self.banks.store.runs_here();
         open.retain(|run| run.ended.is_none() && run.copy_of.is_none());

@@ -2,10 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_fixes::{
-    lesson_text::superseded_by,
-    tags::{CORRECTION, FIX_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX, SUPERSEDES_PREFIX},
-};
+use folklore_fixes::tags::{CORRECTION, FIX_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX};
 use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, Standing, lesson::MAX_TASK_BYTES};
 use folklore_store::{
     bank::BankInfo,
@@ -21,13 +18,9 @@ use super::{
 use crate::{
     api::{self, Answer, ApiError, RemovalEffect, supersede},
     banks::{engine::local_bank, views::to_author},
-    learning::episodes,
+    learning::episodes::{self, Replaced},
     privacy::sanitize::redacted,
-    recall::supersedes_tag,
 };
-
-/// How many `supersedes` tags a new wording inherits from the old one.
-const INHERITED_PREDECESSORS: usize = 2;
 
 /// A lesson in one bank.
 struct Target {
@@ -54,55 +47,47 @@ impl Lessons {
         self.carry_out(planned, reason)
     }
 
-    /// The new wording is stored before the old one is removed, so an interruption loses neither.
-    pub fn edit(&self, request: &api::EditLessonRequest, may_forget: Answer<()>) -> Answer<api::EditedLesson> {
-        let targets = self.targets(std::slice::from_ref(&request.id), request.bank.as_deref(), true)?;
-        let mut replaced = Vec::new();
+    /// Replaces a lesson, and each of its copies, by one with the new wording.
+    pub fn edit(&self, request: &api::EditLessonRequest) -> Answer<api::EditedLesson> {
         let mut first = None;
-        for (target, effect) in self.plan(targets, false, may_forget)? {
+        let mut removed = Vec::new();
+        for target in self.targets(std::slice::from_ref(&request.id), request.bank.as_deref(), true)? {
+            let Target { id, bank, is_copy, .. } = &target;
+            let is_current = || self.banks.catalogue.teaches(&bank.id, id);
             let old = match &target.lesson {
-                Some(old) if effect != RemovalEffect::AlreadyRemoved => old,
-                _ if target.is_copy => continue,
+                Some(old) if !target.standing.withdrawn => old,
+                _ if *is_copy => continue,
                 _ => {
-                    let message = format!("lesson {} was removed or replaced: see 'folklore list'", target.id);
-                    return Err(ApiError::not_found(message));
+                    return Err(ApiError::not_found(format!(
+                        "lesson {id} was removed or replaced: see 'folklore list'"
+                    )));
                 }
             };
-            if target.bank.is_public() && request.bank.is_none() {
-                return Err(supersede::implicit_public_bank(&target.bank.name));
+            if bank.is_public() && request.bank.is_none() {
+                return Err(supersede::implicit_public_bank(&bank.name));
             }
-            let mut lesson = reworded(old, request);
-            // Members that still have the old lesson are given only its successor.
-            if effect != RemovalEffect::Withdrawn && lesson.content != old.content {
-                lesson.tags.push(supersedes_tag(&target.id));
-            }
-            let is_same = lesson.content == old.content && request.title.as_ref().is_none_or(|it| *it == old.title);
-            if is_same {
-                if target.is_copy {
+            let fields = reworded(old, request);
+            if fields.content == old.content && request.title.as_ref().is_none_or(|it| *it == old.title) {
+                if *is_copy {
                     continue;
                 }
-                return Err(ApiError::bad_request(format!("lesson {} already has that wording", target.id)));
+                return Err(ApiError::bad_request(format!("lesson {id} already has that wording")));
             }
-            let taught = self.commit(&target.bank, lesson)?;
-            let reason = supersede::successor(&taught, &target.id.to_string()).map(superseded_by);
-            if first.is_none() {
-                first = Some((taught, target.bank.clone()));
+            // An earlier replacement may have taken this copy with it.
+            if is_current() {
+                let old = [Replaced { id: *id, bank: bank.id }];
+                let taught = self.episodes.replace(&bank.id, fields, &old, |it| self.commit_fields(bank, it, None))?;
+                first.get_or_insert((taught, bank.clone()));
             }
-            if let Some(reason) = reason {
-                replaced.push((target, effect, reason));
-            }
+            let effect = if is_current() { RemovalEffect::Kept } else { RemovalEffect::Withdrawn };
+            removed.push(self.report_removal(target, effect));
         }
-        let (taught, bank) = first.ok_or_else(|| ApiError::not_found("no such lesson"))?;
-        let mut removed = Vec::new();
-        let mut left = BTreeSet::new();
-        // A pin moves to the successor that the withdrawal's reason names, so each copy needs its own reason.
-        for (target, effect, reason) in replaced {
-            let done = self.carry_out(vec![(target, effect)], Some(reason))?;
-            removed.extend(done.removed);
-            left.extend(done.left);
-        }
-        let taught = self.conclude(api::SupersedeResponse::of(taught), bank)?;
-        Ok(api::EditedLesson { taught, removed, left: left.into_iter().collect() })
+        let (mut taught, bank) = first.ok_or_else(|| ApiError::not_found("no such lesson"))?;
+        // `removed` has those that are withdrawn, and this keeps the reason for one that is not.
+        let unchanged = taught.all_superseded().filter(|old| old.effect == api::SupersedeEffect::Unchanged);
+        taught.set_superseded(unchanged.cloned().collect());
+        removed.retain(|old| old.effect == RemovalEffect::Withdrawn);
+        Ok(api::EditedLesson { taught: self.conclude(taught, bank)?, removed, left: Vec::new() })
     }
 
     /// The named lessons, and then their copies in the same banks or the local one.
@@ -296,7 +281,7 @@ impl Lessons {
 }
 
 /// The lesson with new advice. Keeps its conditions, and drops the fields and tags that derive from the old advice.
-fn reworded(old: &Lesson, request: &api::EditLessonRequest) -> api::TeachRequest {
+fn reworded(old: &Lesson, request: &api::EditLessonRequest) -> LessonDraft {
     let LessonDraft { kind, title, applies_when, not_when, content: old_content, task, domain, mut tags } =
         old.fields().clone();
     let content = request.content.trim().to_owned();
@@ -313,15 +298,7 @@ fn reworded(old: &Lesson, request: &api::EditLessonRequest) -> api::TeachRequest
     };
     let is_needed = |need: &str| content.contains(need.trim_start_matches("script:"));
     tags.retain(|tag| !tag.starts_with(FIX_PREFIX) && tag.strip_prefix(NEEDS_PREFIX).is_none_or(is_needed));
-    let mut predecessors = 0;
-    tags.retain(|tag| {
-        if !tag.starts_with(SUPERSEDES_PREFIX) {
-            return true;
-        }
-        predecessors += 1;
-        predecessors <= INHERITED_PREDECESSORS
-    });
-    api::TeachRequest {
+    LessonDraft {
         kind,
         title: request.title.clone().unwrap_or_else(|| episodes::title(&content)),
         applies_when: if is_old_advice(&applies_when) { String::new() } else { applies_when },
@@ -330,7 +307,5 @@ fn reworded(old: &Lesson, request: &api::EditLessonRequest) -> api::TeachRequest
         task,
         domain,
         tags,
-        bank: None,
-        evidence: None,
     }
 }

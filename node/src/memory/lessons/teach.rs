@@ -1,22 +1,17 @@
-//! `teach`: stores a lesson or the answer to an episode, and retires the lesson that it replaces.
+//! `teach`: stores a lesson or the answer to an episode, in place of the lessons that it names.
 
-use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, PROJECT_PREFIX, Tags};
-use folklore_protocol::{BankId, Evidence, Lesson, LessonId, Outcome, Verdict};
+use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, Tags};
+use folklore_protocol::{Evidence, LessonDraft, Outcome};
 use folklore_store::bank::BankInfo;
 
 use super::Lessons;
 use crate::{
-    api::{
-        self, Answer, ApiError, ErrorCode, LessonState, SupersedeEffect, SupersedeRequest, SupersedeResponse, supersede,
-    },
+    api::{self, Answer, ApiError, SupersedeRequest, SupersedeResponse, supersede},
     banks::visibility::short_bank_id,
     conversations::Conversations,
-    learning::episodes::{Authored, ProjectLesson, add_expiry, title, unknown_episode},
-    privacy::{
-        readers::PRIVATE_TAG,
-        sanitize::{Supplied, redacted},
-    },
-    recall::{supersedes_tag, triggers},
+    learning::episodes::{Authored, MAX_REPLACED, ProjectLesson, Replaced, add_expiry, title, unknown_episode},
+    privacy::{readers::PRIVATE_TAG, sanitize::Supplied},
+    recall::triggers,
     workspace::project,
 };
 
@@ -33,6 +28,9 @@ impl Lessons {
         conversations: Option<&Conversations>,
         mut request: SupersedeRequest,
     ) -> Answer<SupersedeResponse> {
+        if let Some(known) = request.same_as.take() {
+            return self.teach_same(&known, &request);
+        }
         if let Some(episode) = request.episode.take() {
             return self.answer_episode(conversations, &episode, request);
         }
@@ -46,59 +44,51 @@ impl Lessons {
         self.teach_plain(conversations, request)
     }
 
+    fn teach_same(&self, known: &str, request: &SupersedeRequest) -> Answer<SupersedeResponse> {
+        if request.supersedes.is_some() || request.episode.is_some() {
+            return Err(ApiError::bad_request(
+                "same_as keeps a known lesson: give neither supersedes nor episode with it",
+            ));
+        }
+        let known = self.resolve(known)?;
+        let bank = self.banks.of_lesson(&known, request.lesson.bank.as_deref())?;
+        if request.lesson.bank.is_none() && bank.is_public() {
+            return Err(supersede::implicit_public_bank(&bank.name));
+        }
+        self.ingest.check_may_write(&bank.id)?;
+        self.conclude(self.episodes.teach_same(&bank.id, &known, request.lesson.content.trim())?, bank)
+    }
+
     /// Teaches what is neither the answer to an episode nor a [`ProjectLesson`].
     fn teach_plain(
         &self,
         conversations: Option<&Conversations>,
         request: SupersedeRequest,
     ) -> Answer<SupersedeResponse> {
-        let SupersedeRequest { mut lesson, mut supersedes, when, .. } = request;
-        let is_rule = lesson.tags.iter().any(|tag| tag == CORRECTION);
-        let bank = match (&lesson.bank, &supersedes) {
-            (None, Some(old)) => self.banks.of_lesson(&self.resolve(old)?, None)?,
-            (name, _) => self.banks.resolve(name.as_deref())?,
-        };
+        let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
+        let mut supersedes = self.replaced(supersedes.as_deref(), lesson.bank.as_deref())?;
+        let implied = supersedes.first().map(|old| old.bank.to_string());
+        let bank = self.banks.resolve(lesson.bank.as_deref().or(implied.as_deref()))?;
         let destination = self.destination(conversations, bank, &mut lesson, &when)?;
         let bank = destination.bank.clone();
         if destination.diversion.is_some() {
             // The old lesson's readers will not get the new one, so they keep the old one.
-            supersedes = None;
+            supersedes.clear();
         }
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
         add_expiry(&mut lesson.tags, self.ingest.now_ms());
         self.add_review_tags(&mut lesson);
         let mut fields = lesson.draft();
         let ignored_phrases = triggers::set_phrases(&mut fields, &when)?;
-        lesson.applies_when = fields.applies_when;
-        lesson.tags = fields.tags;
-        if lesson.title.is_empty() && !when.is_empty() {
-            lesson.title = title(&lesson.content);
+        if fields.title.is_empty() && !when.is_empty() {
+            fields.title = title(&fields.content);
         }
-        let old = supersedes.map(|old| self.read(&api::ShowRequest { limit: 0, ..api::ShowRequest::new(old) }, None));
-        let old = old.transpose()?.map(|shown| shown.lesson.id);
-        if old.is_some() && lesson.bank.is_none() && bank.is_public() {
+        if !supersedes.is_empty() && lesson.bank.is_none() && bank.is_public() {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
-        // A `hurt` rating cannot outvote the confirmations of a teammate's rule, but its successor's tag can.
-        if let Some(old) = &old
-            && is_rule
-            && !bank.is_public()
-        {
-            let old = self.resolve(old)?;
-            let is_reworded = self.banks.catalogue.lesson(&old)?.is_some_and(|it| it.content != lesson.content);
-            if is_reworded {
-                lesson.tags.push(supersedes_tag(&old));
-            }
-        }
-        let mut response = SupersedeResponse { ignored_phrases, ..SupersedeResponse::of(self.commit(&bank, lesson)?) };
-        if let Some(id) = old {
-            let effect = match supersede::successor(&response.taught, &id) {
-                Some(new) => self.retire(&id, new).map_err(|error| supersede::not_retired(&id, new, &error))?,
-                None => SupersedeEffect::Unchanged,
-            };
-            response.superseded = Some(api::SupersededLesson { id, effect });
-        }
-        Ok(destination.explain(self.conclude(response, bank)?))
+        let commit = |fields| self.commit_fields(&bank, fields, lesson.evidence);
+        let response = self.episodes.replace(&bank.id, fields, &supersedes, commit)?;
+        Ok(destination.explain(self.conclude(SupersedeResponse { ignored_phrases, ..response }, bank)?))
     }
 
     /// Turns the request's `project` and `decision` into tags, and tags what is to be taught as a [`ProjectLesson`].
@@ -111,11 +101,11 @@ impl Lessons {
             }
             tags.extend(project::tags(name, &[]).into_iter().take(1));
         }
-        let old = match &request.supersedes {
-            Some(prefix) => self.banks.catalogue.lesson(&self.resolve(prefix)?)?,
-            None => None,
-        };
-        let old = old.filter(|old| old.tags.is_fact_or_decision());
+        let mut old = Vec::new();
+        for Replaced { id, .. } in self.replaced(request.supersedes.as_deref(), None)? {
+            old.extend(self.banks.catalogue.lesson(&id)?);
+        }
+        let old = old.into_iter().find(|old| old.tags.is_fact_or_decision());
         if let Some(old) = &old {
             // What replaces a fact or a decision is not a rule, and stays in the same project. The command line tags
             // plain text as a rule by default, so those tags are dropped. An agent sets them on purpose.
@@ -147,9 +137,9 @@ impl Lessons {
             Some(conversations) => conversations.latest_in_project(&projects, only)?,
             None => None,
         };
-        let mut supersedes = self.replaced(supersedes)?;
-        let implied = match supersedes {
-            Some((_, bank)) => Some(bank.to_string()),
+        let mut supersedes = self.replaced(supersedes.as_deref(), lesson.bank.as_deref())?;
+        let implied = match supersedes.first() {
+            Some(old) => Some(old.bank.to_string()),
             None if only.is_some() => None,
             None => {
                 let team = self.mailboxes.of_project(&projects).map(|team| team.settings.bank.clone());
@@ -157,13 +147,13 @@ impl Lessons {
             }
         };
         let bank = self.banks.resolve(lesson.bank.as_deref().or(implied.as_deref()))?;
-        if supersedes.is_some() && lesson.bank.is_none() && bank.is_public() {
+        if !supersedes.is_empty() && lesson.bank.is_none() && bank.is_public() {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
         let destination = self.destination(conversations, bank, &mut lesson, &when)?;
         let bank = destination.bank.clone();
         if destination.diversion.is_some() {
-            supersedes = None;
+            supersedes.clear();
         }
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
         self.add_review_tags(&mut lesson);
@@ -181,56 +171,49 @@ impl Lessons {
         Ok(destination.explain(self.conclude(taught, bank)?))
     }
 
-    /// The lesson that an author names as replaced, with its bank.
-    fn replaced(&self, prefix: Option<String>) -> Answer<Option<(LessonId, BankId)>> {
-        let Some(prefix) = prefix else { return Ok(None) };
-        let id = self.resolve(&prefix)?;
-        Ok(Some((id, self.banks.of_lesson(&id, None)?.id)))
+    /// The lessons that an author names as replaced. Each is replaced in the new lesson's `bank`, if that has it.
+    fn replaced(&self, prefixes: Option<&str>, bank: Option<&str>) -> Answer<Vec<Replaced>> {
+        let prefixes: Vec<&str> = prefixes.into_iter().flat_map(|all| all.splitn(MAX_REPLACED + 1, ',')).collect();
+        if prefixes.len() > MAX_REPLACED {
+            return Err(ApiError::bad_request(format!("one lesson supersedes at most {MAX_REPLACED}: do it in steps")));
+        }
+        let mut replaced = Vec::new();
+        for prefix in prefixes {
+            // Models copy an id with the brackets in which a block shows it.
+            let id = self.resolve(prefix.trim().trim_matches(['[', ']']))?;
+            let bank = self.banks.of_lesson(&id, bank).or_else(|_| self.banks.of_lesson(&id, None))?;
+            let old = Replaced { id, bank: bank.id };
+            if !replaced.contains(&old) {
+                replaced.push(old);
+            }
+        }
+        Ok(replaced)
     }
 
-    /// Lets a new rule retire those that it contradicts, and completes the response.
+    /// Completes the response with what keeps the lesson from agents, and with the lessons that it disagrees with.
     pub(super) fn conclude(&self, mut response: SupersedeResponse, bank: BankInfo) -> Answer<SupersedeResponse> {
-        let catalogue = &self.banks.catalogue;
-        let stored = response.taught.merged_into.as_ref().unwrap_or(&response.taught.id).parse().ok();
-        if let Some(lesson) = stored.map(|id| catalogue.lesson(&id)).transpose()?.flatten() {
-            response.retired_rules = self.enact(&bank.id, &lesson)?;
+        if let Some(lesson) = response.stored_id().map(|id| self.banks.catalogue.lesson(&id)).transpose()?.flatten() {
+            self.episodes.enact_taught(&bank.id, &lesson.id())?;
+            self.episodes.nominate(&bank.id, &lesson, &mut response);
             response.held = self.held(&lesson);
         }
         let warning = self.banks.engine.sharing_warning(&self.banks.catalogue, &bank);
         Ok(SupersedeResponse { bank: Some(bank.id.to_string()), bank_name: Some(bank.name), warning, ..response })
     }
 
-    /// Puts a stored lesson into effect. Returns the titles of the project's rules that this retires.
-    fn enact(&self, bank: &BankId, lesson: &Lesson) -> Answer<Vec<String>> {
-        let catalogue = &self.banks.catalogue;
-        let is_rule = lesson.tags.iter().any(|tag| tag == CORRECTION);
-        let mut rules = match lesson.tags.iter().find(|tag| tag.starts_with(PROJECT_PREFIX)) {
-            Some(project) if is_rule => catalogue.tagged_ids(&[project.as_str(), CORRECTION]),
-            _ => Vec::new(),
-        };
-        let is_given = |id: &LessonId| catalogue.assess(bank, id).is_some_and(|it| it.injectable(false));
-        rules.retain(is_given);
-        self.episodes.enact_taught(bank, &lesson.id())?;
-        let retired = rules.iter().filter(|id| !is_given(id)).filter_map(|id| catalogue.lesson(id).ok()?);
-        Ok(retired.map(|rule| redacted(&rule.title)).collect())
-    }
-
     /// Stores a lesson as it is given.
     pub fn commit(&self, bank: &BankInfo, request: api::TeachRequest) -> Answer<api::TeachResponse> {
-        self.ingest.check_may_write(&bank.id)?;
-        Ok(self.ingest.teach(&bank.id, request.draft(), evidence(PERSON, request.evidence))?)
+        self.commit_fields(bank, request.draft(), request.evidence)
     }
 
-    /// Withdraws a replaced lesson. If that is refused or leaves it in force, rates it as harmful.
-    fn retire(&self, id: &str, successor: &str) -> Answer<SupersedeEffect> {
-        match self.withdraw(supersede::withdrawal(id, successor).into()) {
-            Ok(it) if it.response.standing.state == LessonState::Withdrawn => Ok(SupersedeEffect::Withdrawn),
-            Err(error) if error.code != ErrorCode::Refused => Err(error),
-            _ => {
-                self.rate(api::RateRequest { id: id.into(), verdict: Verdict::Hurt, run: None }.into())?;
-                Ok(SupersedeEffect::RatedHurt)
-            }
-        }
+    pub(super) fn commit_fields(
+        &self,
+        bank: &BankInfo,
+        fields: LessonDraft,
+        given: Option<api::TeachEvidence>,
+    ) -> Answer<api::TeachResponse> {
+        self.ingest.check_may_write(&bank.id)?;
+        Ok(self.ingest.teach(&bank.id, fields, evidence(PERSON, given))?)
     }
 
     fn answer_episode(
@@ -242,19 +225,20 @@ impl Lessons {
         let mut episode = self.episodes.find(id)?;
         let bank = self.banks.all().into_iter().find(|bank| bank.id == episode.bank);
         let bank = bank.ok_or_else(|| unknown_episode(id))?;
-        let mut supersedes = self.replaced(request.supersedes)?;
+        let mut supersedes = self.replaced(request.supersedes.as_deref(), Some(&bank.id.to_string()))?;
         let tags = episode.projects.iter().take(2).cloned().collect();
         let mut answer = api::TeachRequest { bank: Some(bank.id.to_string()), tags, ..request.lesson.clone() };
         let destination = self.destination(conversations, bank, &mut answer, &request.when)?;
         if destination.diversion.is_some() {
             episode.bank = destination.bank.id;
             episode.revises = None;
-            supersedes = None;
+            supersedes.clear();
         }
         let api::TeachRequest { content, mut tags, .. } = request.lesson;
         tags.extend(answer.tags.into_iter().find(|tag| tag == PRIVATE_TAG));
         let authored = Authored { content: &content, author: AGENT, tags, when: &request.when, supersedes };
-        Ok(destination.explain(self.episodes.answer(episode, authored)?))
+        let response = self.conclude(self.episodes.answer(episode, authored)?, destination.bank.clone())?;
+        Ok(destination.explain(response))
     }
 
     /// Marks an agent's lesson that recent steps show to need a person's approval.

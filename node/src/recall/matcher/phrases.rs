@@ -2,14 +2,17 @@
 
 use std::cmp::Reverse;
 
+use folklore_protocol::LessonId;
 use folklore_store::sameness::identity;
 
-use crate::recall::{Candidate, Seen, Selector, triggers::Trigger};
+use crate::recall::{Candidate, Seen, Selector, folding::Wordings, triggers::Trigger};
 
 /// The lessons that phrases may bring with one hook event.
 const MAX_FIRED: usize = 3;
-/// The hits that are read from the store for one text, longest phrase first.
+/// The current lessons that are read from the store for one text, longest phrase first.
 const MAX_HITS: usize = 64;
+/// The hits among which those are looked for. The index also has replaced and removed lessons.
+const MAX_EXAMINED: usize = 1_024;
 
 /// Where a text comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -35,6 +38,24 @@ impl Selector<'_> {
         stopped.map(|hit| (hit.candidate, hit.phrase)).collect()
     }
 
+    /// The lessons with a phrase in `text` that are left out as further wordings, each with the latest wording.
+    pub fn folded_in(&self, text: &str, place: Place) -> Vec<(Candidate, LessonId)> {
+        let hits = self.triggered(text, place);
+        let mut folded = Vec::new();
+        for group in self.wordings_of(&hits) {
+            let latest = hits[group.latest()].candidate.lesson.id();
+            folded.extend(group.folded().iter().map(|at| (hits[*at].candidate.clone(), latest)));
+        }
+        folded
+    }
+
+    /// A longer phrase is the better evidence. For phrases of one length, the later lesson comes first.
+    fn wordings_of(&self, hits: &[Fired]) -> Vec<Wordings> {
+        let mut groups = self.wordings(&Vec::from_iter(hits.iter().map(|hit| &hit.candidate)));
+        groups.sort_by_key(|group| Reverse(group.all().iter().map(|at| hits[*at].phrase.len()).max()));
+        groups
+    }
+
     /// The lessons that have a phrase in `text`, whether or not the conversation has seen them.
     pub(in crate::recall) fn triggered(&self, text: &str, place: Place) -> Vec<Fired> {
         let mut hits = self.hits(text, place);
@@ -47,17 +68,17 @@ impl Selector<'_> {
     pub(in crate::recall) fn take_triggered(&mut self, text: &str, place: Place) -> bool {
         let hits = self.triggered(text, place);
         let is_answered = !hits.is_empty();
-        let places = self.latest_wordings(&Vec::from_iter(hits.iter().map(|hit| &hit.candidate.lesson)));
-        let latest = hits.into_iter().enumerate().filter(|(at, _)| places[*at] == *at);
+        let groups = self.wordings_of(&hits);
+        let further = groups.iter().flat_map(Wordings::further).copied();
         let limit = if self.audience.is_hook { MAX_FIRED } else { self.audience.matches };
-        for (_, Fired { candidate, phrase }) in latest {
+        for Fired { candidate, phrase } in groups.iter().map(Wordings::latest).chain(further).map(|at| &hits[at]) {
             if self.selection.phrases.len() >= limit {
                 break;
             }
             let was_given = self.audience.seen.get(&identity(&candidate.lesson)) == Some(&Seen::LongAgo);
             let id = candidate.lesson.id();
-            if !was_given && self.take(vec![candidate], 1) == 1 {
-                self.selection.phrases.insert(id, phrase);
+            if !was_given && self.take(vec![candidate.clone()], 1) == 1 {
+                self.selection.phrases.insert(id, phrase.clone());
             }
         }
         is_answered
@@ -73,14 +94,13 @@ impl Selector<'_> {
         }
         let mut triggers = self.library.triggers_in(text);
         triggers.retain(|trigger| self.is_own_project(trigger) && belongs(&trigger.phrase, place));
-        // A longer phrase is the better evidence. For the same phrase, the later lesson comes first.
-        triggers.reverse();
-        triggers.sort_by_key(|trigger| Reverse(trigger.phrase.len()));
+        // The index has the order of arrival, which differs between nodes.
+        triggers.sort_by_key(|trigger| (Reverse(trigger.phrase.len()), trigger.lesson));
         let fired = |trigger: &Trigger| {
             let candidate = self.load(&trigger.lesson).filter(|it| self.is_valid(&it.lesson))?;
             Some(Fired { candidate, phrase: trigger.phrase.to_string() })
         };
-        triggers.iter().take(MAX_HITS).filter_map(fired).collect()
+        triggers.iter().take(MAX_EXAMINED).filter_map(fired).take(MAX_HITS).collect()
     }
 
     fn is_own_project(&self, trigger: &Trigger) -> bool {

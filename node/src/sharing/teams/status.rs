@@ -23,6 +23,9 @@ pub(crate) fn describe(banks: &Banks, link: &Link, bank: &BankInfo) -> Answer<Ma
     let titles = recent.iter().rev().filter_map(|(_, lesson)| Some(redacted(&lesson.as_ref()?.title)));
     let is_following = report.following.is_some();
     let upgrades = Upgrades::of(banks, link, bank)?;
+    let mut warnings = Vec::from_iter(upgrades.warning);
+    warnings.extend(report.warnings.iter().map(ToString::to_string));
+    warnings.extend(banks.distrust_warning(bank));
     Ok(MailboxStatus {
         bank: bank.into(),
         public: bank.is_public(),
@@ -37,7 +40,7 @@ pub(crate) fn describe(banks: &Banks, link: &Link, bank: &BankInfo) -> Answer<Ma
         refused: report.refused,
         problem: report.problem,
         following: report.following,
-        warnings: upgrades.warning.into_iter().chain(report.warnings.iter().map(ToString::to_string)).collect(),
+        warnings,
         upgrades: upgrades.members,
         members: if bank.is_public() { Vec::new() } else { members(banks, bank, report.check_ins, is_following)? },
     })

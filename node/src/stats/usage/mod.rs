@@ -11,11 +11,12 @@ mod report;
 
 use std::{
     borrow::Borrow,
+    collections::BTreeMap,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use folklore_fixes::{Analysis, ErrorSignature};
@@ -41,6 +42,9 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// An idle daemon drops the counts of old days this often.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
+/// An agent that repeats a lesson within this time of getting it may only have read it there.
+const ECHO_WINDOW: Duration = Duration::from_secs(12 * 3600);
+const MAX_RECENTLY_GIVEN: usize = 16_384;
 const MAX_TAG_BYTES: usize = 64;
 const BYTES_PER_TOKEN: usize = 4;
 /// Only the end of a longer output is searched for an error.
@@ -49,6 +53,8 @@ const MAX_SCANNED_BYTES: usize = 64 * 1024;
 #[derive(Default)]
 pub(crate) struct Usage {
     ledger: Mutex<Ledger>,
+    /// When each lesson was last given, for as long as a repetition of it is an echo.
+    recently_given: Mutex<BTreeMap<String, Instant>>,
     unsaved: AtomicBool,
     /// Orders writes of the file.
     saving: Mutex<()>,
@@ -156,7 +162,23 @@ impl Usage {
         self.ledger.lock().given.get(&id.to_string())
     }
 
+    /// Whether this node has just given a lesson to one of its agents.
+    pub fn was_just_given(&self, id: &LessonId) -> bool {
+        self.recently_given.lock().get(&id.to_string()).is_some_and(|at| at.elapsed() < ECHO_WINDOW)
+    }
+
+    fn note_time_given(&self, id: &str) {
+        let mut given = self.recently_given.lock();
+        if given.len() >= MAX_RECENTLY_GIVEN {
+            let mut times: Vec<Instant> = given.values().copied().collect();
+            let (_, median, _) = times.select_nth_unstable(MAX_RECENTLY_GIVEN / 2);
+            given.retain(|_, at| *at > *median);
+        }
+        given.insert(id.to_owned(), Instant::now());
+    }
+
     fn gave(&self, bank: BankId, id: &str, bytes: usize) {
+        self.note_time_given(id);
         self.update(|ledger| ledger.given.add(id));
         self.add(bank, UsageCounts { given: 1, tokens: bytes.div_ceil(BYTES_PER_TOKEN) as u64, ..Default::default() });
     }

@@ -1,0 +1,233 @@
+//! Stores a lesson in place of others. `teach`, `edit`, the answer to an episode and a reflection all do it here.
+//!
+//! This is where the [`History`] of a bank is written. The new lesson is stored first, so an interruption loses neither.
+
+use folklore_fixes::tags::{FACT, FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags};
+use folklore_protocol::{BankId, Claim, History, Lesson, LessonDraft, LessonId, lesson::MAX_TAGS};
+use folklore_store::sameness::{Advice, Wording, text_hash};
+
+use super::{Episodes, project_lesson::audience};
+use crate::{
+    api::{
+        Answer, ApiError, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, short_id,
+        supersede,
+    },
+    recall::{folds_tag, triggers},
+};
+
+/// The lessons that one lesson can replace by name.
+pub(crate) const MAX_REPLACED: usize = 8;
+/// The earlier versions that a correction's tags name too. Nodes up to release 0.1.0 follow no chain of tags.
+const INHERITED_TAGS: usize = 2;
+/// The lessons that are compared with a replaced one.
+const MAX_COMPARED: usize = 32;
+
+/// A lesson that its successor's author names, in the bank where it is replaced.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Replaced {
+    pub id: LessonId,
+    pub bank: BankId,
+}
+
+/// The bank's other lessons that a replacement concerns.
+#[derive(Default)]
+struct Related {
+    /// Word-for-word copies of a replaced lesson, and this node's own copies of the new one. They are replaced too.
+    copies: Vec<Lesson>,
+    /// Lessons that seem to repeat the corrected advice in other words. They stay current, but are not injected.
+    lookalikes: Vec<Lesson>,
+}
+
+impl Episodes {
+    /// Has `commit` store `fields` in `bank`, and makes that lesson the successor of each of `old`. Safe to repeat.
+    pub fn replace(
+        &self,
+        bank: &BankId,
+        mut fields: LessonDraft,
+        old: &[Replaced],
+        commit: impl FnOnce(LessonDraft) -> Answer<TeachResponse>,
+    ) -> Answer<SupersedeResponse> {
+        if old.is_empty() {
+            return commit(fields).map(SupersedeResponse::of);
+        }
+        let catalogue = self.0.ingest.catalogue();
+        // Text of another bank must not reach this one's readers.
+        let mut old_texts = Vec::new();
+        for Replaced { id, .. } in old.iter().filter(|it| it.bank == *bank) {
+            old_texts.extend(catalogue.lesson(id)?);
+        }
+        fields.tags.retain(|tag| !is_history_tag(tag));
+        let related = self.related(bank, &fields, &old_texts);
+        for lesson in old_texts.iter().chain(&related.copies) {
+            triggers::inherit_phrases(&mut fields, lesson);
+        }
+        if let ([_], [only]) = (old, &old_texts[..])
+            && catalogue.teaches(bank, &only.id())
+            && has_text_of(&fields, only)
+        {
+            let mut response = SupersedeResponse::of(self.known_as(bank, only, &fields.content));
+            response.set_superseded(vec![SupersededLesson::unchanged(&only.id(), "the new lesson is the same")]);
+            return Ok(response);
+        }
+        let folded = self.add_history_tags(&mut fields, old, &old_texts, &related.lookalikes)?;
+
+        let mut response = SupersedeResponse::of(commit(fields)?);
+        let new = response.stored_id().ok_or_else(|| ApiError::failed("the stored lesson has no valid id"))?;
+        if !self.is_usable(&new, bank) {
+            let waits =
+                |it: &Replaced| SupersededLesson::unchanged(&it.id, "agents cannot be given the new lesson yet");
+            response.set_superseded(old.iter().map(waits).collect());
+            return Ok(response);
+        }
+        old_texts.iter().try_for_each(|lesson| self.claim_tagged_predecessors(bank, lesson))?;
+        let copies = related.copies.iter().map(|copy| Replaced { id: copy.id(), bank: *bank });
+        let copies = copies.filter(|copy| copy.id != new && !old.contains(copy));
+        let mut superseded = Vec::new();
+        for replaced in old.iter().copied().chain(copies) {
+            let failed = |error| supersede::not_retired(&replaced.id.to_string(), &new.to_string(), &error);
+            superseded.push(self.retire(replaced, new, bank).map_err(failed)?);
+        }
+        response.set_superseded(superseded);
+        response.folded = related.lookalikes.iter().take(folded).map(ClosestLesson::of).collect();
+        Ok(response)
+    }
+
+    /// Lets a correction that has just been approved replace the lessons that its author named.
+    pub fn replace_proposed(&self, id: &LessonId) -> Answer<()> {
+        let catalogue = self.0.ingest.catalogue();
+        let Some(lesson) = catalogue.lesson(id)? else { return Ok(()) };
+        let proposed = lesson.tags.iter().filter_map(|tag| catalogue.find(tag.strip_prefix(PROPOSES_PREFIX)?).ok());
+        for old in proposed {
+            for bank in catalogue.banks().into_iter().map(|bank| bank.id) {
+                if self.is_usable(id, &bank) && catalogue.standing(&old, Some(&bank)).is_some() {
+                    self.retire(Replaced { id: old, bank }, *id, &bank)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes `new`, a lesson of `new_bank`, the successor of `old`, as far as this node may.
+    pub(super) fn retire(&self, old: Replaced, new: LessonId, new_bank: &BankId) -> Answer<SupersededLesson> {
+        let ingest = &self.0.ingest;
+        let catalogue = ingest.catalogue();
+        let me = ingest.author();
+        let claim = Claim::replacement(old.id, new);
+        let standing = || catalogue.standing(&old.id, Some(&old.bank)).map(|(.., standing)| standing);
+        let is_own = standing().is_some_and(|it| it.authors == [me]);
+        let curates = catalogue.roster(&old.bank).is_some_and(|roster| roster.role(&me).curator);
+        // The readers of another bank would lose a member's lesson, and get nothing for it.
+        let may_claim =
+            (old.bank == *new_bank || is_own || curates) && catalogue.check_claim(&old.bank, &claim).is_ok();
+        if !may_claim {
+            let reason = "its bank keeps it, but this node's agents get the new lesson in its place";
+            return Ok(SupersededLesson::unchanged(&old.id, reason));
+        }
+        let own_claims = catalogue.claims(&old.bank, &old.id)?;
+        if own_claims.iter().rfind(|record| record.author() == me).is_none_or(|last| *last.claim() != claim) {
+            ingest.claim(&old.bank, vec![claim])?;
+        }
+        if standing().is_some_and(|it| !it.withdrawn) {
+            return Ok(SupersededLesson::unchanged(&old.id, "it is replaced once a curator endorses the new lesson"));
+        }
+        Ok(SupersededLesson::new(old.id.to_string(), SupersedeEffect::Withdrawn))
+    }
+
+    /// An earlier release may have left only a tag to say what `lesson` replaced. That stops counting when `lesson` is
+    /// withdrawn, so a claim takes over.
+    fn claim_tagged_predecessors(&self, bank: &BankId, lesson: &Lesson) -> Answer<()> {
+        let catalogue = self.0.ingest.catalogue();
+        let tagged = lesson.tags.iter().filter_map(|tag| catalogue.find(tag.strip_prefix(SUPERSEDES_PREFIX)?).ok());
+        for id in tagged.filter(|id| catalogue.standing(id, Some(bank)).is_some_and(|(.., it)| it.withdrawn)) {
+            if catalogue.claims(bank, &id)?.iter().all(|record| record.claim().successor().is_none()) {
+                self.retire(Replaced { id, bank: *bank }, lesson.id(), bank)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Names the replaced lessons in the new one's tags, and then as many `lookalikes` as fit. Returns their number.
+    fn add_history_tags(
+        &self,
+        fields: &mut LessonDraft,
+        old: &[Replaced],
+        old_texts: &[Lesson],
+        lookalikes: &[Lesson],
+    ) -> Answer<usize> {
+        fields.tags.sort();
+        fields.tags.dedup();
+        let room = MAX_TAGS.saturating_sub(fields.tags.len());
+        if room < old.len() {
+            return Err(ApiError::bad_request(format!(
+                "a lesson has at most {MAX_TAGS} tags, and needs one for each lesson that it replaces: give fewer of either"
+            )));
+        }
+        // A lesson that waits for a person must not displace another.
+        if Lesson::new(fields.clone()).is_ok_and(|lesson| self.0.approvals.holds(&lesson).is_some()) {
+            fields.tags.extend(old.iter().map(|it| format!("{PROPOSES_PREFIX}{}", short_id(&it.id.to_string()))));
+            return Ok(0);
+        }
+        let old_tags = || old_texts.iter().flat_map(|lesson| &lesson.tags);
+        let mut tags: Vec<String> = old.iter().map(|it| History::tag(&it.id)).collect();
+        tags.extend(old_tags().filter(|tag| History::is_tag(tag)).take(INHERITED_TAGS).cloned());
+        let folded = lookalikes.len().min(room.saturating_sub(tags.len()));
+        tags.extend(lookalikes.iter().map(|lesson| folds_tag(&lesson.id())));
+        tags.extend(old_tags().filter(|tag| tag.starts_with(FOLDS_PREFIX)).cloned());
+        fields.tags.extend(tags.into_iter().take(room));
+        Ok(folded)
+    }
+
+    fn related(&self, bank: &BankId, new: &LessonDraft, old_texts: &[Lesson]) -> Related {
+        let me = self.0.ingest.author();
+        let similar = |lesson: &LessonDraft| {
+            let projects: Vec<String> = lesson.tags.projects().cloned().collect();
+            let text = format!("{}\n{}", lesson.content, lesson.applies_when);
+            let mut found =
+                self.selector(audience(*bank, &projects)).closest(&text, &Wording::of(lesson), MAX_COMPARED);
+            found.retain(|it| it.bank == *bank && !old_texts.contains(&it.lesson));
+            found.retain(|it| it.lesson.tags.has_project() == lesson.tags.has_project());
+            found
+        };
+        let mut related = Related::default();
+        let new_wording = Wording::of(new);
+        for old in old_texts {
+            let old_wording = Wording::of(old);
+            for lesson in similar(old).into_iter().map(|it| it.lesson) {
+                if related.copies.contains(&lesson) || related.lookalikes.contains(&lesson) {
+                    continue;
+                }
+                let may_be_folded = lesson.tags.has(FACT) && Advice::of(&lesson) != Advice::of(new);
+                if is_copy(&lesson, old) {
+                    related.copies.push(lesson);
+                } else if may_be_folded && Wording::of(&lesson).repeats_corrected(&old_wording, &new_wording) {
+                    related.lookalikes.push(lesson);
+                }
+            }
+        }
+        // An author often learns of the lessons to replace from the reply to this very text.
+        for own in similar(new).into_iter().filter(|it| it.standing.authors == [me] && is_copy(&it.lesson, new)) {
+            if !related.copies.contains(&own.lesson) && !own.lesson.tags.iter().any(|tag| History::is_tag(tag)) {
+                related.copies.push(own.lesson);
+            }
+        }
+        related
+    }
+}
+
+fn is_history_tag(tag: &str) -> bool {
+    [SUPERSEDES_PREFIX, PROPOSES_PREFIX, FOLDS_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
+}
+
+/// Whether `lesson` gives the advice of `original`, in the same role, and for no error of its own.
+fn is_copy(lesson: &LessonDraft, original: &LessonDraft) -> bool {
+    Advice::of(lesson) == Advice::of(original)
+        && lesson.tags.is_users_word() == original.tags.is_users_word()
+        && lesson.tags.errors().all(|error| original.tags.has(error))
+}
+
+/// Whether `fields`, which have no history tags, differ from `lesson` in nothing but those tags and their layout.
+fn has_text_of(fields: &LessonDraft, lesson: &Lesson) -> bool {
+    let mut known = lesson.fields().clone();
+    known.tags.retain(|tag| !is_history_tag(tag));
+    Lesson::new(fields.clone()).is_ok_and(|new| text_hash(&new) == text_hash(&known))
+}

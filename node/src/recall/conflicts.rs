@@ -1,0 +1,110 @@
+//! Lessons that disagree: an agent gets them together, each marked with its author and date.
+//!
+//! [Rivals](folklore_protocol::History) correct the same lesson, so their conflict is a fact of the bank. Other lessons
+//! only read like opposites. They are marked too, and a model or a person decides.
+
+use folklore_protocol::{BankId, History, Lesson, LessonId, Voice};
+use folklore_store::sameness::Profile;
+
+use super::{Candidate, Library, Selector, redacted};
+use crate::{
+    api::{Rival, TimeMs, short_id},
+    banks::views::to_author,
+};
+
+/// The rivals that come with one lesson.
+const MAX_RIVALS: usize = 4;
+/// The end of a node id that stands for an author without a name.
+const NODE_CHARS: usize = 8;
+
+impl Library {
+    /// Who taught a lesson and when, as in `ann, 2026-03-14`. It reads the same on every node.
+    pub fn byline(&self, bank: &BankId, id: &LessonId) -> Option<String> {
+        let record = self.catalogue.teaching(id, Some(bank))?;
+        let roster = self.catalogue.roster(bank)?;
+        let author = to_author(&roster, &record.author(), &self.me);
+        let name = match author.name {
+            Some(name) => name,
+            None if roster.role(&record.author()).voice == Voice::Owner => "the bank's owner".to_owned(),
+            None => format!("node …{}", &author.node[author.node.len().saturating_sub(NODE_CHARS)..]),
+        };
+        Some(format!("{name}, {:.10}", TimeMs(record.fields().at_ms).to_string()))
+    }
+}
+
+impl Selector<'_> {
+    /// The rivals of a lesson that the audience may be given, apart from those with its own advice.
+    pub fn rivals(&self, Candidate { lesson, bank, .. }: &Candidate) -> Vec<Candidate> {
+        let mut rivals: Vec<Candidate> = Vec::new();
+        for rival in self.library.catalogue.rivals(bank, &lesson.id()).iter().filter_map(|id| self.load(id)) {
+            let known = rivals.iter().map(|it| &it.lesson).chain([lesson]);
+            let is_repeat = known.into_iter().any(|it| has_same_advice(it, &rival.lesson));
+            if !is_repeat && self.applies(&rival.lesson) && !self.is_held(&rival.lesson) {
+                rivals.push(rival);
+            }
+            if rivals.len() == MAX_RIVALS {
+                break;
+            }
+        }
+        rivals
+    }
+
+    /// The [rivals](Self::rivals) of a stored lesson, for a caller that formats them itself.
+    pub fn describe_rivals(&self, id: &LessonId) -> Vec<Rival> {
+        let describe = |Candidate { lesson, bank, .. }: Candidate| Rival {
+            id: lesson.id().to_string(),
+            by: self.library.byline(&bank, &lesson.id()).unwrap_or_default(),
+            content: redacted(&lesson).content,
+        };
+        self.load(id).map(|it| self.rivals(&it)).unwrap_or_default().into_iter().map(describe).collect()
+    }
+
+    /// Gives each selected lesson that disagrees with another a note that says so.
+    pub(super) fn mark_conflicts(&mut self) {
+        let selected = &self.selection.injected;
+        let mut notes = Vec::new();
+        for candidate in selected {
+            let others = || selected.iter().filter(|other| other.lesson != candidate.lesson);
+            let recorded = self.library.catalogue.rivals(&candidate.bank, &candidate.lesson.id());
+            // A query-only member has no history, but the tags of the lessons that it was sent.
+            let is_rival = |other: &&Candidate| {
+                let (one, two) = (&candidate.lesson, &other.lesson);
+                (recorded.contains(&two.id()) || share_predecessor(one, two)) && !has_same_advice(one, two)
+            };
+            let rivals: Vec<&Candidate> = others().filter(is_rival).collect();
+            let profile = Profile::of(&candidate.lesson);
+            let note = if !rivals.is_empty() {
+                format!(
+                    "CONFLICT with {}: check which holds, then teach it so that it supersedes each.",
+                    labels(&rivals)
+                )
+            } else if let Some(other) = others().find(|other| profile.may_contradict(&Profile::of(&other.lesson))) {
+                let order = match (self.is_later(candidate, other), self.is_later(other, candidate)) {
+                    (true, _) => ", which the same author wrote earlier",
+                    (_, true) => ", which the same author wrote later",
+                    _ => "",
+                };
+                format!("May conflict with {}{order}.", labels(&[other]))
+            } else {
+                continue;
+            };
+            let byline = self.library.byline(&candidate.bank, &candidate.lesson.id());
+            let byline = byline.map(|byline| format!(" This one is by {byline}:")).unwrap_or_default();
+            notes.push((candidate.lesson.id(), note + &byline));
+        }
+        self.selection.conflicts.extend(notes);
+    }
+}
+
+pub(super) fn has_same_advice(one: &Lesson, other: &Lesson) -> bool {
+    Profile::of(one).advice() == Profile::of(other).advice()
+}
+
+fn share_predecessor(one: &Lesson, other: &Lesson) -> bool {
+    one.tags.iter().any(|tag| History::is_tag(tag) && other.tags.contains(tag))
+}
+
+fn labels(lessons: &[&Candidate]) -> String {
+    let label = |it: &&Candidate| format!("[{}]", short_id(&it.lesson.id().to_string()));
+    lessons.iter().map(label).collect::<Vec<_>>().join(" ")
+}

@@ -1,0 +1,6 @@
+//! Corrections and conflicts, on members that exchange records only when a test says so.
+
+mod conflicts;
+mod corrections;
+mod member;
+mod property;
