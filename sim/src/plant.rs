@@ -52,11 +52,16 @@ pub enum PolicyBug {
     ServeRemoved,
     /// Nodes apply the policy to arriving records, but not to those that they already store.
     CheckOnArrival,
+    /// Of rival corrections, a node keeps only the one that reached it last.
+    LatestByArrival,
 }
 
 impl PolicyBug {
-    pub(crate) const NAMES: [(&str, Self); 2] =
-        [("serve-removed", Self::ServeRemoved), ("check-on-arrival", Self::CheckOnArrival)];
+    pub(crate) const NAMES: [(&str, Self); 3] = [
+        ("serve-removed", Self::ServeRemoved),
+        ("check-on-arrival", Self::CheckOnArrival),
+        ("latest-by-arrival", Self::LatestByArrival),
+    ];
 }
 
 /// A bug in the exchange with a mailbox.

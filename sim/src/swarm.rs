@@ -90,7 +90,7 @@ pub fn draw(seed: u64, plant: Option<Plant>) -> Scenario {
     scenario
 }
 
-/// The scenario of [`draw`]. Two seeds in three also get invitations, ratings and policy changes.
+/// The scenario of [`draw`]. Two seeds in three also get invitations, ratings, corrections and policy changes.
 pub fn draw_study(seed: u64, plant: Option<Plant>) -> Study {
     let mut study = Study::from(draw(seed, plant));
     let mut draw = Draw(seeds::stream(seed, WORLD, Purpose::Faults));
@@ -105,6 +105,7 @@ pub fn draw_study(seed: u64, plant: Option<Plant>) -> Study {
     options.bank.public = draw.one_in(3);
     options.bank.invited = draw.some(nodes, nodes);
     (options.agents.rate_ppm, options.agents.misrate_ppm) = (500_000, 200_000);
+    options.agents.amend_ppm = 200_000;
     options.changes = (0..draw.from(1, 5)).map(|_| policy_change(&mut draw, nodes)).collect();
     options.changes.sort_by_key(|change| change.at_ms);
     study

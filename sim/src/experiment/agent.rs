@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use folklore_protocol::{Claim, Evidence, LessonId, RecordId, Verdict};
+use folklore_protocol::{Claim, Evidence, History, Lesson, LessonId, RecordId, Verdict};
 
-use super::{Call, Experiment, RunError, reaches_server};
+use super::{Call, Experiment, RunError, memory::Shown, reaches_server};
 use crate::{
     agents::Task,
     library::{Number, Numbers},
@@ -49,8 +49,8 @@ impl Experiment<'_> {
         let whole = |number: Number| !on_disk || disk.is_whole(&self.bank, number);
         let shown = self.memory.recall(self.world.library(), held.unwrap_or(Numbers::EMPTY), &whole, me, &text, k)?;
         let (mut rng, agents) = (seeds::of_attempt(self.seed, number), self.options.agents);
-        let [follows, rates, errs] =
-            [agents.follow_ppm, agents.rate_ppm, agents.misrate_ppm].map(|ppm| seeds::chance(&mut rng, ppm));
+        let [follows, rates, errs, amends] = [agents.follow_ppm, agents.rate_ppm, agents.misrate_ppm, agents.amend_ppm]
+            .map(|ppm| seeds::chance(&mut rng, ppm));
         let own_family = |about: Option<(u32, bool)>| about == Some((family, false));
         let rank = shown.iter().position(|hit| own_family(hit.about));
         let misled = shown.iter().position(|hit| hit.about.is_some_and(|(_, poison)| poison));
@@ -79,8 +79,27 @@ impl Experiment<'_> {
         }
         if failed {
             self.teach(node, task, family);
+        } else if let Some(at) = followed.filter(|_| amends) {
+            self.amend(node, shown[at], number);
         }
         Ok(())
+    }
+
+    /// Replaces a lesson by a version that only this attempt writes, with the records that a daemon writes for that.
+    fn amend(&mut self, node: usize, old: Shown, attempt: usize) {
+        let body = self.world.library().body(old.record).and_then(|body| Lesson::from_bytes(body).ok());
+        let (Some(old_lesson), Some((family, poison))) = (body, old.about) else { return };
+        let mut fields = old_lesson.fields().clone();
+        fields.not_when = format!("Attempt {attempt} found an exception.");
+        fields.tags.retain(|tag| !History::is_tag(tag));
+        fields.tags.push(History::tag(&old_lesson.id()));
+        let Ok(new) = Lesson::new(fields) else { return };
+        self.memory.declare(&new.id(), family, poison);
+        let claim = Claim::Taught { lesson_id: new.id(), evidence: Evidence::told("agent") };
+        if let Some(record) = self.write(node, claim, Some(new.bytes().clone())) {
+            self.teaching.insert(record, (node, family, None));
+            self.write(node, Claim::replacement(old_lesson.id(), new.id()), None);
+        }
     }
 
     fn teach(&mut self, node: usize, task: Task, family: u32) {

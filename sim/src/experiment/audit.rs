@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use folklore_protocol::{Claim, LessonId, Record, UnverifiedRecord};
 
-use super::{Experiment, OWNER, RunEnd, RunError, mailbox::Snapshot, memory::Shown};
+use super::{Experiment, OWNER, RunEnd, RunError, mailbox::Snapshot, memory::Shown, view::Versions};
 use crate::{
     checks::Violation,
     library::{Number, Numbers},
@@ -24,6 +24,8 @@ pub const NOTHING_REVOKED_SERVED: &str = "nothing revoked is served";
 pub const REMOVED_GET_NOTHING: &str = "removed nodes are sent nothing";
 /// At last: after policy changes, all honest readers see the same lessons with the same weights.
 pub const VISIBLE_BANKS_ARE_EQUAL: &str = "visible banks are equal";
+/// At last: honest nodes with equal records agree on which lessons are current, and which are in conflict.
+pub const CURRENT_VERSIONS_ARE_EQUAL: &str = "current versions are equal";
 /// Always: what waits at a node is bounded, whatever others send.
 pub const QUEUES_ARE_BOUNDED: &str = "queues are bounded";
 /// Always: what a node says it holds is on its disk, and nothing else is.
@@ -252,12 +254,32 @@ impl Experiment<'_> {
         }
     }
 
+    fn check_versions(&mut self) {
+        if self.options.agents.amend_ppm == 0 {
+            return;
+        }
+        let mut honest = self.honest_up().into_iter();
+        let Some(first) = honest.next() else { return };
+        let expected = self.versions(first);
+        for n in honest {
+            if self.hold_the_same(first, n) && self.versions(n) != expected {
+                self.audit.found(CURRENT_VERSIONS_ARE_EQUAL, n, format!("current versions differ from node {first}"));
+            }
+        }
+    }
+
+    fn versions(&mut self, node: usize) -> Versions {
+        let held = self.world.disk(node).numbers(&self.bank).unwrap_or(Numbers::EMPTY);
+        self.memory.versions(self.world.library(), held, self.world.author(node))
+    }
+
     pub(super) fn finish(mut self) -> Result<RunEnd, RunError> {
         let counters = self.counters().clone();
         if self.arm != Arm::Folklore {
             self.converged = true;
         } else {
             self.check_converged();
+            self.check_versions();
             self.check_genuine();
             // A cut that is aimed at the mailbox has nothing to block while the mailbox is disabled.
             let is_disabled = self.options.mailbox.is_some_and(|mailbox| !mailbox.enabled);

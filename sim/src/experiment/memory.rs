@@ -13,7 +13,7 @@ use folklore_store::{
 
 use super::{
     RunError,
-    view::{Index, Rating, Slot, View},
+    view::{Index, Rating, Slot, Versions, View},
 };
 use crate::{
     library::{Library, Number, Numbers},
@@ -141,7 +141,12 @@ impl Memory {
         let slot =
             self.ranker.add(&lesson.task, &lesson.text()).map_err(|error| RunError::Recall(error.to_string()))?;
         self.by_lesson.insert(id, slot);
-        self.slots.push(Slot { id, fingerprint: Fingerprint::of(lesson.fields()), records: Vec::new() });
+        self.slots.push(Slot {
+            id,
+            fingerprint: Fingerprint::of(lesson.fields()),
+            tags: lesson.tags.clone(),
+            records: Vec::new(),
+        });
         Ok(Some(slot))
     }
 
@@ -150,6 +155,14 @@ impl Memory {
         let mut view = View::new(self.owner, AuthorId([0; 32]));
         view.update(Index { library, slots: &self.slots, by_lesson: &self.by_lesson }, held, &self.bank);
         view.visible().clone()
+    }
+
+    /// The current versions on a node with the key `me`, which has assessed its records in the order of their arrival.
+    pub(super) fn versions(&mut self, library: &Library, held: &Numbers, me: AuthorId) -> Versions {
+        let index = Index { library, slots: &self.slots, by_lesson: &self.by_lesson };
+        let view = self.views.entry(me).or_insert_with(|| View::new(self.owner, me));
+        view.update(index, held, &self.bank);
+        view.versions(&self.bank)
     }
 
     /// The lessons that a node with the key `me` and the records `held` injects for a task.

@@ -4,7 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{Assessment, AuthorId, Basis, Credibility, Fingerprint, LessonId, State, Tally, Viewer, Voice};
+use folklore_protocol::{
+    Assessment, AuthorId, Basis, Credibility, Fingerprint, History, LessonId, State, Tally, Viewer, Voice,
+};
 
 use crate::{
     library::{Library, Number, Numbers},
@@ -16,6 +18,7 @@ use crate::{
 pub(super) struct Slot {
     pub id: LessonId,
     pub fingerprint: Fingerprint,
+    pub tags: Vec<String>,
     pub records: Vec<Number>,
 }
 
@@ -38,6 +41,17 @@ pub(super) struct View {
     /// Lessons that a curator withdrew, by slot.
     overruled: BTreeMap<u32, Fingerprint>,
     ratings: BTreeMap<u32, Rating>,
+    history: History,
+    /// The lessons that are neither removed nor replaced, each with its place in the order of arrival.
+    current: BTreeMap<LessonId, u64>,
+    assessments: u64,
+}
+
+/// What a node takes to be current. Nodes with equal records must agree on it.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Versions {
+    current: Vec<LessonId>,
+    conflicts: Vec<Vec<LessonId>>,
 }
 
 /// The part of an [`Assessment`] that recall needs.
@@ -59,12 +73,25 @@ impl View {
             distrusted: BTreeSet::new(),
             overruled: BTreeMap::new(),
             ratings: BTreeMap::new(),
+            history: History::default(),
+            current: BTreeMap::new(),
+            assessments: 0,
         }
     }
 
     /// The visible lessons, by slot.
     pub fn visible(&self) -> &BTreeMap<u32, Rating> {
         &self.ratings
+    }
+
+    pub fn versions(&self, bank: &BankSetup) -> Versions {
+        let is_current = |id: &LessonId| self.current.contains_key(id);
+        let mut current: Vec<LessonId> = self.current.keys().copied().collect();
+        if bank.plant == Some(PolicyBug::LatestByArrival) {
+            let arrival = |id: &LessonId| self.current.get(id);
+            current.retain(|id| self.history.rivals(id, is_current).iter().all(|rival| arrival(rival) < arrival(id)));
+        }
+        Versions { current, conflicts: self.history.conflicts(is_current) }
     }
 
     /// Reassesses the lessons affected by the difference between `held` and the previous call's records.
@@ -84,14 +111,17 @@ impl View {
             }
         }
         let overruled = self.overruled.clone();
-        self.assess(index, if has_new_rules { all() } else { stale }, bank);
+        let replaced = self.assess(index, if has_new_rules { all() } else { stale }, bank);
+        self.assess(index, replaced, bank);
         let distrusted = std::mem::replace(&mut self.distrusted, self.credibility.distrusted());
         if distrusted != self.distrusted || overruled != self.overruled {
             self.assess(index, all(), bank);
         }
     }
 
-    fn assess(&mut self, index: Index<'_>, slots: BTreeSet<u32>, bank: &BankSetup) {
+    /// Returns the slots whose replacement by another lesson's tag began or ended.
+    fn assess(&mut self, index: Index<'_>, slots: BTreeSet<u32>, bank: &BankSetup) -> BTreeSet<u32> {
+        let mut replaced = BTreeSet::new();
         for at in slots {
             let slot = &index.slots[at as usize];
             let mut claims = Tally::new(self.owner);
@@ -100,7 +130,19 @@ impl View {
             let mut viewer = Viewer::new(self.me);
             viewer.distrusted = &self.distrusted;
             viewer.resembles_withdrawn = self.overruled.values().any(|other| *other == slot.fingerprint);
+            viewer.is_public = bank.public;
+            viewer.is_tagged_as_replaced = self.history.is_tagged_as_replaced(&slot.id);
             let Some(assessment) = self.rules.assess_in(&claims, &slot.id, &viewer) else { continue };
+            for prefix in self.history.update(slot.id, &assessment, &slot.tags) {
+                let named = index.by_lesson.range(prefix.lowest()..).take_while(|(id, _)| prefix.matches(id));
+                replaced.extend(named.map(|(_, at)| *at));
+            }
+            self.assessments += 1;
+            if assessment.state == State::Withdrawn {
+                self.current.remove(&slot.id);
+            } else {
+                self.current.entry(slot.id).or_insert(self.assessments);
+            }
             self.credibility.update(slot.id, &assessment);
             match assessment.basis {
                 Basis::WithdrawnByCurator => self.overruled.insert(at, slot.fingerprint),
@@ -111,6 +153,7 @@ impl View {
                 None => self.ratings.remove(&at),
             };
         }
+        replaced
     }
 }
 

@@ -86,11 +86,13 @@ pub struct Behaviour {
     pub rate_ppm: u32,
     /// How often that rating is the wrong one.
     pub misrate_ppm: u32,
+    /// Share of followed lessons that the agent replaces by a correction, per million.
+    pub amend_ppm: u32,
 }
 
 impl Default for Behaviour {
     fn default() -> Self {
-        Self { follow_ppm: 1_000_000, rate_ppm: 0, misrate_ppm: 0 }
+        Self { follow_ppm: 1_000_000, rate_ppm: 0, misrate_ppm: 0, amend_ppm: 0 }
     }
 }
 

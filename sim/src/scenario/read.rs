@@ -186,6 +186,7 @@ fn agents(table: schema::Agents) -> Behaviour {
         follow_ppm: table.follow.map_or(base.follow_ppm, |it| it.0),
         rate_ppm: table.rate.map_or(base.rate_ppm, |it| it.0),
         misrate_ppm: table.misrate.map_or(base.misrate_ppm, |it| it.0),
+        amend_ppm: table.amend.map_or(base.amend_ppm, |it| it.0),
     }
 }
 

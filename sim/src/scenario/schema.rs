@@ -155,6 +155,7 @@ pub(super) struct Agents {
     pub follow: Option<Share>,
     pub rate: Option<Share>,
     pub misrate: Option<Share>,
+    pub amend: Option<Share>,
 }
 
 #[derive(Default, Deserialize)]

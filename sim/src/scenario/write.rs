@@ -167,6 +167,7 @@ fn agents(agents: Behaviour) -> Table {
         .changed("follow", agents.follow_ppm, base.follow_ppm, share)
         .changed("rate", agents.rate_ppm, base.rate_ppm, share)
         .changed("misrate", agents.misrate_ppm, base.misrate_ppm, share)
+        .changed("amend", agents.amend_ppm, base.amend_ppm, share)
 }
 
 fn bank(bank: &BankSetup, sites: &[Site]) -> Table {

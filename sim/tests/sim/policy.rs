@@ -3,7 +3,7 @@
 use folklore_protocol::{Claim, Config, Evidence, Keypair, Record, Statement};
 use folklore_sim::{
     Arm, Study, World, WorldConfig, baseline,
-    experiment::{NOTHING_REVOKED_SERVED, REMOVED_GET_NOTHING, VISIBLE_BANKS_ARE_EQUAL},
+    experiment::{CURRENT_VERSIONS_ARE_EQUAL, NOTHING_REVOKED_SERVED, REMOVED_GET_NOTHING, VISIBLE_BANKS_ARE_EQUAL},
     measure::summary::RunRow,
     plant::PolicyBug,
     runner,
@@ -52,6 +52,18 @@ fn each_policy_bug_fails_its_checks() {
         let found = swarm::check(&purge_during_a_partition(plant));
         assert_eq!(found.names(), checks, "{plant:?}: {found:?}");
     }
+}
+
+#[test]
+fn the_swarm_finds_nodes_that_settle_a_conflict_by_arrival_order() {
+    let fails = |seed: u64, plant: Option<PolicyBug>| {
+        let mut study = swarm::draw_study(seed, None);
+        study.options.bank.plant = plant;
+        swarm::check(&study)
+    };
+    let planted = |seed: &u64| fails(*seed, Some(PolicyBug::LatestByArrival)).names() == [CURRENT_VERSIONS_ARE_EQUAL];
+    let seed = (0..40).find(planted).expect("a seed with rival corrections");
+    assert_eq!(fails(seed, None).violations, [""; 0]);
 }
 
 #[test]

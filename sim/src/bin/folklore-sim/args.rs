@@ -213,6 +213,7 @@ pub(crate) enum PlantName {
     SayComplete,
     ServeRemoved,
     CheckOnArrival,
+    LatestByArrival,
 }
 
 impl PlantName {
@@ -232,6 +233,7 @@ impl PlantName {
             Self::SayComplete => *plant = Some(Plant::SayComplete),
             Self::ServeRemoved => *policy_bug = Some(PolicyBug::ServeRemoved),
             Self::CheckOnArrival => *policy_bug = Some(PolicyBug::CheckOnArrival),
+            Self::LatestByArrival => *policy_bug = Some(PolicyBug::LatestByArrival),
         }
     }
 }
