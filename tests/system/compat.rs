@@ -1,6 +1,7 @@
 //! Checks this build against fixtures recorded with a release. Additions pass; removals and changed types fail.
 
 mod clients;
+mod owners;
 mod schemas;
 mod stored;
 mod team;
@@ -19,9 +20,11 @@ use serde_json::{Value, json};
 const HOOKS_RELEASE: &str = "e15f5ba";
 /// The first release that has teams, episodes, pins and compressed homes.
 const TEAM_RELEASE: &str = "624cd1d";
+/// The first release that has phrases, further owners and receipts.
+const OWNERS_RELEASE: &str = "054bd1e";
 const FIRST_RELEASE: &str = "7ebee13";
-const RELEASES: [&str; 3] = [FIRST_RELEASE, HOOKS_RELEASE, TEAM_RELEASE];
-const RELEASES_WITH_HOOKS: [&str; 2] = [HOOKS_RELEASE, TEAM_RELEASE];
+const RELEASES: [&str; 4] = [FIRST_RELEASE, HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE];
+const RELEASES_WITH_HOOKS: [&str; 3] = [HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE];
 
 fn fixtures() -> PathBuf {
     workspace().join("tests/fixtures/compat")

@@ -29,14 +29,19 @@ fn git_environment(host: &Path) -> Vec<(OsString, OsString)> {
 
 /// The running owner, and what the release answered about it.
 fn released_team() -> (Node, Value) {
-    let mut owner = Node::unmade("owner");
-    unpack(TEAM_RELEASE, "team.tar.gz", owner.scratch());
-    let path = owner.data().join("mailboxes.json");
-    let settings = fs::read_to_string(&path).unwrap().replace("$root$", owner.scratch().to_str().unwrap());
+    (released_member(TEAM_RELEASE, "team.tar.gz", "owner"), recorded(TEAM_RELEASE, "team.jsonl").remove(0))
+}
+
+/// Starts the home `name` of a team's archive.
+pub(super) fn released_member(release: &str, archive: &str, name: &str) -> Node {
+    let mut node = Node::unmade(name);
+    unpack(release, archive, node.scratch());
+    let path = node.data().join("mailboxes.json");
+    let settings = fs::read_to_string(&path).unwrap().replace("$root$", node.scratch().to_str().unwrap());
     fs::write(path, settings).unwrap();
-    owner.env = git_environment(&owner.scratch().join("host"));
-    owner.up();
-    (owner, recorded(TEAM_RELEASE, "team.jsonl").remove(0))
+    node.env = git_environment(&node.scratch().join("host"));
+    node.up();
+    node
 }
 
 #[track_caller]
@@ -47,7 +52,7 @@ fn in_checkout(node: &Node, args: &[&str]) -> Value {
     finish(command, None).ok().json()
 }
 
-fn briefing(node: &Node) -> String {
+pub(super) fn briefing(node: &Node) -> String {
     Conversation::new(node, CHECKOUT).prompt("Hello").context().to_owned()
 }
 
