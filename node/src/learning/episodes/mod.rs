@@ -39,7 +39,7 @@ pub(crate) use self::{
     draft::{add_expiry, title},
     project_lesson::ProjectLesson,
     record::{Episode, State},
-    replacement::{MAX_REPLACED, Replaced},
+    replacement::{MAX_REPLACED, Replaced, is_history_tag},
     watch::Watch,
 };
 use super::ingest::Ingest;

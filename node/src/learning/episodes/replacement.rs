@@ -56,7 +56,6 @@ impl Episodes {
         for Replaced { id, .. } in old.iter().filter(|it| it.bank == *bank) {
             old_texts.extend(catalogue.lesson(id)?);
         }
-        fields.tags.retain(|tag| !is_history_tag(tag));
         let related = self.related(bank, &fields, &old_texts);
         for lesson in old_texts.iter().chain(&related.copies) {
             triggers::inherit_phrases(&mut fields, lesson);
@@ -156,6 +155,7 @@ impl Episodes {
     ) -> Answer<usize> {
         fields.tags.sort();
         fields.tags.dedup();
+        fields.tags.retain(|tag| old.iter().all(|it| *tag != History::tag(&it.id)));
         let room = MAX_TAGS.saturating_sub(fields.tags.len());
         if room < old.len() {
             return Err(ApiError::bad_request(format!(
@@ -214,7 +214,8 @@ impl Episodes {
     }
 }
 
-fn is_history_tag(tag: &str) -> bool {
+/// Whether a tag is one that [`Episodes::replace`] adds.
+pub(crate) fn is_history_tag(tag: &str) -> bool {
     [SUPERSEDES_PREFIX, PROPOSES_PREFIX, FOLDS_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
 }
 
@@ -225,9 +226,12 @@ fn is_copy(lesson: &LessonDraft, original: &LessonDraft) -> bool {
         && lesson.tags.errors().all(|error| original.tags.has(error))
 }
 
-/// Whether `fields`, which have no history tags, differ from `lesson` in nothing but those tags and their layout.
+/// Whether `fields` differ from `lesson` in nothing but their history tags and their layout.
 fn has_text_of(fields: &LessonDraft, lesson: &Lesson) -> bool {
-    let mut known = lesson.fields().clone();
-    known.tags.retain(|tag| !is_history_tag(tag));
-    Lesson::new(fields.clone()).is_ok_and(|new| text_hash(&new) == text_hash(&known))
+    let hash = |fields: &LessonDraft| {
+        let mut fields = fields.clone();
+        fields.tags.retain(|tag| !is_history_tag(tag));
+        Lesson::new(fields).ok().map(|lesson| text_hash(&lesson))
+    };
+    hash(fields) == hash(lesson)
 }

@@ -298,6 +298,7 @@ fn reworded(old: &Lesson, request: &api::EditLessonRequest) -> LessonDraft {
     };
     let is_needed = |need: &str| content.contains(need.trim_start_matches("script:"));
     tags.retain(|tag| !tag.starts_with(FIX_PREFIX) && tag.strip_prefix(NEEDS_PREFIX).is_none_or(is_needed));
+    tags.retain(|tag| !episodes::is_history_tag(tag));
     LessonDraft {
         kind,
         title: request.title.clone().unwrap_or_else(|| episodes::title(&content)),
