@@ -1,14 +1,17 @@
 //! The user's own coding agent as a chat model: one headless run without tools for each prompt.
 //!
-//! The client brings its own login, so Folklore needs no key. `launch` has each client's command line, `process` runs
-//! it, and `output` reads what it printed. Prompts are redacted here, immediately before they are sent.
+//! The client brings its own login, so Folklore needs no key. `launch` has each client's command line and
+//! `environment` its variables, `process` runs it, and `output` reads what it printed. Prompts are redacted here,
+//! immediately before they are sent.
 
+mod environment;
 mod launch;
 mod output;
 mod process;
 
 use std::{fs, io, path::PathBuf, time::Duration};
 
+use self::environment::{Exceptions, Variables};
 use super::{
     ChatProvider,
     chat::{Prompt, Reply, outgoing},
@@ -73,15 +76,6 @@ impl Client {
         }
     }
 
-    /// The variable whose key the client prefers to its login when it runs headless. Gemini CLI prefers the login.
-    fn key_variable(self) -> Option<&'static str> {
-        match self {
-            Self::ClaudeCode => Some("ANTHROPIC_API_KEY"),
-            Self::Codex => Some("CODEX_API_KEY"),
-            Self::GeminiCli => None,
-        }
-    }
-
     /// Finds the program on this process's `PATH`.
     pub fn locate(self) -> Result<PathBuf, ClientError> {
         folklore_os::process::find_program(self.program()).ok_or(ClientError::Missing(self))
@@ -131,24 +125,44 @@ pub struct ClientModel {
     model: String,
     /// Holds a temporary folder for each run. Clients read settings from parent folders, so it must not be in `/tmp`.
     scratch: PathBuf,
-    inherits_key: bool,
+    exceptions: Exceptions,
 }
 
 impl ClientModel {
     pub fn new(client: Client, model: String, scratch: PathBuf) -> Self {
-        Self { client, model, scratch, inherits_key: false }
+        Self { client, model, scratch, exceptions: Exceptions { keys: false, folder: true, configured: Vec::new() } }
     }
 
     /// Whether the client gets this process's API key, which it would then bill instead of using its login.
     #[must_use]
-    pub fn with_inherited_key(self, inherits_key: bool) -> Self {
-        Self { inherits_key, ..self }
+    pub fn with_inherited_key(mut self, inherits_key: bool) -> Self {
+        self.exceptions.keys = inherits_key;
+        self
     }
 
-    /// The variable that is set here and kept from the client.
-    fn withheld_key(&self) -> Option<&'static str> {
-        let variable = self.client.key_variable().filter(|_| !self.inherits_key)?;
-        std::env::var_os(variable).map(|_| variable)
+    /// Whether the client gets this process's [`Client::folder_variable`]. By default it does.
+    #[must_use]
+    pub fn with_inherited_folder(mut self, inherits_folder: bool) -> Self {
+        self.exceptions.folder = inherits_folder;
+        self
+    }
+
+    /// Gives the client variables that choose a server or an account, which it does not inherit otherwise. `NAME`
+    /// passes this process's variable on, and `NAME=VALUE` sets one.
+    #[must_use]
+    pub fn with_variables(mut self, variables: Vec<String>) -> Self {
+        self.exceptions.configured = variables;
+        self
+    }
+
+    /// Names the servers and keys in this process's environment that the client does not get, with the remedy.
+    pub fn withheld_notice(&self) -> Option<String> {
+        let own = own_variables();
+        let names = environment::withheld_choices(self.client, &own, &self.exceptions.apply(self.client, &own));
+        if names.is_empty() {
+            return None;
+        }
+        Some(format!("it is not given {}, unless induction.client_env or .client_key says so", names.join(", ")))
     }
 
     /// Runs the client once. Dropping the future ends it and its children.
@@ -158,11 +172,9 @@ impl ClientModel {
         let program = client.locate()?;
         let folder = self.temporary_folder().map_err(failed)?;
         let input = stdin(prompt, then);
+        let variables = self.exceptions.apply(client, &own_variables());
         let run = async {
-            let mut command = launch::command(client, &program, &self.model, folder.path()).await?;
-            if let Some(variable) = self.withheld_key() {
-                command.env_remove(variable);
-            }
+            let command = launch::command(client, &program, &self.model, folder.path(), &variables).await?;
             process::run(command, input.as_bytes()).await
         };
         let finished = tokio::time::timeout(timeout, run).await.map_err(|_| ClientError::TimedOut(client))?;
@@ -171,10 +183,9 @@ impl ClientModel {
             _ => failed(error),
         })?;
         let Completion { text, tokens } =
-            output::read(client, &finished).map_err(|error| match (error, self.withheld_key()) {
-                (ClientError::Failed { client, message }, Some(variable)) => {
-                    let hint = format!("it is not given {variable} unless induction.client_key is true");
-                    ClientError::Failed { client, message: format!("{message}; {hint}") }
+            output::read(client, &finished).map_err(|error| match (error, self.withheld_notice()) {
+                (ClientError::Failed { client, message }, Some(notice)) => {
+                    ClientError::Failed { client, message: format!("{message}; {notice}") }
                 }
                 (error, _) => error,
             })?;
@@ -186,6 +197,10 @@ impl ClientModel {
         fs::create_dir_all(&parent)?;
         folklore_os::private::temporary_dir("author-", &parent)
     }
+}
+
+fn own_variables() -> Variables {
+    std::env::vars_os().collect()
 }
 
 /// The whole exchange as one message. It starts with Folklore's instructions, so it is never a slash command.

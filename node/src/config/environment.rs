@@ -4,6 +4,8 @@ use std::{env, ffi::OsString};
 
 /// Set for a daemon that `folklore mcp` starts. MCP clients give their servers only a few variables.
 pub(crate) const STARTED_BY_MCP: &str = "FOLKLORE_STARTED_BY_MCP";
+/// Set for a daemon that a hook starts.
+pub(crate) const STARTED_BY_HOOK: &str = "FOLKLORE_STARTED_BY_HOOK";
 const KEY_VARIABLES: [&str; 5] =
     ["FOLKLORE_LLM_KEY", "FOLKLORE_EMBEDDER_KEY", "OPENAI_API_KEY", "GEMINI_API_KEY", "ANTHROPIC_API_KEY"];
 const NETWORK_VARIABLES: [&str; 10] = [
@@ -29,6 +31,11 @@ pub(crate) fn missing_variables(uses_service: bool) -> Vec<String> {
         wanted.extend(NETWORK_VARIABLES);
     }
     wanted.into_iter().filter(|name| value(name).is_none()).map(str::to_owned).collect()
+}
+
+/// Called by a daemon: whether it has the variables of one session of a coding agent, which its project may have set.
+pub(crate) fn is_from_session() -> bool {
+    value(STARTED_BY_HOOK).is_some() || value(STARTED_BY_MCP).is_some()
 }
 
 /// This process's variables for reaching model and embedding services.

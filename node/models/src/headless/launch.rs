@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeSet,
+    ffi::OsStr,
     io,
     path::{Path, PathBuf},
 };
@@ -10,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::{fs, process::Command};
 use toml::de::DeTable;
 
-use super::{Client, GUARD, process};
+use super::{Client, GUARD, environment::Variables, process};
 
 /// Replaces the client's own system prompt, which costs up to 10,000 tokens a call.
 const SYSTEM_PROMPT: &str = "Answer the message in the form that it asks for. You have no tools.";
@@ -31,20 +32,26 @@ const CODEX_SETTINGS: [&str; 8] = [
 ];
 
 /// Writes the files that the client needs to `folder`, and gives it an empty working directory below that.
-pub(super) async fn command(client: Client, program: &Path, model: &str, folder: &Path) -> io::Result<Command> {
+/// `variables` replace this process's environment.
+pub(super) async fn command(
+    client: Client,
+    program: &Path,
+    model: &str,
+    folder: &Path,
+    variables: &Variables,
+) -> io::Result<Command> {
     let (work, instructions) = (folder.join("folklore-author"), folder.join("instructions.md"));
     fs::create_dir(&work).await?;
     fs::write(&instructions, SYSTEM_PROMPT).await?;
     let new = || {
         let mut command = Command::new(program);
+        command.env_clear().envs(variables);
         command.current_dir(&work).env("PWD", &work).env(GUARD, "1").env("NO_BROWSER", "1");
         command
     };
     let mut command = new();
     match client {
         Client::ClaudeCode => {
-            // Inherited if a session started the daemon. With it, the client may refuse to run as a nested session.
-            command.env_remove("CLAUDECODE");
             command.args(["-p", "--safe-mode", "--tools", "", "--strict-mcp-config", "--no-session-persistence"]);
             command.args(["--output-format", "json", "--system-prompt", SYSTEM_PROMPT]);
         }
@@ -53,7 +60,7 @@ pub(super) async fn command(client: Client, program: &Path, model: &str, folder:
             let mut settings = CODEX_SETTINGS.map(String::from).to_vec();
             settings.extend(CODEX_FEATURES.split(' ').map(|feature| format!("features.{feature}=false")));
             settings.push(path_setting("model_instructions_file", &instructions));
-            settings.push(codex_servers_off().await);
+            settings.push(codex_servers_off(variables).await);
             if let Some(catalog) = codex_catalog_without_tools(new()).await {
                 let path = folder.join("models.json");
                 fs::write(&path, catalog.to_string()).await?;
@@ -81,9 +88,9 @@ fn path_setting(key: &str, path: &Path) -> String {
 }
 
 /// The setting that disables each MCP server of the user and the system. Codex has no switch for all of them.
-async fn codex_servers_off() -> String {
-    let variable = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let home = variable("CODEX_HOME").or_else(|| Some(std::env::home_dir()?.join(".codex")));
+async fn codex_servers_off(variables: &Variables) -> String {
+    let moved = variables.get(OsStr::new(Client::Codex.folder_variable())).filter(|value| !value.is_empty());
+    let home = moved.map(PathBuf::from).or_else(|| Some(std::env::home_dir()?.join(".codex")));
     let mut servers = BTreeSet::new();
     for dir in home.into_iter().chain([PathBuf::from("/etc/codex")]) {
         // Codex itself reports a file that cannot be read.

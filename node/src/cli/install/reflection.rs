@@ -1,6 +1,6 @@
 //! Offers reflection through the client that was just installed, and turns it on only if the user agrees.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
@@ -14,8 +14,8 @@ use crate::{
     },
     config::{self, home::Home},
     interfaces::client::detach,
-    service::headless::Client,
-    workspace::coding_agents::Agent,
+    service::headless::{Client, ClientModel},
+    workspace::coding_agents::{Agent, path_variable},
 };
 
 /// Spares a subscription's rate limit. Further jobs wait.
@@ -80,7 +80,8 @@ pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> Answer<Option<
         say(context, "A model is configured already. It reflects unless induction.episodes or .ended is false.");
     }
     let author = author(args.target.client).filter(|_| !report.configured && !args.no_reflect);
-    let Some(author) = author.map(Client::name) else { return Ok(Some(report)) };
+    let Some(client) = author else { return Ok(Some(report)) };
+    let author = client.name();
     let terms = format!(
         "\nReflection: {author} can read a redacted digest of each finished conversation, with the project's \
          instruction files, and write the lessons that the agent did not. This covers every client and project on this \
@@ -88,6 +89,9 @@ pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> Answer<Option<
         report.cost
     );
     say(context, &terms);
+    if let Some(notice) = ClientModel::new(client, String::new(), PathBuf::new()).withheld_notice() {
+        say(context, &format!("It uses its own login and settings: {notice}."));
+    }
     if args.target.dry_run {
         return Ok(Some(report));
     }
@@ -97,8 +101,14 @@ pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> Answer<Option<
         return Ok(Some(report));
     }
     // `ended` would also have every recorded run judged, which the user has not agreed to.
-    let settings =
+    let mut settings =
         format!("provider = \"{author}\"\nepisodes = true\nended = false\ncalls_an_hour = {CALLS_AN_HOUR}\n");
+    // A daemon that a hook starts does not pass this folder on, so the setting must name it.
+    if let Some(folder) = path_variable(client.folder_variable()) {
+        // A JSON string is a valid TOML string.
+        let entry = serde_json::json!(format!("{}={}", client.folder_variable(), folder.display()));
+        settings += &format!("client_env = [{entry}]\n");
+    }
     let path = config::add_section(&home, "induction", &settings)?;
     report.enabled = Some(author);
     say(

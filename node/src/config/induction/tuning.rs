@@ -14,9 +14,13 @@ use crate::{
     api::json,
     config::{
         declare::{Declared, section},
+        environment,
         kind::Kind,
     },
-    service::{chat::Sampling, headless::Client},
+    service::{
+        chat::Sampling,
+        headless::{Client, ClientModel},
+    },
 };
 
 /// The most jobs that run at once, over all services.
@@ -89,7 +93,11 @@ section! {
         episode_wait_s: Option<u32>,
         /// Let a client use the API key in the daemon's environment instead of its own login.
         #[setting(shown_default = false)]
-        pub(crate) client_key: Option<bool>,
+        client_key: Option<bool>,
+        /// Variables that choose the client's [server or account](../concepts/induction.md#its-server-and-account),
+        /// which it does not inherit otherwise. `NAME=VALUE` sets one, and `NAME` passes the daemon's on.
+        #[setting(tied_to = &["provider"])]
+        client_env: Vec<String>,
         /// Let the model label runs that have no outcome. A client does so for imported runs only if you set this key
         /// yourself.
         #[setting(shown_default = DEFAULT_JUDGE)]
@@ -149,6 +157,9 @@ impl Tuning {
             let allowed = format!("at least {MIN_CONTEXT_TOKENS}");
             return Err(InductionError::Range { key: "context_tokens", allowed });
         }
+        if self.client_env.iter().any(|entry| entry.is_empty() || entry.starts_with('=') || entry.contains('\0')) {
+            return Err(InductionError::Range { key: "client_env", allowed: "a list of NAME or NAME=VALUE".into() });
+        }
         check_range("concurrency", self.concurrency, 1..=MAX_CONCURRENCY)
     }
 
@@ -169,6 +180,15 @@ impl Tuning {
             None => name == target.provider.as_str(),
         };
         if is_named { Some(self) } else { None }
+    }
+
+    /// The client that `target` names, if it names one. It gets its temporary folders in `scratch`.
+    pub(crate) fn client(&self, target: &Target, scratch: PathBuf) -> Option<ClientModel> {
+        let model = ClientModel::new(target.client()?, target.model.clone(), scratch)
+            .with_inherited_key(self.client_key.unwrap_or_default())
+            .with_inherited_folder(!environment::is_from_session())
+            .with_variables(self.of(target).map(|tuning| tuning.client_env.clone()).unwrap_or_default());
+        Some(model)
     }
 
     pub(crate) fn sampling(&self, target: &Target) -> Sampling {

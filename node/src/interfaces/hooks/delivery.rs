@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::{cached_client::CachedClient, client_error::ClientError, older_daemon, outcome::Outcome, queue::Queue};
 use crate::{
     api::ApiError,
+    config::environment::STARTED_BY_HOOK,
     conversations::{Event, Reply, Spooled},
     interfaces::client::{
         CallError, Client, detach,
@@ -95,7 +96,9 @@ impl Delivery {
             }
             // Another daemon may be stopping, so keep trying until this process has started one.
             if !has_started {
-                has_started = detach::spawn(&self.home, &[])?.is_some();
+                let mut invocation = detach::Invocation::new(&[]);
+                invocation.variables.insert(STARTED_BY_HOOK.into(), "1".into());
+                has_started = invocation.spawn(&self.home, None)?.is_some();
             }
             if Instant::now() + START_POLL >= deadline {
                 let log = detach::log_path(&self.home);

@@ -160,6 +160,13 @@ impl Induction {
         Self { tuning, ..self }
     }
 
+    /// Names the daemon's servers and keys that the configured client does not get, if there are any.
+    pub(crate) fn withheld_from_client(&self) -> Option<String> {
+        let target = self.configured.target().ok()?;
+        let notice = self.tuning.client(&target, std::path::PathBuf::new())?.withheld_notice()?;
+        Some(format!("{} uses its own login and settings: {notice}", target.name()))
+    }
+
     /// How long an unanswered episode is left to its agent. `None` if reflection is off.
     pub(crate) fn reflection_wait(&self) -> Option<Duration> {
         self.tuning.episode_wait(&self.configured)

@@ -16,9 +16,8 @@ pub(super) enum Model {
 impl Model {
     /// A client gets its temporary folders in `scratch`.
     pub fn open(induction: &Induction, target: &Target, scratch: PathBuf) -> Result<Self, String> {
-        if let Some(client) = target.client() {
-            let model = ClientModel::new(client, target.model.clone(), scratch);
-            return Ok(Self::Client(model.with_inherited_key(induction.tuning.client_key.unwrap_or_default())));
+        if let Some(model) = induction.tuning.client(target, scratch) {
+            return Ok(Self::Client(model));
         }
         let model = target.open(&induction.configured, |name| std::env::var(name).ok())?;
         let model = model.sharing(induction.manner(target)).with_sampling(induction.tuning.sampling(target));
