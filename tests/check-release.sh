@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
-# Checks this checkout against the releases: check-release.sh [sync|upgrade|api|all] [RELEASE]. All run by default.
-# See docs/reference/compatibility.md.
+# Checks this checkout against the releases: check-release.sh [sync|upgrade|clients|api|all] [RELEASE].
+# All run by default. See docs/reference/compatibility.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 # The first release speaks protocol 6 without any of the later capabilities.
 first_release=7ebee13
 part=${1:-all}
-[[ $part =~ ^(sync|upgrade|api|all)$ ]] || { echo "usage: $0 [sync|upgrade|api|all] [RELEASE]" >&2; exit 2; }
+[[ $part =~ ^(sync|upgrade|clients|api|all)$ ]] ||
+    { echo "usage: $0 [sync|upgrade|clients|api|all] [RELEASE]" >&2; exit 2; }
 target=${CARGO_TARGET_DIR:-target}
 # The releases share one target directory, so the dependencies that they have in common are built once. It is not the
 # checkout's, because cargo would take one version's crates for another's.
@@ -291,4 +292,136 @@ check_upgrade() {
     echo "ok: three nodes upgraded from $release with no ban; each has all $(cat "$scratch"/*.taught | wc -l) lessons"
 }
 
-if [[ $part == all ]]; then check_sync; check_upgrade; check_api; else "check_$part"; fi
+# served PROGRAM ARGUMENT...: runs a program in the shop's checkout, on the home that the current daemon serves.
+served() { (cd "$scratch/shop" && HOME=$scratch/user "$1" --data "$scratch/served" "${@:2}"); }
+current() { served "$current_program" "$@"; }
+released() { served "$released_program" "$@"; }
+has_command() { released help "$@" >/dev/null 2>&1; }
+
+# accept ARGUMENT...: the release's command must succeed, if the release has it. Without --json, a command parses the
+# whole answer.
+accept() {
+    has_command "$1" || return 0
+    released "$@" >"$scratch/said" 2>&1 || { echo "FAILED: $release's '$*': $(<"$scratch/said")" >&2; exit 1; }
+    echo "$1" >>"$scratch/accepted"
+}
+
+# said TEXT: the last accepted command must have printed the text.
+said() { grep -qF -- "$1" "$scratch/said" || { echo "FAILED: '$1' is not in: $(<"$scratch/said")" >&2; exit 1; }; }
+
+# A team's checkout with lessons in the states that a client may be shown. Its remote is a local folder.
+prepare_team() {
+    mkdir "$scratch/user"
+    printf '[user]\nname = Ann\n[url "%s/"]\ninsteadOf = https://git.invalid/\n' "$scratch" >"$scratch/user/.gitconfig"
+    git init -q --bare "$scratch/acme/shop.git"
+    git init -q "$scratch/shop"
+    git -C "$scratch/shop" remote add origin https://git.invalid/acme/shop.git
+    current init
+    HOME=$scratch/user "$current_program" --data "$scratch/served" up &
+    expect .node current status --json
+    current team init --yes --no-install --name Ann 2>&1
+    current teach --when "tariff table is missing" "Generate the tariffs with make tariffs."
+    current teach --decision "Exports retry 3 times."
+    current teach --risky "Delete the build folder before each release."
+    current teach --personal "Keep explanations short."
+}
+
+accept_lessons_and_runs() {
+    local id run
+    accept teach <<<'{"kind": "strategy", "title": "Rotate the nginx logs", "content": "Send USR1 afterwards."}'
+    accept recall "Rotate the nginx logs"
+    said USR1
+    for id in $(current list --json | jq -r '.lessons[].id'); do accept show "$id"; done
+    accept rate "$id" helped
+    accept withdraw "$id"
+    accept show "$id"
+    accept forget "$id"
+    run=$(released begin --json --task-key build Build the project | jq -r .run)
+    accept step "$run" <<<'{"n": 1, "action": "./build.sh",
+        "observation": "<returncode>126</returncode>\nbash: ./build.sh: Permission denied"}'
+    accept step "$run" <<<'{"n": 2, "action": "chmod +x build.sh"}'
+    accept step "$run" <<<'{"n": 3, "action": "./build.sh", "observation": "built"}'
+    accept end "$run" --outcome success
+    accept attempts build
+}
+
+# Each of these imports makes the daemon report another kind of note.
+accept_imports() {
+    accept import "$checkout/node/data/demo/coding"
+    git init -q "$scratch/kiln"
+    echo "- Fire the kiln with make bisque." >"$scratch/kiln/AGENTS.md"
+    accept import "$scratch/kiln" --bank shop
+    echo "- Keep Fridays free for interviews." >"$scratch/shop/CLAUDE.local.md"
+    accept import CLAUDE.local.md --bank shop
+    for tool in npm pnpm; do
+        echo "- Install the packages with $tool." >"$scratch/shop/AGENTS.md"
+        accept import AGENTS.md --bank shop
+    done
+}
+
+# A hook exits with 0 whatever happens, so only its reply shows that it has understood the daemon's.
+hook_reply() {
+    jq -n --arg id "s$RANDOM$RANDOM" --arg cwd "$scratch/shop" \
+        '{hook_event_name: "UserPromptSubmit", session_id: $id, $cwd, prompt: "The tariff table is missing"}' |
+        released hook claude-code
+}
+
+# mcp_reply TOOL ARGUMENTS: prints the result of one call of the release's MCP server.
+mcp_reply() {
+    local line
+    coproc server { released mcp; }
+    jq -nc --arg name "$1" --argjson arguments "$2" '
+        {id: 1, method: "initialize",
+            params: {protocolVersion: "2025-06-18", capabilities: {}, clientInfo: {name: "check", version: "1"}}},
+        {method: "notifications/initialized"},
+        {id: 2, method: "tools/call", params: {$name, $arguments}}
+        | .jsonrpc = "2.0"' >&"${server[1]}"
+    read -rt 30 line <&"${server[0]}" && read -rt 30 line <&"${server[0]}" && jq .result <<<"$line"
+}
+
+accept_python() {
+    git cat-file -e "$release:node/python" 2>/dev/null || return 0
+    git archive "$release" node/python/folklore_memory | tar -xC "$scratch"
+    PYTHONPATH=$scratch/node/python "${FOLKLORE_PYTHON:-$target/venv/bin/python}" - "$scratch/served" <<'END'
+import sys
+
+from folklore_memory import Memory
+
+memory = Memory(home=sys.argv[1])
+lesson = memory.teach("Split refunds", "Refund each card separately.", task="Refund an order")
+assert memory.recall("Refund an order")[0].lesson == memory.show(lesson)
+assert "each card" in memory.context("Refund an order").text
+assert memory.rate(lesson, "helped").state == "trusted"
+with memory.run("Refund an order") as run:
+    run.step("get_order 7", "paid")
+    assert run.end().steps == 1
+END
+}
+
+# Runs the release's command line, hook, MCP server and Python client against the current daemon.
+check_clients() {
+    prepare
+    local checkout=$PWD current_program released_program command tool
+    current_program=$(realpath "$FOLKLORE_PROGRAM")
+    released_program=$(realpath "$FOLKLORE_RELEASED_PROGRAM")
+    {
+        prepare_team
+        accept_lessons_and_runs
+        accept_imports
+        if has_command hook; then
+            expect '.hookSpecificOutput.additionalContext | contains("make tariffs")' hook_reply
+        fi
+        if has_command mcp; then
+            expect '.isError | not' mcp_reply teach '{"title": "Trim the journal", "content": "Use --vacuum-size."}'
+            expect '.content[0].text | contains("vacuum")' mcp_reply recall '{"query": "Trim the journal"}'
+        fi
+        accept_python
+        for command in status list runs peers jobs stats review why pin sync doctor; do accept "$command"; done
+        accept bank list
+        if has_command bank members; then accept bank members shop; fi
+        accept team status
+    } >/dev/null
+    echo "ok: $(sort -u "$scratch/accepted" | wc -l) commands and the clients of $release work with this daemon"
+}
+
+if [[ $part == all ]]; then check_sync; check_upgrade; check_clients; check_api; else "check_$part"; fi

@@ -55,6 +55,14 @@ def test_a_grade_of_a_run_under_way_is_no_part_of_it(url: str, upstream: Upstrea
     assert [[step["observation"] for step in run] for run in steps_by_run(daemon)] == [["compiled", "linked"]]
 
 
+def test_a_call_without_tools_is_briefed_if_the_gateway_assumes_a_task(daemon: Daemon, upstream: Upstream) -> None:
+    with gateway(daemon, upstream.url, "--assume-task") as url:
+        learn(url, upstream, project="gateway")
+        for headers, is_briefed in [({}, True), ({"Folklore-Task": "false"}, False)]:
+            HTTP.post(url + CHAT, json={"messages": turns(f"Make atlas {is_briefed}")}, headers=headers)
+            assert (LESSON in upstream.received[-1].json["messages"][0]["content"]) == is_briefed
+
+
 def test_an_agent_without_tools_is_briefed_once_it_has_acted(url: str, upstream: Upstream) -> None:
     def briefed(*texts: str) -> list[bool]:
         system = {"role": "system", "content": "Answer with one command in a bash block, and nothing after it. " * 5}

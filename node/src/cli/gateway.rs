@@ -31,6 +31,9 @@ pub(super) struct GatewayArgs {
     /// The project of requests without a Folklore-Project header
     #[arg(long, value_name = "NAME", default_value = "gateway")]
     project: String,
+    /// Treat every call as an agent's task, even one without tools, unless it has the header Folklore-Task: false
+    #[arg(long)]
+    assume_task: bool,
     /// Have the upstream model judge finished runs and write lessons, with the daemon's key and budget
     #[arg(long)]
     induce: bool,
@@ -89,6 +92,7 @@ async fn serve(args: GatewayArgs, context: &mut Context) -> Answer<()> {
     let settings = Settings {
         bank,
         project,
+        assume_task: args.assume_task,
         induce_url: args.induce.then_some(args.upstream),
         wait: Duration::from_millis(args.wait_ms.into()),
         idle: Duration::from_secs(args.idle_seconds.into()),

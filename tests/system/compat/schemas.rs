@@ -9,6 +9,10 @@ use super::{RELEASES_WITH_HOOKS, fixtures, recorded};
 
 /// Ends the expansion of a schema that contains itself.
 const MAX_DEPTH: usize = 24;
+/// A released client fails on a value that it does not know. These were added nevertheless, so the daemon replaces
+/// them for such a client. Put a new value into a new field instead of extending this list.
+const REPLACED_VALUES: [&str; 3] =
+    [r#".notes[].kind="personal""#, r#".notes[].kind="outdated""#, r#".notes[].kind="withheld""#];
 
 /// What a schema allows and requires, by path.
 #[derive(Default)]
@@ -62,6 +66,13 @@ impl Fields {
         old.allowed.difference(&self.allowed).map(|entry| format!("lacks {entry}")).collect()
     }
 
+    /// The values that were added to a field for which `old` lists its values.
+    fn values_added_since(&self, old: &Self) -> Vec<String> {
+        let closed: BTreeSet<&str> = old.allowed.iter().filter_map(|entry| Some(entry.split_once('=')?.0)).collect();
+        let is_closed = |entry: &&String| entry.split_once('=').is_some_and(|(path, _)| closed.contains(path));
+        self.allowed.difference(&old.allowed).filter(is_closed).map(|entry| format!("adds {entry}")).collect()
+    }
+
     /// Why a request that was valid under `old` may no longer be.
     fn request_breaks(&self, old: &Self) -> Vec<String> {
         let has_old_parent =
@@ -98,6 +109,8 @@ fn routes_keep_their_request_and_response_fields() {
                     compared += released.allowed.len();
                     let current = Fields::of(&after["responses"]["200"]["content"][media]["schema"], &new);
                     found.extend(current.removed_since(&released));
+                    let added = current.values_added_since(&released).into_iter();
+                    found.extend(added.filter(|added| !REPLACED_VALUES.iter().any(|value| added.ends_with(value))));
                 }
                 breaks.extend(found.iter().map(|problem| format!("{method} {path} {problem}")));
             }
@@ -137,7 +150,8 @@ fn the_comparison_allows_optional_additions_only() {
     let (id, kind) = (json!({"type": "string"}), json!({"enum": ["a", "b"]}));
     let old = schema(json!({"id": id, "kind": kind}), &["id"]);
     let added = json!({"id": id, "kind": {"enum": ["a", "b", "c"]}, "new": {"required": ["part"]}});
-    assert!(schema(added, &[]).request_breaks(&old).is_empty());
+    assert!(schema(added.clone(), &[]).request_breaks(&old).is_empty());
+    assert_eq!(schema(added, &[]).values_added_since(&old), [r#"adds .kind="c""#]);
     for broken in [
         schema(json!({"id": id}), &["id"]),
         schema(json!({"id": {"type": "integer"}, "kind": kind}), &["id"]),

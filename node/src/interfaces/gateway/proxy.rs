@@ -113,7 +113,10 @@ impl Gateway {
             let health = json!({"ok": true, "author": self.has_author(), "calls": self.traffic.counts()});
             return Ok(Json(health).into_response());
         }
-        let labels = Labels::take(&mut head.headers, token.as_deref())?;
+        let mut labels = Labels::take(&mut head.headers, token.as_deref())?;
+        if self.tracker.recorder.settings.assume_task {
+            labels.is_task.get_or_insert(true);
+        }
         // A client's base URL may end in `/v1`.
         match path.strip_prefix("/v1").unwrap_or(&path).strip_prefix("/folklore/") {
             Some("end") if head.method == Method::POST => return self.end(&labels).await,

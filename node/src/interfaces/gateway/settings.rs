@@ -6,6 +6,8 @@ pub(crate) struct Settings {
     pub bank: Option<String>,
     /// The project of requests that name none.
     pub project: String,
+    /// Whether a call without a `Folklore-Task` header counts as an agent's task.
+    pub assume_task: bool,
     /// The base URL at which the daemon reaches the model that judges finished runs.
     pub induce_url: Option<String>,
     /// How long a request waits for lessons.

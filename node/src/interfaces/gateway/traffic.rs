@@ -46,7 +46,7 @@ impl Traffic {
         if counts.tasks == 0 && counts.plain >= 10 && is_power_of_ten(counts.plain) {
             tracing::warn!(
                 "none of {} calls looked like an agent's task, so nothing was learned or added: if they are, send \
-                 the header Folklore-Task: true",
+                 the header Folklore-Task: true, or start the gateway with --assume-task",
                 counts.plain
             );
         }

@@ -43,7 +43,12 @@ async fn handle<M: MemoryApi>(route: &'static Route, mut request: Request, calls
         "/v1/import" => {
             let ShardedImportRequest { request, shard, personal } = import::parse(&call.body.read_all().await?)?;
             offered(shard.is_none() && !personal)?;
-            import::start(call.calls, |events| async move { memory.import_with_notes(request, events).await }).await
+            import::start(
+                call.calls,
+                &call.headers,
+                |events| async move { memory.import_with_notes(request, events).await },
+            )
+            .await
         }
         path => {
             offered(route.is_json())?;
