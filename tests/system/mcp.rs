@@ -182,3 +182,36 @@ fn a_daemon_that_a_server_started_gets_the_users_keys_from_the_first_command_tha
     let own = node.json(["up", "--detach"])["pid"].clone();
     assert_eq!(pid_with("FOLKLORE_LLM_KEY", "sesame"), own, "the user chose this daemon's environment");
 }
+
+/// A server for a project's folder that writes to the default bank.
+fn client_in(node: &Node, project: &str) -> Client {
+    let folder = node.scratch().join(project);
+    fs::create_dir_all(folder.join(".git")).unwrap();
+    let mut command = server(program(), node);
+    command.args(["--bank", "home"]).current_dir(folder);
+    Client::start(command, json!({}))
+}
+
+#[test]
+fn a_personal_lesson_stays_out_of_the_servers_bank_and_is_still_recalled() {
+    let node = Node::started("personal");
+    let mut client = client_in(&node, "shop");
+    let said = client.call("teach", json!({"content": "Keep explanations short.", "rule": true, "personal": true}));
+    assert!(said.contains("hooks-local") && said.contains("Personal"), "{said}");
+    assert_eq!(node.json(["list", "--bank", "home"])["total"], 0);
+    assert!(client.call("recall", json!({"query": "Add a page"})).contains("explanations short"));
+}
+
+#[test]
+fn a_setting_lets_lessons_apply_in_every_project_but_not_rules() {
+    for (settings, is_general) in [("", false), ("[mcp]\nall_projects = true\n", true)] {
+        let mut node = Node::new("projects");
+        fs::write(node.data().join("folklore.toml"), settings).unwrap();
+        node.up();
+        let mut shop = client_in(&node, "shop");
+        shop.teach();
+        shop.call("teach", json!({"content": "Rotate the nginx logs on Sundays only.", "rule": true}));
+        let found = client_in(&node, "blog").call("recall", json!({"query": "Rotate nginx logs", "k": 5}));
+        assert_eq!((found.contains("USR1"), found.contains("Sundays")), (is_general, false), "{found}");
+    }
+}

@@ -168,15 +168,16 @@ class Memory:
         supersedes: str | None = None,
         when: str | Sequence[str] = (),
         project: str | None = None,
+        personal: bool = False,
     ) -> str:
         """Store a lesson, optionally in place of the lesson `supersedes`, and return its id.
 
-        `when` and `project` are as for `note`, but the lesson has a project only if one is given here.
+        `when`, `project` and `personal` are as for `note`, but the lesson has a project only if one is given here.
         """
         lesson = {"kind": kind, "title": title, "content": content, "domain": domain, "tags": list(tags)}
         conditions = {"task": task, "applies_when": applies_when, "not_when": not_when}
         target = {"bank": self.bank, "supersedes": supersedes, "project": project}
-        return _only_id(self._teach({**lesson, **conditions, **target}, when))
+        return _only_id(self._teach({**lesson, **conditions, **target}, when, personal))
 
     def note(
         self,
@@ -186,6 +187,7 @@ class Memory:
         project: str | None = None,
         decision: bool = False,
         supersedes: str | None = None,
+        personal: bool = False,
     ) -> Taught:
         """Record one fact about a project, and return the daemon's reply for its author.
 
@@ -194,16 +196,25 @@ class Memory:
             project: A name or git remote. Defaults to the client's.
             decision: It records a decision, which only its phrases or a matching task bring up.
             supersedes: The lesson that it replaces.
+            personal: It is about the user and not the project, so it stays on the daemon's node.
         """
         project = project or self.project
         if not (project or when or decision):
             raise ValueError("a note needs a project or a phrase; use teach for a general lesson")
         target = {"bank": self.bank, "supersedes": supersedes, "project": project}
-        return self._teach({"content": content, "decision": decision or None, **target}, when)
+        return self._teach({"content": content, "decision": decision or None, **target}, when, personal)
 
-    def answer(self, episode: str, content: str, *, tags: Sequence[str] = (), when: str | Sequence[str] = ()) -> str:
+    def answer(
+        self,
+        episode: str,
+        content: str,
+        *,
+        tags: Sequence[str] = (),
+        when: str | Sequence[str] = (),
+        personal: bool = False,
+    ) -> str:
         """Store a model's answer to `Run.lesson_request` as a lesson, and return its id."""
-        return _only_id(self._teach({"episode": episode, "content": content, "tags": list(tags)}, when))
+        return _only_id(self._teach({"episode": episode, "content": content, "tags": list(tags)}, when, personal))
 
     def show(self, lesson: str) -> Lesson:
         """The lesson with this id or id prefix."""
@@ -264,10 +275,11 @@ class Memory:
                 return opened, lock
         return None, None
 
-    def _teach(self, lesson: Json, when: str | Sequence[str]) -> Taught:
+    def _teach(self, lesson: Json, when: str | Sequence[str], personal: bool) -> Taught:
         phrases = [when] if isinstance(when, str) else list(when)
         # An older daemon refuses fields that it does not know, so unused ones are left out.
-        fields = {name: value for name, value in {**lesson, "when": phrases or None}.items() if value is not None}
+        given = {**lesson, "when": phrases or None, "personal": personal or None}
+        fields = {name: value for name, value in given.items() if value is not None}
         reply = self.request("teach", fields)
         return decode(
             Taught,

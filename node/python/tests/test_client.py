@@ -75,6 +75,14 @@ def test_a_correction_applies_to_later_tasks_of_its_project(daemon: Daemon) -> N
     assert not Memory(home=daemon.home, project="blog").context(TASK)
 
 
+def test_a_personal_lesson_stays_out_of_the_bank_and_is_still_given(daemon: Daemon) -> None:
+    shop = Memory(home=daemon.home, project="Shop")
+    shop.note("Keep explanations short.", personal=True)
+    shop.teach("Sleep", "My laptop sleeps during long builds.", personal=True)
+    assert [shop.request("list", {"bank": bank})["total"] for bank in ("home", "hooks-local")] == [0, 2]
+    assert "explanations short" in shop.context(TASK).text
+
+
 def test_huge_and_undecodable_text_is_recorded(memory: Memory) -> None:
     learn_fix(memory)
     noise = "\udcff \x00 größe\n" * 50_000

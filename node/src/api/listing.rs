@@ -135,6 +135,9 @@ pub(crate) struct ListedLesson {
     pub hurt: u64,
     /// The danger for which it waits for `approve`. Agents do not get it until then, whatever its state.
     pub held: Option<String>,
+    /// Whether it is personal, and so stays on this node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub personal: bool,
     /// Id of the correction that agents get in its place.
     pub replaced_by: Option<String>,
     /// Ids of the other lessons that give the same advice in its project.

@@ -22,7 +22,7 @@ pub struct SupersedeRequest {
     /// Id or id prefix of the lesson to replace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub supersedes: Option<String>,
-    /// The id in a request for a lesson. Only `content`, `when`, `tags` and `supersedes` count then.
+    /// The id in a request for a lesson. Only `content`, `when`, `tags`, `personal` and `supersedes` count then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub episode: Option<String>,
     /// Up to 8 trigger phrases of at most 200 bytes. An agent gets the lesson when one occurs word for word in a prompt,
@@ -36,6 +36,10 @@ pub struct SupersedeRequest {
     /// Whether it records a decision, which only its phrases or a matching task bring up, and never the briefing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) decision: bool,
+    /// Whether it is about the user and not the project. It then stays on this node, in the bank `hooks-local`, and
+    /// replaces a shared lesson only for this node's agents.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) personal: bool,
 }
 
 impl SupersedeRequest {
@@ -45,7 +49,15 @@ impl SupersedeRequest {
     }
 
     pub(crate) fn of(lesson: TeachRequest) -> Self {
-        Self { lesson, supersedes: None, episode: None, when: Vec::new(), project: None, decision: false }
+        Self {
+            lesson,
+            supersedes: None,
+            episode: None,
+            when: Vec::new(),
+            project: None,
+            decision: false,
+            personal: false,
+        }
     }
 }
 
@@ -63,12 +75,13 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
         let when: Vec<String> = take_field(&mut fields, "when")?;
         let project: Option<String> = take_field(&mut fields, "project")?;
         let decision: bool = take_field(&mut fields, "decision")?;
+        let personal: bool = take_field(&mut fields, "personal")?;
         if episode.is_some() || project.is_some() || !when.is_empty() || decision {
             fields.entry("kind").or_insert(if decision { "strategy" } else { "pitfall" }.into());
             fields.entry("title").or_insert("".into());
         }
         let lesson = serde_path_to_error::deserialize(Value::from(fields)).map_err(Error::custom)?;
-        Ok(Self { lesson, supersedes, episode, when, project, decision })
+        Ok(Self { lesson, supersedes, episode, when, project, decision, personal })
     }
 }
 
@@ -122,6 +135,9 @@ pub struct SupersedeResponse {
     /// Whether the text repeats a known lesson, which was confirmed instead. `id` is then that lesson's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) confirmed: bool,
+    /// Whether the lesson is personal, and so stays on this node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) personal: bool,
     /// Up to three of the project's lessons that are most like this one. To replace one, teach again with `supersedes`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) closest: Vec<ClosestLesson>,
@@ -153,6 +169,7 @@ impl SupersedeResponse {
             held: None,
             retired_rules: Vec::new(),
             confirmed: false,
+            personal: false,
             closest: Vec::new(),
             ignored_phrases: Vec::new(),
             unstored_phrases: Vec::new(),

@@ -159,6 +159,7 @@ fn row(lesson: &ListedLesson) -> Vec<String> {
     let LessonSummary { id, title, state, .. } = &lesson.summary;
     let marks = [
         lesson.held.as_ref().map(|_| "[held] ".to_owned()),
+        lesson.personal.then(|| "[personal] ".to_owned()),
         lesson.replaced_by.as_ref().map(|_| "[replaced] ".to_owned()),
         (*state == LessonState::Disputed).then(|| "[disputed] ".to_owned()),
         (!lesson.copies.is_empty()).then(|| format!("[{} copies] ", len(&lesson.copies) + 1)),

@@ -41,6 +41,7 @@ const AGENT_VARIABLES: [&str; 7] =
   folklore teach --when "No module named 'shop_pb2'" "Run make proto first: a fresh clone lacks the generated modules."
   folklore teach --decision --when "retry limit" "Exports retry 3 times, because the bank charges for each attempt."
   folklore teach --all-projects "Never commit to main."
+  folklore teach --personal "Keep explanations short."
   echo '{"kind": "pitfall", "title": "Linking", "content": "Add -lm."}' | folklore teach
 
 A lesson in JSON has "kind" (strategy, pitfall, contrast or procedure), "title" and "content", and may have "when", "applies_when", "not_when", "task", "domain" and "tags"."#)]
@@ -78,6 +79,9 @@ pub(super) struct TeachArgs {
     /// The advice can do harm, so agents get it only after 'folklore approve'
     #[arg(long)]
     risky: bool,
+    /// The lesson is about you and not the project, so it stays on this node and is never shared
+    #[arg(long)]
+    personal: bool,
 }
 
 pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
@@ -272,6 +276,9 @@ fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
     }
     if args.decision {
         lesson.insert("decision".into(), true.into());
+    }
+    if args.personal {
+        lesson.insert("personal".into(), true.into());
     }
     Ok(lesson)
 }

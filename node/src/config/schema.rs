@@ -6,8 +6,8 @@ use super::{
     declare::{Declared, Setting},
     induction::Tuning,
     settings::{
-        BankSettings, EmbedderKeys, HookSettings, LogSettings, MailboxSettings, NetworkSettings, ServeSettings,
-        TokenSettings,
+        BankSettings, EmbedderKeys, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings,
+        ServeSettings, TokenSettings,
     },
 };
 
@@ -22,6 +22,7 @@ pub(super) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
         Table::of::<EmbedderKeys>("embedder"),
         Table::of::<Tuning>("induction"),
         Table::of::<HookSettings>("hooks"),
+        Table::of::<McpSettings>("mcp"),
         Table::of::<MailboxSettings>("mailbox"),
     ]
 });

@@ -31,7 +31,7 @@ pub(crate) use self::{
     embedder::{EMBEDDERS, EmbedderKeys},
     sections::{
         BankSettings, DEFAULT_BANK_NAME, HookSettings, LOG_FORMATS, LogFormat, LogSettings, MailboxSettings,
-        ServeSettings, TokenSettings,
+        McpSettings, ServeSettings, TokenSettings,
     },
 };
 use super::{

@@ -12,8 +12,8 @@ use clap::ArgMatches;
 use super::{
     induction::{InductionError, InductionSettings},
     settings::{
-        BankSettings, HookSettings, LogSettings, MailboxSettings, NetworkSettings, ServeSettings, TokenSettings,
-        UpOptions,
+        BankSettings, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings, ServeSettings,
+        TokenSettings, UpOptions,
     },
     sources::{Section, ShownSetting, Sources},
 };
@@ -26,6 +26,7 @@ pub(crate) struct Config {
     pub bank: BankSettings,
     pub log: LogSettings,
     pub mailbox: MailboxSettings,
+    pub mcp: McpSettings,
     pub tokens: BTreeMap<String, TokenSettings>,
     pub network: Section<NetworkSettings>,
     pub serve: Section<ServeSettings>,
@@ -71,6 +72,7 @@ impl Config {
             bank: sources.plain("bank")?,
             log: sources.plain("log")?,
             mailbox: sources.plain("mailbox")?,
+            mcp: sources.plain("mcp")?,
             tokens: sources.plain("tokens")?,
             network: sources.section("network", NetworkSettings::checked)?,
             serve: sources.section("serve", |serve: ServeSettings| Ok::<_, Infallible>(serve.relative_to(home)))?,

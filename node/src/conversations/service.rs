@@ -9,11 +9,16 @@ mod listing;
 mod receipts;
 mod record;
 mod reflect;
+mod shared_rules;
 mod upkeep;
 mod uses;
 mod visits;
 
-use std::{collections::HashSet, path::PathBuf, sync::Arc};
+use std::{
+    collections::HashSet,
+    path::PathBuf,
+    sync::{Arc, atomic::AtomicBool},
+};
 
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{bank::BankInfo, run::one_line};
@@ -46,6 +51,7 @@ use crate::{
         ingest::Ingest,
         reflections::Reflections,
     },
+    privacy::personal,
     recall::{Approvals, Audience, redacted},
     sharing::mailbox::{Link, Mailboxes},
 };
@@ -69,6 +75,8 @@ pub(crate) struct Conversations {
     spool: Spool,
     /// The spool's files that are recorded, and wait for their journal's sync.
     replaying: Mutex<HashSet<PathBuf>>,
+    /// Whether the banks were searched for rules from prompts since the start.
+    has_searched_rules: AtomicBool,
     settings: HookSettings,
     outages: Outages,
     approvals: Approvals,
@@ -97,6 +105,7 @@ impl Conversations {
             backlog: Backlog::new(),
             summaries: Mutex::default(),
             replaying: Mutex::default(),
+            has_searched_rules: AtomicBool::new(false),
             unused_local_bank,
             spool: Spool::new(home),
             settings,
@@ -228,6 +237,7 @@ impl Conversations {
             notices.push(outage);
             entries.push(Entry::OutageReported);
         }
+        notices.extend(logged("search for shared rules", self.shared_rules_notice(event)));
         journal.append(entries)?;
         Ok(notices)
     }
@@ -340,7 +350,12 @@ impl Conversations {
         let catalogue = self.ingest.catalogue();
         let banks = only.map_or_else(|| catalogue.banks(), |bank| vec![bank.clone()]).into_iter();
         let holders: Vec<_> = banks.filter(|bank| catalogue.teaches(&bank.id, id)).map(|bank| bank.name).collect();
-        Some(format!("{} (bank {})", notice("learned", &self.lesson(id)?), holders.join(", ")))
+        let lesson = self.lesson(id)?;
+        let mut text = format!("{} (bank {})", notice("learned", &lesson), holders.join(", "));
+        if personal::words_from_prompt(&lesson).is_some() && personal::names_bank(&lesson.tags) {
+            text += ". It stays on this machine. If it is the project's rule, share it with `folklore teach`.";
+        }
+        Some(text)
     }
 
     /// Follows the notices of learned lessons, if the conversation's bank does not accept this node.

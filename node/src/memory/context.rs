@@ -4,13 +4,13 @@ use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use folklore_fixes::Analysis;
 use folklore_protocol::LessonId;
-use folklore_store::sameness::identity;
+use folklore_store::{bank::BankInfo, sameness::identity};
 
 use crate::{
     api::{self, Answer, ApiError, ContextRequest, ContextResponse},
     banks::{engine::local_bank, service::Banks},
     learning::{episodes::Episodes, ingest::Ingest},
-    privacy::sanitize::brief,
+    privacy::{personal, sanitize::brief},
     recall::{self, Audience, Seen, compact, deliveries::Deliveries},
     sharing::mailbox::Mailboxes,
     stats::metrics::Metrics,
@@ -50,6 +50,7 @@ impl Contexts {
         let audience = Audience {
             bank: Some(bank.id),
             other_banks: if is_confined { api::OtherBanks::None } else { request.other_banks },
+            gets_personal: self.gets_personal(&bank, lease.is_some())?,
             projects,
             missing: &request.missing,
             tools: &[],
@@ -89,6 +90,14 @@ impl Contexts {
             needs: selection.injected.iter().flat_map(|candidate| recall::needs(&candidate.lesson)).collect(),
             note: selection.note,
         })
+    }
+
+    /// A run's steps may repeat what it is given, so it gets nothing personal if other nodes can read its bank.
+    fn gets_personal(&self, bank: &BankInfo, is_for_run: bool) -> Answer<bool> {
+        if self.banks.view.bank.is_some() || !self.ingest.catalogue().has_tagged(&[&personal::bank_tag(&bank.id)]) {
+            return Ok(false);
+        }
+        Ok(!is_for_run || (self.mailboxes.of_bank(&bank.id).is_none() && !self.banks.is_shared(bank)?))
     }
 
     fn find(&self, prefix: &str) -> Option<LessonId> {

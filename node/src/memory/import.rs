@@ -35,6 +35,7 @@ use crate::{
         ingest::{Backend, Bulk, Ingest, IngestError, MAX_REPORTED, Rejected, Report},
     },
     privacy::{
+        personal,
         readers::Readers,
         sanitize::{Supplied, brief, redacted},
     },
@@ -47,6 +48,8 @@ const PROGRESS_BYTES: u64 = 1024 * 1024;
 const EVENT_LESSONS: usize = 500_000;
 /// Bytes of file names that the journal keeps of an import.
 const MAX_INPUT_BYTES: usize = 80;
+const RULES_KEPT_LOCAL: &str = "they are rules from prompts, and are in bank hooks-local, which is never shared; \
+                                'folklore teach' shares one that is the project's";
 
 /// Options that apply to every run of an import.
 #[derive(Debug, Clone, Default)]
@@ -110,11 +113,14 @@ impl Importer {
 
         let _running = self.ingest.imports.running.read();
         let log = self.import_history().begin(bank, input_names(request, options), options.private);
-        let conversations = plan.map(|plan| ImportedConversations::new(&self.jobs, &log, bank, plan, request.dry_run));
+        // The local bank of a daemon that takes uploads is not the caller's.
+        let ingest = if options.uploaded.is_some() { self.ingest.without_personal() } else { self.ingest.clone() };
+        let conversations =
+            plan.map(|plan| ImportedConversations::new(&self.jobs, &ingest, &log, bank, plan, request.dry_run));
         if conversations.is_some() && !request.dry_run {
             log.expect_jobs()?;
         }
-        let mut bulk = self.ingest.bulk(bank, backend, request.dry_run, &log);
+        let mut bulk = ingest.bulk(bank, backend, request.dry_run, &log);
         let position = Cell::new(0);
         let mut reader = Reader {
             read: ReadOptions { format, outcomes: outcomes.as_ref(), position: Some(&position) },
@@ -435,6 +441,11 @@ impl Reader<'_> {
 
     fn add_report(&mut self, report: Report, file: &mut ImportedFile) {
         self.note_files.keep(&report.notes);
+        for lesson in &report.lessons {
+            if personal::words_from_prompt(lesson).is_some() && personal::names_bank(&lesson.tags) {
+                self.notes.add(api::NoteKind::Personal, RULES_KEPT_LOCAL, &formats::file_name(Path::new(&file.path)));
+            }
+        }
         file.runs += report.runs;
         file.duplicates += report.duplicates;
         file.queued += report.jobs.len() as u64;

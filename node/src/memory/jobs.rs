@@ -150,7 +150,9 @@ impl Jobs {
         let relabelled = |(digest, run): (_, &Run)| {
             self.banks.store.run_outcome(digest).is_some_and(|now| now != run.outcome.status.into())
         };
-        let mut pipeline = self.ingest.pipeline(work.bank);
+        // The rules in the runs' prompts were dealt with when the job was queued, and its caller is not known now.
+        let ingest = self.ingest.without_personal();
+        let mut pipeline = ingest.pipeline(work.bank);
         if work.runs.iter().zip(runs).any(relabelled) {
             return Ok(0);
         }

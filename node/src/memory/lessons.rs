@@ -5,6 +5,7 @@ mod erasure;
 mod listing;
 mod readers;
 mod removal;
+mod scope;
 mod teach;
 
 use std::{collections::BTreeSet, sync::Arc};

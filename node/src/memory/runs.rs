@@ -201,8 +201,10 @@ impl Runs {
         let ending = Ending { lease, state, outcome: request.outcome, digest: run_in_bank(&bank, &run.digest()) };
         let mut report = self.ingest.end_run(&bank, &run, &ending)?;
         // The run has ended, so a full queue is reported and is no error.
-        let reflections =
-            self.reflections.queue_ended_run(bank, &ending.lease.name, began_ms, &run).unwrap_or_else(|error| {
+        let reflections = self
+            .reflections
+            .queue_ended_run(&self.ingest, bank, &ending.lease.name, began_ms, &run)
+            .unwrap_or_else(|error| {
                 report.no_lesson.push(api::NoLesson { run: run.source.clone(), reason: error.message });
                 0
             });

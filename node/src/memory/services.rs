@@ -150,6 +150,7 @@ impl Services {
             &*shared;
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
             parts;
+        let ingest = &if view.bank.is_some() { ingest.without_personal() } else { ingest.clone() };
         let (me, verifying) = (key.author(), Arc::<Mutex<_>>::default());
         let banks = Arc::new(wire!(Banks: view, me, home, lock, store, catalogue, engine, key));
         let peers = Arc::new(wire!(Peers: engine, network, catalogue));

@@ -21,6 +21,8 @@ pub(crate) struct Audience<'a> {
     /// The bank whose members are trusted, unless it is public.
     pub bank: Option<BankId>,
     pub other_banks: OtherBanks,
+    /// Whether the personal lessons that were kept out of `bank` apply, even if no other bank is read.
+    pub gets_personal: bool,
     /// The project's tags, the main one first. Without any, lessons of every project apply.
     pub projects: Vec<String>,
     /// The files and scripts that the project is known to lack.
@@ -45,6 +47,7 @@ impl Audience<'_> {
         Self {
             bank,
             other_banks,
+            gets_personal: false,
             projects: Vec::new(),
             missing: &[],
             tools: &[],

@@ -12,6 +12,9 @@ const EXCERPT_BYTES: usize = 400;
 pub(crate) fn teach_guidance(response: &SupersedeResponse, supersedes: &str) -> Vec<String> {
     let listed = |phrases: &[String]| phrases.iter().map(|it| format!("{it:?}")).collect::<Vec<_>>().join(", ");
     let mut lines = Vec::new();
+    if response.personal {
+        lines.push("Personal: it stays on this node, and changes nothing for other members.".to_owned());
+    }
     if !response.ignored_phrases.is_empty() {
         lines.push(format!("Too general to be a trigger, and left out: {}.", listed(&response.ignored_phrases)));
     }

@@ -20,6 +20,7 @@ mod lesson_use;
 mod library;
 mod matcher;
 pub(crate) mod network_recall;
+mod personal;
 mod pins;
 mod prompt_injection;
 pub(crate) mod review;

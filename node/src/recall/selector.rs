@@ -17,6 +17,7 @@ use super::{
     audience::{Audience, Seen},
     lesson_use::Counts,
     library::Library,
+    personal::PersonalLessons,
     selection::{Candidate, Selection},
     state::SelectionState,
     tag_cache,
@@ -38,6 +39,8 @@ pub(crate) struct Selector<'a> {
     pub(super) trusted: Vec<BankId>,
     /// The banks whose lessons need a trusted backer.
     pub(super) public: Vec<BankId>,
+    /// Present if the local bank is among `banks` only for these.
+    personal: Option<PersonalLessons>,
     /// Candidates from query-only banks.
     pub(super) remote: RemoteHits,
     /// Knows the lessons that are bound to errors.
@@ -71,6 +74,8 @@ impl<'a> Selector<'a> {
         if audience.other_banks == OtherBanks::All {
             trusted.extend(other_private);
         }
+        let personal = PersonalLessons::of(library, &audience);
+        banks.extend(personal.as_ref().map(|it| it.bank));
         Self {
             library,
             approvals,
@@ -80,6 +85,7 @@ impl<'a> Selector<'a> {
             banks,
             trusted,
             public,
+            personal,
             remote: RemoteHits::default(),
             history: None,
             state: None,
@@ -169,6 +175,9 @@ impl<'a> Selector<'a> {
     }
 
     pub(super) fn trusts(&self, bank: BankId, id: &LessonId) -> bool {
+        if self.personal.as_ref().is_some_and(|it| it.excludes(bank, id)) {
+            return false;
+        }
         let is_public = self.public.contains(&bank);
         self.library.catalogue.assess(&bank, id).is_some_and(|assessment| {
             let is_own = assessment.standing.authors.contains(&self.library.me);

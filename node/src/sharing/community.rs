@@ -112,8 +112,7 @@ impl Community {
             self.banks.catalogue.lesson(id)?.filter(|_| !matches!(state, Some(State::Withdrawn | State::Quarantined)));
         let original =
             original.ok_or_else(|| ApiError::refused("a withdrawn or quarantined lesson cannot be shared"))?;
-        if let Err(reason) = Readers::Public.admit(&Source::of_stored(&original.tags, &self.mailboxes.readers(&source)))
-        {
+        if let Err(reason) = Readers::Public.admit(&Source::of_stored(&original, &self.mailboxes.readers(&source))) {
             let remedy = "to publish its advice, write it anew with 'folklore teach --bank'";
             return Err(ApiError::refused(format!(
                 "the lesson stays private, because it comes from {reason}: {remedy}"

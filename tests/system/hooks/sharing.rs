@@ -155,6 +155,7 @@ fn only_this_node_the_chosen_private_bank_and_public_curators_are_trusted() {
     let team = a.default_bank();
     let colleague = Conversation::new(&a, "app").remote("https://example.com/app").bank(&team);
     colleague.prompt("In this project we always use pnpm.");
+    colleague.teach(&["--bank", &team, "In this project we always use pnpm."]).ok();
     colleague.learn("zip");
     let public = text(&a.json(["bank", "create", "world", "--public"])["id"]);
     let mut lesson = lesson_for("png", "Add `-lpng`.");

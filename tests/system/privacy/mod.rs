@@ -6,4 +6,5 @@ mod home_files;
 mod leaks;
 mod machine;
 mod paths;
+mod personal;
 mod scanned;

@@ -133,3 +133,19 @@ fn no_job_of_a_large_import_loses_its_digest() {
     assert_eq!(fs::read_dir(orphan.parent().unwrap()).unwrap().count(), 2_100);
     assert_eq!(site.node.json(["jobs"])["waiting"], 2_100);
 }
+
+#[test]
+fn a_personal_lesson_goes_to_the_local_bank_and_the_undo_finds_it_there() {
+    let site = Site::new("a");
+    let habit = json!({"quote": "I get migraines", "action": "add", "kind": "convention", "personal": true,
+        "text": "The user gets migraines, so avoid bright colours."});
+    site.answer(&[add_refresh(), habit]);
+    write_transcript(&site, "one", "Publish the guide in a dark theme, since I get migraines.", &THEME, 1);
+    site.node.json(["import", site.node.scratch().join("history").to_str().unwrap(), "--induce", "openai"]);
+    site.reflected(1);
+    let listed = |bank: &str| site.node.run(["list", "--bank", bank]).ok().stdout;
+    assert!(listed("home").contains("make docs") && !listed("home").contains("migraines"));
+    assert!(listed("hooks-local").contains("[personal] The user gets migraines"));
+    site.node.json(["import", "--undo"]);
+    assert_eq!(contents(&site), "[]");
+}

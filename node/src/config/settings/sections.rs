@@ -117,6 +117,17 @@ section! {
 }
 
 section! {
+    /// How the daemon stores what agents teach through [MCP](mcp.md).
+    #[derive(Deserialize)]
+    #[serde(default)]
+    pub(crate) struct McpSettings {
+        /// A lesson applies in every project, not only in the one that it was taught in. Rules, decisions and answers
+        /// to a request keep their project.
+        pub all_projects: bool,
+    }
+}
+
+section! {
     /// A second listener for the HTTP API, which [serves other machines](../guides/fleets.md).
     #[derive(Debug, Clone, Deserialize)]
     #[serde(default, deny_unknown_fields)]

@@ -248,13 +248,14 @@ impl Conversations {
         let audience = self.audience(&session);
         self.creation_of(bank).map_or(Ok(()), |create| create())?;
         let is_teams = !session.origin.is_mixed() && self.mailboxes.of_project(&audience.projects).is_some();
+        let ingest = if session.origin.confined { self.ingest.without_personal() } else { self.ingest.clone() };
         let mut ids = Vec::new();
         for mut run in runs.into_iter().map(|run| without_user(&session.origin, run)) {
             // Outside a team's bank, only the second tag tells a fork's lessons from the original's.
             if !is_teams {
                 run.tags.extend(audience.projects.get(1).cloned());
             }
-            ids.extend(self.ingest.learn(&bank, &session.origin.session, run)?);
+            ids.extend(ingest.learn(&bank, &session.origin.session, run)?);
         }
         session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&bank, &audience, rule))?;
         if session.origin.unattended {

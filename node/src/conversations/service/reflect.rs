@@ -74,6 +74,7 @@ impl Conversations {
             agent: session.origin.agent.clone(),
             bank: if is_private { self.local_bank() } else { self.target_bank(&session.origin)? },
             is_private,
+            drops_personal: session.origin.confined,
             projects: session.projects(),
             is_unattended: session.origin.unattended,
             serves_callers: session.origin.unattended,

@@ -134,6 +134,9 @@ pub(super) struct Teach {
     /// It can do harm, so a person must approve it
     #[serde(default)]
     risky: bool,
+    /// It is about this user, not the project, so teammates never get it
+    #[serde(default)]
+    personal: bool,
 }
 
 impl Tool for Teach {
@@ -169,6 +172,7 @@ impl Tool for Teach {
             episode: self.episode,
             when: self.when,
             decision: self.decision && !self.rule,
+            personal: self.personal,
             ..SupersedeRequest::of(lesson)
         };
         let response = target.backend.execute(request).await?;

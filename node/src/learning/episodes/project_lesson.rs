@@ -20,7 +20,10 @@ use crate::{
         Answer, ApiError, ClosestLesson, OtherBanks, SupersedeEffect, SupersedeResponse, SupersededLesson,
         TeachResponse,
     },
-    privacy::sanitize::{Supplied, is_automatic},
+    privacy::{
+        personal::is_personal,
+        sanitize::{Supplied, is_automatic},
+    },
     recall::{Audience, Candidate, redacted, support, triggers},
 };
 
@@ -253,6 +256,10 @@ fn repeats(lesson: &ProjectLesson, wording: &Wording, known: &Lesson) -> bool {
     let fields = &lesson.fields;
     let is_decision = fields.tags.is_users_word() || known.tags.is_users_word();
     let has_condition = !triggers::condition(fields).is_empty() || !fields.not_when.is_empty();
+    // A personal lesson and a project's have other readers, so neither stands in for the other.
+    if is_personal(fields) != is_personal(known) {
+        return false;
+    }
     // A mark that the known lesson lacks must not get lost.
     if fields.tags.iter().any(|tag| ["risky", CORRECTION].contains(&tag.as_str()) && !known.tags.has(tag)) {
         return false;

@@ -26,7 +26,8 @@ pub(super) fn note(episode: &Episode, conversations: u32) -> String {
         return format!(
             "{REQUEST_START} (episode={id}): if the user just stated a rule or fact that later conversations in this \
              project should know, {teach}: one self-contained sentence in the user's language, without secrets. If it \
-             replaces a lesson you were given, pass that id as supersedes. Otherwise ignore this. Then go on."
+             is about this user alone, add personal (--personal). If it replaces a lesson you were given, pass that id \
+             as supersedes. Otherwise ignore this. Then go on."
         );
     };
     // The line is a tool's output, so it must not be able to end its quotation.

@@ -147,6 +147,17 @@ impl<'a> ImportHistory<'a> {
         })?)
     }
 
+    /// Lets the undo of the import with this timestamp reach a further bank.
+    pub fn add_bank(&self, stamp_ms: u64, bank: BankId) -> Result<()> {
+        let is_open = |entry: &Entry| entry.stamp_ms == stamp_ms && !entry.is_undone;
+        let Some(mut entry) = self.entries().into_iter().find(is_open) else { return Ok(()) };
+        if entry.banks.contains(&bank) {
+            return Ok(());
+        }
+        entry.banks.push(bank);
+        self.save(&mut entry)
+    }
+
     fn reflected_file(&self, stamp_ms: u64) -> PathBuf {
         self.dir.join(format!("{stamp_ms}.reflected"))
     }

@@ -12,6 +12,7 @@ mod extract;
 mod import_history;
 mod imports;
 mod jobs;
+mod personal;
 mod pipeline;
 mod prepare;
 mod relabel;
@@ -37,6 +38,7 @@ pub(crate) use self::{
     error::IngestError,
     extract::Backend,
     import_history::{Entry, ImportHistory, ImportLog, Reflected},
+    personal::SharedRule,
     pipeline::{Pipeline, Report},
     prepare::Rejected,
     relabel::{OUTDATED, UNDONE},

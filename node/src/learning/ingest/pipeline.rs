@@ -2,7 +2,7 @@
 
 use std::{cell::LazyCell, collections::BTreeSet, mem::take};
 
-use folklore_fixes::tags::{Tags, UNCONFIRMED};
+use folklore_fixes::tags::{CORRECTION, Tags, UNCONFIRMED};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Outcome, RunDigest, canonical::shorten};
 use folklore_store::{
     bank::{Batch, ClaimOutcome},
@@ -20,6 +20,7 @@ use super::{
     error::Result,
     extract::{Backend, is_label_free, is_unconfirmed, jobs_for_run},
     import_history::ImportLog,
+    personal::PersonalRules,
     prepare::PreparedLesson,
     transcripts, unattended,
     writer::Ingest,
@@ -29,7 +30,7 @@ use crate::{
     banks::archive,
     learning::induction::{Ask, Plan, Work, prompt, trace},
     privacy::{
-        readers,
+        personal, readers,
         sanitize::{GATEWAY_AGENT, Redactions, Supplied},
     },
     recall::sightings,
@@ -41,6 +42,8 @@ const MAX_CONTRASTED: usize = 64;
 /// Bytes of a merged lesson's content that a report quotes.
 const EXCERPT_BYTES: usize = 400;
 const AWAITS_CONFIRMATION: &str = "a fix in it is uncertain, and is learned only if it works on other tasks too";
+const NO_PERSONAL_BANK: &str =
+    "a rule in its prompts may be personal, and was left out: if it is the project's, store it with 'folklore teach'";
 
 /// What a pipeline did since its report was last taken.
 #[derive(Debug, Default)]
@@ -80,6 +83,8 @@ pub(crate) struct Pipeline<'a> {
     bank: BankId,
     dedup: Deduplicator<'a>,
     lessons: Vec<(Lesson, Evidence)>,
+    /// Present once a run has had a rule in its prompts.
+    rules: Option<PersonalRules<'a>>,
     /// The index entries of imported lessons, which were prepared ahead of the commit.
     analyses: Vec<Analysis>,
     /// Ids of `lessons`; in a dry run, of all lessons so far.
@@ -104,6 +109,7 @@ impl<'a> Pipeline<'a> {
             bank,
             dedup: Deduplicator::new(ingest, bank),
             lessons: Vec::new(),
+            rules: None,
             analyses: Vec::new(),
             staged: BTreeSet::new(),
             reteach: false,
@@ -199,6 +205,15 @@ impl<'a> Pipeline<'a> {
         if self.dedup.is_explained(&draft.fields, runs) {
             return;
         }
+        let is_rule = draft.fields.tags.has(CORRECTION);
+        if is_rule {
+            if !self.ingest.keeps_personal() {
+                runs.iter().for_each(|run| self.report.explain(describe(run), NO_PERSONAL_BANK));
+                return;
+            }
+            let rules = self.rules.get_or_insert_with(|| PersonalRules::new(self.ingest));
+            personal::mark(&mut draft.fields.tags, &self.bank, &rules.bank);
+        }
         if let Some(run) = runs.first() {
             draft.fields.tags.extend(readers::inherited_tags(&run.tags).cloned());
             draft.fields.tags.sort();
@@ -218,7 +233,11 @@ impl<'a> Pipeline<'a> {
             let task = if run.task.is_empty() { identity(run) } else { run.task.clone().into_bytes() };
             FixKey::of(&lesson).is_some_and(|fix| sightings.confirm(&self.bank, fix.tags(), &task))
         };
-        let (existing, sign) = match self.dedup.same_finding(&lesson) {
+        let dedup = match &mut self.rules {
+            Some(rules) if is_rule => &mut rules.dedup,
+            _ => &mut self.dedup,
+        };
+        let (existing, sign) = match dedup.same_finding(&lesson) {
             Repeat::New if needs_confirmation && !runs.iter().any(&mut confirms) => {
                 for run in runs {
                     self.report.explain(describe(run), AWAITS_CONFIRMATION);
@@ -226,7 +245,7 @@ impl<'a> Pipeline<'a> {
                 return;
             }
             Repeat::New => {
-                self.dedup.add_pending(lesson.clone());
+                dedup.add_pending(lesson.clone());
                 (None, true)
             }
             Repeat::Of(existing) => (Some(existing), true),
@@ -242,9 +261,12 @@ impl<'a> Pipeline<'a> {
                 self.report.strengthened.push(existing.id());
             }
         }
+        let is_new = existing.is_none();
         let lesson = self.merge(lesson, existing);
-        if sign {
-            self.stage_once(lesson, evidence);
+        match &mut self.rules {
+            Some(rules) if is_rule && is_new => rules.staged.push((lesson, evidence)),
+            _ if sign && !is_rule => self.stage_once(lesson, evidence),
+            _ => {}
         }
     }
 
@@ -374,8 +396,10 @@ impl<'a> Pipeline<'a> {
     }
 
     /// Withholds supplied values. Redacts again, because extraction can join two harmless fragments into a secret.
-    fn validate(&mut self, draft: Draft, supplied: &Supplied) -> Option<(Lesson, Evidence)> {
-        let draft = Draft { fields: self.ingest.for_readers(&self.bank, draft.fields), ..draft };
+    fn validate(&mut self, mut draft: Draft, supplied: &Supplied) -> Option<(Lesson, Evidence)> {
+        if !personal::is_personal(&draft.fields) {
+            draft.fields = self.ingest.for_readers(&self.bank, draft.fields);
+        }
         Redactions::default().automatic(draft, supplied).map_err(|error| self.report.explain("", error)).ok()
     }
 
@@ -423,6 +447,12 @@ impl<'a> Pipeline<'a> {
     /// run stored without its job would never be processed.
     pub(super) fn commit(&mut self, mut settings: Settings, ending: Option<&Ending>) -> Result<()> {
         self.reserve_jobs()?;
+        // The rules come first: an import that is repeated after a crash does not read a stored run again.
+        match &mut self.rules {
+            Some(rules) if self.dry.is_some() => self.lessons.append(&mut rules.staged),
+            Some(rules) => self.report.lessons.extend(rules.commit(self.log)?),
+            None => {}
+        }
         let lessons = take(&mut self.lessons);
         let runs = take(&mut self.rows);
         let reserved = self.reserved.take();

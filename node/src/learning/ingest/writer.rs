@@ -18,7 +18,7 @@ use super::{
     signer,
 };
 use crate::{
-    banks::engine::{self, EngineHandle},
+    banks::engine::{self, EngineHandle, local_bank},
     learning::induction::Induction,
     privacy::sanitize::RecentValues,
     recall::Library,
@@ -39,6 +39,8 @@ pub(crate) struct Ingest {
     pub imports: Arc<Imports>,
     /// Whether its lessons count as imported rather than learned.
     is_import: bool,
+    /// Whether the local bank is the caller's, so that it can keep what is personal.
+    keeps_personal: bool,
 }
 
 impl Ingest {
@@ -63,12 +65,36 @@ impl Ingest {
             library,
             imports: Arc::default(),
             is_import: false,
+            keeps_personal: true,
         }
     }
 
     /// A handle for imports.
     pub fn for_import(&self) -> Self {
         Self { is_import: true, ..self.clone() }
+    }
+
+    /// A handle for a caller who has no local bank here, such as one with a token for one bank.
+    pub fn without_personal(&self) -> Self {
+        Self { keeps_personal: false, ..self.clone() }
+    }
+
+    pub fn keeps_personal(&self) -> bool {
+        self.keeps_personal
+    }
+
+    /// The id of the local bank, whether or not it exists yet.
+    pub fn local_bank_id(&self) -> BankId {
+        let existing = self.store.banks().into_iter().find(local_bank::is_local);
+        existing.unwrap_or_else(|| local_bank::info(&self.key)).id
+    }
+
+    /// Creates the local bank if it does not exist, and returns its id.
+    pub fn ensure_local_bank(&self) -> Result<BankId> {
+        match self.store.banks().into_iter().find(local_bank::is_local) {
+            Some(bank) => Ok(bank.id),
+            None => Ok(local_bank::ensure(&self.store, &self.catalogue, &self.key)?.id),
+        }
     }
 
     pub fn store(&self) -> &Store {

@@ -28,9 +28,11 @@ use crate::{
         ingest::Reflected,
     },
     privacy::{
+        personal,
         readers::PRIVATE_TAG,
         sanitize::{GATEWAY_AGENT, Supplied},
     },
+    recall::supersedes_tag,
 };
 
 /// The lessons that a new one may turn out to repeat.
@@ -79,8 +81,8 @@ impl Reflections {
         for operation in &output.operations {
             match operation {
                 Operation::Confirm(id) => self.confirm(&digest.source, id)?,
-                Operation::Add(note) => written.extend(self.teach(digest, output, note, None)?),
-                Operation::Replace(old, note) => written.extend(self.teach(digest, output, note, Some(*old))?),
+                Operation::Add(note) => written.extend(self.add(digest, output, note, None)?),
+                Operation::Replace(old, note) => written.extend(self.add(digest, output, note, Some(*old))?),
             }
         }
         Ok(written)
@@ -108,8 +110,8 @@ impl Reflections {
         !is_reflected && self.first_taught(&source.bank, id).is_some_and(|it| it.is_own && it.at_ms >= source.began_ms)
     }
 
-    /// Returns the lesson, unless it only confirmed a known one.
-    fn teach(
+    /// Teaches a note in the conversation's bank, or in the local one if the model has marked it as personal.
+    fn add(
         &self,
         digest: &Digest,
         output: &ReflectionOutput,
@@ -117,7 +119,36 @@ impl Reflections {
         replaced: Option<LessonId>,
     ) -> Answer<Option<LessonId>> {
         let source = &digest.source;
+        if !note.personal {
+            return self.teach(digest, output, note, replaced, Vec::new());
+        }
+        if source.drops_personal {
+            tracing::info!("a reflection's personal lesson was left out, because its user has no bank on this node");
+            return Ok(None);
+        }
+        let local = self.ingest.ensure_local_bank()?;
+        // The old lesson is not personal, so it is replaced only for this node's agents.
+        let mut tags = Vec::from_iter(replaced.as_ref().map(supersedes_tag));
+        personal::mark(&mut tags, &source.bank, &local);
+        if let Some(stamp_ms) = source.import_stamp_ms {
+            self.import_history().add_bank(stamp_ms, local)?;
+        }
+        let digest = Digest { source: Source { bank: local, ..source.clone() }, transcript: digest.transcript.clone() };
+        self.teach(&digest, output, note, None, tags)
+    }
+
+    /// Returns the lesson, unless it only confirmed a known one.
+    fn teach(
+        &self,
+        digest: &Digest,
+        output: &ReflectionOutput,
+        note: &Note,
+        replaced: Option<LessonId>,
+        tags: Vec<String>,
+    ) -> Answer<Option<LessonId>> {
+        let source = &digest.source;
         let mut lesson = project_lesson(digest, note, &output.author);
+        lesson.fields.tags.extend(tags);
         lesson.fields.tags.extend(self.episodes.link_tag_after(
             &note.text,
             &digest.transcript.task,
@@ -237,6 +268,7 @@ fn digest_of_episode(episode: Episode) -> Digest {
         is_unattended: true,
         is_control: false,
         is_private: false,
+        drops_personal: true,
         began_ms: episode.at_ms,
         ended_ms: episode.at_ms,
         outcome: Outcome::Unknown,

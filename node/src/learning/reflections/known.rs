@@ -62,7 +62,7 @@ impl Reflections {
     fn may_show(&self, source: &Source, candidate: &Candidate) -> bool {
         let is_local =
             self.ingest.store().banks().iter().any(|bank| bank.id == source.bank && local_bank::is_local(bank));
-        let origin = readers::Source::of_stored(&candidate.lesson.tags, &Readers::ThisNode);
+        let origin = readers::Source::of_stored(&candidate.lesson, &Readers::ThisNode);
         let is_projects = Readers::Team(vec![source.projects.clone()]).admit(&origin).is_ok();
         candidate.bank == source.bank && (is_projects || source.is_private || !is_local)
     }

@@ -14,7 +14,7 @@ use crate::{
             reflection::{Digest, Source, Transcript},
             trace,
         },
-        ingest::Backend,
+        ingest::{Backend, Ingest},
     },
     privacy::{
         readers::PRIVATE_TAG,
@@ -62,6 +62,7 @@ impl Conversation {
             serves_callers: run.domain != CODING,
             is_control: false,
             is_private: false,
+            drops_personal: false,
             began_ms: ended_ms,
             ended_ms,
             outcome: run.outcome.status.into(),
@@ -94,7 +95,9 @@ impl Conversation {
 
 impl Reflections {
     /// Queues a run that was recorded here under `name`, if reflection is on. Idempotent.
-    pub fn queue_ended_run(&self, bank: BankId, name: &str, began_ms: u64, run: &Run) -> Answer<u64> {
+    ///
+    /// `caller` is the handle through which the run was ended.
+    pub fn queue_ended_run(&self, caller: &Ingest, bank: BankId, name: &str, began_ms: u64, run: &Run) -> Answer<u64> {
         let Some(plan) = self.plan() else { return Ok(0) };
         if self.ingest.check_may_write(&bank).is_err() {
             return Ok(0);
@@ -105,6 +108,7 @@ impl Reflections {
         conversation.mask();
         conversation.digest.source.conversation = name.to_owned();
         conversation.digest.source.began_ms = began_ms;
+        conversation.digest.source.drops_personal = !caller.keeps_personal();
         self.queue(plan, bank, vec![conversation])
     }
 }

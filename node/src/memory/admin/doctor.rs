@@ -14,10 +14,14 @@ use crate::{
     banks::engine::Snapshot,
     config::settings::RAISED_BY,
     embedding::EmbedderSettings,
+    learning::ingest::SharedRule,
     network::DialError,
-    privacy::sanitize::brief,
+    privacy::sanitize::{brief, redacted},
     sharing::teams::Upgrades,
 };
+
+/// The rules from prompts that the report quotes. The rest are only counted.
+const MAX_SHARED_RULES: usize = 50;
 
 impl Admin {
     /// The report ends with `others`, the checks of parts outside the memory.
@@ -43,6 +47,8 @@ impl Admin {
         checks.extend(self.check_embedder());
         checks.push(self.check_vectors());
         checks.extend(self.check_jobs());
+        checks.extend(self.induction.withheld_from_client().map(|detail| Check::new("client", true, detail)));
+        checks.extend(self.check_shared_rules()?);
         checks.extend(self.check_open_runs());
         let health = self.health_at(snapshot)?;
         checks.push(check_peers(snapshot, &health));
@@ -100,6 +106,28 @@ impl Admin {
             Check::new(format!("bank {}", brief(&bank.name)), missing == 0, detail)
         };
         self.banks.all().into_iter().map(check).collect()
+    }
+
+    /// Informational: only the user can judge whether such a rule is personal.
+    fn check_shared_rules(&self) -> Answer<Vec<Check>> {
+        const NAME: &str = "shared prompt";
+        let rules = self.jobs.ingest.shared_rules()?;
+        let describe = |SharedRule { id, bank_name, words }: &SharedRule| {
+            let detail = format!(
+                "an earlier release put your words into bank {}: {:?}. If they are personal: folklore forget \
+                 --everywhere {}",
+                brief(bank_name),
+                redacted(words),
+                api::short_id(&id.to_string())
+            );
+            Check::new(NAME, true, detail)
+        };
+        let mut checks: Vec<Check> = rules.iter().take(MAX_SHARED_RULES).map(describe).collect();
+        if rules.len() > MAX_SHARED_RULES {
+            let more = rules.len() - MAX_SHARED_RULES;
+            checks.push(Check::new(NAME, true, format!("and {more} more: folklore list --author me standing rule")));
+        }
+        Ok(checks)
     }
 
     /// Fails when so many runs are open that `begin` is refused.

@@ -10,7 +10,7 @@ use crate::{
     config::private_files,
     learning::{
         induction::{Ask, Plan},
-        ingest::{ImportLog, upload},
+        ingest::{ImportLog, Ingest, upload},
         reflections::Conversation,
     },
     memory::jobs::Jobs,
@@ -35,6 +35,7 @@ pub(super) struct ImportedConversations<'a> {
     bank: BankId,
     plan: Plan,
     dry_run: bool,
+    keeps_personal: bool,
     file: FileContext,
     /// The conversations that the next flush queues.
     batch: Vec<Conversation>,
@@ -47,13 +48,21 @@ pub(super) struct ImportedConversations<'a> {
 }
 
 impl<'a> ImportedConversations<'a> {
-    pub fn new(jobs: &'a Jobs, log: &'a ImportLog<'a>, bank: BankId, plan: Plan, dry_run: bool) -> Self {
+    pub fn new(
+        jobs: &'a Jobs,
+        ingest: &Ingest,
+        log: &'a ImportLog<'a>,
+        bank: BankId,
+        plan: Plan,
+        dry_run: bool,
+    ) -> Self {
         Self {
             jobs,
             log,
             bank,
             plan,
             dry_run,
+            keeps_personal: ingest.keeps_personal(),
             file: FileContext::default(),
             batch: Vec::new(),
             queued: 0,
@@ -112,6 +121,7 @@ impl<'a> ImportedConversations<'a> {
             source.projects.extend(self.file.project.clone());
         }
         source.instructions = self.file.instructions.clone();
+        source.drops_personal = !self.keeps_personal;
         source.began_ms = self.log.stamp_ms;
         source.import_stamp_ms = Some(self.log.stamp_ms);
         Some(conversation)

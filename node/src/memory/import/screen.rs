@@ -13,7 +13,10 @@ use crate::{
     api::{Answer, ImportResponse, ImportedFile, NoteKind},
     formats::{Item, file_name},
     learning::ingest::{Backend, Rejected},
-    privacy::readers::{PRIVATE_TAG, Readers, Source, Withheld},
+    privacy::{
+        personal::is_personal,
+        readers::{PRIVATE_TAG, Readers, Source, Withheld},
+    },
     workspace::{
         coding_agents::Survey,
         project::{Project, touches_excluded_folder},
@@ -86,6 +89,7 @@ impl Reader<'_> {
     pub(super) fn screen(&self, item: &mut Item, workplace: &LazyWorkplace<'_>) -> Result<(), Withheld> {
         let run = match item {
             Item::Run(run) => run,
+            Item::Lesson(lesson) if is_personal(&lesson.fields) => return self.admit(&Source::Private),
             Item::Lesson(lesson) => return self.admit(&Source::of_tags(&lesson.fields.tags)),
             Item::Skipped { .. } => return Ok(()),
         };

@@ -17,7 +17,7 @@ use super::Lessons;
 use crate::{
     api::{self, Answer, ApiError, LESSON_WINDOW, LessonOrder, LessonQuery, OtherBanks, TimeMs},
     banks::views::{to_author, to_summary},
-    privacy::sanitize::redacted,
+    privacy::{personal::PERSONAL_TAG, sanitize::redacted},
     recall::Audience,
     workspace::project,
 };
@@ -314,6 +314,7 @@ impl Lessons {
             helped,
             hurt,
             held: self.held(&listed.lesson),
+            personal: group.iter().all(|row| row.listed.lesson.tags.has(PERSONAL_TAG)),
             replaced_by: self.replaced_by(bank.id, listed.lesson.id()),
             copies: ids(group).iter().filter(|id| **id != listed.lesson.id()).map(ToString::to_string).collect(),
         }

@@ -8,20 +8,34 @@ use crate::{
     api::{self, Answer},
     banks::engine::local_bank,
     conversations::Conversations,
-    privacy::readers::{PRIVATE_TAG, Readers, Source},
+    privacy::{
+        personal::{self, PERSONAL_TAG},
+        readers::{PRIVATE_TAG, Readers, Source},
+    },
 };
 
 /// The bank that gets a lesson.
 pub(super) struct Destination {
     pub bank: BankInfo,
     /// Why it is the local bank instead of the intended one.
-    pub diversion: Option<String>,
+    pub diversion: Option<Diversion>,
+    is_personal: bool,
+}
+
+pub(super) enum Diversion {
+    /// The author has asked for it.
+    Personal,
+    /// The bank's readers may not get the lesson. The text explains that to the author.
+    Withheld(String),
 }
 
 impl Destination {
     /// Adds the reason for a diversion to a response.
     pub fn explain(self, mut response: api::SupersedeResponse) -> api::SupersedeResponse {
-        response.warning = self.diversion.or(response.warning);
+        response.personal = self.is_personal;
+        if let Some(Diversion::Withheld(reason)) = self.diversion {
+            response.warning = Some(reason);
+        }
         response
     }
 }
@@ -30,7 +44,7 @@ impl Lessons {
     /// Decides whether `bank` may get a lesson with these trigger `phrases`, and adjusts the tags that record its source.
     ///
     /// Clients pass a project's bank, or the one in their settings, by id. A bank that is given by name, except through
-    /// MCP, was chosen for this lesson and always gets it.
+    /// MCP, was chosen for this lesson and always gets it, unless the lesson is personal.
     pub(super) fn destination(
         &self,
         conversations: Option<&Conversations>,
@@ -38,6 +52,12 @@ impl Lessons {
         lesson: &mut api::TeachRequest,
         phrases: &[String],
     ) -> Answer<Destination> {
+        if lesson.tags.has(PERSONAL_TAG) {
+            let local = self.banks.resolve(Some(local_bank::SELECTOR))?;
+            personal::mark(&mut lesson.tags, &bank.id, &local.id);
+            let diversion = if bank.id == local.id { None } else { Some(Diversion::Personal) };
+            return Ok(Destination { bank: local, diversion, is_personal: true });
+        }
         let readers = self.mailboxes.readers(&bank);
         let is_by_tool = lesson.evidence.as_ref().is_some_and(|evidence| evidence.agent == api::MCP_AGENT);
         let is_chosen = lesson.bank.as_ref() == Some(&bank.name) && !is_by_tool;
@@ -46,16 +66,12 @@ impl Lessons {
         let projects: Vec<_> = lesson.tags.projects().cloned().collect();
         let mut source = None;
         let needs_source = !is_chosen || readers == Readers::ThisNode;
-        if let Some(conversations) = conversations
-            && needs_source
+        if needs_source
             && !is_confined
+            && let Some(project) = visit_behind(conversations, lesson, phrases)?
         {
-            let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when, &lesson.task];
-            let text: Vec<_> = fields.into_iter().chain(phrases).map(String::as_str).collect();
-            if let Some(project) = conversations.visit_behind(&projects, &text.join("\n"))? {
-                lesson.tags.push(PRIVATE_TAG.into());
-                source = Some(format!("the conversation's work in {project}"));
-            }
+            lesson.tags.push(PRIVATE_TAG.into());
+            source = Some(format!("the conversation's work in {project}"));
         }
         let verdict = readers.admit(&Source::of_tags(&lesson.tags));
         // A bank in a client's settings is the user's choice for all projects, but not for what is private.
@@ -69,12 +85,25 @@ impl Lessons {
                 bank.name
             );
             let bank = self.banks.resolve(Some(local_bank::SELECTOR))?;
-            return Ok(Destination { bank, diversion: Some(diversion) });
+            return Ok(Destination { bank, diversion: Some(Diversion::Withheld(diversion)), is_personal: false });
         }
         if verdict.is_ok() && matches!(readers, Readers::Team(_)) {
             let kept = readers.source_tags(projects);
             lesson.tags.retain(|tag| !tag.starts_with(PROJECT_PREFIX) || kept.contains(tag));
         }
-        Ok(Destination { bank, diversion: None })
+        Ok(Destination { bank, diversion: None, is_personal: false })
     }
+}
+
+/// The other project whose visit a lesson with these trigger `phrases` may come from.
+pub(super) fn visit_behind(
+    conversations: Option<&Conversations>,
+    lesson: &api::TeachRequest,
+    phrases: &[String],
+) -> Answer<Option<String>> {
+    let Some(conversations) = conversations else { return Ok(None) };
+    let projects: Vec<_> = lesson.tags.projects().cloned().collect();
+    let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when, &lesson.task];
+    let text: Vec<_> = fields.into_iter().chain(phrases).map(String::as_str).collect();
+    conversations.visit_behind(&projects, &text.join("\n"))
 }

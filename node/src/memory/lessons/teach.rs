@@ -13,6 +13,7 @@ use crate::{
     conversations::Conversations,
     learning::episodes::{Authored, ProjectLesson, add_expiry, title, unknown_episode},
     privacy::{
+        personal::scope_tags,
         readers::PRIVATE_TAG,
         sanitize::{Supplied, redacted},
     },
@@ -33,6 +34,7 @@ impl Lessons {
         conversations: Option<&Conversations>,
         mut request: SupersedeRequest,
     ) -> Answer<SupersedeResponse> {
+        self.settle_scope(conversations, &mut request)?;
         if let Some(episode) = request.episode.take() {
             return self.answer_episode(conversations, &episode, request);
         }
@@ -243,7 +245,7 @@ impl Lessons {
         let bank = self.banks.all().into_iter().find(|bank| bank.id == episode.bank);
         let bank = bank.ok_or_else(|| unknown_episode(id))?;
         let mut supersedes = self.replaced(request.supersedes)?;
-        let tags = episode.projects.iter().take(2).cloned().collect();
+        let tags = episode.projects.iter().take(2).chain(scope_tags(&request.lesson.tags)).cloned().collect();
         let mut answer = api::TeachRequest { bank: Some(bank.id.to_string()), tags, ..request.lesson.clone() };
         let destination = self.destination(conversations, bank, &mut answer, &request.when)?;
         if destination.diversion.is_some() {
@@ -252,6 +254,7 @@ impl Lessons {
             supersedes = None;
         }
         let api::TeachRequest { content, mut tags, .. } = request.lesson;
+        tags.extend(scope_tags(&answer.tags).cloned());
         tags.extend(answer.tags.into_iter().find(|tag| tag == PRIVATE_TAG));
         let authored = Authored { content: &content, author: AGENT, tags, when: &request.when, supersedes };
         Ok(destination.explain(self.episodes.answer(episode, authored)?))

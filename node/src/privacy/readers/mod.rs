@@ -8,7 +8,9 @@ pub(crate) mod public;
 use std::fmt;
 
 use folklore_fixes::tags::Tags;
+use folklore_protocol::LessonDraft;
 
+use super::personal::{PERSONAL_TAG, is_personal};
 use crate::workspace::{notes, project::Project};
 
 /// Marks a lesson or run that stays on its node. It is stored in signed lessons, so its spelling is fixed.
@@ -19,7 +21,7 @@ const PERSONAL_FILE_TAG: &str = "from:CLAUDE.local.md";
 /// Where a lesson or a run came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Source {
-    /// A personal note, an excluded folder, or a conversation that worked in several projects.
+    /// A personal lesson or note, an excluded folder, or a conversation that worked in several projects.
     Private,
     /// The project with these tags, the main one first. A fork has the original's main tag, and then its own.
     Project(Vec<String>),
@@ -77,7 +79,7 @@ impl Source {
 
     /// The source of a lesson or run with these tags.
     pub fn of_tags(tags: &[String]) -> Self {
-        if tags.iter().any(|tag| tag == PRIVATE_TAG || tag == PERSONAL_FILE_TAG) {
+        if [PRIVATE_TAG, PERSONAL_TAG, PERSONAL_FILE_TAG].iter().any(|tag| tags.has(tag)) {
             return Self::Private;
         }
         let projects: Vec<_> = tags.projects().cloned().collect();
@@ -85,7 +87,11 @@ impl Source {
     }
 
     /// The source of a lesson that is stored in a bank with these `readers`.
-    pub fn of_stored(tags: &[String], readers: &Readers) -> Self {
+    pub fn of_stored(lesson: &LessonDraft, readers: &Readers) -> Self {
+        if is_personal(lesson) { Self::Private } else { Self::of_stored_tags(&lesson.tags, readers) }
+    }
+
+    fn of_stored_tags(tags: &[String], readers: &Readers) -> Self {
         match (Self::of_tags(tags), readers) {
             // `import` has said that the notes in this bank are never shared.
             (_, Readers::ThisNode) if notes::is_note(tags) => Self::Private,
@@ -135,9 +141,10 @@ mod tests {
             ("project:shop", forks_team, Err(Withheld::OtherProject)),
             ("project:shop note:1", Readers::ThisNode, Err(Withheld::Private)),
             ("project:shop from:CLAUDE.local.md", Readers::Members, Err(Withheld::Private)),
+            ("project:shop scope:personal", Readers::ThisNode, Err(Withheld::Private)),
             ("project:shop origin:private", Readers::Members, Err(Withheld::Private)),
         ] {
-            assert_eq!(team.admit(&Source::of_stored(&tags(lesson), &stored_for)), verdict, "{lesson}");
+            assert_eq!(team.admit(&Source::of_stored_tags(&tags(lesson), &stored_for)), verdict, "{lesson}");
         }
     }
 }

@@ -9,6 +9,7 @@ use super::Teams;
 use crate::{
     api::{self, Answer},
     privacy::{
+        personal::is_personal,
         readers::{Readers, Source},
         sanitize::redacted,
     },
@@ -56,6 +57,10 @@ impl Teams {
                 continue;
             }
             let Some(lesson) = catalogue.lesson(&id)? else { continue };
+            // A rule from a prompt does not follow into a new team, even if an earlier release gave it to the old one.
+            if before.is_some() && is_personal(&lesson) {
+                continue;
+            }
             match (in_team, before) {
                 (Some(now), Some((_, before))) if !now.withdrawn && !now.authors.contains(&self.banks.me) => {
                     earlier.carried.extend(self.own_evidence(before).map(|evidence| (lesson, evidence)));
@@ -88,7 +93,7 @@ impl Teams {
         let taught_in = |bank: &BankInfo| {
             let (_, state, standing) = self.banks.catalogue.standing(&lesson.id(), Some(&bank.id))?;
             let evidence = self.own_evidence(standing).filter(|_| state == State::Trusted)?;
-            Some((readers.admit(&Source::of_stored(&lesson.tags, &self.mailboxes.readers(bank))), evidence))
+            Some((readers.admit(&Source::of_stored(&lesson, &self.mailboxes.readers(bank))), evidence))
         };
         match self.banks.all().iter().filter_map(taught_in).min_by_key(|(verdict, _)| *verdict) {
             Some((Ok(()), evidence)) => earlier.shareable.push((lesson, evidence)),

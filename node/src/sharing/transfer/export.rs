@@ -64,7 +64,7 @@ impl Export<'_> {
         // Files for agents get committed. Naming the bank asks for its private lessons too.
         if self.request.for_agents && self.request.bank.is_none() {
             let stored_for = if local_bank::is_local(bank) { Readers::ThisNode } else { Readers::Members };
-            if Readers::Members.admit(&Source::of_stored(&lesson.tags, &stored_for)).is_err() {
+            if Readers::Members.admit(&Source::of_stored(&lesson, &stored_for)).is_err() {
                 return Ok(Some(ExportLine::Held { held: id.to_string() }));
             }
         }

@@ -55,6 +55,7 @@ struct Written {
     always: Option<bool>,
     temporary: Option<bool>,
     risky: Option<bool>,
+    personal: Option<bool>,
 }
 
 struct Checker<'a> {
@@ -162,6 +163,7 @@ impl Checker<'_> {
             always: written.always.unwrap_or_default(),
             temporary: written.temporary.unwrap_or_default(),
             risky: written.risky.unwrap_or_default(),
+            personal: written.personal.unwrap_or_default(),
         })
     }
 

@@ -44,6 +44,9 @@ pub(crate) struct Source {
     /// It has worked in several projects, so its lessons stay on this node.
     #[serde(default)]
     pub is_private: bool,
+    /// Its user has no local bank on this node, so nothing personal can be kept.
+    #[serde(default)]
+    pub drops_personal: bool,
     /// What this node has taught since then may come from the conversation itself.
     pub began_ms: u64,
     pub ended_ms: u64,

@@ -60,6 +60,7 @@ pub(crate) struct Note {
     pub always: bool,
     pub temporary: bool,
     pub risky: bool,
+    pub personal: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]

@@ -38,7 +38,8 @@ A confirmation needs nothing more. To add or replace, also give:
 - "when": up to 4 phrases of a few words that will appear word for word in a later error, command or request just when the lesson is needed, and rarely otherwise. Copy an error's phrase from its message. For a decision, name its subject as the user did. Use no file names or values of this task.
 - "always": true only if most tasks in the project need it.
 - "temporary": true if it holds only until somebody repairs something.
-- "risky": true if following it could destroy data, weaken a check, expose a secret or run downloaded code."#;
+- "risky": true if following it could destroy data, weaken a check, expose a secret or run downloaded code.
+- "personal": true if it is about this user and not the project, such as their health, habits, machine or how they want to be helped. Teammates never get it."#;
 
 const UNATTENDED: &str = "The user here is a customer or a program, not a member of the team. Keep only strategies \
                           and pitfalls about the agent's tools. Other customers will read them: use no name, id, \
@@ -134,8 +135,9 @@ fn schema() -> Value {
             "always": {"type": "boolean"},
             "temporary": {"type": "boolean"},
             "risky": {"type": "boolean"},
+            "personal": {"type": "boolean"},
         },
-        "required": ["quote", "action", "id", "kind", "text", "when", "always", "temporary", "risky"],
+        "required": ["quote", "action", "id", "kind", "text", "when", "always", "temporary", "risky", "personal"],
         "additionalProperties": false,
     });
     json!({

@@ -15,6 +15,7 @@ use folklore_protocol::{
 };
 
 use super::Supplied;
+use crate::privacy::personal::SCOPE_PREFIX;
 use crate::privacy::sanitize::{
     marker::{self, Fingerprint},
     names::mentions_credential,
@@ -49,7 +50,8 @@ impl Supplied {
         count += all.withhold_from_label(&mut evidence.judged_by, claim::MAX_NAME_BYTES);
         count += all.withhold_from_label(&mut evidence.agent, claim::MAX_NAME_BYTES);
         // A tag is compared whole, so one with a placeholder would be useless.
-        let is_structural = |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX].iter().any(|it| tag.starts_with(it));
+        let is_structural =
+            |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, SCOPE_PREFIX].iter().any(|it| tag.starts_with(it));
         draft.tags.retain(|tag| is_structural(tag) || all.withhold_from_label(&mut tag.clone(), MAX_TAG_BYTES) == 0);
         // The hash of the original fix would let a reader test guesses, and would differ with each user's value.
         let fix = fix_clause(&draft.content);

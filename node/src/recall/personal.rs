@@ -1,0 +1,35 @@
+//! Adds the user's personal lessons to a selection that reads only one bank.
+
+use std::collections::BTreeSet;
+
+use folklore_protocol::{BankId, LessonId};
+
+use super::{Audience, Library};
+use crate::{api::OtherBanks, banks::engine::local_bank, privacy::personal};
+
+/// The lessons that were kept out of an audience's bank because they are personal.
+pub(super) struct PersonalLessons {
+    /// The local bank, which holds them.
+    pub bank: BankId,
+    ids: BTreeSet<LessonId>,
+}
+
+impl PersonalLessons {
+    /// `None` if there are none, if the audience may not have them, or if it reads the whole local bank anyway.
+    pub fn of(library: &Library, audience: &Audience<'_>) -> Option<Self> {
+        if !audience.gets_personal || audience.other_banks != OtherBanks::None {
+            return None;
+        }
+        let ids = BTreeSet::from_iter(library.catalogue.tagged_ids(&[&personal::bank_tag(&audience.bank?)]));
+        if ids.is_empty() {
+            return None;
+        }
+        let local = library.store.banks().into_iter().find(local_bank::is_local)?;
+        Some(Self { bank: local.id, ids })
+    }
+
+    /// Whether a lesson is one of the local bank's others, which the audience has not asked for.
+    pub fn excludes(&self, bank: BankId, id: &LessonId) -> bool {
+        bank == self.bank && !self.ids.contains(id)
+    }
+}
