@@ -26,7 +26,7 @@ pub struct SupersedeRequest {
     /// Id or id prefix of a lesson that says the same. That one is confirmed, and this text is not kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) same_as: Option<String>,
-    /// The id in a request for a lesson. Only `content`, `when`, `tags` and `supersedes` count then.
+    /// The id in a request for a lesson. Only `content`, `when`, `tags`, `personal` and `supersedes` count then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub episode: Option<String>,
     /// Up to 8 trigger phrases of at most 200 bytes. An agent gets the lesson when one occurs word for word in a prompt,
@@ -40,6 +40,10 @@ pub struct SupersedeRequest {
     /// Whether it records a decision, which only its phrases or a matching task bring up, and never the briefing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) decision: bool,
+    /// Whether it is about the user and not the project. It then stays on this node, in the bank `hooks-local`, and
+    /// replaces a shared lesson only for this node's agents.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) personal: bool,
 }
 
 impl SupersedeRequest {
@@ -57,6 +61,7 @@ impl SupersedeRequest {
             when: Vec::new(),
             project: None,
             decision: false,
+            personal: false,
         }
     }
 }
@@ -82,12 +87,13 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
         let when: Vec<String> = take_field(&mut fields, "when")?;
         let project: Option<String> = take_field(&mut fields, "project")?;
         let decision: bool = take_field(&mut fields, "decision")?;
+        let personal: bool = take_field(&mut fields, "personal")?;
         if episode.is_some() || project.is_some() || !when.is_empty() || decision {
             fields.entry("kind").or_insert(if decision { "strategy" } else { "pitfall" }.into());
             fields.entry("title").or_insert("".into());
         }
         let lesson = serde_path_to_error::deserialize(Value::from(fields)).map_err(Error::custom)?;
-        Ok(Self { lesson, supersedes, same_as, episode, when, project, decision })
+        Ok(Self { lesson, supersedes, same_as, episode, when, project, decision, personal })
     }
 }
 
@@ -145,6 +151,9 @@ pub struct SupersedeResponse {
     /// Whether the text repeats a known lesson, which was confirmed instead. `id` is then that lesson's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) confirmed: bool,
+    /// Whether the lesson is personal, and so stays on this node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) personal: bool,
     /// Whether the text repeats a lesson that an agent of this node was just given. That confirms nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) echo: bool,
@@ -190,6 +199,7 @@ impl SupersedeResponse {
             echo: false,
             rivals: Vec::new(),
             folded: Vec::new(),
+            personal: false,
             closest: Vec::new(),
             ignored_phrases: Vec::new(),
             unstored_phrases: Vec::new(),

@@ -19,6 +19,9 @@ pub(crate) fn teach_guidance(response: &SupersedeResponse, options: &OptionNames
     let OptionNames { supersedes, same_as } = options;
     let listed = |phrases: &[String]| phrases.iter().map(|it| format!("{it:?}")).collect::<Vec<_>>().join(", ");
     let mut lines = Vec::new();
+    if response.personal {
+        lines.push("Personal: it stays on this node, and changes nothing for other members.".to_owned());
+    }
     if response.echo {
         lines.push("An agent here was just given this lesson, so repeating it is no confirmation.".to_owned());
     }

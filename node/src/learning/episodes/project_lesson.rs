@@ -16,7 +16,10 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, ClosestLesson, OtherBanks, SupersedeResponse, TeachResponse},
-    privacy::sanitize::{Supplied, is_automatic},
+    privacy::{
+        personal::is_personal,
+        sanitize::{Supplied, is_automatic},
+    },
     recall::{Audience, Candidate, redacted, support, triggers},
 };
 
@@ -297,6 +300,10 @@ pub(super) fn audience(bank: BankId, projects: &[String]) -> Audience<'static> {
 
 /// Whether `lesson` gives the advice of `known` word for word. Any other word may change the meaning.
 fn repeats(ProjectLesson { fields, .. }: &ProjectLesson, known: &Lesson) -> bool {
+    // A personal lesson and a project's have other readers, so neither stands in for the other.
+    if is_personal(fields) != is_personal(known) {
+        return false;
+    }
     // A mark that the known lesson lacks must not get lost.
     if fields.tags.iter().any(|tag| ["risky", CORRECTION].contains(&tag.as_str()) && !known.tags.has(tag)) {
         return false;

@@ -12,6 +12,7 @@ use crate::{
         Answer, ApiError, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, short_id,
         supersede,
     },
+    privacy::personal::is_personal,
     recall::{folds_tag, triggers},
 };
 
@@ -223,6 +224,7 @@ pub(crate) fn is_history_tag(tag: &str) -> bool {
 fn is_copy(lesson: &LessonDraft, original: &LessonDraft) -> bool {
     Advice::of(lesson) == Advice::of(original)
         && lesson.tags.is_users_word() == original.tags.is_users_word()
+        && is_personal(lesson) == is_personal(original)
         && lesson.tags.errors().all(|error| original.tags.has(error))
 }
 

@@ -10,7 +10,7 @@ use crate::{
     banks::visibility::short_bank_id,
     conversations::Conversations,
     learning::episodes::{Authored, MAX_REPLACED, ProjectLesson, Replaced, add_expiry, title, unknown_episode},
-    privacy::{readers::PRIVATE_TAG, sanitize::Supplied},
+    privacy::{personal::scope_tags, readers::PRIVATE_TAG, sanitize::Supplied},
     recall::triggers,
     workspace::project,
 };
@@ -31,6 +31,7 @@ impl Lessons {
         if let Some(known) = request.same_as.take() {
             return self.teach_same(&known, &request);
         }
+        self.settle_scope(conversations, &mut request)?;
         if let Some(episode) = request.episode.take() {
             return self.answer_episode(conversations, &episode, request);
         }
@@ -172,7 +173,7 @@ impl Lessons {
     }
 
     /// The lessons that an author names as replaced. Each is replaced in the new lesson's `bank`, if that has it.
-    fn replaced(&self, prefixes: Option<&str>, bank: Option<&str>) -> Answer<Vec<Replaced>> {
+    pub(super) fn replaced(&self, prefixes: Option<&str>, bank: Option<&str>) -> Answer<Vec<Replaced>> {
         let prefixes: Vec<&str> = prefixes.into_iter().flat_map(|all| all.splitn(MAX_REPLACED + 1, ',')).collect();
         if prefixes.len() > MAX_REPLACED {
             return Err(ApiError::bad_request(format!("one lesson supersedes at most {MAX_REPLACED}: do it in steps")));
@@ -226,7 +227,7 @@ impl Lessons {
         let bank = self.banks.all().into_iter().find(|bank| bank.id == episode.bank);
         let bank = bank.ok_or_else(|| unknown_episode(id))?;
         let mut supersedes = self.replaced(request.supersedes.as_deref(), Some(&bank.id.to_string()))?;
-        let tags = episode.projects.iter().take(2).cloned().collect();
+        let tags = episode.projects.iter().take(2).chain(scope_tags(&request.lesson.tags)).cloned().collect();
         let mut answer = api::TeachRequest { bank: Some(bank.id.to_string()), tags, ..request.lesson.clone() };
         let destination = self.destination(conversations, bank, &mut answer, &request.when)?;
         if destination.diversion.is_some() {
@@ -235,6 +236,7 @@ impl Lessons {
             supersedes.clear();
         }
         let api::TeachRequest { content, mut tags, .. } = request.lesson;
+        tags.extend(scope_tags(&answer.tags).cloned());
         tags.extend(answer.tags.into_iter().find(|tag| tag == PRIVATE_TAG));
         let authored = Authored { content: &content, author: AGENT, tags, when: &request.when, supersedes };
         let response = self.conclude(self.episodes.answer(episode, authored)?, destination.bank.clone())?;
