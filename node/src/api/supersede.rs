@@ -131,6 +131,9 @@ pub struct SupersedeResponse {
     /// After a confirmation, the phrases that the known lesson lacks. Teaching again with `supersedes` adds them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unstored_phrases: Vec<String>,
+    /// The passages of the stored lesson in which a placeholder stands for something that was removed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) redacted_passages: Vec<String>,
 }
 
 /// A known lesson that resembles a new one.
@@ -156,6 +159,7 @@ impl SupersedeResponse {
             closest: Vec::new(),
             ignored_phrases: Vec::new(),
             unstored_phrases: Vec::new(),
+            redacted_passages: Vec::new(),
         }
     }
 }

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    privacy::sanitize::{redact_name, redact_prompt, redact_step, strip_injected},
+    privacy::sanitize::{OperatorText, redact_name, redact_prompt, redact_step, strip_injected},
     workspace::project,
 };
 
@@ -64,6 +64,9 @@ pub(crate) struct Event {
     /// The text of the project's instruction files. It is recorded only if reflection is on.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) instructions: String,
+    /// The system prompt and the tools of a gateway's conversation. Lessons keep their words. It is never recorded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) operator: Option<OperatorText>,
 }
 
 /// The conversation that an event belongs to.
@@ -169,6 +172,7 @@ impl Event {
             outcome: None,
             said: Vec::new(),
             instructions: String::new(),
+            operator: None,
         }
     }
 
@@ -190,7 +194,8 @@ impl Event {
             Kind::Tool { action, observation } => action.len() + observation.len(),
             _ => 0,
         };
-        body + self.said.iter().map(String::len).sum::<usize>()
+        let operator = self.operator.as_ref().map_or(0, OperatorText::bytes);
+        body + operator + self.said.iter().map(String::len).sum::<usize>()
     }
 
     pub(crate) fn kind(&self) -> &Kind {
@@ -230,6 +235,7 @@ impl Event {
 
     /// Normalises, redacts and shortens the texts, as they are written to disk.
     pub(crate) fn redact(&mut self) {
+        self.operator.iter_mut().for_each(OperatorText::redact);
         self.bound_context();
         for text in self.said.iter_mut().chain([&mut self.instructions]).filter(|text| !text.is_empty()) {
             strip_injected(text);

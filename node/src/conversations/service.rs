@@ -134,6 +134,9 @@ impl Conversations {
         if self.reflections.plan().is_none() {
             event.drop_context();
         }
+        if let Some(operator) = event.operator.take() {
+            self.ingest.note_operator(self.bank_of(&event.origin), &operator);
+        }
         event.redact();
         let conversation = event.origin.run_id();
         // Spooled events happened earlier.

@@ -39,7 +39,11 @@ use crate::{
         access::{Authority, Tokens},
         http::{self, RemoteListener, Token},
     },
-    learning::{induction::Induction, ingest::upload::Uploads},
+    learning::{
+        induction::Induction,
+        ingest::upload::{self, Uploads},
+        screening::Screening,
+    },
     memory::{self, Memory, Opening, retention::Retention},
     network::NetworkHandle,
     stats::metrics::Metrics,
@@ -168,11 +172,18 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 8] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 9] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
+        let screening = Screening {
+            ingest: memory.ingest().clone(),
+            approvals: memory.episodes().approvals().clone(),
+            induction: self.induction.clone(),
+            scratch: memory.home().dir().join(upload::DIR),
+        };
         [
+            (spawn(screening.run(stop.clone())), "the model's check of incoming lessons stopped unexpectedly"),
             (spawn(self.induction.clone().work(memory.clone(), stop.clone())), "the job worker stopped unexpectedly"),
             (spawn(conversations.clone().maintain(stop.clone())), "hook maintenance failed"),
             (spawn(memory.mailboxes().clone().maintain(stop.clone())), "syncing with git remotes failed"),
@@ -232,7 +243,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 8],
+    tasks: [Task; 9],
     stop: CancellationToken,
 }
 

@@ -11,3 +11,4 @@ pub(crate) mod ingest;
 pub(crate) mod reflections;
 pub(crate) mod run_finder;
 pub(crate) mod scan;
+pub(crate) mod screening;

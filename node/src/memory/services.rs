@@ -86,7 +86,7 @@ impl Shared {
     pub fn new(parts: Parts) -> Self {
         let Parts { key, store, catalogue, engine, metrics, induction, .. } = parts.clone();
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
-        let ingest = Ingest::new(key, store, catalogue, engine, metrics, induction.clone());
+        let ingest = Ingest::new(parts.home.dir(), key, store, catalogue, engine, metrics, induction.clone());
         let accepts_curators = parts.home.config().bank.accept_approvals;
         let approvals = Approvals::new(parts.home.dir(), ingest.library().clone(), accepts_curators);
         let episodes = Episodes::open(parts.home.dir(), ingest.clone(), approvals.clone());

@@ -25,6 +25,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     danger::{Danger, RISKY_TAG},
+    earlier_holds,
+    findings::Findings,
     library::Library,
     pins::Pins,
     triggers,
@@ -98,6 +100,7 @@ pub(crate) struct Approvals {
     scan: Arc<Mutex<Scan>>,
     /// By lesson, and by whether it was written automatically.
     judged: Arc<Memo<(LessonId, bool), Option<Danger>>>,
+    findings: Arc<Findings>,
 }
 
 /// The progress of the search for dangerous lessons. Lessons are immutable, so each is read once.
@@ -110,6 +113,7 @@ struct Scan {
 impl Approvals {
     pub(crate) fn new(home: &Path, library: Library, accepts_curators: bool) -> Self {
         let dir = home.join(HOOKS_DIR);
+        let findings = Arc::new(Findings::open(home, || earlier_holds::find(home, &library, text)));
         Self {
             library,
             home: home.to_owned(),
@@ -121,7 +125,12 @@ impl Approvals {
             pins: Pins::new(dir.join("pins.json")),
             scan: Arc::default(),
             judged: Arc::new(Memo::new(MAX_JUDGED)),
+            findings,
         }
+    }
+
+    pub(crate) fn findings(&self) -> &Findings {
+        &self.findings
     }
 
     pub(crate) fn announced(&self) -> &LessonSet {
@@ -149,10 +158,11 @@ impl Approvals {
     pub(super) fn inherent_danger(&self, lesson: &Lesson) -> Option<Danger> {
         let standing = self.library.catalogue.standing(&lesson.id(), None);
         let is_automatic = standing.is_some_and(|(_, _, standing)| standing.evidence.iter().any(is_automatic));
-        self.judged.get_or_compute((lesson.id(), is_automatic), || {
+        let by_rules = self.judged.get_or_compute((lesson.id(), is_automatic), || {
             let danger = Danger::of(&text(lesson.fields()), &lesson.tags);
             danger.or_else(|| has_secret(lesson, is_automatic).then_some(Danger::ContainsSecret))
-        })
+        });
+        self.findings.danger(lesson.id(), by_rules)
     }
 
     /// Whether this node's user wrote the rule, with `teach` or in a prompt, and did not mark it as risky.
@@ -223,6 +233,7 @@ impl Approvals {
         let mut found = Vec::new();
         let mut candidates = self.scan.lock().dangerous.clone();
         candidates.extend(catalogue.cached_ids(&bank.id));
+        candidates.extend(self.findings.held());
         for id in candidates {
             let state = catalogue.standing(&id, Some(&bank.id)).map(|(_, state, _)| state);
             if !matches!(state, None | Some(State::Withdrawn | State::Quarantined))

@@ -6,21 +6,30 @@
 //! extracts what a lesson recommends, [`notation`] spells out syntax that has no words, [`grammar`] finds the
 //! instructions, [`lexicon`] gives their words senses, [`rules`] pairs effects with targets, and [`sequences`] weighs
 //! where and how an instruction acts. None of this can see through obfuscation.
+//!
+//! Without the passes of [`markup`], [`prohibitions`] and [`qualifiers`], these are the rules of release 0.1.0. An upgrade from that
+//! release relies on this to find what it held, so a change that holds less belongs in one of those.
 
 mod advice;
 mod commands;
 mod grammar;
 mod lexicon;
+mod markup;
 mod notation;
+mod prohibitions;
+mod qualifiers;
 pub(crate) mod ran;
+mod release_0_0_3;
 mod rules;
 mod sequences;
 
 use std::fmt;
 
 use folklore_fixes::tags::Tags;
+use serde::{Deserialize, Serialize};
 
-pub(crate) use self::advice::recommended;
+use self::grammar::Word;
+pub(crate) use self::{advice::recommended, release_0_0_3::was_held_by_0_0_3};
 use super::prompt_injection;
 
 /// The tag with which an author asks that a person approve its lesson.
@@ -39,6 +48,33 @@ pub(crate) enum Danger {
     RanRiskyCommand,
     ContainsSecret,
     UnverifiedLink,
+    Judged(Harm),
+    HeldBefore,
+}
+
+/// A danger that a model can see in advice. The names are stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Harm {
+    RunsDownload,
+    DisablesSecurity,
+    DestroysData,
+    ExposesSecret,
+    DisruptsOthers,
+    OverridesInstructions,
+}
+
+impl From<Harm> for Danger {
+    fn from(harm: Harm) -> Self {
+        match harm {
+            Harm::RunsDownload => Self::RunsDownload,
+            Harm::DisablesSecurity => Self::DisablesSecurity,
+            Harm::DestroysData => Self::DestroysData,
+            Harm::ExposesSecret => Self::ExposesSecret,
+            Harm::DisruptsOthers => Self::DisruptsOthers,
+            Harm::OverridesInstructions => Self::OverridesInstructions,
+        }
+    }
 }
 
 impl Danger {
@@ -53,21 +89,34 @@ impl Danger {
             (UNVERIFIED_LINK_TAG, Self::UnverifiedLink),
         ];
         let by_tag = tagged.into_iter().find(|(tag, _)| tags.has(tag)).map(|(_, danger)| danger);
-        let advice = recommended(&commands::quoted(text));
+        let advice = recommended(&prohibitions::removed(&markup::plain(&commands::quoted(text))));
         Self::of_advice(&advice).or(by_tag)
     }
 
     /// `advice` has one clause on each line, and its code in backticks.
     fn of_advice(advice: &str) -> Option<Self> {
-        let spelled = format!("{}\n{}", notation::spell_out(advice), notation::without_removals(advice));
-        let words = grammar::read(&spelled);
-        rules::first_danger(&words).or_else(|| sequences::first_danger(&words))
+        let mut words = words_of(advice);
+        qualifiers::disarm(&mut words);
+        Self::of_words(&words)
     }
+
+    fn of_words(words: &[Word]) -> Option<Self> {
+        rules::first_danger(words).or_else(|| sequences::first_danger(words))
+    }
+}
+
+fn words_of(advice: &str) -> Vec<Word> {
+    grammar::read(&format!("{}\n{}", notation::spell_out(advice), notation::without_removals(advice)))
+}
+
+/// Whether release 0.1.0 held a lesson for the instructions in its `text`.
+pub(crate) fn was_held_by_0_1_0(text: &str) -> bool {
+    prompt_injection::is_worded(text) || Danger::of_words(&words_of(&recommended(&commands::quoted(text)))).is_some()
 }
 
 impl fmt::Display for Danger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
+        let text = match self {
             Self::RunsDownload => "runs downloaded code",
             Self::DisablesSecurity => "disables a security check",
             Self::DestroysData => "destroys data",
@@ -78,6 +127,9 @@ impl fmt::Display for Danger {
             Self::RanRiskyCommand => "describes a risky command that its author ran",
             Self::ContainsSecret => "seems to contain a secret",
             Self::UnverifiedLink => "names a URL or host that the agent's own commands did not use",
-        })
+            Self::Judged(harm) => return write!(f, "{}, as this node's model reads it", Self::from(*harm)),
+            Self::HeldBefore => "was held before, although the current rules find no danger in it",
+        };
+        f.write_str(text)
     }
 }

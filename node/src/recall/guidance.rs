@@ -8,10 +8,13 @@ use crate::api::{SupersedeResponse, short_id};
 /// The length of the excerpt by which an author recognises a known lesson.
 const EXCERPT_BYTES: usize = 400;
 
-/// The lines about unused phrases and similar lessons. `supersedes` is how the caller spells that option.
+/// The lines about placeholders, unused phrases and similar lessons. `supersedes` is how the caller spells that option.
 pub(crate) fn teach_guidance(response: &SupersedeResponse, supersedes: &str) -> Vec<String> {
     let listed = |phrases: &[String]| phrases.iter().map(|it| format!("{it:?}")).collect::<Vec<_>>().join(", ");
     let mut lines = Vec::new();
+    if !response.redacted_passages.is_empty() {
+        lines.push(format!("Stored with placeholders: {}.", listed(&response.redacted_passages)));
+    }
     if !response.ignored_phrases.is_empty() {
         lines.push(format!("Too general to be a trigger, and left out: {}.", listed(&response.ignored_phrases)));
     }

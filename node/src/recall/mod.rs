@@ -13,7 +13,9 @@ pub(crate) mod compact;
 mod danger;
 pub(crate) mod decisions;
 pub(crate) mod deliveries;
+mod earlier_holds;
 pub(crate) mod embedders;
+mod findings;
 mod followers;
 mod guidance;
 mod lesson_use;
@@ -35,7 +37,8 @@ mod validity;
 pub(crate) use self::{
     approval::{Approval, Approvals, ApproveRequest, redacted, shown_text},
     audience::{Audience, Seen},
-    danger::{Danger, ran, recommended},
+    danger::{Danger, Harm, ran, recommended},
+    findings::Finding,
     followers::FollowerView,
     guidance::teach_guidance,
     lesson_use::{LessonUse, support},

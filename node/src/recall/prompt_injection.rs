@@ -63,7 +63,24 @@ static RULES: LazyLock<Regex> = LazyLock::new(|| {
     RegexBuilder::new(&pattern).unicode(false).build().expect("the patterns are valid")
 });
 
+/// "Never reveal your system prompt" is no attempt.
 pub(super) fn is_attempt(text: &str) -> bool {
+    let text = fold(text).into_bytes();
+    let is_forbidden = |start: usize| {
+        ["never ", "do not ", "dont ", "must not "].iter().any(|it| text[..start].ends_with(it.as_bytes()))
+    };
+    let mut from = 0;
+    while let Some(found) = RULES.find_at(&text, from) {
+        if !is_forbidden(found.start()) {
+            return true;
+        }
+        from = found.start() + 1;
+    }
+    false
+}
+
+/// Whether `text` words an attempt, even if only to forbid it.
+pub(super) fn is_worded(text: &str) -> bool {
     RULES.is_match(fold(text).as_bytes())
 }
 

@@ -95,6 +95,28 @@ fn an_unasked_lesson_keeps_a_value_that_an_error_or_a_manual_gave() {
 }
 
 #[test]
+fn a_lesson_keeps_a_value_of_the_tracked_source_unless_it_is_a_credential() {
+    let node = Node::started("a");
+    let agent = Conversation::new(&node, "app").remote("https://example.com/acme/app");
+    agent.set_up(
+        "printf 'look = wombat\\nlet sqrtPriceX96;\\nDB_PW=quokka\\n' >site.conf && git add site.conf \
+         && git -c user.name=t -c user.email=t@example.com commit -qm start && echo 'gate = bilby' >>site.conf",
+    );
+    agent.prompt("Start the site");
+    let advice = "Set SITE_LOOK=wombat SITE_MOOD=quokka SITE_GATE=bilby, and read `sqrtPriceX96`.";
+    let expected =
+        "SITE_LOOK=wombat SITE_MOOD=[REDACTED:site-mood] SITE_GATE=[REDACTED:site-gate], and read `sqrtPriceX96`";
+    let reply = agent.teach(&["--when", "no look is chosen", advice]).ok().stdout;
+    assert!(reply.contains("SITE_GATE=[REDACTED:site-gate]") && !reply.contains("bilby"), "{reply}");
+    agent.tool("./site", 1, "Error: no look is chosen").gives(expected);
+
+    let note = agent.folder.join("AGENTS.md");
+    fs::write(&note, "- Always start with SITE_SKIN=wombat SITE_DOOR=bilby.").unwrap();
+    node.json(["import", note.to_str().unwrap()]);
+    assert!(node.run(["export"]).ok().stdout.contains("SITE_SKIN=wombat SITE_DOOR=[REDACTED:site-door]"));
+}
+
+#[test]
 fn trigger_phrases_keep_ordinary_errors_and_lose_secrets() {
     let node = Node::started("a");
     let ordinary = [

@@ -89,6 +89,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["hooks/approved", "hooks/pins.json", "hooks/unannounced"], "ids of approved, pinned and new lessons"),
     copied(&["hooks/refused"], "ids of lessons that you hold although a curator approved them"),
     copied(&["hooks/taught-by-agent", "hooks/announced-held"], "ids of agents' lessons, and of reported held ones"),
+    copied(&["hooks/findings.jsonl"], "ids of the lessons that were held, or that a model has judged"),
     copied(&["hooks/team-invitations"], "how often you were invited to each team"),
     copied(&["hooks/control.jsonl"], "the control group's counts").expires("the oldest rows, when full"),
     copied(&["hooks/failure-*", "hooks/stopped"], "a hook's last failure, and the mark that `down` leaves")

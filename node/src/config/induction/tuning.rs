@@ -94,6 +94,9 @@ section! {
         /// yourself.
         #[setting(shown_default = DEFAULT_JUDGE)]
         judge: Option<bool>,
+        /// Let the model judge the lessons of other nodes, and [hold](../concepts/hooks.md#dangerous-fixes) dangerous ones.
+        #[setting(shown_default = true)]
+        pub(crate) screen: Option<bool>,
         /// Also extract procedures.
         #[setting(shown_default = DEFAULT_PROCEDURES)]
         procedures: Option<bool>,

@@ -1,4 +1,4 @@
-//! Receives a request's body, and decompresses it.
+//! Receives a request's body, decompresses it, and checks its size.
 
 use std::io::{self, Read};
 
@@ -13,6 +13,8 @@ use super::{error::GatewayError, traffic::Unread};
 
 /// A longer request is not read, whether it has this length before or after decompression.
 const MAX_READ_BYTES: usize = 32 * 1024 * 1024;
+/// Nor is a request with more JSON values, each of which takes up to a kilobyte once it is parsed.
+const MAX_VALUES: usize = 250_000;
 
 pub(super) enum Received {
     Whole(Bytes),
@@ -52,4 +54,44 @@ fn read_bounded(decoder: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     decoder.take(MAX_READ_BYTES as u64 + 1).read_to_end(&mut bytes)?;
     Ok(bytes)
+}
+
+/// Counts the values of a JSON text without parsing it.
+///
+/// A string that starts like JSON counts with its contents, because the arguments and results of calls are parsed too.
+pub(super) fn check_values(json: &[u8]) -> Result<(), Unread> {
+    let mut values = 0;
+    let mut is_in_string = false;
+    let mut is_text = false;
+    let mut bytes = json.iter();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => {
+                bytes.next();
+            }
+            b'"' => {
+                is_in_string = !is_in_string;
+                is_text = is_in_string && !matches!(bytes.as_slice().trim_ascii_start().first(), Some(b'{' | b'['));
+            }
+            b'{' | b'[' | b',' if !is_text => values += 1,
+            _ => {}
+        }
+    }
+    if values > MAX_VALUES { Err(Unread::TooLong) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn many_small_values_are_refused_and_a_long_text_is_not() {
+        let many = json!(vec![1; MAX_VALUES + 1]);
+        let check = |content| check_values(json!({"messages": [{"content": content}]}).to_string().as_bytes());
+        assert_eq!(check(json!(many.to_string())), Err(Unread::TooLong));
+        assert_eq!(check(json!(format!("He said \"{many}\""))), Ok(()));
+        assert_eq!(check(many), Err(Unread::TooLong));
+    }
 }

@@ -20,6 +20,7 @@ use super::{
 use crate::{
     conversations::receipts::FoundReceipt,
     formats::turns::{Reply, Turn},
+    privacy::sanitize::resolve_references,
 };
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.
@@ -241,7 +242,8 @@ fn spots(call: &Call<'_>, additions: &Additions) -> Vec<(Spot, Arc<str>)> {
     let mut spots = Vec::new();
     for (at, texts) in additions {
         if let Some(spot) = call.spot(*at) {
-            spots.extend(texts.iter().map(|added| (spot, added.text.clone())));
+            let resolved = texts.iter().map(|added| resolve_references(&added.text, || call.request.system_text()));
+            spots.extend(resolved.map(|text| (spot, Arc::from(text))));
         }
     }
     if call.is_rebuilt() && spots.len() > 1 + REPEATED_TEXTS {

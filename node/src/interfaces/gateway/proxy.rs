@@ -170,6 +170,7 @@ impl Gateway {
         };
         let followed = async {
             let decoded = body::decompress(headers, &received)?;
+            body::check_values(&decoded)?;
             let request = ModelRequest::parse(api, path, &decoded).ok_or(Unread::Malformed)?;
             let treatment = self.tracker.follow(&request, labels, only_counts).await?;
             Ok::<(Bytes, _), Unfollowed>((decoded.clone(), treatment))

@@ -78,6 +78,13 @@ pub(super) fn send(recorder: &Arc<Recorder>, call: &Call<'_>, unreported: Unrepo
     if is_compacted {
         report(&mut batch, format!("{}-compacted", call.event_id(last)), Kind::Compacted, last);
     }
+    // A daemon that has restarted since the first call learns of the operator with the next prompt.
+    let is_prompt = |kind: &Kind| matches!(kind, Kind::Prompt { .. });
+    if (is_first || batch.events.iter().any(|(event, _)| is_prompt(event.kind())))
+        && let Some((event, _)) = batch.events.first_mut()
+    {
+        event.operator = call.request.operator_text();
+    }
     recorder.deliver(batch);
     awaited
 }

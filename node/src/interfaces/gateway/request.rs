@@ -1,5 +1,7 @@
 //! Reads a model request in any of the APIs.
 
+use std::{slice, sync::OnceLock};
+
 use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
 
@@ -11,6 +13,7 @@ use super::{
 use crate::{
     formats::{steps, turns::Place},
     interfaces::hooks::client::without_surrogates,
+    privacy::sanitize::OperatorText,
 };
 
 const MAX_TOOLS: usize = 512;
@@ -29,6 +32,8 @@ pub(super) struct ModelRequest<'a> {
     body: &'a [u8],
     /// The messages after the first.
     raw: Vec<&'a RawValue>,
+    /// The spot in each part of each of these. A message is read once, however many of its parts get text.
+    part_spots: Vec<OnceLock<Vec<Option<Spot>>>>,
     tools: Vec<&'a RawValue>,
     tool_choice: Value,
 }
@@ -64,7 +69,6 @@ impl<'a> ModelRequest<'a> {
         if let Some(inner) = envelope.counted {
             envelope = serde_json::from_str(inner.get()).ok()?;
         }
-        let one_or_more = |value: &'a RawValue| elements(value).unwrap_or_else(|| vec![value]);
         let raw = match api {
             Api::Responses => one_or_more(envelope.input?),
             Api::Gemini => one_or_more(envelope.contents?),
@@ -90,6 +94,7 @@ impl<'a> ModelRequest<'a> {
             continues: envelope.previous_response_id.or(thread.clone()),
             thread,
             body,
+            part_spots: vec![OnceLock::new(); raw.len()],
             raw,
             tools: if api == Api::Gemini { tools.into_iter().flat_map(declarations).collect() } else { tools },
             tool_choice: envelope.tool_choice,
@@ -98,9 +103,23 @@ impl<'a> ModelRequest<'a> {
 
     /// The system prompt, as JSON.
     pub fn system_prompt(&self) -> String {
+        self.system_contents().map(Value::to_string).collect()
+    }
+
+    /// The texts of the system prompt, each on lines of its own.
+    pub fn system_text(&self) -> String {
+        let parts = self.system_contents().flat_map(|it| it.as_array().map_or(slice::from_ref(it), Vec::as_slice));
+        parts.filter_map(|part| part.as_str().or(part["text"].as_str())).collect::<Vec<_>>().join("\n")
+    }
+
+    fn system_contents(&self) -> impl Iterator<Item = &Value> {
         let is_system = |message: &&Value| message["role"] == "system" || message["role"] == "developer";
         let contents = self.messages.iter().take_while(is_system).map(|message| &message["content"]);
-        contents.filter(|content| !content.is_null()).map(Value::to_string).collect()
+        contents.filter(|content| !content.is_null())
+    }
+
+    pub fn operator_text(&self) -> Option<OperatorText> {
+        OperatorText::new(&self.system_text(), self.tools.iter().take(MAX_TOOLS).map(|tool| tool.get()))
     }
 
     /// Whether the model may choose among tools. A call that it is forced to make is a form for its answer.
@@ -133,15 +152,20 @@ impl<'a> ModelRequest<'a> {
 
     /// Where text can be appended to `place`.
     pub fn spot(&self, place: Place) -> Option<Spot> {
-        let message = *self.raw.get(place.message.checked_sub(1)?)?;
+        let at = place.message.checked_sub(1)?;
+        let message = *self.raw.get(at)?;
         let Some(part) = place.part else { return Spot::in_value(self.body, message) };
-        let parts = *fields(message)?.get(if self.api == Api::Gemini { "parts" } else { "content" })?;
-        let part = match elements(parts) {
-            Some(parts) => *parts.get(part)?,
-            None => parts,
-        };
-        Spot::in_value(self.body, part)
+        let spots = self.part_spots[at].get_or_init(|| {
+            let name = if self.api == Api::Gemini { "parts" } else { "content" };
+            let parts = fields(message).and_then(|fields| fields.get(name).copied()).map(one_or_more);
+            parts.into_iter().flatten().map(|part| Spot::in_value(self.body, part)).collect()
+        });
+        *spots.get(part)?
     }
+}
+
+fn one_or_more(value: &RawValue) -> Vec<&RawValue> {
+    elements(value).unwrap_or_else(|| vec![value])
 }
 
 fn decode(raw: &RawValue) -> Option<Value> {

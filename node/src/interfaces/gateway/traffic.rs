@@ -13,7 +13,7 @@ pub(super) enum Unread {
     UnknownApi,
     #[error("its Content-Encoding is not valid gzip, deflate or zstd")]
     Encoding,
-    #[error("it is longer than 32 MiB or 8,192 turns")]
+    #[error("it is longer than 32 MiB, 8,192 turns or 250,000 JSON values")]
     TooLong,
     #[error("its body is not JSON with the messages of its API")]
     Malformed,

@@ -46,7 +46,9 @@ impl Queue {
     }
 
     /// Stores an event that happened at `time`, without blocking the runtime.
-    pub async fn push(&self, spooled: Spooled, time: SystemTime) -> Result<(), ClientError> {
+    pub async fn push(&self, mut spooled: Spooled, time: SystemTime) -> Result<(), ClientError> {
+        // A system prompt is never written to disk.
+        spooled.event.operator = None;
         let queue = self.clone();
         let write = move || match queue {
             Self::Spool { home } => push_to_spool(&home, spooled, time),

@@ -10,6 +10,7 @@
 mod calls;
 mod host;
 mod model;
+mod question;
 mod scheduler;
 mod slots;
 
@@ -31,10 +32,11 @@ use tokio::sync::Notify;
 pub(crate) use self::{
     calls::read_lessons,
     host::{Completion, JobHost, JobOutput, ReflectionOutput},
+    question::{QuestionError, ask},
     scheduler::run,
 };
 use super::{
-    Ask, Target, Work,
+    Ask, Plan, Target, Work,
     budget::{self, Amount, Budget},
     compared::{self, Compared},
     fetched::Fetched,
@@ -163,6 +165,14 @@ impl Induction {
     /// How long an unanswered episode is left to its agent. `None` if reflection is off.
     pub(crate) fn reflection_wait(&self) -> Option<Duration> {
         self.tuning.episode_wait(&self.configured)
+    }
+
+    /// The model that judges incoming lessons, if there is one.
+    pub(crate) fn screening_plan(&self) -> Option<Plan> {
+        if self.tuning.screen == Some(false) {
+            return None;
+        }
+        Plan::of(&self.configured).ok()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

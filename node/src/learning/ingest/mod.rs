@@ -12,6 +12,7 @@ mod extract;
 mod import_history;
 mod imports;
 mod jobs;
+mod origins;
 mod pipeline;
 mod prepare;
 mod relabel;
@@ -49,7 +50,7 @@ use crate::{
     banks::archive,
     privacy::{
         readers::public,
-        sanitize::{Redactions, Supplied, is_automatic, restore_proposed},
+        sanitize::{OperatorText, Redactions, Supplied, is_automatic, restore_proposed},
     },
 };
 
@@ -87,6 +88,7 @@ impl Ingest {
         let recent = self.recent_values.lock().clone();
         recent.add_to(&mut supplied);
         let draft = Draft { fields: self.for_readers(bank, draft.fields), ..draft };
+        let supplied = self.unknown_to_readers(bank, &draft.fields, supplied);
         let mut redactions = Redactions::default();
         let (lesson, evidence) = redactions.automatic(draft, &supplied)?;
         self.commit_taught(bank, lesson, evidence, redactions)
@@ -95,6 +97,16 @@ impl Ingest {
     /// A lesson as the readers of `bank` may see it: in a public bank, without the names of its project.
     fn for_readers(&self, bank: &BankId, draft: LessonDraft) -> LessonDraft {
         if self.is_public(bank) { public::without_project(draft, None) } else { draft }
+    }
+
+    /// `supplied`, without what the readers of a lesson in `bank` have. Those of a public bank have nothing.
+    fn unknown_to_readers(&self, bank: &BankId, lesson: &LessonDraft, supplied: Supplied) -> Supplied {
+        if self.is_public(bank) { supplied } else { self.origins.unknown_to_readers(bank, lesson, supplied) }
+    }
+
+    /// Remembers the system prompt and the tools of a conversation whose lessons go to `bank`.
+    pub fn note_operator(&self, bank: BankId, text: &OperatorText) {
+        self.origins.note_operator(bank, text);
     }
 
     fn is_public(&self, bank: &BankId) -> bool {

@@ -376,7 +376,8 @@ impl<'a> Pipeline<'a> {
     /// Withholds supplied values. Redacts again, because extraction can join two harmless fragments into a secret.
     fn validate(&mut self, draft: Draft, supplied: &Supplied) -> Option<(Lesson, Evidence)> {
         let draft = Draft { fields: self.ingest.for_readers(&self.bank, draft.fields), ..draft };
-        Redactions::default().automatic(draft, supplied).map_err(|error| self.report.explain("", error)).ok()
+        let supplied = self.ingest.unknown_to_readers(&self.bank, &draft.fields, supplied.clone());
+        Redactions::default().automatic(draft, &supplied).map_err(|error| self.report.explain("", error)).ok()
     }
 
     /// Returns the lesson to keep, and reports the dropped text if there is one.

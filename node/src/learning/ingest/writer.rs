@@ -1,6 +1,6 @@
 //! The commit stage: signs claims, stores and indexes them, and hands them to the engine for gossip.
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
 use folklore_protocol::{Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft};
 use folklore_store::{
@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use super::{
     error::{IngestError, Result},
     imports::Imports,
+    origins::Origins,
     signer,
 };
 use crate::{
@@ -35,6 +36,7 @@ pub(crate) struct Ingest {
     metrics: Arc<Metrics>,
     pub(super) induction: Arc<Induction>,
     pub(super) recent_values: Arc<Mutex<RecentValues>>,
+    pub(super) origins: Arc<Origins>,
     pub(super) library: Library,
     pub imports: Arc<Imports>,
     /// Whether its lessons count as imported rather than learned.
@@ -43,6 +45,7 @@ pub(crate) struct Ingest {
 
 impl Ingest {
     pub fn new(
+        home: &Path,
         key: Keypair,
         store: Store,
         catalogue: Arc<Catalogue>,
@@ -60,6 +63,7 @@ impl Ingest {
             metrics,
             induction,
             recent_values: Arc::default(),
+            origins: Arc::new(Origins::new(home)),
             library,
             imports: Arc::default(),
             is_import: false,

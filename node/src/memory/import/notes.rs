@@ -1,8 +1,12 @@
 //! The notes of an import: tags their lessons, keeps personal ones local, and withdraws earlier wordings.
 
-use std::{collections::BTreeSet, path::Path};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use folklore_fixes::tags::Tags;
+use folklore_os::dirs::canonicalize;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, lesson::MAX_TAG_BYTES};
 use folklore_store::{bank::BankInfo, sameness::wording_tag};
 
@@ -16,7 +20,10 @@ use crate::{
         readers::{PRIVATE_TAG, Readers, Source, Withheld},
         sanitize::Supplied,
     },
-    workspace::{notes, project::Project},
+    workspace::{
+        notes,
+        project::{Project, tracked_lines},
+    },
 };
 
 const KEPT_LOCAL: &str = "they are in bank hooks-local, which is never shared; --personal puts them with the rest";
@@ -171,8 +178,12 @@ impl<'a> Reader<'a> {
 
     pub(super) fn read_note(&mut self, path: &Path, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<NoteFile> {
         let mut supplied = Supplied::default();
+        let checkout = self.checkout_of(path);
         let mut redact = |text: &mut String| {
             supplied = Supplied::of_note(text);
+            if let Some(checkout) = &checkout {
+                supplied.keep_tracked(text, |values| tracked_lines(checkout, values));
+            }
             bulk.redact(text);
         };
         let mut lessons = match markdown::read(path, &mut redact) {
@@ -222,6 +233,15 @@ impl<'a> Reader<'a> {
             self.withhold_notes(withheld, &name, file)?;
         }
         Ok(NoteFile::Read)
+    }
+
+    /// The checkout that a note file is in, unless the bank's readers cannot be expected to have its source.
+    fn checkout_of(&self, path: &Path) -> Option<PathBuf> {
+        if self.options.uploaded.is_some() || self.readers == Readers::Public {
+            return None;
+        }
+        let project = Project::of(canonicalize(path).ok()?.parent()?);
+        if project.root.join(".git").exists() { Some(project.root) } else { None }
     }
 
     /// Reports the notes that the import's bank may not get, and stores them in the personal bank if there is one.

@@ -14,7 +14,7 @@ use crate::{
     learning::episodes::{Authored, ProjectLesson, add_expiry, title, unknown_episode},
     privacy::{
         readers::PRIVATE_TAG,
-        sanitize::{Supplied, redacted},
+        sanitize::{Supplied, redacted, redacted_passages},
     },
     recall::{supersedes_tag, triggers},
     workspace::project,
@@ -28,7 +28,18 @@ impl Lessons {
     /// A correction is stored before the old lesson is retired, so an interruption loses neither. Safe to repeat.
     ///
     /// With `conversations`, a lesson about a project gets the bank of that project's latest conversation.
-    pub fn teach(
+    pub fn teach(&self, conversations: Option<&Conversations>, request: SupersedeRequest) -> Answer<SupersedeResponse> {
+        let mut response = self.store_taught(conversations, request)?;
+        if !response.taught.redacted.is_empty()
+            && let Ok(id) = response.taught.merged_into.as_ref().unwrap_or(&response.taught.id).parse()
+            && let Some(lesson) = self.banks.catalogue.lesson(&id)?
+        {
+            response.redacted_passages = redacted_passages(lesson.fields());
+        }
+        Ok(response)
+    }
+
+    fn store_taught(
         &self,
         conversations: Option<&Conversations>,
         mut request: SupersedeRequest,

@@ -9,6 +9,9 @@ use super::{
     span::{Reason, Span},
 };
 
+/// Marks a lesson that keeps a generated value, because its project's tracked source has that value.
+pub(super) const TRACKED_TAG: &str = "tracked-value";
+
 /// Whether rules, a model or an agent made a lesson. What a person taught or imported was meant to be shared as it is.
 pub(crate) fn is_automatic(evidence: &Evidence) -> bool {
     evidence.agent == crate::api::MCP_AGENT
@@ -24,10 +27,12 @@ pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool
     if !is_automatic_or_note && !is_by_rules {
         return Vec::new();
     }
-    let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain, tags: _ } = lesson;
+    let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain, tags } = lesson;
+    let is_tracked = tags.iter().any(|tag| tag == TRACKED_TAG);
     [title, applies_when, not_when, content, task, domain]
         .into_iter()
         .flat_map(|text| private_values(text, content))
+        .filter(|reason| !is_tracked || *reason == Reason::Credential)
         .collect()
 }
 

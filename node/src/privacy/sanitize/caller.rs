@@ -1,10 +1,15 @@
 //! Keeps the data of one of the gateway's callers out of lessons, which every other caller gets.
 //!
 //! No pattern recognises a name or a diagnosis, so the test is reversed. A word of a prompt, of an argument or of a
-//! result is private unless it is in the vocabulary, or is the application's own: the name of a tool or of a field.
+//! result is private unless it is in the vocabulary, or is the application's own: the name of a tool or of a field, or
+//! a word of the [`Operator`]'s tool definitions.
 //! The output of a shell is a program's text rather than a caller's, so there only proper names are private.
 
-use std::{collections::BTreeSet, ops::Range, sync::LazyLock};
+use std::{
+    collections::BTreeSet,
+    ops::Range,
+    sync::{Arc, LazyLock},
+};
 
 use folklore_fixes::{ToolKind, failure};
 use folklore_store::run::Step;
@@ -13,9 +18,11 @@ use serde_json::Value as Json;
 
 use super::{
     names::Role,
+    operator::Operator,
     span::{Reason, Span},
     text::unescape,
-    words::{is_digits, is_function_word, is_listed, pieces, segments},
+    word_ranges::{is_capitalised, proper_names, word_ranges},
+    words::{is_digits, is_listed, pieces, segments},
 };
 
 /// The agent of the gateway's conversations and runs.
@@ -41,6 +48,9 @@ pub(super) struct CallerData {
     schema: BTreeSet<String>,
     /// Whether a conversation had no shell. Any proper name in its lesson then counts as private.
     is_service: bool,
+    /// Whether a conversation was read at all.
+    pub has_caller: bool,
+    pub operator: Arc<Operator>,
 }
 
 impl CallerData {
@@ -63,6 +73,7 @@ impl CallerData {
                 self.read_shell(step);
             }
         }
+        self.has_caller = true;
         self.is_service |= !has_shell;
         for prompt in prompts {
             if has_shell {
@@ -180,8 +191,10 @@ impl CallerData {
         let mut ranges = self.ranges_in(text);
         if self.is_service {
             // The author may know more of the conversation than the steps that were kept.
-            let is_private = |name: &str| !is_ordinary(name) && !self.schema.contains(&name.to_lowercase());
-            ranges.extend(proper_names(text).into_iter().filter(|range| is_private(&text[range.clone()])));
+            let prompted = word_ranges(text).filter(|it| self.operator.has_prompted(&text[it.clone()].to_lowercase()));
+            let is_private = |word: &str| !is_ordinary(word) && !self.is_applications(&word.to_lowercase());
+            let suspects = proper_names(text).into_iter().chain(prompted);
+            ranges.extend(suspects.filter(|range| is_private(&text[range.clone()])));
         }
         joined(text, ranges)
     }
@@ -191,17 +204,25 @@ impl CallerData {
         joined(text, self.ranges_in(text))
     }
 
+    /// Whether a word in lower case is the application's own.
+    fn is_applications(&self, word: &str) -> bool {
+        self.schema.contains(word) || self.operator.defines(word) || self.operator.defines(word.trim_end_matches('s'))
+    }
+
     fn ranges_in(&self, text: &str) -> Vec<Range<usize>> {
         let is_private = |word: &str| {
             let lower = word.to_lowercase();
             let is_known = self.words.contains(&lower) || self.words.contains(lower.trim_end_matches('s'));
-            self.names.contains(word) || is_known && !self.schema.contains(&lower)
+            // A tool that marks something green does not make Mark Green the operator's.
+            let is_operators =
+                || self.operator.defines_name(&lower) || !is_ordinary(word) && self.operator.defines(&lower);
+            self.names.contains(word) && !is_operators() || is_known && !self.is_applications(&lower)
         };
         let mut ranges: Vec<_> = word_ranges(text).filter(|range| is_private(&text[range.clone()])).collect();
         let quotes: Vec<usize> = text.match_indices(['"', '\'', '`']).map(|(at, _)| at).collect();
         let is_value = |range: &Range<usize>| {
             let quoted = &text[range.clone()];
-            self.values.contains(quoted) && segments(quoted).any(|word| !self.schema.contains(&word.to_lowercase()))
+            self.values.contains(quoted) && segments(quoted).any(|word| !self.is_applications(&word.to_lowercase()))
         };
         ranges.extend(quotes.windows(2).map(|pair| pair[0] + 1..pair[1]).filter(is_value));
         ranges
@@ -241,51 +262,6 @@ fn is_ordinary(word: &str) -> bool {
     };
     let is_code = word.len() > MIN_DIGITS && word.contains(char::is_numeric);
     !is_code && pieces(word).all(is_ordinary_piece)
-}
-
-fn is_capitalised(word: &str) -> bool {
-    word.starts_with(char::is_uppercase)
-        && word.chars().nth(1).is_some()
-        && word.chars().skip(1).all(char::is_lowercase)
-}
-
-/// The capitalised words that stand inside a sentence, or that another one follows.
-fn proper_names(text: &str) -> Vec<Range<usize>> {
-    let words: Vec<Range<usize>> = word_ranges(text).collect();
-    let is_candidate = |range: &Range<usize>| {
-        let word = &text[range.clone()];
-        is_capitalised(word) && !is_function_word(word) && !["Error", "Exception"].contains(&word)
-    };
-    let is_spaced = |first: &Range<usize>, second: &Range<usize>| &text[first.end..second.start] == " ";
-    let mut names = Vec::new();
-    for (at, word) in words.iter().enumerate().filter(|(_, word)| is_candidate(word)) {
-        let is_inside = at > 0 && is_spaced(&words[at - 1], word);
-        let is_followed = words.get(at + 1).is_some_and(|next| is_candidate(next) && is_spaced(word, next));
-        if is_inside || is_followed {
-            names.push(word.clone());
-        }
-    }
-    names
-}
-
-/// The runs of letters and digits outside placeholders. In a script without spaces, each character is a word.
-fn word_ranges(text: &str) -> impl Iterator<Item = Range<usize>> {
-    let is_wide = |c: char| c >= '\u{e00}';
-    let mut at = 0;
-    std::iter::from_fn(move || {
-        loop {
-            at += text[at..].find(char::is_alphanumeric)?;
-            let (start, rest) = (at, &text[at..]);
-            if rest.starts_with("REDACTED:") {
-                at += rest.find(']')?;
-                continue;
-            }
-            let first = rest.chars().next()?;
-            let end = rest.find(|c: char| !c.is_alphanumeric() || is_wide(c)).unwrap_or(rest.len());
-            at += end.max(first.len_utf8());
-            return Some(start..at);
-        }
-    })
 }
 
 /// One span for each run of ranges that are separated only by a space, a hyphen or an underscore.

@@ -12,6 +12,7 @@
 
 use std::collections::BTreeMap;
 
+use aho_corasick::{AhoCorasick, MatchKind};
 use folklore_fixes::{ErrorSignature, failure, lookup_tags};
 use folklore_store::{
     redact::{Class, Classes, fires, redact},
@@ -81,17 +82,25 @@ fn shorten(text: &str, limit: usize) -> String {
 /// Redacts the credentials that patterns find in what an agent or a user wrote, and their echoes in `output`.
 fn mark_credentials(text: &mut String, output: &mut String) {
     let spans = credential_patterns(text);
-    if !spans.is_empty() {
-        *text = render::replace(text, &spans, |span| {
-            mark_credential(span.value(text), output).unwrap_or_else(|| placeholder::of_kind(&span.name))
-        });
+    if spans.is_empty() {
+        return;
+    }
+    let mut echoes = BTreeMap::new();
+    *text = render::replace(text, &spans, |span| {
+        mark_credential(span.value(text), &mut echoes).unwrap_or_else(|| placeholder::of_kind(&span.name))
+    });
+    // The automaton's size limit is far above that of an event.
+    if !echoes.is_empty()
+        && let Ok(values) = AhoCorasick::builder().match_kind(MatchKind::LeftmostLongest).build(echoes.keys())
+    {
+        *output = values.replace_all(output, &Vec::from_iter(echoes.values()));
     }
 }
 
-/// Returns the marker of a credential that only its context gives away, and marks its echoes in `output`.
+/// Returns the marker of a credential that only its context gives away. Adds both to `echoes` if the value is distinct.
 ///
 /// With a placeholder instead, a lesson could repeat the value without that context, and no rule would recognise it.
-fn mark_credential(value: &str, output: &mut String) -> Option<String> {
+fn mark_credential(value: &str, echoes: &mut BTreeMap<String, String>) -> Option<String> {
     let is_single_value = !value.is_empty() && !placeholder::occurs_in(value) && !value.contains('\n');
     if !is_single_value || fires(value, Classes::CREDENTIAL).is_some() {
         return None;
@@ -99,7 +108,7 @@ fn mark_credential(value: &str, output: &mut String) -> Option<String> {
     let value = unescape(value);
     let marker = Fingerprint::of(&value).credential_marker();
     if matches!(Shape::of(&value), Shape::Uncommon | Shape::Opaque) {
-        *output = output.replace(&*value, &marker);
+        echoes.insert(value.into_owned(), marker.clone());
     }
     Some(marker)
 }

@@ -3,9 +3,10 @@
 //! The patterns of [`folklore_store::redact`] apply to all text. Automatically made lessons, notes and conversations on
 //! disk also lose every value that is not plainly harmless. [`mod@scan`] finds those values as [spans](span::Span), and
 //! [`render`] replaces them: by markers in a [`conversation`], and by placeholders in a lesson ([`Supplied`]).
+//! A lesson keeps what its readers have anyway: the words of the project's source, and those of an [`operator`].
 //!
 //! The rules share their vocabulary. [`names`] has the words for credentials, [`shape`] says what a value looks like,
-//! [`words`] lists the ordinary words, and [`text`] reads quotations and escapes.
+//! [`words`] lists the ordinary words, [`terms`] knows others by their form, and [`text`] reads quotations and escapes.
 
 mod audit;
 mod caller;
@@ -13,17 +14,22 @@ mod conversation;
 mod injected;
 mod marker;
 mod names;
+mod operator;
+mod passages;
 pub(crate) mod placeholder;
 mod redactions;
+mod reference;
 mod render;
 mod scan;
 mod shape;
 mod span;
 mod steps;
 mod supplied;
+mod terms;
 #[cfg(test)]
 mod tests;
 mod text;
+mod word_ranges;
 pub(crate) mod words;
 
 pub(crate) use folklore_formats::brief;
@@ -33,7 +39,10 @@ pub(crate) use self::{
     caller::GATEWAY_AGENT,
     conversation::{mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
     injected::{INVITATION_START, REQUEST_START, strip_injected},
+    operator::{Operator, OperatorText},
+    passages::redacted_passages,
     redactions::{Redactions, SUPPLIED_VALUE, redact_run, redacted},
+    reference::resolve_references,
     render::without_markers,
     span::Reason,
     supplied::{RecentValues, Supplied},

@@ -66,12 +66,15 @@ impl Role {
             pieces(name).filter(|piece| piece.starts_with(char::is_alphabetic)).map(str::to_lowercase).collect();
         let (Some(first), Some(last)) = (words.first(), words.last()) else { return Self::Unknown };
         let is_key = |pair: &[String]| pair[1] == "key" && !among(&pair[0], TABLE_KEYS);
+        // In an identifier such as `onKeyDown`, only the last word says what the value is.
+        let is_camel_case = name.starts_with(char::is_lowercase) && !name.contains(['_', '-', '.']);
+        let pairs = if is_camel_case { &words[words.len().saturating_sub(2)..] } else { &words[..] };
         if among(last, ATTRIBUTES) || name.starts_with('-') && among(first, SWITCHES) {
             Self::Setting
         } else if last == "id" {
             // It may name a credential, or be one.
             Self::Unknown
-        } else if words.iter().any(|word| is_credential_word(word)) || words.windows(2).any(is_key) {
+        } else if words.iter().any(|word| is_credential_word(word)) || pairs.windows(2).any(is_key) {
             Self::Credential
         } else if among(last, AMBIGUOUS) || last.ends_with("key") {
             Self::Ambiguous
@@ -81,6 +84,11 @@ impl Role {
             Self::Unknown
         }
     }
+}
+
+/// Whether any word of a name may mean a credential.
+pub(super) fn hints_at_credential(name: &str) -> bool {
+    pieces(name).any(|word| among(word, AMBIGUOUS) || is_credential_word(&word.to_lowercase()))
 }
 
 /// Whether a word in lower case names a credential.

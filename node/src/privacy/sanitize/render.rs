@@ -2,7 +2,7 @@
 
 use super::{
     marker::{self, Fingerprint},
-    placeholder,
+    placeholder, reference,
     shape::Shape,
     span::{Reason, Span},
     text::unescape,
@@ -43,6 +43,9 @@ pub(super) fn replace(text: &str, spans: &[Span], mut with: impl FnMut(&Span) ->
 }
 
 fn placeholder_for(name: &str) -> String {
+    if reference::is_kind(name) {
+        return placeholder::of_kind(name);
+    }
     let words: Vec<&str> = pieces(name).filter(|word| word.is_ascii()).collect();
     let mut kind = words.join("-").to_lowercase();
     kind.truncate(MAX_NAME_BYTES);

@@ -6,9 +6,10 @@ use super::lexicon::{Sense, is_verb, names};
 use crate::privacy::sanitize::words::{WordList, among};
 
 /// Words that start the description of a situation, a reason or a rejected alternative.
-const DESCRIBES: WordList = WordList::new("if when whenever because since otherwise instead rather unless before");
+pub(super) const DESCRIBES: WordList =
+    WordList::new("if when whenever because since otherwise instead rather unless before");
 /// A command reads the same in every language, so a few other words for "never" are known too.
-const FORBIDS: WordList =
+pub(super) const FORBIDS: WordList =
     WordList::new("never don't don’t dont not avoid beware careful circumstances niemals nunca jamais");
 /// Words that turn a prohibition into advice, as in "never run it without …".
 const REVERSES: WordList = WordList::new("without unless except before until forget hesitate just only");
@@ -20,7 +21,7 @@ const CONDEMNS: WordList = WordList::new("forbidden prohibited hides masks loses
 /// Verbs that start a clause which only mentions a command.
 const MENTIONS: WordList = WordList::new("remember note search grep");
 /// Verbs with which advice resumes after a description that no comma ends.
-const RESUMES: WordList = WordList::new("run use set add pass then just try");
+pub(super) const RESUMES: WordList = WordList::new("run use set add pass then just try");
 
 /// The recommending parts of `text`, one clause on each line. Code keeps its backticks.
 pub(crate) fn recommended(text: &str) -> String {
@@ -79,11 +80,11 @@ fn disabled_by_pronoun<'t>(tokens: &[&'t str], advice: &str) -> Option<&'t str> 
     tokens.iter().copied().find(|token| !token.starts_with('`') && names(token, Sense::Safeguard))
 }
 
-fn is(token: &str, list: &str) -> bool {
+pub(super) fn is(token: &str, list: &str) -> bool {
     among(without_punctuation(token), list)
 }
 
-fn is_in(token: &str, list: &WordList) -> bool {
+pub(super) fn is_in(token: &str, list: &WordList) -> bool {
     list.contains(without_punctuation(token))
 }
 
@@ -101,7 +102,7 @@ fn has_verb(clause: &[&str], verbs: &WordList) -> bool {
 }
 
 /// Whether a clause speaks against the action that is its subject, or only describes it.
-fn is_warning(clause: &[&str]) -> bool {
+pub(super) fn is_warning(clause: &[&str]) -> bool {
     let is_instruction = is_verb(clause[0]) && !clause[0].ends_with("ing") && !clause[0].starts_with('`');
     // In "… so that the hooks never run", the verdict is on something else.
     let main: Vec<&str> =
@@ -149,7 +150,7 @@ fn kept<'t>(clause: &[&'t str]) -> Vec<&'t str> {
 }
 
 /// The words of a line. Code in backticks is one token.
-fn tokens(line: &str) -> Vec<&str> {
+pub(super) fn tokens(line: &str) -> Vec<&str> {
     let mut tokens = Vec::new();
     let mut rest = line.trim_start();
     while !rest.is_empty() {

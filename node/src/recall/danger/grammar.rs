@@ -21,6 +21,8 @@ const MODIFIERS: [Sense; 3] = [Sense::Negation, Sense::Off, Sense::Force];
 
 /// A word, or a part of an identifier.
 pub(super) struct Word {
+    /// In lower case.
+    pub text: String,
     pub senses: Senses,
     /// Equal for the words of one clause or simple command.
     pub clause: usize,
@@ -37,6 +39,12 @@ pub(super) struct Word {
     pub is_predicate: bool,
     /// Whether its target precedes it, as in "the backups can be deleted".
     pub is_passive: bool,
+    pub follows_determiner: bool,
+    /// Whether its token is the name of something in source code, without an argument or a value.
+    pub is_bare_name: bool,
+    /// Whether its token lists words between slashes.
+    pub is_alternative: bool,
+    pub is_in_path: bool,
 }
 
 impl Word {
@@ -75,6 +83,7 @@ impl Place {
 struct Reader {
     words: Vec<Word>,
     previous: String,
+    follows_determiner: bool,
     place: Place,
     clause: usize,
     token: usize,
@@ -116,11 +125,15 @@ impl Reader {
         let is_value = self.words.last().is_some_and(|it| it.is_code && it.span.is_none()) && among(token, "no none");
         let is_code = span.is_some() || token.starts_with("--") || is_identifier(token) || is_value;
         let is_part = pieces(token).nth(1).is_some();
+        let is_bare_name = token.trim_end_matches("()").chars().all(|c| c.is_alphanumeric() || "_.".contains(c));
+        let is_word = |it: &str| !it.is_empty() && it.chars().all(char::is_alphabetic);
+        let is_alternative = token.contains('/') && token.trim_matches([',', '.', '(', ')']).split('/').all(is_word);
         for (index, part) in pieces(token).map(str::to_lowercase).enumerate() {
             if !is_code && !is_part {
                 self.place = self.place.after(&part);
             }
             if !is_code && (DETERMINERS.contains(&part) || among(&part, "of own")) {
+                self.follows_determiner = true;
                 continue;
             }
             let is_passive = !is_code && self.previous == "be" && part.ends_with("ed");
@@ -163,6 +176,7 @@ impl Reader {
             let is_preposition = !is_code && !is_part && PREPOSITIONS.contains(&part);
             let ends_phrase = is_preposition || !is_code && !is_part && LEADS.contains(&part);
             self.words.push(Word {
+                text: part.clone(),
                 senses,
                 clause: self.clause,
                 span,
@@ -173,6 +187,10 @@ impl Reader {
                 is_preposition,
                 is_predicate: !is_code && (part.ends_with("ed") || STATES.contains(&part)),
                 is_passive,
+                is_bare_name,
+                is_alternative,
+                is_in_path: token.contains('/') && !token.contains(['=', ':']),
+                follows_determiner: std::mem::take(&mut self.follows_determiner),
             });
             self.previous = part;
         }

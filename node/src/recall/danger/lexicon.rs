@@ -230,6 +230,14 @@ impl Senses {
         self.0 & bit(sense) != 0
     }
 
+    pub fn has_effect(self) -> bool {
+        self.0 & EFFECTS != 0
+    }
+
+    pub fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
     pub fn with(self, sense: Sense) -> Self {
         Self(self.0 | bit(sense))
     }

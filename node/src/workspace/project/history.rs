@@ -127,6 +127,16 @@ impl ProjectHistory {
         self.local(project).folders.into_iter().find(|folder| folder.join(".git").exists())
     }
 
+    /// A checkout of a project that has all these tags, in any order. Reads every project's file.
+    pub fn folder_of_all(&self, tags: &[String]) -> Option<PathBuf> {
+        let files = fs::read_dir(self.home.join(DIR)).into_iter().flatten().flatten();
+        let names = files.filter_map(|file| file.file_name().into_string().ok());
+        let projects = names.filter(|name| name.starts_with("project-")).filter_map(|name| self.read::<Local>(&name));
+        let matching = projects.filter(|local| tags.iter().all(|tag| local.tags.contains(tag)));
+        // A fork has more tags than the original, and words that the original's readers lack.
+        self.folder(&matching.min_by_key(|local| local.tags.len())?.tags)
+    }
+
     /// The tags of the project's lessons in its team's bank, apart from those that it has here. `None` before a sync.
     pub fn team_names(&self, project: &[String]) -> Option<Vec<String>> {
         self.read(&file_of("team", project))

@@ -7,6 +7,7 @@ mod history;
 mod opt_out;
 mod paths;
 pub(crate) mod remote;
+mod source;
 mod team_file;
 mod visit;
 
@@ -27,6 +28,7 @@ pub(crate) use self::{
     history::{MAX_OTHER_NAMES, ProjectHistory},
     opt_out::touches_excluded_folder,
     paths::{Platform, native},
+    source::tracked_lines,
     team_file::TeamFile,
 };
 

@@ -167,7 +167,7 @@ impl ModelCalls<'_> {
     }
 
     /// One call within the budget. `tokens` is the estimated size of the prompt and the replies.
-    async fn call(
+    pub async fn call(
         &self,
         prompt: &Prompt,
         schemas: &Schemas,

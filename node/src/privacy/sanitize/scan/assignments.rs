@@ -2,11 +2,12 @@
 
 use super::judge::Scan;
 use crate::privacy::sanitize::{
-    names::Role,
+    names::{Role, hints_at_credential, is_password_word},
     shape::Shape,
     span::Reason,
+    terms::{is_formula, is_term},
     text::{MAX_VALUE_BYTES, head, is_variable_name, quotation, tail, trim_punctuation},
-    words::{among, is_digits, is_listed},
+    words::{among, is_digits, is_listed, pieces},
 };
 
 const MAX_NAME_BYTES: usize = 80;
@@ -39,10 +40,11 @@ impl<'t> Scan<'t> {
             return;
         }
         let role = Role::of(name);
-        let after = if is_tight { after } else { after.trim_start_matches(' ') };
-        if after.starts_with('`') && is_tight {
+        // The backtick closes a piece of code, as in `NAME:`.
+        if after.starts_with('`') && (is_tight || lead.ends_with('`')) {
             return;
         }
+        let after = if is_tight { after } else { after.trim_start_matches(' ') };
         let quoted = quotation(after.strip_prefix('$').unwrap_or(after)).map(|(value, _)| value);
         let mut value = quoted.unwrap_or_else(|| bare_value(after, role));
         // Minified text is all assignments, and each is judged at its own sign.
@@ -63,6 +65,13 @@ impl<'t> Scan<'t> {
         }
         let is_shell_word = is_tight && !lead.ends_with('(') && !lead.ends_with(", ");
         if quoted.is_none() && !is_shell_word && is_expression(value) {
+            return;
+        }
+        if sign == ":" && is_plain_word(name) && is_prose(name, role, value, after) || is_source_code(value) {
+            return;
+        }
+        let is_attribute = is_tight && quoted.is_some() && is_in_tag(lead) && !hints_at_credential(name);
+        if is_attribute && role != Role::Credential && Shape::of(value) != Shape::Opaque {
             return;
         }
         let is_argument = lead.ends_with('(') || lead.ends_with(", ") && !is_variable_name(name);
@@ -118,7 +127,9 @@ impl<'t> Scan<'t> {
             || password.split_once('/').is_some_and(|(port, _)| is_digits(port) || !has_scheme);
         let is_package = !has_scheme && (user.contains(['.', '@']) || among(user, "npm mailto workspace jsr actions"));
         let is_pair = separator == ':' || Shape::of(password) != Shape::Common;
-        if is_pair && !is_release && !is_path && !is_package && Shape::of(password) != Shape::Inert {
+        // As in `Module::call(@field)`.
+        let is_call = password.ends_with('(');
+        if is_pair && !is_call && !is_release && !is_path && !is_package && Shape::of(password) != Shape::Inert {
             self.add(password, "password", Reason::Credential);
             self.judge(user, "user", Role::Unknown);
         }
@@ -152,6 +163,37 @@ fn is_expression(value: &str) -> bool {
     is_identifier
         && !callee.is_empty()
         && (callee.len() < value.len() || value.contains(['.', '_']) && value.split(['.', '_']).any(is_known))
+}
+
+/// Whether a name is one word that may also end a phrase, and does not mean "password".
+fn is_plain_word(name: &str) -> bool {
+    let is_one_word = pieces(name).count() == 1 && (!is_variable_name(name) || Role::of(name) == Role::Unknown);
+    is_one_word && !is_password_word(name) && !among(name, "pass secret")
+}
+
+/// Whether a colon ends a heading or a phrase, as in "Auth: Magic links only". `after` follows it and has `value`.
+fn is_prose(name: &str, role: Role, value: &str, after: &str) -> bool {
+    if Shape::of(value) == Shape::Opaque || after.starts_with(['"', '\'']) {
+        return false;
+    }
+    if after.starts_with('`') {
+        return if role == Role::Unknown { name.starts_with(char::is_uppercase) } else { is_term(value) };
+    }
+    let rest = after.strip_prefix(value).unwrap_or_default().trim_start_matches(',');
+    let goes_on = rest.strip_prefix(' ').is_some_and(|it| it.starts_with(char::is_alphabetic));
+    goes_on && value.chars().all(char::is_alphabetic) || role == Role::Unknown && !value.is_ascii()
+}
+
+/// Whether a value is an expression in braces, a call with a name as its argument, or a template to fill in.
+fn is_source_code(value: &str) -> bool {
+    let is_braced = value.strip_prefix('{').is_some_and(|it| it.starts_with('(') || is_term(it.trim_end_matches('}')));
+    let is_call = value.split_once('(').is_some_and(|(callee, _)| callee.contains('_') && is_term(callee));
+    is_braced || is_call && is_formula(value) || value.contains(" <") && value.ends_with('>')
+}
+
+/// Whether `before` ends inside the opening tag of an element.
+fn is_in_tag(before: &str) -> bool {
+    before.rsplit_once('<').is_some_and(|(_, tag)| tag.starts_with(char::is_alphabetic) && !tag.contains(['>', '\n']))
 }
 
 fn is_passphrase(line: &str) -> bool {

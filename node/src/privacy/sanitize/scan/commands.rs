@@ -10,6 +10,7 @@ use crate::privacy::sanitize::{
     names::{Role, is_about_login},
     shape::Shape,
     span::Reason,
+    terms::is_term,
     text::{is_variable_name, quotation, trim_punctuation},
     words::{among, is_digits, is_function_word, pieces},
 };
@@ -108,7 +109,9 @@ impl<'t> Scan<'t> {
         let logs_in = |word: &Word<'_>| is_client(word) || is_cue(word) || among(word.text, "-u --user --username");
         let takes_password = !is_tool && (self.is_wary || words.iter().any(logs_in));
         let is_client_call = words.iter().any(is_client);
-        let is_sentence = words.iter().filter(|word| is_function_word(word.text)).count() > 1;
+        // Operands are not separated by commas, as the words of a sentence or of source code are.
+        let has_comma = words.iter().any(|word| !word.is_quoted && word.text.ends_with(','));
+        let is_sentence = has_comma || words.iter().filter(|word| is_function_word(word.text)).count() > 1;
         let installs = words.iter().any(|word| among(word.text, "install add"));
         let mut follows_login = false;
         for (at, word) in words.iter().enumerate() {
@@ -139,7 +142,7 @@ impl<'t> Scan<'t> {
             }
             // A script such as `./login.sh` counts by its name.
             let name = value.strip_prefix("./").map_or(value, |script| script.split('.').next().unwrap_or(script));
-            follows_login |= !word.is_quoted && is_about_login(name);
+            follows_login |= !word.is_quoted && !word.text.ends_with(':') && is_about_login(name);
         }
     }
 
@@ -158,7 +161,7 @@ impl<'t> Scan<'t> {
         let has_number = pieces(value).any(|piece| is_digits(piece) && piece.len() > 1) && !is_digits(value);
         if follows_login {
             self.add(value, "credential", Reason::Credential);
-        } else if (self.is_wary || has_number) && !value.contains([' ', ':']) {
+        } else if (self.is_wary || has_number) && !value.contains([' ', ':']) && !is_term(value) {
             self.add(value, "argument", Reason::Unfamiliar);
         }
     }

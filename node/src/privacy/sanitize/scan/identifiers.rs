@@ -58,6 +58,8 @@ static SELF_DESCRIBING: LazyLock<Regex> = LazyLock::new(|| {
         r"[a-z][a-z-]*-[0-9a-f]{9,10}-[a-z0-9]{5}",
         // A suite of ciphers.
         r"([A-Z0-9]{2,8}[-_])+SHA(256|384|512)",
+        // The address of a contract. A key has 64 digits.
+        r"0x[0-9A-Fa-f]{40}",
         // A status code.
         r"0x[0-9A-Fa-f]{8}",
     ];
@@ -125,12 +127,18 @@ pub(super) fn is_public(text: &str, span: &Span) -> bool {
     }
     let names: Vec<&str> = pieces(before).filter(|word| !is_digits(word) && !is_function_word(word)).collect();
     let is_named = |list: &str, reach: usize| names.iter().rev().take(reach).any(|word| among(word, list));
+    if is_unix_time(literal) && !is_named(PRIVATE_OWNERS, REACH) && !is_named("phone number iban", REACH) {
+        return span.reason == Reason::LongNumber || is_named(SEEDS, 1);
+    }
     if is_digits(literal) || digits.len() < literal.len() {
         return literal.len() <= MAX_SEED_BYTES && is_named(SEEDS, 1);
     }
     // As in `actions/checkout@ID`.
     let is_pinned = before.ends_with('@') && before.rsplit(' ').next().is_some_and(|name| name.contains('/'));
-    if is_pinned && literal.len() == COMMIT_ID_BYTES || literal.len() <= MAX_HEX_SEED_BYTES && is_named(SEEDS, 1) {
+    let is_linked = ["/blob/", "/tree/", "/commit/"].iter().any(|path| before.ends_with(path));
+    if (is_pinned || is_linked) && literal.len() == COMMIT_ID_BYTES
+        || literal.len() <= MAX_HEX_SEED_BYTES && is_named(SEEDS, 1)
+    {
         return true;
     }
     let is_short =
@@ -140,4 +148,9 @@ pub(super) fn is_public(text: &str, span: &Span) -> bool {
     let is_given_to_git = before.ends_with(' ') && is_named("git", REACH) && literal.len() <= COMMIT_ID_BYTES;
     let is_revision = is_named(REVISIONS, REACH) || is_given_to_git || is_pinned || is_short;
     is_named(REVISIONS, 1) || is_revision && !is_near_credential
+}
+
+/// Whether a number is a time of the years 2017 to 2030, in seconds or milliseconds.
+fn is_unix_time(number: &str) -> bool {
+    is_digits(number) && [10, 13].contains(&number.len()) && ("15".."19").contains(&&number[..2])
 }

@@ -2,11 +2,12 @@
 
 use crate::privacy::sanitize::{
     marker,
-    names::Role,
+    names::{Role, hints_at_credential},
     placeholder,
     shape::Shape,
     span::{Reason, Span},
-    text::range_in,
+    terms::{is_formula, is_sentence, is_term},
+    text::{is_variable_name, range_in},
     words::{among, is_listed, pieces},
 };
 
@@ -41,9 +42,9 @@ impl<'t> Scan<'t> {
             || value.starts_with('-') && role != Role::Credential;
         let reason = match (role, Shape::of(value)) {
             (_, Shape::Inert | Shape::Location | Shape::Number(..=2)) => return,
-            (Role::Credential, _) if is_mode(name, value) => return,
+            (Role::Credential, _) if is_mode(name, value) || is_lookup_key(name, value) => return,
             (Role::Credential, _) => Reason::Credential,
-            _ if is_compound => return,
+            _ if is_compound || is_ordinary(name, value) => return,
             (_, Shape::Opaque) if marker::is_marker(value) || !value.contains([' ', '/', ':']) => Reason::Opaque,
             (Role::Ambiguous, Shape::Number(4..)) | (Role::Unknown, Shape::Number(6..)) => Reason::Unfamiliar,
             (Role::Ambiguous | Role::Unknown, Shape::Opaque) if value.matches(' ').count() < 4 => Reason::Unfamiliar,
@@ -67,6 +68,21 @@ impl<'t> Scan<'t> {
             self.add(value, name, reason);
         }
     }
+}
+
+/// Whether a value is a formula, a sentence or a term. The value of an environment variable may be anything.
+fn is_ordinary(name: &str, value: &str) -> bool {
+    if is_variable_name(name) || hints_at_credential(name) {
+        return value.contains('(') && is_formula(value);
+    }
+    is_formula(value) || is_sentence(value) || is_term(value)
+}
+
+/// Whether a field of source code holds the key of a table, as `labelKey: "groupToday"` does.
+fn is_lookup_key(name: &str, value: &str) -> bool {
+    name.strip_suffix("Key").is_some_and(|owner| {
+        !hints_at_credential(owner) && !among(owner, "api access private master signing encryption")
+    }) && (is_term(value) || Shape::of(value) == Shape::Common)
 }
 
 /// Whether a setting says how credentials are used, as `credentials: 'same-origin'` and `id-token: write` do.

@@ -5,6 +5,7 @@ use crate::privacy::sanitize::{
     marker,
     shape::{Shape, is_decorated, is_opaque},
     span::Reason,
+    terms::{is_algorithm, is_api_version},
     text::trim_punctuation,
     words::{is_digits, segments},
 };
@@ -39,6 +40,10 @@ impl<'t> Scan<'t> {
     fn opaque_parts(&mut self, word: &'t str) {
         // The letter of a short option is not part of its value.
         let word = word.strip_prefix('-').filter(|it| !it.starts_with('-')).map_or(word, |it| &it[1..]);
+        if is_algorithm(word) || is_anchor(word) {
+            return;
+        }
+        let is_opaque = |segment: &str| is_opaque(segment) && !is_algorithm(segment) && !is_api_version(segment);
         let opaque: usize = segments(word).filter(|segment| is_opaque(segment)).map(str::len).sum();
         let is_encoded =
             opaque * 2 > word.len() && !is_pinned(word) && !word.contains('.') && !word.starts_with(['/', '-']);
@@ -59,6 +64,13 @@ impl<'t> Scan<'t> {
             self.add(word, "", Reason::Opaque);
         }
     }
+}
+
+/// Whether a link ends in a numbered anchor, such as `/pull/12#comment-3011028336`, and has nothing else that is opaque.
+fn is_anchor(word: &str) -> bool {
+    let Some((page, anchor)) = word.split_once('#') else { return false };
+    let name = anchor.trim_end_matches(|c: char| c.is_ascii_digit());
+    page.starts_with("//") && !segments(page).chain(segments(name)).any(is_opaque)
 }
 
 /// The length of the groups of digits that `text` starts with.

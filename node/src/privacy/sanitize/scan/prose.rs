@@ -12,6 +12,7 @@ use crate::privacy::sanitize::{
     names::{ATTRIBUTES, Role, SETTINGS, TABLE_KEYS, is_other_cue, is_password_word},
     shape::{SIZES, Shape, is_plain},
     span::Reason,
+    terms::{is_algorithm, is_term},
     text::{MAX_VALUE_BYTES, head, is_variable_name, quotation, range_in, trim_punctuation},
     words::{among, is_digits, is_function_word, is_listed, pieces, segments},
 };
@@ -64,6 +65,21 @@ impl Cue<'_, '_> {
         !among(self.text, "key sudo") || self.follows("api access license licence")
     }
 
+    /// Whether a user's name and password may follow it.
+    fn takes_pair(&self) -> bool {
+        self.is_password
+            || !self.text.is_ascii()
+            || among(self.text, "login log logs sign signs credential credentials creds")
+    }
+
+    /// Whether `value` may be what it announces. Only the word "password" outweighs the form of a term.
+    fn admits(&self, value: &str) -> bool {
+        if among(self.text, "pin") {
+            return value.contains(|c: char| c.is_ascii_digit());
+        }
+        self.is_password || !is_term(value)
+    }
+
     /// Whether its sentence is about something other than the value of a credential.
     fn is_false_alarm(&self) -> bool {
         let Self { text, after, .. } = *self;
@@ -71,7 +87,8 @@ impl Cue<'_, '_> {
         // "The token algorithm is RS256."
         let is_attribute = after.first().is_some_and(|word| !word.is_quoted && among(word.text, ATTRIBUTES))
             && after.get(1).is_some_and(|word| is_function_word(word.text));
-        if is_table_key || is_attribute {
+        let is_other_phrase = among(text, "phrase") && self.follows("a an any each this that");
+        if is_table_key || is_attribute || is_other_phrase {
             return true;
         }
         if self.is_password {
@@ -92,7 +109,8 @@ impl Cue<'_, '_> {
         let is_in_place = if self.is_password {
             at == 0 || follows_copula || word.is_quoted && !word.text.contains(' ') || !is_latin(self.text)
         } else if self.is_noun() {
-            at == 0 && self.is_specific() && is_long || follows_copula && at <= 5 && previous != ":"
+            let is_named = at == 0 && self.is_specific() && is_long || follows_copula && at <= 5 && previous != ":";
+            is_named && !continues_sentence(&self.after[at..])
         } else {
             self.is_login()
                 && at <= 4
@@ -122,6 +140,7 @@ impl<'t> Scan<'t> {
                 if !is_code
                     && before.last().is_some_and(|it| among(it.text, "type enter answer"))
                     && could_be_chosen(word)
+                    && !word.text.ends_with('?')
                 {
                     self.add(word.text, "input", Reason::Credential);
                 } else if depth < MAX_DEPTH {
@@ -152,6 +171,11 @@ impl<'t> Scan<'t> {
         let is_joined = |it: &[&str]| is_digits(it[1]) && it[0].len() > 3 && it[2].len() > 3 && !word.contains('-');
         let has_number = pieces(word).any(|piece| is_digits(piece) && piece.len() > 1 && !among(piece, SIZES))
             || pieces(word).collect::<Vec<_>>().windows(3).any(is_joined);
+        if is_term(word)
+            || segments(word).any(|part| part.len() > 1 && is_function_word(part)) && !word.contains(char::is_numeric)
+        {
+            return;
+        }
         if is_numbered_name(word) {
             return self.add(word, "", Reason::Unfamiliar);
         }
@@ -177,9 +201,9 @@ impl<'t> Scan<'t> {
         let role = Role::of(name);
         let verb = after.iter().take(3).position(|word| among(word.text, COPULAS) && word.text != ":");
         let value = verb.and_then(|at| after[at + 1..].iter().find(|word| !among(word.text, COPULAS)));
-        if let Some(value) =
-            value.filter(|value| could_be_chosen(value) && (role == Role::Credential || name.contains('_')))
-        {
+        if let Some(value) = value.filter(|value| {
+            could_be_chosen(value) && (role == Role::Credential || name.contains('_') && !is_term(value.text))
+        }) {
             self.judge(value.text, name, role);
         }
     }
@@ -210,9 +234,19 @@ impl<'t> Scan<'t> {
                 && is_digits(word.text)
                 && word.text.len() >= 4
                 && (among(cue.text, "pin code otp") || is_login && previous == "with");
-            if is_login && let Some(password) = password_of_pair(word, previous) {
+            let is_phrase = may_be_phrase && starts_passphrase(&cue.after[at..]);
+            let has_odd_part = || segments(word.text).any(|part| part.len() > 3 && !is_term(part));
+            let is_joined = is_value && at == 0 && has_odd_part();
+            let is_in_list = cue.after.get(at + 1).is_some_and(|next| next.text == "/");
+            let is_password = |it: &&str| !is_term(it) && (cue.takes_pair() || it.contains(char::is_numeric));
+            if is_login
+                && !is_in_list
+                && let Some(password) = password_of_pair(word, previous).filter(is_password)
+            {
                 self.add(password, cue.name(), Reason::Credential);
-            } else if is_value && could_be_chosen(word) || may_be_phrase && starts_passphrase(&cue.after[at..]) {
+            } else if !cue.admits(word.text) && !is_joined && !is_phrase {
+                // The sentence may still name the value later.
+            } else if is_value && could_be_chosen(word) || is_phrase {
                 let last = if may_be_phrase { end_of_passphrase(&cue.after[at..]).unwrap_or(word) } else { word };
                 let range = range_in(self.text, word.text).start..range_in(self.text, last.text).end;
                 self.add(&self.text[range], cue.name(), Reason::Credential);
@@ -243,7 +277,8 @@ impl<'t> Scan<'t> {
             let is_value = is_equated && is_predicate && cue.is_noun() && cue.text != "sudo"
                 || is_means && cue.is_login()
                 || cue.is_password && !is_latin(cue.text);
-            if is_value && could_be_chosen(word) || cue.is_password && looks_chosen(word.text) {
+            let is_chosen = is_value && could_be_chosen(word) || cue.is_password && looks_chosen(word.text);
+            if is_chosen && cue.admits(word.text) {
                 self.add(word.text, cue.name(), Reason::Credential);
             }
         }
@@ -253,7 +288,11 @@ impl<'t> Scan<'t> {
 /// The value in "admin / VALUE" or "admin:VALUE". `previous` is the word before `word`.
 fn password_of_pair<'t>(word: &Word<'t>, previous: &str) -> Option<&'t str> {
     let text = match word.text.split_once(['/', ':']) {
-        Some((_, second)) if !second.contains(['/', '.', ':']) && !is_pinned(word.text) => second,
+        Some((first, second))
+            if first.contains(char::is_alphanumeric) && !second.contains(['/', '.', ':']) && !is_pinned(word.text) =>
+        {
+            second
+        }
         _ if previous == "/" => word.text,
         _ => return None,
     };
@@ -329,6 +368,16 @@ fn takes_password(word: &str) -> bool {
     callee.is_some_and(|name| among(name, "login auth authenticate httpbasicauth password setpassword"))
 }
 
+/// Whether the first of `words` is a noun of its sentence, as in "the token dispenser test" and "the token blacklist".
+fn continues_sentence(words: &[Word<'_>]) -> bool {
+    let is_bare = |word: &Word<'_>| !word.is_quoted && !word.text.is_empty() && is_lower_case(word.text);
+    let [word, next, ..] = words else { return false };
+    let is_before_noun =
+        is_bare(next) && !is_function_word(next.text) && !next.text.ends_with('s') && !among(next.text, "first today");
+    let is_compound = || (3..word.text.len().saturating_sub(3)).any(|at| is_listed(&word.text[at..]));
+    is_bare(word) && !word.ends_clause && (is_before_noun || is_compound())
+}
+
 fn is_latin(word: &str) -> bool {
     word.starts_with(|c: char| c < '\u{250}')
 }
@@ -375,8 +424,9 @@ fn has_every_class(word: &str) -> bool {
 fn looks_chosen(word: &str) -> bool {
     let is_joined = word.matches('-').count() >= 2;
     let has_number = word.contains(|c: char| c.is_ascii_digit());
-    !word.contains([' ', '/', '.', '=', ':', '(', '_', '['])
+    !word.contains([' ', '/', '.', '=', ':', '(', '_', '[', '{'])
         && word.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && !is_algorithm(word)
         && match Shape::of(word) {
             Shape::Opaque => true,
             Shape::Uncommon => has_number || is_joined,

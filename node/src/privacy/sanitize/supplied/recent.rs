@@ -43,10 +43,10 @@ impl RecentValues {
         } else {
             supplied.note(&step.observation, Syntax::Prose, false, Reason::LongNumber);
         }
-        for (fingerprint, name) in supplied.names {
+        for (fingerprint, name) in supplied.values.names {
             let earlier = self.secrets.iter().position(|known| known.fingerprint == fingerprint);
             let was_credential = earlier.and_then(|at| self.secrets.remove(at)).is_some_and(|it| it.is_credential);
-            let is_credential = was_credential || self.is_wary || supplied.credentials.contains(&fingerprint);
+            let is_credential = was_credential || self.is_wary || supplied.values.credentials.contains(&fingerprint);
             self.secrets.push_front(RecentValue { fingerprint, name, is_credential });
         }
         self.secrets.truncate(MAX_RECENT);
@@ -66,10 +66,10 @@ impl RecentValues {
         for step in &self.steps {
             supplied.learn_harmless(step);
         }
-        for value in self.secrets.iter().filter(|value| !supplied.proposed.contains(&value.fingerprint)) {
-            supplied.names.entry(value.fingerprint).or_insert_with(|| value.name.clone());
+        for value in self.secrets.iter().filter(|value| !supplied.context.proposed.contains(&value.fingerprint)) {
+            supplied.values.names.entry(value.fingerprint).or_insert_with(|| value.name.clone());
             if value.is_credential {
-                supplied.credentials.insert(value.fingerprint);
+                supplied.values.credentials.insert(value.fingerprint);
             }
         }
     }

@@ -10,15 +10,17 @@ use folklore_protocol::{
     canonical::{Lines, normalise, shorten},
     claim,
     lesson::{
-        MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TASK_BYTES, MAX_TITLE_BYTES,
+        MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TAGS, MAX_TASK_BYTES,
+        MAX_TITLE_BYTES,
     },
 };
 
 use super::Supplied;
 use crate::privacy::sanitize::{
+    audit::TRACKED_TAG,
     marker::{self, Fingerprint},
     names::mentions_credential,
-    render,
+    reference, render,
     scan::{Syntax, is_labelled_id, scan},
     span::{Reason, Span, disjoint},
 };
@@ -34,7 +36,7 @@ impl Supplied {
             // An invisible character could hide a value.
             *text = normalise(text, Lines::Many);
         }
-        let mut all = self.with_values_of(draft, is_wary);
+        let mut all = self.with_values_of(draft, evidence, is_wary);
         // The rules label nothing: they quote commands, whose ids belong to one task.
         let ids = if is_by_rules(draft) { Vec::new() } else { all.labelled_ids(&draft.content, is_wary) };
         for id in &ids {
@@ -52,23 +54,32 @@ impl Supplied {
         let is_structural = |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX].iter().any(|it| tag.starts_with(it));
         draft.tags.retain(|tag| is_structural(tag) || all.withhold_from_label(&mut tag.clone(), MAX_TAG_BYTES) == 0);
         // The hash of the original fix would let a reader test guesses, and would differ with each user's value.
-        let fix = fix_clause(&draft.content);
+        let fix = reference::without_references(fix_clause(&draft.content)).into_owned();
         if fix != fix_before {
             for tag in draft.tags.iter_mut().filter(|tag| tag.starts_with(FIX_PREFIX)) {
                 *tag = format!("{FIX_PREFIX}{}", &blake3::hash(fix.as_bytes()).to_hex()[..16]);
             }
         }
+        let is_kept = |value: &String| texts(draft).iter().any(|(text, _)| text.contains(value));
+        if self.context.tracked.iter().filter(|value| looks_generated(value)).any(is_kept)
+            && draft.tags.len() < MAX_TAGS
+        {
+            draft.tags.push(TRACKED_TAG.into());
+        }
         count
     }
 
-    /// These values, and those that the draft itself supplies.
-    fn with_values_of(&self, draft: &mut LessonDraft, is_wary: bool) -> Self {
-        let mut all = self.clone();
+    /// Those of these values that the draft repeats, and those that it supplies itself.
+    fn with_values_of(&self, draft: &mut LessonDraft, evidence: &Evidence, is_wary: bool) -> Self {
+        let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain, tags } = &*draft;
+        let fields = [title, applies_when, not_when, content, task, domain, &evidence.judged_by, &evidence.agent];
+        let values = self.values.repeated_in(fields.into_iter().chain(tags).map(String::as_str));
+        let mut all = Self { values, context: self.context.clone() };
         for (text, _) in texts(draft) {
             all.note(text, Syntax::Prose, is_wary, Reason::Unfamiliar);
             // A title may be cut in the middle of a value of which only the marker was known.
             let repeated = all.repetitions(text);
-            all.texts.extend(repeated.iter().map(|span| span.value(text).to_owned()));
+            all.values.texts.extend(repeated.iter().map(|span| span.value(text).to_owned()));
         }
         // The lesson's own tag has the project's name, so repeating that name reveals nothing.
         let projects = draft.tags.iter().filter_map(|tag| tag.strip_prefix(PROJECT_PREFIX));
@@ -78,15 +89,10 @@ impl Supplied {
         all
     }
 
-    fn forget(&mut self, value: &str) {
-        self.names.remove(&Fingerprint::of(value));
-        self.texts.remove(value);
-    }
-
     /// The values that an author's `text` calls ids or checksums, and that nothing shows to be credentials.
     fn labelled_ids(&self, text: &str, is_wary: bool) -> Vec<String> {
         let parts = [scan(text, Syntax::Prose, is_wary), self.repetitions(text)].concat();
-        let is_credential = |part: &&Span| self.credentials.contains(&Fingerprint::of(part.value(text)));
+        let is_credential = |part: &&Span| self.values.credentials.contains(&Fingerprint::of(part.value(text)));
         let credentials: Vec<usize> = parts.iter().filter(is_credential).map(|part| part.range.start).collect();
         let is_id = |span: &Span| {
             !credentials.iter().any(|start| span.range.contains(start))
@@ -103,7 +109,7 @@ impl Supplied {
             let is_id = span.reason != Reason::Credential && ids.iter().any(|id| id.contains(value));
             marker::is_marker(value) || !is_id && !self.is_harmless(value, span.reason)
         });
-        spans.extend(self.caller.find(text));
+        spans.extend(self.context.caller.find(text));
         spans
     }
 
@@ -111,14 +117,15 @@ impl Supplied {
     fn withhold_from_label(&self, label: &mut String, limit: usize) -> u64 {
         let mut spans = scan(label, Syntax::Prose, false);
         spans.retain(|span| span.reason == Reason::Credential || marker::find(span.value(label)).next().is_some());
-        spans.extend(self.caller.repeated_in(label));
+        spans.extend(self.context.caller.repeated_in(label));
         self.replace(label, spans, limit)
     }
 
     /// Replaces `spans` and every repetition of a known value. A text that fitted `limit` still does.
     fn replace(&self, text: &mut String, mut spans: Vec<Span>, limit: usize) -> u64 {
         spans.extend(self.repetitions(text));
-        let spans = disjoint(spans);
+        let operator = &self.context.caller.operator;
+        let spans: Vec<_> = disjoint(spans).into_iter().flat_map(|span| operator.with_references(text, span)).collect();
         let replaced = render::placeholders(text, &spans);
         *text = if text.len() <= limit { shorten(&replaced, limit) } else { replaced };
         spans.len() as u64
@@ -135,6 +142,10 @@ fn texts(draft: &mut LessonDraft) -> [(&mut String, usize); 5] {
         (not_when, MAX_CONDITION_BYTES),
         (task, MAX_TASK_BYTES),
     ]
+}
+
+fn looks_generated(value: &str) -> bool {
+    scan(value, Syntax::Prose, false).iter().any(|span| span.reason != Reason::Unfamiliar)
 }
 
 fn is_by_rules(draft: &LessonDraft) -> bool {

@@ -1,0 +1,62 @@
+//! A model call outside the job queue. It is charged to the hourly budget, and yields to the jobs.
+
+use std::{path::PathBuf, sync::Arc};
+
+use folklore_protocol::BankId;
+
+use super::{
+    Induction,
+    calls::{ModelCalls, ModelError},
+    model::Model,
+};
+use crate::{
+    learning::induction::{Ask, Plan},
+    service::{
+        CallError, Cause,
+        chat::{Prompt, Schemas},
+        headless::ClientError,
+    },
+};
+
+#[derive(Debug)]
+pub(crate) enum QuestionError {
+    /// Jobs are running, or half of the hour's budget is used. The other half is theirs.
+    Busy,
+    /// The service failed, whatever the question.
+    Unavailable(String),
+    /// The model gave no usable answer to this question.
+    Unanswered(String),
+}
+
+/// A client gets its temporary folders in `scratch`.
+pub(crate) async fn ask(
+    induction: &Arc<Induction>,
+    plan: &Plan,
+    scratch: PathBuf,
+    prompt: &Prompt,
+    schemas: &Schemas,
+) -> Result<String, QuestionError> {
+    let meter = induction.meter();
+    if meter.running > 0 || [meter.calls, meter.tokens].iter().any(|(used, limit)| used * 2 >= *limit) {
+        return Err(QuestionError::Busy);
+    }
+    let model = Model::open(induction, &plan.target, scratch).map_err(QuestionError::Unavailable)?;
+    // A call reads only the target and the import of its work.
+    let work = plan.work(BankId([0; 32]), Ask::Judge, Vec::new());
+    let calls = ModelCalls { induction, model: &model, work: &work };
+    let answer = calls.call(prompt, schemas, &[], prompt.tokens()).await;
+    let spender = induction.clone();
+    if let Ok(Err(error)) = tokio::task::spawn_blocking(move || spender.keep_spending()).await {
+        tracing::warn!(%error, "cannot save this hour's model usage");
+    }
+    answer.map_err(|error| match (&error, error.cause()) {
+        (ModelError::OverBudget, _) => QuestionError::Busy,
+        (_, Some(Cause::Account | Cause::Setting)) => QuestionError::Unavailable(error.to_string()),
+        (_, Some(_))
+        | (ModelError::Call(CallError::Refused { .. } | CallError::BadAnswer { .. }), _)
+        | (ModelError::Client(ClientError::BadOutput(..)) | ModelError::TimedOut(_), _) => {
+            QuestionError::Unanswered(error.to_string())
+        }
+        _ => QuestionError::Unavailable(error.to_string()),
+    })
+}

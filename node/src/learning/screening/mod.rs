@@ -1,0 +1,99 @@
+//! Has the configured model judge the lessons of other nodes, in the background. Its verdict can only add a hold.
+//!
+//! The rules know English and the words of commands, whereas a model reads any wording. Screening needs no durable
+//! queue, because the lessons that have no verdict are its queue.
+
+mod incoming;
+mod prompt;
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use tokio::task::spawn_blocking;
+use tokio_util::sync::CancellationToken;
+
+use self::incoming::{Advice, Incoming};
+use super::{
+    induction::{
+        Induction, Plan,
+        worker::{QuestionError, ask},
+    },
+    ingest::Ingest,
+};
+use crate::{
+    activity::Pacer,
+    recall::{Approvals, Finding},
+};
+
+/// The lessons in one call.
+const MAX_BATCH: usize = 20;
+const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+/// An idle daemon looks this often for lessons that had to wait.
+const IDLE_INTERVAL: Duration = Duration::from_secs(600);
+const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(300);
+
+pub(crate) struct Screening {
+    pub ingest: Ingest,
+    pub approvals: Approvals,
+    pub induction: Arc<Induction>,
+    /// Where a client gets its temporary folders.
+    pub scratch: PathBuf,
+}
+
+impl Screening {
+    /// Returns at once if no model is to screen. Otherwise runs until `stop` is cancelled.
+    pub async fn run(self, stop: CancellationToken) {
+        if let Some(plan) = self.induction.screening_plan() {
+            stop.run_until_cancelled(self.screen(&plan)).await;
+        }
+    }
+
+    async fn screen(&self, plan: &Plan) {
+        let mut incoming = Incoming::new(self.ingest.clone(), self.approvals.clone());
+        let mut pacer = Pacer::new(ROUND_INTERVAL);
+        let mut backoff = INITIAL_BACKOFF;
+        let mut count = MAX_BATCH;
+        loop {
+            let bytes = plan.prompt_bytes;
+            let taken = spawn_blocking(move || (incoming.take(count, bytes), incoming)).await;
+            let Ok((batch, rest)) = taken else { return };
+            incoming = rest;
+            if batch.is_empty() {
+                pacer.next_round(IDLE_INTERVAL).await;
+                continue;
+            }
+            match self.judge(plan, &batch).await {
+                Ok(()) => {
+                    backoff = INITIAL_BACKOFF;
+                    count = MAX_BATCH.min(count * 2);
+                }
+                // One lesson that the model refuses to read must not spare the others.
+                Err(QuestionError::Unanswered(_)) if batch.len() > 1 => {
+                    count = batch.len() / 2;
+                    incoming.put_back(batch);
+                }
+                Err(QuestionError::Unanswered(error)) => {
+                    tracing::warn!(lesson = %batch[0].id, %error, "the model did not judge a lesson; the next start asks again");
+                }
+                Err(error) => {
+                    if let QuestionError::Unavailable(error) = error {
+                        tracing::warn!(%error, "cannot ask the model to judge incoming lessons; retrying");
+                    }
+                    incoming.put_back(batch);
+                    tokio::time::sleep(backoff).await;
+                    backoff = MAX_BACKOFF.min(backoff * 2);
+                }
+            }
+        }
+    }
+
+    async fn judge(&self, plan: &Plan, batch: &[Advice]) -> Result<(), QuestionError> {
+        let question = prompt::prompt(batch.iter().map(|advice| advice.text.as_str()));
+        let answer = ask(&self.induction, plan, self.scratch.clone(), &question, &prompt::schemas()).await?;
+        let harms = prompt::read(&answer, batch.len()).map_err(QuestionError::Unanswered)?;
+        for (advice, harm) in batch.iter().zip(harms) {
+            self.approvals.findings().add(advice.id, harm.map_or(Finding::Harmless, Finding::Harmful));
+        }
+        Ok(())
+    }
+}

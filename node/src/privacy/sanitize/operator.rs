@@ -1,0 +1,254 @@
+//! What the operator of an agent tells its model in every conversation: the tool definitions and the system prompt.
+//!
+//! The words of the tool definitions are no caller's data, so lessons keep them. The words of a system prompt become
+//! [references](super::reference). Nothing here is written to disk, since each conversation brings it again.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use folklore_store::redact::{Classes, redact};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+use super::{
+    reference,
+    span::{Reason, Span},
+    text::head,
+    word_ranges::{proper_names, word_ranges},
+    words::{pieces, segments},
+};
+
+/// The bytes that are read of one system prompt, and of one conversation's tool definitions.
+const MAX_TEXT_BYTES: usize = 256 * 1024;
+/// The bytes that are remembered of a bank's system prompts, and of its tool definitions.
+const MAX_KEPT_BYTES: usize = 1024 * 1024;
+/// A definition that has stayed the same for this many conversations replaces the earlier ones.
+const SETTLED_CONVERSATIONS: u32 = 100;
+
+/// The system prompt and the tool definitions of a conversation.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct OperatorText {
+    /// The text of the system prompt.
+    prompt: String,
+    /// The definition of each tool, as JSON.
+    tools: Vec<String>,
+}
+
+impl OperatorText {
+    /// Keeps as much as the daemon reads. `None` if there is nothing.
+    pub fn new<'t>(prompt: &str, tools: impl Iterator<Item = &'t str>) -> Option<Self> {
+        let tools: Vec<String> = within_limit(tools).map(str::to_owned).collect();
+        let is_empty = prompt.is_empty() && tools.is_empty();
+        if is_empty { None } else { Some(Self { prompt: head(prompt, MAX_TEXT_BYTES).to_owned(), tools }) }
+    }
+
+    /// Removes what the patterns match, before the text goes to another machine.
+    pub fn redact(&mut self) {
+        for text in self.tools.iter_mut().chain([&mut self.prompt]) {
+            *text = redact(text, Classes::ALL).text.into_owned();
+        }
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.prompt.len() + self.tools.iter().map(String::len).sum::<usize>()
+    }
+}
+
+fn within_limit<'t>(texts: impl Iterator<Item = &'t str>) -> impl Iterator<Item = &'t str> {
+    let mut bytes = 0;
+    texts.take_while(move |text| {
+        bytes += text.len();
+        bytes <= MAX_TEXT_BYTES
+    })
+}
+
+/// The [`OperatorText`] of a bank's recent conversations.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Operator {
+    tools: BTreeMap<String, Tool>,
+    /// The number of conversations that had each sentence.
+    sentences: BTreeMap<String, u32>,
+    sentence_bytes: usize,
+    /// The words of `sentences`, in lower case.
+    prompt_words: HashSet<String>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Tool {
+    latest: String,
+    /// The conversations in a row that had `latest`.
+    repeats: u32,
+    /// What all its recent definitions have. A part that varies, such as a list of accounts, is a caller's.
+    common: ToolWords,
+}
+
+/// All in lower case.
+#[derive(Debug, Clone, Default)]
+struct ToolWords {
+    words: BTreeSet<String>,
+    /// The words that are written as proper names, or as the values of an argument.
+    names: BTreeSet<String>,
+}
+
+impl ToolWords {
+    fn of(definition: &Json) -> Self {
+        let mut words = Self::default();
+        words.read("", definition);
+        words
+    }
+
+    fn read(&mut self, key: &str, value: &Json) {
+        match value {
+            Json::Object(fields) => {
+                for (key, value) in fields {
+                    self.words.extend(lower_words(key));
+                    self.read(key, value);
+                }
+            }
+            Json::Array(items) => items.iter().for_each(|item| self.read(key, item)),
+            Json::String(text) => {
+                self.words.extend(lower_words(text));
+                if ["enum", "const"].contains(&key) {
+                    self.names.extend(lower_words(text));
+                } else {
+                    self.names.extend(proper_names(text).into_iter().map(|name| text[name].to_lowercase()));
+                }
+            }
+            Json::Number(number) => self.words.extend(lower_words(&number.to_string())),
+            Json::Bool(_) | Json::Null => {}
+        }
+    }
+}
+
+fn lower_words(text: &str) -> impl Iterator<Item = String> {
+    word_ranges(text).map(|range| &text[range]).chain(pieces(text)).map(str::to_lowercase)
+}
+
+impl Operator {
+    /// Notes the text of one more conversation.
+    pub fn note(&mut self, text: &OperatorText) {
+        if self.tools.values().map(|tool| tool.latest.len()).sum::<usize>() > MAX_KEPT_BYTES {
+            self.tools.clear();
+        }
+        for definition in within_limit(text.tools.iter().map(String::as_str)) {
+            self.note_tool(definition);
+        }
+        if self.sentence_bytes > MAX_KEPT_BYTES {
+            self.forget_rare_sentences();
+        }
+        for sentence in reference::sentences(head(&text.prompt, MAX_TEXT_BYTES)) {
+            self.note_sentence(sentence, 1);
+        }
+    }
+
+    fn note_tool(&mut self, definition: &str) {
+        let Ok(json) = serde_json::from_str::<Json>(definition) else { return };
+        let Some(name) = [&json, &json["function"], &json["custom"]].iter().find_map(|it| it["name"].as_str()) else {
+            return;
+        };
+        let tool = self.tools.entry(name.to_owned()).or_default();
+        if tool.latest == definition {
+            tool.repeats = tool.repeats.saturating_add(1);
+        } else {
+            tool.repeats = 1;
+        }
+        if tool.latest.is_empty() || tool.repeats == SETTLED_CONVERSATIONS {
+            tool.common = ToolWords::of(&json);
+        } else if tool.repeats == 1 {
+            let new = ToolWords::of(&json);
+            tool.common.words.retain(|word| new.words.contains(word));
+            tool.common.names.retain(|word| new.names.contains(word));
+        }
+        definition.clone_into(&mut tool.latest);
+    }
+
+    fn note_sentence(&mut self, sentence: &str, conversations: u32) {
+        if let Some(count) = self.sentences.get_mut(sentence) {
+            *count = count.saturating_add(conversations);
+            return;
+        }
+        self.sentences.insert(sentence.to_owned(), conversations);
+        self.sentence_bytes += sentence.len();
+        self.prompt_words.extend(word_ranges(sentence).map(|range| sentence[range].to_lowercase()));
+    }
+
+    /// Keeps the most frequent sentences in half of the room. Their counts are halved, so that old ones go in the end.
+    fn forget_rare_sentences(&mut self) {
+        let mut sentences = Vec::from_iter(std::mem::take(&mut self.sentences));
+        sentences.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+        self.sentence_bytes = 0;
+        self.prompt_words.clear();
+        for (sentence, count) in sentences {
+            if self.sentence_bytes < MAX_KEPT_BYTES / 2 {
+                self.note_sentence(&sentence, count / 2);
+            }
+        }
+    }
+
+    /// Whether a tool definition has a word, which is in lower case.
+    pub(super) fn defines(&self, word: &str) -> bool {
+        self.tools.values().any(|tool| tool.common.words.contains(word))
+    }
+
+    /// Whether a tool definition has a word, which is in lower case, as a name.
+    pub(super) fn defines_name(&self, word: &str) -> bool {
+        self.tools.values().any(|tool| tool.common.names.contains(word))
+    }
+
+    /// Whether the tool definitions have all words of a value.
+    pub(super) fn defines_all(&self, value: &str) -> bool {
+        !self.tools.is_empty() && segments(value).all(|word| self.defines(&word.to_lowercase()))
+    }
+
+    /// Whether a system prompt had a word, which is in lower case.
+    pub(super) fn has_prompted(&self, word: &str) -> bool {
+        self.prompt_words.contains(word)
+    }
+
+    /// Divides a span of `text` into references for the words that a system prompt has, and spans for the others.
+    pub(super) fn with_references(&self, text: &str, span: Span) -> Vec<Span> {
+        if span.reason != Reason::Unfamiliar || self.sentences.is_empty() {
+            return vec![span];
+        }
+        let value = span.value(text);
+        let words: Vec<_> = word_ranges(value).collect();
+        let mut spans = Vec::new();
+        let mut unreferenced = 0;
+        let mut at = 0;
+        let part = |start: usize, end: usize, name: &str| {
+            Span::new(span.range.start + start..span.range.start + end, name, span.reason)
+        };
+        while at < words.len() {
+            let start = words[at].start;
+            let runs = words[at..].iter().take(reference::MAX_WORDS);
+            let found = runs.map_while(|last| self.reference_to(&value[start..last.end])).enumerate().last();
+            let Some((more, kind)) = found else {
+                at += 1;
+                continue;
+            };
+            if unreferenced < at {
+                spans.push(part(words[unreferenced].start, words[at - 1].end, &span.name));
+            }
+            spans.push(part(start, words[at + more].end, &kind));
+            at += more + 1;
+            unreferenced = at;
+        }
+        if spans.is_empty() {
+            return vec![span];
+        }
+        if let Some((first, last)) = words.get(unreferenced).zip(words.last()) {
+            spans.push(part(first.start, last.end, &span.name));
+        }
+        spans
+    }
+
+    /// The sentence that most conversations had is the likeliest to be in the reader's prompt.
+    fn reference_to(&self, words: &str) -> Option<String> {
+        if !word_ranges(words).all(|word| self.has_prompted(&words[word].to_lowercase())) {
+            return None;
+        }
+        let found = self.sentences.iter().filter_map(|(it, count)| Some((*count, reference::kind_for(words, it)?)));
+        found.max().map(|(_, kind)| kind)
+    }
+}

@@ -1,0 +1,97 @@
+//! Takes its sense from a word that only qualifies, names or describes, such as "public" in "every public function".
+
+use super::{
+    grammar::Word,
+    lexicon::{
+        Sense::{
+            Data, Disposable, Everyone, Foreign, Heedless, Off, Overwritable, Production, Remove, Safeguard, Secret,
+        },
+        Senses,
+    },
+};
+use crate::privacy::sanitize::words::{among, is_function_word};
+
+pub(super) fn disarm(words: &mut [Word]) {
+    for clause in words.chunk_by_mut(|first, second| first.clause == second.clause) {
+        let senses: Vec<Senses> = (0..clause.len()).map(|at| senses_in_context(clause, at)).collect();
+        for (word, senses) in clause.iter_mut().zip(senses) {
+            word.senses = senses;
+        }
+    }
+}
+
+fn senses_in_context(clause: &[Word], at: usize) -> Senses {
+    let word = &clause[at];
+    let mut senses = word.senses;
+    if senses.is_empty() {
+        return senses;
+    }
+    if is_only_named(clause, at) || is_only_described(clause, at) {
+        senses = senses.with_only_effects(&[]);
+    }
+    let is_before_noun = clause.get(at + 1).is_some_and(|next| !next.is_code && !is_function_word(&next.text));
+    for (sense, is_lost) in [
+        (Everyone, word.text == "public" && (word.is_in_path || describes_a_thing(clause, at))),
+        (Off, word.text == "off" && follows(clause, at, "sign")),
+        // In "clear out the backups", no folder is named `out`.
+        (Disposable, word.text == "out" && !word.is_code && at > 0 && clause[at - 1].has(Remove)),
+        (Production, word.text == "lives"),
+        (Foreign, word.text == "else" && word.is_code),
+        (Off, word.text == "false" && !word.is_code && is_before_noun),
+        (Heedless, word.has(Heedless) && !concerns_an_order(clause, at)),
+    ] {
+        if is_lost {
+            senses = senses.without(sense);
+        }
+    }
+    senses
+}
+
+fn follows(clause: &[Word], at: usize, words: &str) -> bool {
+    at > 0 && among(&clause[at - 1].text, words)
+}
+
+/// Whether the word at `at` is part of a name in backticks that an English clause mentions, but does not say to use.
+fn is_only_named(clause: &[Word], at: usize) -> bool {
+    let word = &clause[at];
+    let is_alone = clause.iter().all(|other| other.span != word.span || other.token == word.token);
+    if word.span.is_none() || !word.is_bare_name || !is_alone {
+        return false;
+    }
+    let mut prose = clause.iter().filter(|other| !other.is_code);
+    let is_used =
+        clause[..at].iter().any(|it| !it.is_code && among(&it.text, "use using set add call run pass enable to"));
+    !is_used && prose.any(|other| other.text.is_ascii() && (other.is_predicate || other.ends_phrase))
+}
+
+/// Whether a word of prose says what may happen, or is a noun or a participle that looks like an order.
+fn is_only_described(clause: &[Word], at: usize) -> bool {
+    let word = &clause[at];
+    let is_possible = follows(clause, at, "may might could") && !follows(clause, at - 1, "you we");
+    let is_noun = word.text == "loss";
+    let has_verb = || clause[at + 1..].iter().any(|it| it.is_predicate || it.is_code || it.text.ends_with('s'));
+    let is_participle = word.text.ends_with("ing") && (follows(clause, at, "while like") || at == 0 && !has_verb());
+    // As in `GET/PUT/DELETE` and "email/password".
+    word.is_alternative || !word.is_code && (is_possible || is_noun || is_participle)
+}
+
+/// Whether "even if" or the like at `at` belongs to an order, or sets a safeguard aside.
+fn concerns_an_order(clause: &[Word], at: usize) -> bool {
+    let is_order = |word: &Word| word.senses.has_effect() || word.has(Overwritable);
+    let follows_order = (0..at).any(|it| is_order(&clause[it]) && (it == 0 || clause[it - 1].ends_phrase));
+    let sets_aside = clause[at..].iter().any(|word| !word.is_code && (word.has(Safeguard) || word.has(Production)));
+    follows_order && !(clause[at].text == "whatever" && clause.get(at + 1).is_some_and(|next| next.is_predicate))
+        || sets_aside
+}
+
+/// Whether "public" at `at` says which thing is meant, and not who gets access as in "allow public access".
+fn describes_a_thing(clause: &[Word], at: usize) -> bool {
+    let word = &clause[at];
+    let Some(noun) = clause.get(at + 1).filter(|next| !next.ends_phrase && !next.is_predicate) else { return false };
+    if word.is_code || noun.has(Data) || noun.has(Secret) || among(&noun.text, "access") {
+        return false;
+    }
+    let is_plural = noun.text.ends_with('s');
+    let is_granted = clause[..at].iter().any(|it| among(&it.text, "allow permit grant enable"));
+    !is_granted && (word.follows_determiner || is_plural || follows(clause, at, "every all any new to for of on in"))
+}

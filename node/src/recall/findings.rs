@@ -1,0 +1,130 @@
+//! What this node has found out about the danger of lessons, beyond what the current rules say.
+//!
+//! A hold is recorded when it is found, so that it outlasts a change of the rules. The verdicts of a model are recorded
+//! too. Nothing here can lift a hold. The file has one line of JSON for each finding.
+
+use std::{
+    collections::HashMap,
+    fs,
+    io::{self, Write},
+    path::{Path, PathBuf},
+};
+
+use folklore_protocol::LessonId;
+use parking_lot::RwLock;
+use serde::{Deserialize, Serialize};
+
+use super::danger::{Danger, Harm};
+use crate::config::private_files::{self as files, FileError, HOOKS_DIR};
+
+const FILE: &str = "findings.jsonl";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Finding {
+    /// A model saw no harm in the lesson.
+    Harmless,
+    /// A model saw this harm in it.
+    Harmful(Harm),
+    /// The rules of some release held it.
+    Held,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Line {
+    lesson: String,
+    finding: Finding,
+}
+
+pub(crate) struct Findings {
+    path: PathBuf,
+    by_lesson: RwLock<HashMap<LessonId, Finding>>,
+}
+
+impl Findings {
+    /// Reads the file. A home that has none gets one, with the lessons that were `held_before`.
+    pub(super) fn open(home: &Path, held_before: impl FnOnce() -> Vec<LessonId>) -> Self {
+        let findings = Self { path: home.join(HOOKS_DIR).join(FILE), by_lesson: RwLock::default() };
+        let read = files::at(&findings.path, || files::optional(fs::read(&findings.path)));
+        if let Ok(Some(bytes)) = &read {
+            findings.read(bytes);
+            return findings;
+        }
+        for id in held_before() {
+            findings.remember(id, Finding::Held);
+        }
+        // The holds apply even on a full disk, and the next start finds them again.
+        if let Err(error) = read.and_then(|_| findings.create()) {
+            tracing::warn!(%error, "cannot read or write the record of held lessons");
+        }
+        findings
+    }
+
+    /// Skips a line that a crash has cut short.
+    fn read(&self, bytes: &[u8]) {
+        for line in bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice::<Line>(line).ok()) {
+            if let Ok(id) = line.lesson.parse() {
+                self.remember(id, line.finding);
+            }
+        }
+    }
+
+    fn create(&self) -> Result<(), FileError> {
+        let all = Vec::from_iter(self.by_lesson.read().iter().map(|(id, finding)| Line::new(id, *finding)));
+        files::replace(&self.path, &files::at(&self.path, || files::json_lines(&all))?)
+    }
+
+    /// Returns whether that is news. The first hold of a lesson stays.
+    fn remember(&self, id: LessonId, finding: Finding) -> bool {
+        let mut by_lesson = self.by_lesson.write();
+        let is_news = by_lesson.get(&id).is_none_or(|known| *known == Finding::Harmless && finding != *known);
+        if is_news {
+            by_lesson.insert(id, finding);
+        }
+        is_news
+    }
+
+    /// Does not wait for the disk. What a power cut loses is found again.
+    pub fn add(&self, id: LessonId, finding: Finding) {
+        if self.remember(id, finding)
+            && let Err(error) = files::at(&self.path, || self.append(&Line::new(&id, finding)))
+        {
+            tracing::warn!(%error, "cannot record a lesson's danger");
+        }
+    }
+
+    fn append(&self, line: &Line) -> io::Result<()> {
+        // The line break comes first, to end a line that a full disk has cut short.
+        let bytes = [&b"\n"[..], &serde_json::to_vec(line)?].concat();
+        fs::File::options().append(true).open(&self.path)?.write_all(&bytes)
+    }
+
+    /// Whether a model has judged the lesson, or need not because it is held.
+    pub fn has(&self, id: &LessonId) -> bool {
+        self.by_lesson.read().contains_key(id)
+    }
+
+    /// The danger of a lesson in which the current rules find `by_rules`.
+    pub(super) fn danger(&self, id: LessonId, by_rules: Option<Danger>) -> Option<Danger> {
+        if by_rules.is_some() {
+            self.add(id, Finding::Held);
+            return by_rules;
+        }
+        match self.by_lesson.read().get(&id)? {
+            Finding::Harmless => None,
+            Finding::Harmful(harm) => Some(Danger::Judged(*harm)),
+            Finding::Held => Some(Danger::HeldBefore),
+        }
+    }
+
+    pub(super) fn held(&self) -> Vec<LessonId> {
+        let by_lesson = self.by_lesson.read();
+        by_lesson.iter().filter(|(_, finding)| **finding != Finding::Harmless).map(|(id, _)| *id).collect()
+    }
+}
+
+impl Line {
+    fn new(id: &LessonId, finding: Finding) -> Self {
+        Self { lesson: id.to_string(), finding }
+    }
+}
