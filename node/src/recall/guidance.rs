@@ -14,7 +14,7 @@ pub(crate) struct OptionNames {
     pub same_as: &'static str,
 }
 
-/// The lines about unused phrases, and about the lessons that the author should compare with its own.
+/// The lines about placeholders and unused phrases, and about the lessons that the author should compare with its own.
 pub(crate) fn teach_guidance(response: &SupersedeResponse, options: &OptionNames) -> Vec<String> {
     let OptionNames { supersedes, same_as } = options;
     let listed = |phrases: &[String]| phrases.iter().map(|it| format!("{it:?}")).collect::<Vec<_>>().join(", ");
@@ -24,6 +24,9 @@ pub(crate) fn teach_guidance(response: &SupersedeResponse, options: &OptionNames
     }
     if response.echo {
         lines.push("An agent here was just given this lesson, so repeating it is no confirmation.".to_owned());
+    }
+    if !response.redacted_passages.is_empty() {
+        lines.push(format!("Stored with placeholders: {}.", listed(&response.redacted_passages)));
     }
     if !response.ignored_phrases.is_empty() {
         lines.push(format!("Too general to be a trigger, and left out: {}.", listed(&response.ignored_phrases)));

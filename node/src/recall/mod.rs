@@ -14,7 +14,9 @@ mod conflicts;
 mod danger;
 pub(crate) mod decisions;
 pub(crate) mod deliveries;
+mod earlier_holds;
 pub(crate) mod embedders;
+mod findings;
 mod folding;
 mod followers;
 mod guidance;
@@ -38,7 +40,8 @@ mod validity;
 pub(crate) use self::{
     approval::{Approval, Approvals, ApproveRequest, redacted, shown_text},
     audience::{Audience, Seen},
-    danger::{Danger, ran, recommended},
+    danger::{Danger, Harm, ran, recommended},
+    findings::Finding,
     folding::folds_tag,
     followers::FollowerView,
     guidance::{OptionNames, teach_guidance},

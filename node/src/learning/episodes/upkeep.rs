@@ -7,6 +7,7 @@ use folklore_store::sameness::Profile;
 use super::{Episodes, Scene};
 use crate::{
     api::{Answer, OtherBanks},
+    privacy::personal::is_personal,
     recall::{Audience, Candidate},
 };
 
@@ -40,9 +41,11 @@ impl Episodes {
         let Some(project) = audience.projects.first() else { return Ok(()) };
         let mut stated = catalogue.tagged_ids(&[project, CORRECTION]).into_iter().filter_map(|id| {
             let lesson = catalogue.lesson(&id).ok()?.filter(|lesson| lesson.task == rule)?;
-            catalogue.standing(&id, Some(bank)).map(|_| lesson)
+            // A rule from a prompt is in the local bank, whichever bank its conversation has.
+            let only = if is_personal(&lesson) { None } else { Some(bank) };
+            catalogue.standing(&id, only).map(|(bank, ..)| (bank, lesson))
         });
-        stated.next().map_or(Ok(()), |lesson| self.restate(bank, audience, &lesson))
+        stated.next().map_or(Ok(()), |(bank, lesson)| self.restate(&bank, audience, &lesson))
     }
 
     /// Applies [`Self::enact`] to a lesson that was just taught, if it is a rule.

@@ -403,7 +403,8 @@ impl<'a> Pipeline<'a> {
         if !personal::is_personal(&draft.fields) {
             draft.fields = self.ingest.for_readers(&self.bank, draft.fields);
         }
-        Redactions::default().automatic(draft, supplied).map_err(|error| self.report.explain("", error)).ok()
+        let supplied = self.ingest.unknown_to_readers(&self.bank, &draft.fields, supplied.clone());
+        Redactions::default().automatic(draft, &supplied).map_err(|error| self.report.explain("", error)).ok()
     }
 
     /// Returns the lesson to keep, and reports the dropped text if there is one.

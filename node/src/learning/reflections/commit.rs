@@ -8,7 +8,7 @@ use folklore_fixes::{
     Analysis,
     tags::{DECISION, TEMPORARY},
 };
-use folklore_protocol::{Evidence, LessonId, LessonKind, Outcome};
+use folklore_protocol::{Evidence, History, LessonId, LessonKind, Outcome};
 use folklore_store::jobs::{JobId, Settings};
 
 use super::{
@@ -32,7 +32,6 @@ use crate::{
         readers::PRIVATE_TAG,
         sanitize::{GATEWAY_AGENT, Supplied},
     },
-    recall::supersedes_tag,
 };
 
 /// The lessons that a new one may turn out to repeat.
@@ -128,7 +127,7 @@ impl Reflections {
         }
         let local = self.ingest.ensure_local_bank()?;
         // The old lesson is not personal, so it is replaced only for this node's agents.
-        let mut tags = Vec::from_iter(replaced.as_ref().map(supersedes_tag));
+        let mut tags = Vec::from_iter(replaced.as_ref().map(History::tag));
         personal::mark(&mut tags, &source.bank, &local);
         if let Some(stamp_ms) = source.import_stamp_ms {
             self.import_history().add_bank(stamp_ms, local)?;
