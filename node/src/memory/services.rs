@@ -32,7 +32,12 @@ use crate::{
         run_finder::RunFinder,
     },
     network::NetworkHandle,
-    recall::{Approvals, deliveries::Deliveries, embedders::Embedders, review::Review},
+    recall::{
+        Approvals,
+        deliveries::Deliveries,
+        embedders::Embedders,
+        review::{Conflicts, Review},
+    },
     sharing::{
         community::Community, governance::Governance, invitations::Invitations, joining::Joining, mailbox::Mailboxes,
         teams::Teams,
@@ -80,6 +85,7 @@ pub(super) struct Shared {
     mailboxes: Arc<Mailboxes>,
     pool: BlockingPool,
     deciding: Arc<Mutex<()>>,
+    conflicts: Arc<Conflicts>,
 }
 
 impl Shared {
@@ -102,6 +108,7 @@ impl Shared {
             mailboxes,
             pool: BlockingPool::default(),
             deciding: Arc::default(),
+            conflicts: Arc::default(),
         }
     }
 }
@@ -146,8 +153,18 @@ macro_rules! wire {
 impl Services {
     /// Only clones handles, so it is cheap enough to call for each request.
     pub(super) fn new(shared: Arc<Shared>, view: View) -> Self {
-        let Shared { parts, ingest, approvals, episodes, reflections, deliveries, mailboxes, pool, deciding } =
-            &*shared;
+        let Shared {
+            parts,
+            ingest,
+            approvals,
+            episodes,
+            reflections,
+            deliveries,
+            mailboxes,
+            pool,
+            deciding,
+            conflicts,
+        } = &*shared;
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
             parts;
         let ingest = &if view.bank.is_some() { ingest.without_personal() } else { ingest.clone() };
@@ -155,7 +172,7 @@ impl Services {
         let banks = Arc::new(wire!(Banks: view, me, home, lock, store, catalogue, engine, key));
         let peers = Arc::new(wire!(Peers: engine, network, catalogue));
         let library = ingest.library();
-        let review = Arc::new(wire!(Review: banks, approvals, library));
+        let review = Arc::new(wire!(Review: banks, approvals, library, conflicts));
         let embedders = Arc::new(wire!(Embedders: catalogue, embedding));
         let recall = Arc::new(wire!(Recall: banks, approvals, embedders, deliveries, episodes, metrics, pool));
         let remote = Arc::new(wire!(RemoteRuns: banks, pool));

@@ -28,7 +28,7 @@ use super::{
     earlier_holds,
     findings::Findings,
     library::Library,
-    pins::Pins,
+    local_pins::Pins,
     triggers,
 };
 use crate::{

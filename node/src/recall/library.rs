@@ -10,7 +10,6 @@ use folklore_store::{
 
 use super::{
     decisions::{DecisionIndex, Decisions},
-    review::Conflicts,
     sightings::LessonSightings,
     triggers::{Trigger, TriggerIndex},
 };
@@ -27,7 +26,6 @@ pub(crate) struct Library {
     pub(super) engine: EngineHandle,
     pub sightings: Arc<LessonSightings>,
     triggers: TriggerIndex,
-    pub(super) conflicts: Arc<Conflicts>,
     decisions: DecisionIndex,
 }
 
@@ -42,7 +40,6 @@ impl Library {
             sightings,
             triggers: TriggerIndex::default(),
             decisions: DecisionIndex::default(),
-            conflicts: Arc::default(),
         }
     }
 

@@ -22,6 +22,7 @@ mod followers;
 mod guidance;
 mod lesson_use;
 mod library;
+mod local_pins;
 mod matcher;
 pub(crate) mod network_recall;
 mod personal;

@@ -2,17 +2,11 @@
 //!
 //! A pin changes only the order. The rules of trust, danger and validity apply to a pinned lesson as to any other.
 
-use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc};
-
 use folklore_protocol::{LessonId, RecordId};
 use folklore_store::bank::BankInfo;
-use parking_lot::Mutex;
 
 use super::Selector;
-use crate::{
-    api::Answer,
-    config::private_files::{self as files, FileError},
-};
+use crate::api::Answer;
 
 /// Bounds the work of a briefing. No more than these would fit in one.
 const MAX_PINS_PER_BANK: usize = 64;
@@ -57,59 +51,5 @@ impl Selector<'_> {
     fn local_pins(&self) -> Answer<Vec<Pin>> {
         let ids = self.approvals.pins().of(&self.projects)?;
         Ok(ids.into_iter().map(|id| Pin { lesson: self.latest_version(id), shared: None }).collect())
-    }
-}
-
-/// Lesson ids in the order of pinning, by project tag.
-type Projects = BTreeMap<String, Vec<String>>;
-
-/// This node's own pins: a JSON file, read at each use.
-#[derive(Clone)]
-pub(crate) struct Pins {
-    path: PathBuf,
-    writing: Arc<Mutex<()>>,
-}
-
-impl Pins {
-    pub fn new(path: PathBuf) -> Self {
-        Self { path, writing: Arc::default() }
-    }
-
-    /// The tags of the projects that have pins.
-    pub fn projects(&self) -> Result<Vec<String>, FileError> {
-        Ok(self.read()?.into_keys().collect())
-    }
-
-    /// The pins of a project under all of its `tags`.
-    pub fn of(&self, tags: &[String]) -> Result<Vec<LessonId>, FileError> {
-        let all = self.read()?;
-        Ok(tags.iter().filter_map(|tag| all.get(tag)).flatten().filter_map(|id| id.parse().ok()).collect())
-    }
-
-    /// Changes a project's pins durably, and keeps them under the first of its `tags`.
-    pub fn update<E: From<FileError>>(
-        &self,
-        tags: &[String],
-        change: impl FnOnce(Vec<LessonId>) -> Result<Vec<LessonId>, E>,
-    ) -> Result<(), E> {
-        let _writing = self.writing.lock();
-        let pins = change(self.of(tags)?)?;
-        let mut all = self.read()?;
-        all.retain(|tag, _| !tags.contains(tag));
-        if let Some(main) = tags.first()
-            && !pins.is_empty()
-        {
-            all.insert(main.clone(), pins.iter().map(ToString::to_string).collect());
-        }
-        let bytes = files::at(&self.path, || Ok(serde_json::to_vec_pretty(&all)?))?;
-        Ok(files::replace(&self.path, &bytes)?)
-    }
-
-    fn read(&self) -> Result<Projects, FileError> {
-        files::at(&self.path, || {
-            let Some(bytes) = files::optional(fs::read(&self.path))? else { return Ok(Projects::new()) };
-            let damaged = |error| std::io::Error::other(format!("{error}; delete the file, and pin the lessons again"));
-            serde_json::from_slice(&bytes).map_err(damaged)
-        })
     }
 }

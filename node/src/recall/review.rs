@@ -28,6 +28,7 @@ pub(crate) struct Review {
     pub(crate) banks: Arc<Banks>,
     pub(crate) approvals: Approvals,
     pub(crate) library: Library,
+    pub(crate) conflicts: Arc<Conflicts>,
 }
 
 /// Why a lesson is in the queue, apart from any danger.
@@ -70,7 +71,7 @@ impl Review {
                 waiting.entry(id).or_default().undecided = Some(assessment);
             }
         }
-        for (id, party) in self.library.conflicts.of(&self.banks.catalogue, &bank.id).iter() {
+        for (id, party) in self.conflicts.of(&self.banks.catalogue, &bank.id).iter() {
             if decides || party.kind == ConflictKind::Rivals {
                 waiting.entry(*id).or_default().party = Some(party.clone());
             }

@@ -313,6 +313,11 @@ impl Episodes {
     }
 }
 
+/// The author of a lesson for `bank`, who is shown all that its project's agents could get.
+fn audience(bank: BankId, projects: &[String]) -> Audience<'static> {
+    Audience { projects: projects.to_vec(), is_explicit: true, ..Audience::new(Some(bank), OtherBanks::None) }
+}
+
 impl<'a> Scene<'a> {
     /// The main project's tag, or empty without a project.
     fn project(&self) -> &str {

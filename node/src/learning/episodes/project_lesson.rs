@@ -11,16 +11,16 @@ use folklore_store::{
 };
 
 use super::{
-    Episodes, Replaced,
+    Episodes, Replaced, audience,
     draft::{add_expiry, sounds_temporary, title},
 };
 use crate::{
-    api::{Answer, ApiError, ClosestLesson, OtherBanks, SupersedeResponse, TeachResponse},
+    api::{Answer, ApiError, ClosestLesson, SupersedeResponse, TeachResponse},
     privacy::{
         personal::is_personal,
         sanitize::{Supplied, is_automatic},
     },
-    recall::{Audience, Candidate, redacted, support, triggers},
+    recall::{Candidate, redacted, support, triggers},
 };
 
 /// The similar lessons that a reply shows.
@@ -292,10 +292,6 @@ impl ClosestLesson {
     pub(super) fn of(lesson: &Lesson) -> Self {
         Self { id: lesson.id().to_string(), content: redacted(lesson).content }
     }
-}
-
-pub(super) fn audience(bank: BankId, projects: &[String]) -> Audience<'static> {
-    Audience { projects: projects.to_vec(), is_explicit: true, ..Audience::new(Some(bank), OtherBanks::None) }
 }
 
 /// Whether `lesson` gives the advice of `known` word for word. Any other word may change the meaning.

@@ -6,7 +6,7 @@ use folklore_fixes::tags::{FACT, FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFI
 use folklore_protocol::{BankId, Claim, History, Lesson, LessonDraft, LessonId, lesson::MAX_TAGS};
 use folklore_store::sameness::{Advice, Wording, text_hash};
 
-use super::{Episodes, project_lesson::audience};
+use super::{Episodes, audience};
 use crate::{
     api::{
         Answer, ApiError, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, short_id,

@@ -61,9 +61,9 @@ impl Lessons {
     }
 
     fn teach_same(&self, known: &str, request: &SupersedeRequest) -> Answer<SupersedeResponse> {
-        if request.supersedes.is_some() || request.episode.is_some() {
+        if request.supersedes.is_some() || request.episode.is_some() || request.personal {
             return Err(ApiError::bad_request(
-                "same_as keeps a known lesson: give neither supersedes nor episode with it",
+                "same_as keeps a known lesson: give no supersedes, episode or personal with it",
             ));
         }
         let known = self.resolve(known)?;

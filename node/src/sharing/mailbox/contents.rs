@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     batch::{self, Batch, Files, Reader, Received, is_batch, is_erased},
     error::Result,
-    page::PageWrites,
+    page_writes::PageWrites,
     repository::{Blob, Repository, Tips},
     reversals::{Repair, Reversals, Standoff},
 };

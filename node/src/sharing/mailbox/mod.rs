@@ -20,6 +20,7 @@ mod link;
 mod location;
 mod notices;
 mod page;
+mod page_writes;
 mod project_names;
 mod publisher;
 mod repository;

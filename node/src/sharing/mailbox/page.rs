@@ -5,19 +5,20 @@
 
 mod branch;
 mod text;
-mod writes;
 
 use std::{cell::RefCell, collections::BTreeSet};
 
 use folklore_protocol::LessonId;
 use folklore_store::bank::BankInfo;
 
-pub(super) use self::writes::PageWrites;
 use self::{
     branch::{Branch, FILE, NAME},
     text::Listing,
 };
-use super::{batch::is_erased, context::Context, error::Result, exchange::Exchange, repository::Repository};
+use super::{
+    batch::is_erased, context::Context, error::Result, exchange::Exchange, page_writes::PageWrites,
+    repository::Repository,
+};
 use crate::{
     api::{Answer, ApiError},
     recall::FollowerView,

@@ -11,7 +11,7 @@ use std::{
 
 use folklore_protocol::{AuthorId, LessonId, RecordId};
 
-use super::{schedule::between, versions::ABSENCE};
+use super::schedule::{ABSENCE, between};
 use crate::api::TimeMs;
 
 /// One reversal can be an accident, such as a rewrite by a member that lacks a text.

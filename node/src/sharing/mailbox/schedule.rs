@@ -8,6 +8,8 @@ use parking_lot::Mutex;
 
 use crate::{api::TimeMs, timing, workspace::project::remote};
 
+/// A member that has not checked in for this long is taken to be away.
+pub(super) const ABSENCE: Duration = Duration::from_secs(7 * 24 * 3600);
 /// The time between two pushes to a repository. It keeps them within six a minute, which GitHub recommends.
 pub(super) const PUSH_SPACING: Duration = Duration::from_secs(12);
 /// New records wait this long after a sync, so that a burst becomes one push.

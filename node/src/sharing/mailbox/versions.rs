@@ -1,16 +1,14 @@
 //! Which members of a mailbox run another version than this node, and what an earlier release gets wrong in their bank.
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{collections::BTreeMap, fmt};
 
 use folklore_protocol::{AuthorId, Roster, Statement, Status};
 
-use super::{contents::CheckIn, schedule::between};
+use super::{
+    contents::CheckIn,
+    schedule::{ABSENCE, between},
+};
 use crate::{api::TimeMs, recall::decisions::Decisions};
-
-/// A member that has not checked in for this long is taken to be away.
-pub(super) const ABSENCE: Duration = Duration::from_secs(7 * 24 * 3600);
-/// What this node writes into its check-in.
-pub(super) const OWN_VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// A release, as far as a check-in tells. The order is that of their age.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

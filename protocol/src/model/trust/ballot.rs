@@ -2,10 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{
-    assessment::{Disclosure, Discount, Viewer, Vote, VoteKind},
-    withdrawals::Withdrawals,
-};
+use super::assessment::{Disclosure, Discount, Viewer, Vote, VoteKind};
 use crate::model::{
     claim::{Claim, Evidence, Verdict},
     identity::AuthorId,
@@ -146,20 +143,15 @@ impl LessonClaims {
     }
 
     /// The teachings and withdrawals, each member's in the order of writing.
-    fn teachings(&self, roster: &Roster) -> Vec<(&Entry, Role)> {
+    pub(super) fn teachings(&self, roster: &Roster) -> Vec<(&Entry, Role)> {
         let entries = self.0.iter().filter(|entry| register(entry.kind) == Register::Teaching);
         let mut entries: Vec<(&Entry, Role)> = entries.map(|entry| (entry, roster.role(&entry.author))).collect();
         entries.sort_by_key(|(entry, role)| (role.generation, entry.seq, entry.record));
         entries
     }
 
-    pub(super) fn withdrawals(&self, roster: &Roster, viewer: &Viewer) -> Withdrawals {
-        if self.0.iter().all(|entry| entry.kind != VoteKind::Withdrew) {
-            return Withdrawals::default();
-        }
-        let mut teachings = self.teachings(roster);
-        teachings.retain(|(entry, role)| entry.seq <= role.counts_through);
-        Withdrawals::of(&teachings, roster, viewer)
+    pub(super) fn has_withdrawal(&self) -> bool {
+        self.0.iter().any(|entry| entry.kind == VoteKind::Withdrew)
     }
 
     /// The disclosure of a withdrawn lesson on the node `me`. `overruled`: a curator withdrew it.

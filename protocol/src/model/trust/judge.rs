@@ -141,7 +141,7 @@ impl Poll {
 pub(crate) fn assess(claims: &LessonClaims, roster: &Roster, viewer: &Viewer) -> Assessment {
     let ballots = claims.ballots(roster, viewer);
     let poll = Poll::of(&ballots);
-    let withdrawals = claims.withdrawals(roster, viewer);
+    let withdrawals = Withdrawals::of(claims, roster, viewer);
     let mut standing = standing(&ballots, withdrawals.is_overruled, poll.curators.endorses);
     // Whether it is withdrawn by the rules that all releases share. Only that decides what happens to its body.
     let is_retracted = standing.withdrawn;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     assessment::{Viewer, VoteKind},
-    ballot::{Entry, Reason},
+    ballot::{Entry, LessonClaims, Reason},
 };
 use crate::model::{
     identity::AuthorId,
@@ -24,8 +24,12 @@ pub(super) struct Withdrawals {
 }
 
 impl Withdrawals {
-    /// `teachings` are the lesson's valid teachings and withdrawals, each member's in the order of writing.
-    pub fn of(teachings: &[(&Entry, Role)], roster: &Roster, viewer: &Viewer) -> Self {
+    pub fn of(claims: &LessonClaims, roster: &Roster, viewer: &Viewer) -> Self {
+        if !claims.has_withdrawal() {
+            return Self::default();
+        }
+        let mut teachings = claims.teachings(roster);
+        teachings.retain(|(entry, role)| entry.seq <= role.counts_through);
         let mut authors = BTreeSet::new();
         // Teaching a lesson takes back all of that member's earlier withdrawals.
         let mut in_force: BTreeMap<AuthorId, Vec<(&Entry, Role)>> = BTreeMap::new();
@@ -34,7 +38,7 @@ impl Withdrawals {
                 authors.insert(role.current_key);
                 in_force.remove(&role.current_key);
             } else {
-                in_force.entry(role.current_key).or_default().push((entry, *role));
+                in_force.entry(role.current_key).or_default().push((entry, role));
             }
         }
         let mut all = Self::default();

@@ -9,7 +9,7 @@ const MAX_WRITES: u32 = 3;
 
 /// How often this node has written the same lessons to a page.
 #[derive(Default)]
-pub(in crate::sharing::mailbox) struct PageWrites {
+pub(super) struct PageWrites {
     listed: BTreeSet<LessonId>,
     /// The erased lessons that these writes took out of the page's history.
     erased: BTreeSet<LessonId>,
