@@ -2,6 +2,7 @@
 
 import itertools
 import random
+from collections import Counter
 from dataclasses import dataclass, field
 from enum import Enum
 
@@ -9,6 +10,8 @@ from .daemon import BANK, Daemon
 
 PROJECTS = [f"example.com/acme/depot-{number}" for number in range(10)]
 TOPICS = 240
+# The lessons of one author that are rated hurt.
+MAX_COMPLAINTS = 2
 TEMPLATES = [
     "Send at most {value} {0} rows to {1}, because {2} drops larger {3} batches.",
     "Give the {0} export {value} seconds, since {1} waits for {2} and {3}.",
@@ -83,6 +86,7 @@ class Workload:
         self.pins: dict[str, Version] = {}
         self.topics: list[Topic] = []
         self._critics: set[Daemon] = set()
+        self._complaints: Counter[Daemon] = Counter()
         for number, fate in zip(range(TOPICS), itertools.cycle(Fate)):
             # A release may take such an amendment for a copy, and never store it.
             unfit = released if fate in (Fate.NEW_VALUE, Fate.EXTENDED) else []
@@ -120,10 +124,12 @@ class Workload:
             case Fate.HELPED:
                 writer = topic.others[0 if is_first_round else 1]
                 topic.rate(writer, "helped")
-            # A node that is hurt twice may distrust the author, and then rightly gives other advice than its peers.
-            case Fate.HURT if topic.others[0] not in self._critics:
+            # A node that is hurt twice, or trusts three that were, may distrust the author. It then rightly gives other
+            # advice than its peers.
+            case Fate.HURT if topic.others[0] not in self._critics and self._complaints[topic.author] < MAX_COMPLAINTS:
                 writer = topic.others[0]
                 self._critics.add(writer)
+                self._complaints[topic.author] += 1
                 topic.rate(writer, "hurt")
             case Fate.REMOVED if not is_first_round:
                 topic.remove(writer)

@@ -10,6 +10,9 @@ use super::{
 };
 use crate::{api::TimeMs, recall::decisions::Decisions};
 
+/// What this node writes into its check-in.
+pub(super) const OWN_VERSION: &str = env!("CARGO_PKG_VERSION");
+
 /// A release, as far as a check-in tells. The order is that of their age.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Version {
