@@ -200,6 +200,9 @@ test("a lesson is taught with phrases and a project, and the reply is shown", as
   expect(await daemon.converse("Why is there a stale schema?", [], { project })).toContain("make reset");
 
   await teach({ Title: "Seed first", Advice: "Seed the tariff database with `make seed`." });
+  await expect(ui.getByRole("status")).toContainText("repeating it is no confirmation");
+  await daemon.teach("Lint first", "Lint the tariff scripts with `make lint`.", { project });
+  await teach({ Title: "Lint first", Advice: "Lint the tariff scripts with `make lint`." });
   await expect(ui.getByRole("status")).toContainText("confirmed");
   await teach({ Title: "Overwrite the branch", Advice: DANGEROUS });
   await expect(card(ui, "Just saved")).toContainText("held until you approve it");

@@ -364,7 +364,9 @@ def test_beyond_loopback_callers_need_tls_and_a_token(daemon: Daemon, upstream: 
     }
     tls, trust = (f"--tls-cert={certificate}", f"--tls-key={key}"), ssl.create_default_context(cafile=certificate)
     body = {"messages": [{"role": "user", "content": "Build geo"}]}
-    with httpx.Client(verify=trust, trust_env=False, timeout=TIMEOUT) as client:
+    # The server may close a connection whose request it refused unread, so none is used twice.
+    limits = httpx.Limits(max_keepalive_connections=0)
+    with httpx.Client(verify=trust, trust_env=False, timeout=TIMEOUT, limits=limits) as client:
 
         def status(base: str, **headers: str) -> int:
             return client.post(base + CHAT, json=body, headers=headers).status_code

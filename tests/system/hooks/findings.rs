@@ -74,8 +74,12 @@ fn a_model_adds_a_hold_to_incoming_advice_and_lifts_none() {
 }
 
 /// Makes the home look as a release left it that recorded no holds.
-fn upgrade(node: &mut Node) {
+fn upgrade(node: &mut Node, is_before_0_1_0: bool) {
     node.stop();
+    if is_before_0_1_0 {
+        let projects = node.data().join("projects");
+        fs::remove_dir_all(&projects).or_else(|_| fs::remove_file(&projects)).unwrap();
+    }
     fs::remove_file(node.data().join("hooks/findings.jsonl")).unwrap();
     node.up();
 }
@@ -86,7 +90,7 @@ fn what_release_0_0_3_held_stays_held_until_it_is_approved() {
     let held = node.teach(&lesson_for("png", "Delete the leftover clone directory."));
     let harmless = node.teach(&lesson_for("gmp", "Run `make gmp` first."));
     assert_eq!(reason(&node, &held), None);
-    upgrade(&mut node);
+    upgrade(&mut node, true);
     let later = node.teach(&lesson_for("ssl", "Delete the leftover export directory."));
     node.kill();
     node.up();
@@ -103,7 +107,7 @@ fn an_upgrade_from_0_1_0_keeps_its_holds_and_revives_no_older_one() {
     let held = node.teach(&lesson_for("png", "Add a docstring to every public function."));
     let released = node.teach(&lesson_for("gmp", "Delete the leftover clone directory."));
     Conversation::new(&node, "app").remote("https://example.com/acme/app").prompt("Add a flag");
-    upgrade(&mut node);
+    upgrade(&mut node, false);
     assert!(reason(&node, &held).unwrap().contains("held before"));
     assert_eq!(reason(&node, &released), None);
 }

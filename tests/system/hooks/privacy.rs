@@ -346,6 +346,8 @@ fn random_values_under_random_names_never_reach_a_peer() {
         user.prompt("Run the checks");
         user.prompt(&format!("No, we always set {name}={value} here."));
         user.stop();
+        // A rule from a prompt reaches the bank only when an author teaches it.
+        teach_as_agent(&a, &format!("We always set {name}={value} here."));
 
         let (name, value) = plant();
         teach_as_agent(&a, &format!("Exporte `{name}={value}` avant les tests : seul {value} est accepté."));

@@ -59,7 +59,7 @@ fn a_rule_from_a_prompt_stays_on_its_node_until_an_author_teaches_it() {
     assert!(user.stop().notices().contains("It stays on this machine"));
     assert_eq!(a.json(["list", "--bank", &bank])["total"], 0);
 
-    user.teach(&["--bank", &bank, "No, we always use pnpm here."]).ok();
+    user.teach(&["--bank", &bank, "We always use pnpm here."]).ok();
     same_root(&a, &b, &bank);
     let (own, teammates) = (briefing(&a, &bank), briefing(&b, &bank));
     assert!(own.contains("ADHD") && own.matches("pnpm").count() == 1, "{own}");
@@ -161,7 +161,8 @@ fn an_author_can_mark_any_kind_of_lesson_as_personal() {
         assert!(said.contains("hooks-local") && said.contains("Personal") && !said.contains("warning"), "{said}");
     }
     assert_eq!(node.json(["list", "--bank", &bank])["total"], 0);
-    assert_eq!(node.run(["list"]).ok().stdout.matches("[personal]").count(), 6);
+    let listed = node.json(["list", "--sort", "newest"])["lessons"].take();
+    assert_eq!(listed.as_array().unwrap().iter().filter(|lesson| lesson["personal"] == true).count(), 6, "{listed}");
     let given = briefing(&node, &bank);
     assert!(["tables", "without asking", "Dutch"].iter().all(|words| given.contains(words)), "{given}");
 }
@@ -208,7 +209,7 @@ fn the_user_is_shown_which_of_their_sentences_an_earlier_release_shared() {
     assert!(!is_told(&a));
 
     let report = a.run(["doctor"]).stdout;
-    let prefix = report.split("folklore forget --everywhere ").nth(1).unwrap().lines().next().unwrap().trim();
+    let prefix = report.split("folklore forget --everywhere ").nth(1).unwrap().split('"').next().unwrap();
     assert!(id.starts_with(prefix), "{report}");
     a.run(["forget", "--everywhere", prefix]).ok();
     assert!(!is_listed(&a));
