@@ -3,8 +3,9 @@
 use std::fs;
 
 use folklore_tests::{
-    Link, Node,
+    Link, Node, PATIENCE,
     node::{join, text},
+    until,
 };
 use serde_json::{Value, json};
 
@@ -92,6 +93,10 @@ fn requests_are_limited_back_off_and_can_be_turned_off() {
     assert_eq!(asked, [true, true, true, false]);
     // The end of any turn saves the counts.
     Conversation::new(&node, "other").stop();
+    until("the three requests on the disk", PATIENCE, || {
+        let counts = fs::read_to_string(node.data().join("episodes/errors.json")).ok()?;
+        (counts.matches(r#""unanswered":1"#).count() >= 3).then_some(())
+    });
     node.kill();
     node.up();
     let again = [(); 5].map(|()| get_past(&Conversation::new(&node, "app"), "tariff", "shopctl sync").is_some());
