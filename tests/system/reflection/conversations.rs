@@ -16,7 +16,8 @@ const REMOTE: &str = "https://example.com/acme/shop.git";
 
 #[test]
 fn a_decision_that_is_amended_at_another_site_reaches_a_third_in_its_amended_form_only() {
-    let (first, second, third) = (Site::new("first"), Site::new("second"), Node::started("third"));
+    // The second site's model is asked for the reflection alone, and not also to judge the lesson that arrives.
+    let (first, second, third) = (Site::new("first"), Site::with("second", "screen = false"), Node::started("third"));
     let bank = join(&first.node, &second.node);
     join(&first.node, &third);
     let agent = |node| Conversation::new(node, "shop").bank(&bank);

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use folklore_tests::{PATIENCE, until};
+use folklore_tests::{PATIENCE, command::finish, folklore, until};
 use serde_json::{Value, json};
 
 use super::{REFRESH, STALE, Site, add_refresh, meet_stale_theme};
@@ -143,9 +143,11 @@ fn a_personal_lesson_goes_to_the_local_bank_and_the_undo_finds_it_there() {
     write_transcript(&site, "one", "Publish the guide in a dark theme, since I get migraines.", &THEME, 1);
     site.node.json(["import", site.node.scratch().join("history").to_str().unwrap(), "--induce", "openai"]);
     site.reflected(1);
-    let listed = |bank: &str| site.node.run(["list", "--bank", bank]).ok().stdout;
+    let data = site.node.data().to_str().unwrap();
+    let listed = |bank: &str| finish(folklore(["list", "--bank", bank, "--data", data]), None).ok().stdout;
     assert!(listed("home").contains("make docs") && !listed("home").contains("migraines"));
-    assert!(listed("hooks-local").contains("[personal] The user gets migraines"));
+    let local = listed("hooks-local");
+    assert!(local.contains("[personal] The user gets migraines"), "{local}");
     site.node.json(["import", "--undo"]);
     assert_eq!(contents(&site), "[]");
 }
