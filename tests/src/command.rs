@@ -91,9 +91,10 @@ pub fn call<S: Into<OsString>>(data: &Path, args: impl IntoIterator<Item = S>, s
 /// Runs a command to its end. On Windows, a `HOME` that the test has set is also passed as `USERPROFILE`.
 ///
 /// # Panics
-/// When it takes longer than [`PATIENCE`]; it is killed then.
+/// When it takes three times [`PATIENCE`]; it is killed then. Three tests share a core, and a large import needs
+/// nearly a minute of one.
 pub fn finish(command: Command, stdin: Option<&str>) -> Ran {
-    finish_within(PATIENCE, command, stdin)
+    finish_within(3 * PATIENCE, command, stdin)
 }
 
 /// [`finish`] with another time limit.

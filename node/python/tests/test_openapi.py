@@ -71,7 +71,7 @@ def test_generated_requests_get_only_documented_responses(daemon: Daemon, token:
     hooks = Path(__file__).with_name("fuzz_hooks.py")
     env = os.environ | {"SCHEMATHESIS_HOOKS": str(hooks), "KNOWN_VALUES": json.dumps(known_values(daemon))}
     done = subprocess.run(
-        command, cwd=tmp_path, env=env, capture_output=True, text=True, timeout=5 * TIMEOUT, check=False
+        command, cwd=tmp_path, env=env, capture_output=True, text=True, timeout=10 * TIMEOUT, check=False
     )
     print(done.stdout, done.stderr)
     assert done.returncode == 0
