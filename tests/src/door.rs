@@ -74,7 +74,8 @@ impl Door {
 
     fn connect(&self) -> io::Result<TcpStream> {
         let stream = TcpStream::connect_timeout(&self.address, PATIENCE)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        // An import sends nothing while it works through a MiB, which takes long on a shared core.
+        stream.set_read_timeout(Some(3 * PATIENCE))?;
         stream.set_write_timeout(Some(PATIENCE))?;
         Ok(stream)
     }
