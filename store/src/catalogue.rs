@@ -23,6 +23,7 @@ mod lifecycle;
 mod listing;
 mod maintenance;
 mod name_match;
+mod phrase_match;
 mod query;
 mod quoting;
 mod recall;
@@ -75,6 +76,7 @@ use self::{
 pub use crate::sameness::text_hash;
 use crate::{
     learn,
+    phrases::Haystack,
     redact::{Classes, fires},
     run::Run,
     search::{
@@ -339,6 +341,19 @@ impl Catalogue {
         let mut ids: Vec<LessonId> = slots.filter_map(|slot| inner.entries.id(slot)).collect();
         ids.reverse();
         (ids, inner.entries.len())
+    }
+
+    /// The cached and the recallable lessons that may have a phrase in `text`. [`Haystack::phrases_of`] decides.
+    ///
+    /// Among stored lessons, those with one of `own_tags` or without a project come first, then those with the longer
+    /// phrase, then the lower id.
+    pub fn phrase_candidates(&self, text: &Haystack, own_tags: &[String]) -> Vec<LessonId> {
+        let inner = self.index.read();
+        let mut found = inner.cache.phrase_candidates(text);
+        found.extend(phrase_match::stored(&inner, text, own_tags, &Wish::default()));
+        let mut seen = BTreeSet::new();
+        found.retain(|id| seen.insert(*id));
+        found
     }
 
     /// A stored lesson's place in the order of arrival, as in [`Catalogue::ids_from`].

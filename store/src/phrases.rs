@@ -3,14 +3,24 @@
 //! A lesson with phrases has the tag [`TRIGGERS`], and each phrase is a line in double quotes in its `applies_when`.
 //! That field is redacted and searched like any other text, also by nodes that do not know about phrases.
 
+mod hashes;
+mod haystack;
+mod terminal;
+
 use folklore_fixes::tags::{TRIGGERS, Tags};
 use folklore_protocol::{LessonDraft, lesson::MAX_CONDITION_BYTES};
 
+pub(crate) use self::hashes::PhraseHash;
+pub use self::{haystack::Haystack, terminal::without_escapes};
+use crate::search::index::{lexical::specificity, tokens::tokenize};
+
+/// A shorter phrase occurs by chance. Two Chinese or Japanese characters have six bytes.
+const MIN_PHRASE_BYTES: usize = 3;
 /// The most phrases that a lesson has.
 pub const MAX_PHRASES: usize = 8;
 /// Words that neither add to an instruction nor restrict it.
 pub const FILLER: [&str; 8] = ["a", "an", "the", "please", "always", "we", "you", "here"];
-/// A term of lower [specificity](crate::index::lexical::specificity) is a function word.
+/// A term of lower [`specificity`] is a function word.
 pub const MIN_CONTENT_SPECIFICITY: f32 = 0.2;
 
 /// The phrases of a lesson, as its author wrote them.
@@ -53,6 +63,34 @@ pub fn add_phrase(lesson: &mut LessonDraft, phrase: &str) -> bool {
     true
 }
 
+/// Whether a phrase is at most one word that most conversations have, such as "error" or "the tests".
+///
+/// A request may well be about such a word, as in "release", but then search finds the lesson by the task.
+pub fn is_too_general(phrase: &str) -> bool {
+    let phrase = literal_part(phrase);
+    let weights: Vec<f32> = tokenize(phrase).iter().map(|token| specificity(&token.term)).collect();
+    let is_long_enough = phrase.len() >= MIN_PHRASE_BYTES && phrase.contains(char::is_alphanumeric);
+    let has_topic_word = weights.iter().any(|weight| *weight >= 1.0);
+    let content_words = weights.iter().filter(|weight| **weight >= MIN_CONTENT_SPECIFICITY).count();
+    // Common words can make a name, a command or a message, as in "release notes", "go test" and "does not implement".
+    let words = phrase.split(' ').filter(|word| !FILLER.contains(&word.to_lowercase().as_str())).count();
+    let is_expression = content_words >= 2 || (content_words == 1 && words >= 2);
+    !is_long_enough || !(has_topic_word || is_expression || phrase.starts_with("--"))
+}
+
+/// The parts of a phrase between the placeholders that redaction left in it.
+fn literal_parts(phrase: &str) -> impl Iterator<Item = &str> {
+    let mut pieces = phrase.split("[REDACTED");
+    let first = pieces.next();
+    let later = pieces.filter_map(|piece| piece.split_once(']')).map(|(_, after)| after);
+    first.into_iter().chain(later).map(str::trim).filter(|part| !part.is_empty())
+}
+
+/// The longest of the [`literal_parts`], which is the one that is searched for.
+fn literal_part(phrase: &str) -> &str {
+    literal_parts(phrase).max_by_key(|part| part.len()).unwrap_or_default()
+}
+
 /// The form in which a phrase and a text are compared: lower case, single spaces, and one kind of quotation mark.
 /// A shell or JSON adds backslashes to the same words, so they are dropped, and `\n` counts as a line break.
 pub fn comparable(text: &str) -> String {
@@ -77,12 +115,20 @@ pub fn comparable(text: &str) -> String {
     normal
 }
 
+/// A phrase or a line in [`comparable`] form, without the borders of boxes.
+fn normal_form(line: &str) -> String {
+    comparable(&line.replace(terminal::is_border, " ")).trim().to_owned()
+}
+
 /// Whether `text[start..end]` neither begins nor ends inside a word.
 pub fn is_whole_words(text: &str, start: usize, end: usize) -> bool {
-    // From Thai onwards, scripts either have no spaces or attach particles to a word.
-    let is_letter = |c: char| c.is_alphanumeric() && c < '\u{0e00}';
-    let splits_word = |at: usize| text[..at].ends_with(is_letter) && text[at..].starts_with(is_letter);
+    let splits_word = |at: usize| text[..at].ends_with(is_word_letter) && text[at..].starts_with(is_word_letter);
     !splits_word(start) && !splits_word(end)
+}
+
+/// From Thai onwards, scripts either have no spaces or attach particles to a word.
+fn is_word_letter(character: char) -> bool {
+    character.is_alphanumeric() && character < '\u{0e00}'
 }
 
 /// Whether `text` has `words` word for word. Both must be [`comparable`].

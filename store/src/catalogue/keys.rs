@@ -1,4 +1,4 @@
-//! Exact-match index from a lesson's tags, topic and text to its slot.
+//! Exact-match index from a lesson's tags, phrases, topic and text to its slot.
 //!
 //! Postings are `(key, slot)` pairs. Those in the catalogue file are binary-searched in place, so opening reads no
 //! lesson; newer ones are kept in memory. Postings of forgotten lessons remain until the file is written again, so
@@ -11,10 +11,13 @@ use std::{
     sync::Arc,
 };
 
-use folklore_fixes::tags::{RECOVERY, Tags};
+use folklore_fixes::tags::{RECOVERY, TRIGGERS, Tags};
 use folklore_protocol::{History, LessonDraft};
 
-use crate::search::sections::{Sections, Writer};
+use crate::{
+    phrases::PhraseHash,
+    search::sections::{Sections, Writer},
+};
 
 /// Key (u64) and slot (u32), little-endian.
 const POSTING_BYTES: usize = 12;
@@ -46,6 +49,16 @@ impl Key {
         Self::hash(&["correction"])
     }
 
+    pub fn phrase(hash: PhraseHash) -> Self {
+        // An author can choose a phrase with any such hash. Fixed low bits keep it from standing in for a tag.
+        Self(hash.0 & !0xffff)
+    }
+
+    /// The key of all lessons that have phrases and belong to no project.
+    pub fn global_phrases() -> Self {
+        Self::hash(&["global phrases"])
+    }
+
     fn hash(parts: &[&str]) -> Self {
         Self::of_hash(blake3::hash(parts.join("\0").as_bytes()).as_bytes())
     }
@@ -58,7 +71,12 @@ impl Key {
     pub fn all(lesson: &LessonDraft, text_hash: &[u8; 32]) -> Vec<Self> {
         let tags = lesson.tags.iter().map(|tag| Self::tag(tag)).chain(is_recovery(lesson).then(Self::recovery));
         let tags = tags.chain(lesson.tags.iter().any(|tag| History::is_tag(tag)).then(Self::correction));
-        tags.chain([Self::topic(lesson), Self::of_hash(text_hash)]).collect()
+        let mut keys: Vec<Self> = tags.chain([Self::topic(lesson), Self::of_hash(text_hash)]).collect();
+        keys.extend(PhraseHash::all(lesson).into_iter().map(Self::phrase));
+        if lesson.tags.has(TRIGGERS) && !lesson.tags.has_project() {
+            keys.push(Self::global_phrases());
+        }
+        keys
     }
 }
 
@@ -122,6 +140,13 @@ impl KeyIndex {
         let is_match = |posting: &_| decode(posting).0 == key;
         let count = if stored.first().is_some_and(is_match) { stored.partition_point(is_match) } else { 0 };
         &stored[..count]
+    }
+
+    /// Whether any slot is indexed under `key`.
+    pub fn has(&self, key: Key) -> bool {
+        let stored = self.stored();
+        stored.get(lower_bound(stored, key)).is_some_and(|posting| decode(posting).0 == key)
+            || self.recent.range((key, 0)..).next().is_some_and(|(found, _)| *found == key)
     }
 
     pub fn contains(&self, key: Key, slot: u32) -> bool {

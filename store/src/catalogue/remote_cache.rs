@@ -4,7 +4,7 @@
 //! use. Files are verified when read, and a damaged one is deleted.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     io::{self, ErrorKind},
     path::{Path, PathBuf},
@@ -15,9 +15,12 @@ use std::{
 use folklore_os::{Replacement, private};
 use folklore_protocol::{BankId, Lesson, LessonId, Record, UnverifiedRecord, canonical};
 
-use crate::search::{
-    embed::BuiltinEmbedder,
-    recall::{Passages, RankOptions, Ranker, gate::Gate},
+use crate::{
+    phrases::{Haystack, PhraseHash},
+    search::{
+        embed::BuiltinEmbedder,
+        recall::{Passages, RankOptions, Ranker, gate::Gate},
+    },
 };
 
 const MAX_FILE_BYTES: usize = 1024 * 1024;
@@ -33,6 +36,7 @@ struct BankCache {
     /// By the ranker's slot. Slots are reused.
     entries: Vec<Option<Cached>>,
     slots: BTreeMap<LessonId, usize>,
+    phrases: BTreeSet<(PhraseHash, usize)>,
     ranker: Ranker,
 }
 
@@ -75,6 +79,19 @@ impl Cache {
         self.banks.get(bank).into_iter().flat_map(|cache| cache.entries.iter().flatten())
     }
 
+    /// The lessons that may have a phrase in `text`, once for each such phrase.
+    pub(super) fn phrase_candidates(&self, text: &Haystack) -> Vec<LessonId> {
+        let mut found = Vec::new();
+        for cache in self.banks.values().filter(|cache| !cache.phrases.is_empty()) {
+            let postings = |hash: PhraseHash| cache.phrases.range((hash, 0)..=(hash, usize::MAX));
+            for (_, hash) in text.probe(|hash| postings(hash).next().is_some()) {
+                let entries = postings(hash).filter_map(|(_, slot)| cache.entries.get(*slot)?.as_ref());
+                found.extend(entries.map(|entry| entry.lesson.id()));
+            }
+        }
+        found
+    }
+
     /// Up to `k` lessons that pass `admits`, most similar first.
     pub(super) fn nearest(
         &self,
@@ -107,14 +124,16 @@ impl Cache {
     }
 
     fn index(&mut self, bank: BankId, entry: Cached) {
-        let BankCache { entries, slots, ranker } = self.banks.entry(bank).or_insert_with(|| BankCache {
+        let BankCache { entries, slots, phrases, ranker } = self.banks.entry(bank).or_insert_with(|| BankCache {
             entries: Vec::new(),
             slots: BTreeMap::new(),
+            phrases: BTreeSet::new(),
             ranker: Ranker::new(Arc::new(BuiltinEmbedder::new()), Gate::BUILTIN),
         });
         let slot = *slots.entry(entry.lesson.id()).or_insert_with(|| {
             let slot = entries.iter().position(Option::is_none).unwrap_or(entries.len());
             entries.resize(entries.len().max(slot + 1), None);
+            phrases.extend(PhraseHash::all(&entry.lesson).into_iter().map(|hash| (hash, slot)));
             // Without vectors, BM25 still finds the lesson.
             let _ = ranker.add(slot as u32, &entry.lesson.task, &entry.lesson.text());
             slot
@@ -137,7 +156,11 @@ impl Cache {
     pub(super) fn evict(&mut self, bank: &BankId, id: &LessonId) {
         let Some(cache) = self.banks.get_mut(bank) else { return };
         let Some(slot) = cache.slots.remove(id) else { return };
-        cache.entries[slot] = None;
+        if let Some(entry) = cache.entries[slot].take() {
+            for hash in PhraseHash::all(&entry.lesson) {
+                cache.phrases.remove(&(hash, slot));
+            }
+        }
         cache.ranker.remove(slot as u32);
         if let Some(dir) = &self.dir {
             delete(&dir.join(file_name(bank, id)));

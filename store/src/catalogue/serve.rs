@@ -2,29 +2,38 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::tags::CORRECTION;
+use folklore_fixes::tags::{CORRECTION, TRIGGERS};
 use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record, Search, SearchHits, TermStatistics};
 
 use super::{
-    Query, Wish, index::Index, listing::claims_page, recall::search_for_peer, remote::statistics::report, secret_in,
-    tags::tagged, task_key,
+    Query, Wish, index::Index, listing::claims_page, phrase_match, recall::search_for_peer, remote::statistics::report,
+    secret_in, tags::tagged, task_key,
 };
-use crate::search::{
-    index::{
-        SlotSet,
-        lexical::{Corpus, Statistics},
+use crate::{
+    phrases::Haystack,
+    search::{
+        index::{
+            SlotSet,
+            lexical::{Corpus, Statistics},
+        },
+        recall::TASK_KINDS,
     },
-    recall::TASK_KINDS,
 };
 
 /// Corrections, and pitfalls, of a project that are added to the matches.
 const PROJECT_LESSONS: usize = 8;
 /// Matches that take precedence over those.
 const LEADING_MATCHES: usize = 6;
+/// Lessons with a phrase in the query that precede the matches.
+const PHRASE_MATCHES: usize = 12;
+/// The lessons that are read to find those.
+const PHRASE_CANDIDATES: usize = 128;
+/// A project's lessons with phrases that follow the matches. A member caches them for the texts that it never sends.
+const PROJECT_PHRASE_LESSONS: usize = 32;
 
 pub(super) fn serve_search(index: &Index, bank: &BankId, search: &Search) -> SearchHits {
     let _span = tracing::info_span!("serve", ?bank).entered();
-    let (query, wanted) = (Query::from_search(search), search.hits as usize);
+    let wanted = search.hits as usize;
     let is_public = index.is_public(bank) == Some(true);
     let is_wanted = |lesson: &Lesson| {
         !search.exclude_tasks.contains(&task_key(&lesson.task))
@@ -39,6 +48,14 @@ pub(super) fn serve_search(index: &Index, bank: &BankId, search: &Search) -> Sea
         exclude: search.exclude.clone(),
         ..Wish::default()
     };
+    let by_phrase: Vec<Lesson> =
+        phrase_matches(index, search, &options).filter(is_wanted).take(PHRASE_MATCHES).collect();
+    let mut found = SearchHits::default();
+    if wanted == 0 {
+        found.lessons = with_records(index, bank, by_phrase);
+        return found;
+    }
+    let query = Query::from_search(search);
     let mut lessons = search_for_peer(index, &query, &options);
     if lessons.len() >= wanted && !lessons.iter().all(is_wanted) {
         options.k += Search::MAX_ITEMS;
@@ -46,26 +63,45 @@ pub(super) fn serve_search(index: &Index, bank: &BankId, search: &Search) -> Sea
     }
     lessons = lessons.into_iter().filter(is_wanted).take(2 * wanted).collect();
 
-    let (mut found, mut extra) = (SearchHits::default(), Vec::new());
+    let mut extra = Vec::new();
     for (statistics, kinds) in found.statistics.iter_mut().zip([TASK_KINDS, &[LessonKind::Procedure]]) {
         let (counted, best) = survey(index, &query, &options, kinds);
         *statistics = counted;
         extra.extend(best.and_then(|id| index.read_lesson(&id)).filter(|lesson| secret_in(lesson).is_none()));
     }
+    let mut to_cache = Vec::new();
     if let Some(project) = search.project.as_deref() {
         let of = |kinds| Wish { k: PROJECT_LESSONS, kinds, ..options.clone() };
         let corrections = tagged(index, &index.read(), &[project, CORRECTION], &of(Vec::new()));
         let pitfalls = tagged(index, &index.read(), &[project], &of(vec![LessonKind::Pitfall]));
         extra.extend(corrections.into_iter().chain(pitfalls).map(|listed| listed.lesson));
+        let best = Wish { k: PROJECT_PHRASE_LESSONS, ..options.clone() };
+        to_cache = tagged(index, &index.read(), &[project, TRIGGERS], &best);
     }
     // The end of the list may not fit a message.
     let weaker = lessons.split_off(lessons.len().min(LEADING_MATCHES));
     lessons.extend(extra.into_iter().filter(is_wanted).chain(weaker));
+    lessons.extend(to_cache.into_iter().map(|listed| listed.lesson).filter(is_wanted));
+    found.lessons = with_records(index, bank, [by_phrase, lessons].concat());
+    found
+}
+
+/// The lessons with a phrase in the query's text, those of its project first.
+fn phrase_matches(index: &Index, search: &Search, options: &Wish) -> impl Iterator<Item = Lesson> {
+    let text = Haystack::new(&search.text);
+    let ids = phrase_match::stored(&index.read(), &text, search.project.as_slice(), options);
+    let lessons = ids.into_iter().take(PHRASE_CANDIDATES).filter_map(move |id| index.read_lesson(&id));
+    lessons.filter(move |lesson| !text.phrases_of(lesson).is_empty() && secret_in(lesson).is_none())
+}
+
+/// Each lesson once, with the records that a member needs to judge it.
+fn with_records(index: &Index, bank: &BankId, lessons: Vec<Lesson>) -> Vec<(Lesson, Vec<Record>)> {
     let mut seen = BTreeSet::new();
+    let mut found = Vec::new();
     for lesson in lessons.into_iter().filter(|it| seen.insert(it.id())) {
         let records = key_records(index, bank, &lesson.id());
         if records.iter().any(|record| record.claim().body().is_some()) {
-            found.lessons.push((lesson, records));
+            found.push((lesson, records));
         }
     }
     found

@@ -9,7 +9,7 @@
 //! 3  starts   u32 per slot: the index of its first claim; then the total
 //! 4  claims   50 bytes each, ascending in a slot: bank u16 · author's first 8 bytes u64 · seq u64 · record id 32
 //! 5  words    the sections of the lexical index
-//! 13 keys     12 bytes each, ascending: hash of a tag, topic or text u64 · slot u32
+//! 13 keys     12 bytes each, ascending: hash of a tag, phrase, topic or text u64 · slot u32
 //! 14 trust    canonical bytes: one [`BankTrust`] per bank
 //! ```
 //!
@@ -57,7 +57,7 @@ const TRUST: usize = KEYS + 1;
 /// The size limit of the header, which grows with domains and with claims on missing lessons.
 const HEADER_BYTES_MAX: usize = 256 << 20;
 /// Increase when the data derived from a lesson changes, so that old files are rebuilt.
-const INDEX_VERSION: u32 = 4;
+const INDEX_VERSION: u32 = 5;
 /// A file omits the slots of forgotten lessons if more than one in this many is such. That renumbers the others, so
 /// the open catalogue cannot switch to it.
 const TOMBSTONES_ONE_IN: usize = 4;
