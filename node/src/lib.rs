@@ -14,7 +14,8 @@
 //! | `recall` | chooses the lessons that an agent gets |
 //! | `banks` | this node's banks, and their replication |
 //!
-//! All of them build on `stats`, `config`, [`embedding`], `privacy`, `workspace`, [`api`], `activity` and `timing`.
+//! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, [`api`], `activity` and
+//! `timing`.
 
 mod activity;
 pub mod api;
@@ -30,6 +31,7 @@ mod learning;
 pub mod memory;
 mod privacy;
 mod recall;
+mod scope;
 mod sharing;
 mod stats;
 mod timing;

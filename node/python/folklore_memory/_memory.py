@@ -184,16 +184,19 @@ class Memory:
         when: str | Sequence[str] = (),
         project: str | None = None,
         personal: bool = False,
+        paths: str | Sequence[str] = (),
+        os: str | None = None,
+        team: bool = False,
     ) -> str:
         """Store a lesson, optionally in place of the lessons `supersedes`, and return its id.
 
-        `same_as`, `when`, `project` and `personal` are as for `note`, but the lesson has a project only if one is
+        `same_as`, `when`, `project` and the scope are as for `note`, but the lesson has a project only if one is
         given here.
         """
         lesson = {"kind": kind, "title": title, "content": content, "domain": domain, "tags": list(tags)}
         conditions = {"task": task, "applies_when": applies_when, "not_when": not_when}
         target = {"bank": self.bank, "supersedes": _joined(supersedes), "same_as": same_as, "project": project}
-        return _only_id(self._teach({**lesson, **conditions, **target}, when, personal))
+        return _only_id(self._teach({**lesson, **conditions, **target}, when, _scope(personal, paths, os, team)))
 
     def note(
         self,
@@ -205,6 +208,9 @@ class Memory:
         supersedes: str | Sequence[str] | None = None,
         same_as: str | None = None,
         personal: bool = False,
+        paths: str | Sequence[str] = (),
+        os: str | None = None,
+        team: bool = False,
     ) -> Taught:
         """Record one fact about a project, and return the daemon's reply for its author.
 
@@ -215,12 +221,15 @@ class Memory:
             supersedes: The lesson that it replaces, or up to 8 of them.
             same_as: A lesson that says the same. That one is confirmed, and this text is not kept.
             personal: It is about the user and not the project, so it stays on the daemon's node.
+            paths: Glob patterns from the project's root, if it holds only for those files.
+            os: `linux`, `macos` or `windows`, if it holds only there.
+            team: It holds in every repository that uses its bank.
         """
         project = project or self.project
         if not (project or when or decision):
             raise ValueError("a note needs a project or a phrase; use teach for a general lesson")
         target = {"bank": self.bank, "supersedes": _joined(supersedes), "same_as": same_as, "project": project}
-        return self._teach({"content": content, "decision": decision or None, **target}, when, personal)
+        return self._teach({"content": content, "decision": decision or None, **target}, when, _scope(personal, paths, os, team))
 
     def answer(
         self,
@@ -230,9 +239,12 @@ class Memory:
         tags: Sequence[str] = (),
         when: str | Sequence[str] = (),
         personal: bool = False,
+        paths: str | Sequence[str] = (),
+        os: str | None = None,
+        team: bool = False,
     ) -> str:
         """Store a model's answer to `Run.lesson_request` as a lesson, and return its id."""
-        return _only_id(self._teach({"episode": episode, "content": content, "tags": list(tags)}, when, personal))
+        return _only_id(self._teach({"episode": episode, "content": content, "tags": list(tags)}, when, _scope(personal, paths, os, team)))
 
     def show(self, lesson: str) -> Lesson:
         """The lesson with this id or id prefix."""
@@ -293,10 +305,10 @@ class Memory:
                 return opened, lock
         return None, None
 
-    def _teach(self, lesson: Json, when: str | Sequence[str], personal: bool) -> Taught:
+    def _teach(self, lesson: Json, when: str | Sequence[str], scope: Json) -> Taught:
         phrases = [when] if isinstance(when, str) else list(when)
         # An older daemon refuses fields that it does not know, so unused ones are left out.
-        given = {**lesson, "when": phrases or None, "personal": personal or None}
+        given = {**lesson, "when": phrases or None, **scope}
         fields = {name: value for name, value in given.items() if value is not None}
         reply = self.request("teach", fields)
         superseded = [reply["superseded"], *reply.get("also_superseded", [])] if reply.get("superseded") else []
@@ -325,6 +337,11 @@ class Memory:
             )
             for hit in self.request(route, fields)["hits"]
         ]
+
+
+def _scope(personal: bool, paths: str | Sequence[str], os: str | None, team: bool) -> Json:
+    patterns = [paths] if isinstance(paths, str) else list(paths)
+    return {"personal": personal or None, "paths": patterns or None, "os": os, "team": team or None}
 
 
 def _joined(ids: str | Sequence[str] | None) -> str | None:

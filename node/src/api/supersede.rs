@@ -26,7 +26,7 @@ pub struct SupersedeRequest {
     /// Id or id prefix of a lesson that says the same. That one is confirmed, and this text is not kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) same_as: Option<String>,
-    /// The id in a request for a lesson. Only `content`, `when`, `tags`, `personal` and `supersedes` count then.
+    /// The id in a request for a lesson. Only `content`, `when`, `tags`, the scope and `supersedes` count then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub episode: Option<String>,
     /// Up to 8 trigger phrases of at most 200 bytes. An agent gets the lesson when one occurs word for word in a prompt,
@@ -44,6 +44,16 @@ pub struct SupersedeRequest {
     /// replaces a shared lesson only for this node's agents.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) personal: bool,
+    /// Up to 16 glob patterns from the project's root, such as `web/**`. An agent gets the lesson when it first reads
+    /// or edits such a file. A correction keeps the old lesson's paths unless it gives some; `**` stands for all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) paths: Vec<String>,
+    /// The only system that the lesson holds on: `linux`, `macos` or `windows`. `any` lifts a replaced lesson's limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) os: Option<String>,
+    /// Whether it holds in every repository that uses its bank.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) team: bool,
 }
 
 impl SupersedeRequest {
@@ -62,6 +72,9 @@ impl SupersedeRequest {
             project: None,
             decision: false,
             personal: false,
+            paths: Vec::new(),
+            os: None,
+            team: false,
         }
     }
 }
@@ -72,8 +85,10 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
 
     fn try_from(fields: Map<String, Value>) -> Result<Self, Self::Error> {
         let mut fields = normalise_spelling(fields)?;
-        if let Some(phrase @ Value::String(_)) = fields.get_mut("when") {
-            *phrase = Value::Array(vec![phrase.take()]);
+        for list in ["when", "paths"] {
+            if let Some(only @ Value::String(_)) = fields.get_mut(list) {
+                *only = Value::Array(vec![only.take()]);
+            }
         }
         if let Some(Value::Array(_)) = fields.get("supersedes") {
             let ids: Vec<String> = take_field(&mut fields, "supersedes")?;
@@ -88,12 +103,15 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
         let project: Option<String> = take_field(&mut fields, "project")?;
         let decision: bool = take_field(&mut fields, "decision")?;
         let personal: bool = take_field(&mut fields, "personal")?;
-        if episode.is_some() || project.is_some() || !when.is_empty() || decision {
+        let paths: Vec<String> = take_field(&mut fields, "paths")?;
+        let os: Option<String> = take_field(&mut fields, "os")?;
+        let team: bool = take_field(&mut fields, "team")?;
+        if episode.is_some() || project.is_some() || !when.is_empty() || !paths.is_empty() || decision {
             fields.entry("kind").or_insert(if decision { "strategy" } else { "pitfall" }.into());
             fields.entry("title").or_insert("".into());
         }
         let lesson = serde_path_to_error::deserialize(Value::from(fields)).map_err(Error::custom)?;
-        Ok(Self { lesson, supersedes, same_as, episode, when, project, decision, personal })
+        Ok(Self { lesson, supersedes, same_as, episode, when, project, decision, personal, paths, os, team })
     }
 }
 
@@ -154,6 +172,9 @@ pub struct SupersedeResponse {
     /// Whether the lesson is personal, and so stays on this node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) personal: bool,
+    /// The stored lesson's paths, system and team in words, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) scope: Option<String>,
     /// Whether the text repeats a lesson that an agent of this node was just given. That confirms nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) echo: bool,
@@ -199,6 +220,7 @@ impl SupersedeResponse {
             held: None,
             retired_rules: Vec::new(),
             confirmed: false,
+            scope: None,
             echo: false,
             rivals: Vec::new(),
             folded: Vec::new(),

@@ -43,12 +43,15 @@ pub(crate) struct ConversationReport {
     /// Lessons about its errors or its project that it would not be given now. At most 20.
     #[serde(default)]
     pub set_aside: Vec<SetAsideLesson>,
+    /// Such lessons that are for another system or team.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub out_of_scope: Vec<OutOfScopeLesson>,
     pub requests: Vec<RequestReport>,
     pub errors: Vec<ErrorReport>,
 }
 
 /// A lesson's id and title.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct LessonName {
     pub id: String,
     /// Empty if the lesson was erased.
@@ -95,6 +98,14 @@ pub(crate) struct SetAsideLesson {
     pub folded: bool,
 }
 
+/// A lesson whose scope does not include a conversation.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct OutOfScopeLesson {
+    pub lesson: LessonName,
+    /// The system or team that it is for.
+    pub scope: String,
+}
+
 /// Why a lesson is kept from a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -107,6 +118,9 @@ pub(crate) enum SetAsideReason {
     /// know, so it is sent as `Replaced` with `folded`.
     #[serde(skip)]
     Folded,
+    /// The detail is the other system or team that it is for. It is sent in a list of its own, `out_of_scope`.
+    #[serde(skip)]
+    OutOfScope,
     /// The detail is the file or `script:NAME` that its fix needs and the project lacks.
     MissingFile,
     /// The client loads the same words from an instruction file.

@@ -21,7 +21,7 @@ use crate::{
     privacy::readers::PRIVATE_TAG,
     recall::{OptionNames, teach_guidance},
     sharing::mailbox::team_bank,
-    workspace::project::Project,
+    workspace::{project::Project, touched::pattern_from_root},
 };
 
 /// A briefing has room for only one or two rules of this length.
@@ -37,6 +37,7 @@ const AGENT_VARIABLES: [&str; 7] =
   folklore teach "Deploy with make ship, never with kubectl."
   folklore teach --when "No module named 'shop_pb2'" "Run make proto first: a fresh clone lacks the generated modules."
   folklore teach --decision --when "retry limit" "Exports retry 3 times, because the bank charges for each attempt."
+  folklore teach --path 'legacy/**' "Write ES3: the kiosks understand nothing newer."
   folklore teach --all-projects "Never commit to main."
   folklore teach --personal "Keep explanations short."
   echo '{"kind": "pitfall", "title": "Linking", "content": "Add -lm."}' | folklore teach
@@ -55,6 +56,16 @@ pub(super) struct TeachArgs {
     /// The rule's project: a path, a git remote, or a name as in 'folklore list' [default: the current directory's]
     #[arg(long, value_name = "PROJECT", requires = "text", conflicts_with = "episode")]
     project: Option<String>,
+    /// The lesson holds only for these files, such as 'web/**'. Agents get it when they first read or edit one.
+    /// Repeatable
+    #[arg(long = "path", alias = "paths", value_name = "GLOB")]
+    paths: Vec<String>,
+    /// The lesson holds only on this system: linux, macos or windows. 'any' lifts the limit of a replaced lesson
+    #[arg(long, value_name = "NAME")]
+    os: Option<String>,
+    /// The lesson holds in all of the team's repositories
+    #[arg(long, conflicts_with = "all_projects")]
+    team: bool,
     /// The rule holds in every project
     #[arg(long, alias = "global", requires = "text", conflicts_with_all = ["project", "episode"])]
     all_projects: bool,
@@ -189,7 +200,9 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
     };
     let shown = |response: &SupersedeResponse| {
         let is_given = response.held.is_none() && response.taught.state == Some(LessonState::Trusted);
-        with_lines(outcome(response, |id| short_id(id).to_owned()), is_given.then(|| format!("  {note}")))
+        // The line about a scope says who gets the rule.
+        let has_note = is_given && response.scope.is_none();
+        with_lines(outcome(response, |id| short_id(id).to_owned()), has_note.then(|| format!("  {note}")))
     };
     context.post("teach", &lesson, shown).await
 }
@@ -286,6 +299,17 @@ fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
     }
     if args.decision {
         lesson.insert("decision".into(), true.into());
+    }
+    if !args.paths.is_empty() {
+        let here = project(".")?;
+        let folder = std::env::current_dir().unwrap_or_else(|_| here.root.clone());
+        lesson.insert("paths".into(), args.paths.iter().map(|it| pattern_from_root(&here, &folder, it)).collect());
+    }
+    if let Some(os) = args.os {
+        lesson.insert("os".into(), os.into());
+    }
+    if args.team {
+        lesson.insert("team".into(), true.into());
     }
     if args.personal {
         lesson.insert("personal".into(), true.into());

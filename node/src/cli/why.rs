@@ -91,8 +91,18 @@ fn conversation(report: &ConversationReport) -> Vec<String> {
     };
     let section = |title: &str, body: String| format!("{title}\n{}", indent(&body, "  "));
     let mut parts = vec![head, section("Given", given(report))];
-    if !report.set_aside.is_empty() {
-        parts.push(section("Set aside", report.set_aside.iter().map(set_aside).collect::<Vec<_>>().join("\n")));
+    let mut rows: Vec<String> = report.set_aside.iter().map(set_aside).collect();
+    for it in &report.out_of_scope {
+        let reason = SetAsideReason::OutOfScope;
+        rows.push(set_aside(&SetAsideLesson {
+            lesson: it.lesson.clone(),
+            reason,
+            detail: it.scope.clone(),
+            folded: false,
+        }));
+    }
+    if !rows.is_empty() {
+        parts.push(section("Set aside", rows.join("\n")));
     }
     parts.extend([section("Asked", asked), section("Errors", errors(report))]);
     parts
@@ -107,6 +117,7 @@ fn set_aside(SetAsideLesson { lesson, reason, detail, folded }: &SetAsideLesson)
             "Agents get {} in its place, which seems to repeat or correct it. 'folklore recall' still finds it.",
             short_id(detail)
         ),
+        SetAsideReason::OutOfScope => format!("Its author limited it to {detail}."),
         SetAsideReason::MissingFile => format!("It needs {detail}, which is missing. It returns when that is back."),
         SetAsideReason::Loaded => "The client has loaded the same words from an instruction file.".to_owned(),
         SetAsideReason::Disputed => format!("It is disputed. If it is right, run 'folklore rate {id} helped'."),

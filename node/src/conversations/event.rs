@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     privacy::sanitize::{OperatorText, redact_name, redact_prompt, redact_step, strip_injected},
-    workspace::project,
+    scope::Os,
+    workspace::{project, touched},
 };
 
 /// The longest text that a client sends.
@@ -67,6 +68,10 @@ pub(crate) struct Event {
     /// The system prompt and the tools of a gateway's conversation. Lessons keep their words. It is never recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operator: Option<OperatorText>,
+    /// The files that the call reads or edits, and its working directory, from the project's root. They bring the
+    /// lessons for their paths, and are never recorded. Without these and `origin.os`, they are read from the action.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) files: Vec<String>,
 }
 
 /// The conversation that an event belongs to.
@@ -95,6 +100,9 @@ pub(crate) struct Origin {
     /// Present if the conversation began in another project than this one. Such events form a conversation of their own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub visit: Option<Visit>,
+    /// The system on which the agent's commands run. Without it, the agent gets the lessons for every system.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub os: Option<Os>,
 }
 
 /// How a conversation came to work in another project.
@@ -173,6 +181,7 @@ impl Event {
             said: Vec::new(),
             instructions: String::new(),
             operator: None,
+            files: Vec::new(),
         }
     }
 
@@ -227,6 +236,24 @@ impl Event {
         }
     }
 
+    /// The event without what only its reply needs, and what released daemons refuse.
+    pub(crate) fn without_workplace(&self) -> Self {
+        let mut plain = self.clone();
+        plain.files.clear();
+        plain.origin.os = None;
+        plain
+    }
+
+    /// The paths that the agent works on. A gateway and a released hook do not report them.
+    pub(super) fn touched_paths(&self) -> Vec<String> {
+        match &self.kind {
+            Kind::Tool { action, .. } if self.files.is_empty() && self.origin.os.is_none() => {
+                touched::by_spelling(action)
+            }
+            _ => self.files.clone(),
+        }
+    }
+
     /// Removes what only reflection reads.
     pub(crate) fn drop_context(&mut self) {
         self.said.clear();
@@ -246,6 +273,8 @@ impl Event {
             visit.from.truncate(MAX_NAMES);
         }
         self.loaded.truncate(crate::workspace::notes::MAX_LOADED);
+        self.files.truncate(touched::MAX_FILES);
+        self.files.retain(|file| file.len() <= touched::MAX_PATH_BYTES);
         self.missing.truncate(MAX_NAMES);
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
         for text in self.texts() {
@@ -274,7 +303,7 @@ impl Event {
 
     /// Borrows the names that identify the event and its conversation, together with the event's content.
     fn names_and_kind(&mut self) -> (impl Iterator<Item = &mut String>, &mut Kind) {
-        let Origin { agent, session, branch, project, aliases, bank, visit, confined: _, unattended: _ } =
+        let Origin { agent, session, branch, project, aliases, bank, visit, confined: _, unattended: _, os: _ } =
             &mut self.origin;
         let aliases = aliases.iter_mut().chain(visit.iter_mut().flat_map(|visit| &mut visit.from));
         let names = [&mut self.id, agent, session, project]

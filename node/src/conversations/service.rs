@@ -314,6 +314,7 @@ impl Conversations {
         Audience {
             projects: session.projects(),
             missing: &session.missing,
+            os: session.origin.os,
             is_hook: true,
             ..Audience::new(bank, other_banks)
         }
@@ -410,6 +411,7 @@ impl Conversations {
         let ingest = self.ingest.clone();
         tokio::task::spawn_blocking(move || {
             ingest.library().index_triggers();
+            ingest.library().index_paths();
             ingest.library().index_decisions();
         });
         tokio::join!(self.clone().work_off_backlog(&stop), self.clone().poll(&stop));

@@ -41,7 +41,11 @@ impl Spool {
     /// The spool from which no daemon, however old, would drop `event`.
     pub fn for_event(home: &Path, event: &Event) -> Self {
         let spool = Self::new(home);
-        if first_format::can_carry(&Event { urgent: false, ..event.clone() }) { spool } else { spool.newer_formats() }
+        if first_format::can_carry(&Event { urgent: false, ..event.without_workplace() }) {
+            spool
+        } else {
+            spool.newer_formats()
+        }
     }
 
     fn newer_formats(&self) -> Self {
@@ -55,6 +59,7 @@ impl Spool {
 
     /// Redacts and stores an event that happened at `time`.
     pub fn push(&self, mut spooled: Spooled, time: SystemTime) -> Result<(), FileError> {
+        spooled.event = spooled.event.without_workplace();
         spooled.event.redact();
         spooled.event.urgent = false;
         let waiting = files::list(&self.0)?.len();

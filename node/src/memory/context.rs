@@ -53,6 +53,8 @@ impl Contexts {
             gets_personal: self.gets_personal(&bank, lease.is_some())?,
             projects,
             missing: &request.missing,
+            os: None,
+            files: &[],
             tools: &[],
             loaded: &[],
             seen: self.seen(&request.exclude)?,

@@ -12,6 +12,7 @@ use crate::{
     learning::episodes::{Authored, Episode, Episodes, State, unknown_episode},
     privacy::sanitize::redacted,
     recall::Audience,
+    scope::StatedScope,
     workspace::project,
 };
 
@@ -61,8 +62,14 @@ impl Inbox {
         }
         let taught = match (&request.lesson, episode.state) {
             (Some(content), _) => {
-                let authored =
-                    Authored { content, author: "person", tags: Vec::new(), when: &[], supersedes: Vec::new() };
+                let authored = Authored {
+                    content,
+                    author: "person",
+                    tags: Vec::new(),
+                    when: &[],
+                    scope: StatedScope::default(),
+                    supersedes: Vec::new(),
+                };
                 Some(self.episodes.answer(episode, authored)?)
             }
             (None, State::Open) => self.episodes.decline(episode).map(|()| None)?,

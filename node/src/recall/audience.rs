@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use folklore_protocol::BankId;
 
-use crate::api::OtherBanks;
+use crate::{api::OtherBanks, scope::Os};
 
 /// How a lesson came up earlier in a conversation.
 #[derive(Clone, PartialEq)]
@@ -27,6 +27,10 @@ pub(crate) struct Audience<'a> {
     pub projects: Vec<String>,
     /// The files and scripts that the project is known to lack.
     pub missing: &'a [String],
+    /// The system on which the agent's commands run. If it is unknown, lessons for any system apply.
+    pub os: Option<Os>,
+    /// The files and folders that the agent works on just now, from the project's root.
+    pub files: &'a [String],
     /// All tools of an agent that has no shell. Empty if any tool or program may be available.
     pub tools: &'a [String],
     /// The tags of the notes that the client loads by itself.
@@ -50,6 +54,8 @@ impl Audience<'_> {
             gets_personal: false,
             projects: Vec::new(),
             missing: &[],
+            os: None,
+            files: &[],
             tools: &[],
             loaded: &[],
             seen: BTreeMap::new(),

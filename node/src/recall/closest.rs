@@ -4,12 +4,9 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
 use folklore_protocol::Lesson;
-use folklore_store::{
-    catalogue::Wish,
-    sameness::{Profile, Wording},
-};
+use folklore_store::{catalogue::Wish, sameness::Wording};
 
-use super::{Candidate, Place, Selector, tag_cache::CANDIDATES};
+use super::{Candidate, Place, Selector, conflicts::may_conflict, tag_cache::CANDIDATES};
 
 /// A lesson that shares less of its terms with the text is about something else.
 const MIN_OVERLAP: f32 = 0.3;
@@ -39,9 +36,8 @@ impl Selector<'_> {
 
     /// The project's rules that read like the opposite of `rule`.
     pub fn opposite_rules(&self, rule: &Lesson) -> Vec<Candidate> {
-        let profile = Profile::of(rule);
         let mut rules = self.in_project(CORRECTION);
-        rules.retain(|it| self.is_in_scope(&it.lesson) && profile.may_contradict(&Profile::of(&it.lesson)));
+        rules.retain(|it| self.is_in_scope(&it.lesson) && may_conflict(rule, &it.lesson));
         rules.retain(|it| self.is_valid(&it.lesson) && !self.is_held(&it.lesson));
         rules
     }

@@ -17,7 +17,10 @@ use folklore_protocol::{
 };
 
 use super::triggers;
-use crate::api::{SHORT_ID_CHARS, short_id};
+use crate::{
+    api::{SHORT_ID_CHARS, short_id},
+    scope::{Scope, own_not_when},
+};
 
 /// Default size limit of a block in characters, framing included: about 500 tokens.
 pub(crate) const DEFAULT_BUDGET: usize = 2_000;
@@ -67,7 +70,7 @@ pub(crate) fn size(lesson: &LessonDraft) -> usize {
     "[]\n".len() + SHORT_ID_CHARS + quote(&advice(lesson, true)).chars().count()
 }
 
-/// The content and its exception. With `context`, also the title and the condition, unless they only repeat it.
+/// The scope, the content and `not_when`. With `context`, also the title and the condition, unless they only repeat it.
 fn advice(lesson: &LessonDraft, context: bool) -> String {
     let mut text = lesson.content.clone();
     // The content of a recovery lesson or a rule already says when it applies.
@@ -79,8 +82,12 @@ fn advice(lesson: &LessonDraft, context: bool) -> String {
             }
         }
     }
-    if !lesson.not_when.is_empty() {
-        text = format!("{text}\nNot when: {}", lesson.not_when);
+    if let Some(places) = Scope::of(lesson).places() {
+        text = format!("Only {places}: {text}");
+    }
+    let not_when = own_not_when(lesson);
+    if !not_when.is_empty() {
+        text = format!("{text}\nNot when: {not_when}");
     }
     text
 }

@@ -10,6 +10,7 @@ use super::{Candidate, Library, Selector, redacted};
 use crate::{
     api::{Rival, TimeMs, short_id},
     banks::views::to_author,
+    scope::{Scope, exception_tag},
 };
 
 /// The rivals that come with one lesson.
@@ -72,13 +73,16 @@ impl Selector<'_> {
                 (recorded.contains(&two.id()) || share_predecessor(one, two)) && !has_same_advice(one, two)
             };
             let rivals: Vec<&Candidate> = others().filter(is_rival).collect();
-            let profile = Profile::of(&candidate.lesson);
             let note = if !rivals.is_empty() {
                 format!(
                     "CONFLICT with {}: check which holds, then teach it so that it supersedes each.",
                     labels(&rivals)
                 )
-            } else if let Some(other) = others().find(|other| profile.may_contradict(&Profile::of(&other.lesson))) {
+            } else if let Some(wider) =
+                others().find(|it| candidate.lesson.tags.contains(&exception_tag(&it.lesson.id())))
+            {
+                format!("Replaces {} where it applies.", labels(&[wider]))
+            } else if let Some(other) = others().find(|other| may_conflict(&candidate.lesson, &other.lesson)) {
                 let order = match (self.is_later(candidate, other), self.is_later(other, candidate)) {
                     (true, _) => ", which the same author wrote earlier",
                     (_, true) => ", which the same author wrote later",
@@ -94,6 +98,17 @@ impl Selector<'_> {
         }
         self.selection.conflicts.extend(notes);
     }
+}
+
+/// Whether two lessons read like opposites, and neither their scopes nor an author has settled which holds where.
+pub(super) fn may_conflict(one: &Lesson, other: &Lesson) -> bool {
+    Profile::of(one).may_contradict(&Profile::of(other)) && share_scope(one, other)
+}
+
+/// Whether two lessons can both be in force for one agent.
+pub(super) fn share_scope(one: &Lesson, other: &Lesson) -> bool {
+    let is_exception = one.tags.contains(&exception_tag(&other.id())) || other.tags.contains(&exception_tag(&one.id()));
+    !is_exception && Scope::of(one).may_overlap(&Scope::of(other))
 }
 
 pub(super) fn has_same_advice(one: &Lesson, other: &Lesson) -> bool {

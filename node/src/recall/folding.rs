@@ -15,7 +15,7 @@ use folklore_protocol::{AuthorId, History, Lesson, LessonId};
 use folklore_store::sameness::Profile;
 
 use super::{Candidate, Selector, support};
-use crate::api::short_id;
+use crate::{api::short_id, scope::Scope};
 
 /// Words cannot tell a new wording from different advice, so more than one is shown.
 const WORDINGS_SHOWN: usize = 2;
@@ -68,6 +68,7 @@ impl Selector<'_> {
             let opposites = rules.iter().zip(&profiles).filter(|(_, other)| profile.is_reversal(other));
             let later = opposites.map(|(rule, _)| rule).find(|rule| {
                 rule.lesson.tags.projects().next() == earlier.lesson.tags.projects().next()
+                    && Scope::of(&rule.lesson).covers_places_of(&Scope::of(&earlier.lesson))
                     && self.is_later(rule, earlier)
                     && self.is_deliverable(rule)
             });

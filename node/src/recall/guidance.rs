@@ -22,6 +22,9 @@ pub(crate) fn teach_guidance(response: &SupersedeResponse, options: &OptionNames
     if response.personal {
         lines.push("Personal: it stays on this node, and changes nothing for other members.".to_owned());
     }
+    if let Some(scope) = &response.scope {
+        lines.push(format!("Scope: {scope}."));
+    }
     if response.echo {
         lines.push("An agent here was just given this lesson, so repeating it is no confirmation.".to_owned());
     }

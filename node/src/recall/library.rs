@@ -1,8 +1,8 @@
 //! Read access to the lessons of this node, which is all that selection needs. Writes go through `ingest`.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-use folklore_protocol::AuthorId;
+use folklore_protocol::{AuthorId, LessonId};
 use folklore_store::{
     bank::{BankInfo, Store},
     catalogue::Catalogue,
@@ -10,6 +10,7 @@ use folklore_store::{
 
 use super::{
     decisions::{DecisionIndex, Decisions},
+    path_index::PathIndex,
     sightings::LessonSightings,
     triggers::{Trigger, TriggerIndex},
 };
@@ -27,6 +28,7 @@ pub(crate) struct Library {
     pub sightings: Arc<LessonSightings>,
     triggers: TriggerIndex,
     decisions: DecisionIndex,
+    paths: PathIndex,
 }
 
 impl Library {
@@ -40,7 +42,18 @@ impl Library {
             sightings,
             triggers: TriggerIndex::default(),
             decisions: DecisionIndex::default(),
+            paths: PathIndex::default(),
         }
+    }
+
+    /// The lessons for any of `files`, each with the specificity of its pattern. The caller must check each.
+    pub(super) fn lessons_for_files(&self, files: &[String]) -> BTreeMap<LessonId, usize> {
+        self.paths.find(&self.catalogue, files)
+    }
+
+    /// Indexes the path patterns of all lessons, so that the next hook does not have to.
+    pub fn index_paths(&self) {
+        self.paths.prepare(&self.catalogue);
     }
 
     /// The pins and approvals of a bank's curators.

@@ -22,14 +22,18 @@ use super::{
     state::SelectionState,
     tag_cache,
 };
-use crate::{api::OtherBanks, stats::errors::ErrorHistory, workspace::project::ProjectHistory};
+use crate::{
+    api::OtherBanks, privacy::personal, scope::TEAM_TAG, stats::errors::ErrorHistory,
+    workspace::project::ProjectHistory,
+};
 
 /// Builds one [`Selection`] for one [`Audience`].
 pub(crate) struct Selector<'a> {
     pub(super) library: &'a Library,
     pub(super) approvals: &'a Approvals,
     pub(super) audience: Audience<'a>,
-    /// The project's tags, the main one first, and then those that it had before or has at other sites.
+    /// The project's tags, the main one first, and then those that it had before or has at other sites. The last
+    /// may be [`TEAM_TAG`], which names all of a team's projects.
     pub(super) projects: Vec<String>,
     /// Those of `projects` that only the team vouches for. They count in the audience's bank alone.
     team_names: Vec<String>,
@@ -104,6 +108,9 @@ impl<'a> Selector<'a> {
             self.projects.extend(history.former_tags(own));
             self.team_names = history.team_names(own).unwrap_or_default();
             self.team_names.retain(|tag| !self.projects.contains(tag));
+            if self.library.catalogue.has_tagged(&[TEAM_TAG]) {
+                self.team_names.push(TEAM_TAG.into());
+            }
             self.projects.extend(self.team_names.iter().cloned());
         }
         self
@@ -117,8 +124,12 @@ impl<'a> Selector<'a> {
         Self { history: Some(history), ..self }
     }
 
+    /// The tags of the project's own names.
     pub fn projects(&self) -> &[String] {
-        &self.projects
+        match self.projects.split_last() {
+            Some((last, names)) if last == TEAM_TAG => names,
+            _ => &self.projects,
+        }
     }
 
     /// Selects the eligible lessons among `ids`, in the same order.
@@ -195,7 +206,10 @@ impl<'a> Selector<'a> {
     }
 
     pub(super) fn is_of_project(&self, lesson: &Lesson) -> bool {
-        let is_teams = || self.audience.bank.is_some_and(|bank| self.library.catalogue.teaches(&bank, &lesson.id()));
+        let belongs_to = |bank: BankId| {
+            self.library.catalogue.teaches(&bank, &lesson.id()) || lesson.tags.has(&personal::bank_tag(&bank))
+        };
+        let is_teams = || self.audience.bank.is_some_and(belongs_to);
         self.projects.iter().any(|tag| lesson.tags.has(tag) && (!self.team_names.contains(tag) || is_teams()))
     }
 
@@ -236,7 +250,7 @@ impl<'a> Selector<'a> {
     }
 
     /// Selects the first `count` candidates that are valid, new and not held, and returns how many there were. Each
-    /// brings its rivals. Up to `count` held ones are noted, so that the user can be told.
+    /// brings its rivals and exceptions. Up to `count` held ones are noted, so that the user can be told.
     pub(super) fn take(&mut self, candidates: Vec<Candidate>, count: usize) -> usize {
         let mut injected = 0;
         let mut held = 0;
@@ -251,11 +265,14 @@ impl<'a> Selector<'a> {
             }
             match self.approvals.holds(lesson) {
                 None => {
+                    let mut exceptions = self.exceptions(lesson);
                     let mut versions = self.rivals(&candidate);
                     versions.retain(|rival| !self.selection.has_identity(&identity(&rival.lesson)));
                     versions.push(candidate);
                     versions.sort_by_key(|version| version.lesson.id());
                     self.selection.injected.extend(versions);
+                    exceptions.retain(|it| self.is_new(&it.lesson));
+                    self.selection.injected.extend(exceptions);
                     injected += 1;
                 }
                 Some(danger) if held < count && !self.audience.seen.contains_key(&key) => {

@@ -51,8 +51,7 @@ impl Selector<'_> {
 
     /// Like [`Self::invalidity`], for an agent that asks for lessons, and so gets the folded ones too.
     pub(super) fn defect(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
-        let today = || day(TimeMs(self.library.engine.clock.now().0));
-        if let Some(last_day) = lesson.tags.last_days().find(|last_day| *last_day < today().as_str()) {
+        if let Some(last_day) = self.expired_on(lesson) {
             return Some((SetAsideReason::Expired, last_day.to_owned()));
         }
         let missing = self.audience.missing;
@@ -64,7 +63,16 @@ impl Selector<'_> {
         if let Some(successor) = self.overriding(&lesson.id()) {
             return Some((SetAsideReason::Replaced, successor.to_string()));
         }
+        if let Some(obstacle) = self.scope_obstacle(lesson) {
+            return Some(obstacle);
+        }
         self.is_loaded(lesson).then(|| (SetAsideReason::Loaded, String::new()))
+    }
+
+    /// The last day of a temporary note, if that is over.
+    pub(super) fn expired_on<'l>(&self, lesson: &'l Lesson) -> Option<&'l str> {
+        let today = || day(TimeMs(self.library.engine.clock.now().0));
+        lesson.tags.last_days().find(|last_day| *last_day < today().as_str())
     }
 
     /// The current correction of a lesson, which inherits its pin, or else the lesson itself. Of rivals, the first.

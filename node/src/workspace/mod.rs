@@ -1,6 +1,7 @@
-//! What Folklore reads from a user's machine: the [`project`] that a folder belongs to, its [`notes`], and the folders
-//! and transcripts of [`coding_agents`].
+//! What Folklore reads from a user's machine: the [`project`] that a folder belongs to, its [`notes`], the files that
+//! a call has [`touched`], and the folders and transcripts of [`coding_agents`].
 
 pub(crate) mod coding_agents;
 pub(crate) mod notes;
 pub(crate) mod project;
+pub(crate) mod touched;

@@ -24,6 +24,7 @@ pub struct Conversation<'a> {
     pub session: String,
     pub folder: PathBuf,
     bank: Option<String>,
+    os: Option<&'static str>,
 }
 
 /// A hook's stdout; null if it was empty.
@@ -78,7 +79,7 @@ impl<'a> Conversation<'a> {
     pub fn new(node: &'a Node, folder: &str) -> Self {
         let folder = node.scratch().join(folder);
         fs::create_dir_all(&folder).unwrap();
-        Self { node, client: CLIENTS[0], session: unique(), folder, bank: None }
+        Self { node, client: CLIENTS[0], session: unique(), folder, bank: None, os: None }
     }
 
     pub fn client(self, client: &'static str) -> Self {
@@ -87,6 +88,11 @@ impl<'a> Conversation<'a> {
 
     pub fn bank(self, bank: &str) -> Self {
         Self { bank: Some(bank.into()), ..self }
+    }
+
+    /// Runs its commands on another system.
+    pub fn os(self, os: &'static str) -> Self {
+        Self { os: Some(os), ..self }
     }
 
     /// Makes the folder a repository with this remote, which is never contacted.
@@ -98,6 +104,7 @@ impl<'a> Conversation<'a> {
     pub fn command(&self) -> Command {
         let mut command = folklore(["hook", self.client, "--data"]);
         command.arg(self.node.data()).args(self.bank.iter().flat_map(|bank| ["--bank", bank]));
+        command.envs(self.os.map(|os| ("FOLKLORE_OS", os)));
         command
     }
 

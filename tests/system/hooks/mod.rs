@@ -19,6 +19,7 @@ mod prose;
 mod recordings;
 mod reliability;
 mod retention;
+mod scope;
 mod sharing;
 mod slow_disk;
 mod triggers;

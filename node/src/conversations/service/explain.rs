@@ -15,8 +15,8 @@ use folklore_store::run::{Step, one_line, shorten};
 use super::Conversations;
 use crate::{
     api::{
-        Answer, ApiError, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonName, Reason, RequestReport,
-        RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest, WhyResponse,
+        Answer, ApiError, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonName, OutOfScopeLesson,
+        Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest, WhyResponse,
     },
     conversations::session::{Context, Offer, PROMPT_ACTION, Session},
     learning::episodes::{Episode, State, Watch, trial::Trial},
@@ -78,7 +78,11 @@ impl Conversations {
         let mut given: Vec<_> = session.contexts().flat_map(given).collect();
         given.sort_by_key(|lesson| lesson.step);
         let occurrences = occurrences(session);
-        let set_aside = self.set_aside(session, &occurrences, only);
+        let mut set_aside = self.set_aside(session, &occurrences, only);
+        let out_of_scope = set_aside
+            .extract_if(.., |it| it.reason == SetAsideReason::OutOfScope)
+            .map(|it| OutOfScopeLesson { lesson: it.lesson, scope: it.detail })
+            .collect();
         let errors = occurrences.into_iter().map(|it| self.error(session, it, &episodes, &requests));
         Ok(ConversationReport {
             id: run.id.clone(),
@@ -93,6 +97,7 @@ impl Conversations {
             late_replies: session.lost_reply_count(),
             given,
             set_aside,
+            out_of_scope,
             errors: errors.collect(),
             requests,
         })

@@ -1,4 +1,4 @@
-//! Builds the reply to an event: a briefing, the lessons for a phrase or a failure, and a request or an invitation.
+//! Builds the reply to an event: a briefing, the lessons for a phrase, a failure or a file, and a request or an invitation.
 
 use std::collections::BTreeMap;
 
@@ -14,6 +14,7 @@ use crate::{
     learning::episodes::trial::{ToolCall, Trial},
     privacy::sanitize::INVITATION_START,
     recall::{Audience, BUDGET, Candidate, Seen, Selection, needs},
+    scope::PATHS_TAG,
 };
 
 /// A reply, and the entries that keep its parts from being repeated.
@@ -32,6 +33,7 @@ impl Conversations {
         let mut audience = Audience {
             seen: context.seen(session.steps),
             missing: &event.missing,
+            os: event.origin.os,
             tools: &event.tools,
             loaded: &event.loaded,
             ..self.audience(session)
@@ -53,14 +55,17 @@ impl Conversations {
         if let Some(task) = task
             && context.briefed_by.is_none()
         {
-            self.brief(&mut draft, audience, task);
+            self.brief(&mut draft, audience.clone(), task);
         } else if let Kind::Prompt { text } = &event.kind
             && !session.is_control()
         {
             let late = self.brief_on_arrivals(&mut draft, &audience);
             audience.seen.extend(late.injected.iter().map(|it| (identity(&it.lesson), Seen::Injected)));
-            let selection = self.episodes.selector(audience).for_later_prompt(text);
+            let selection = self.episodes.selector(audience.clone()).for_later_prompt(text);
             self.give_unless_own(&mut draft, selection, None);
+        }
+        if !session.is_control() {
+            self.answer_paths(&mut draft, audience);
         }
         if let (Kind::Prompt { text }, None) = (&event.kind, &event.subagent) {
             self.episodes.note_prompt(text);
@@ -127,6 +132,22 @@ impl Conversations {
             draft.offer(disputed, Offer { withheld: true, ..draft.new_offer(disputed, Some(trial)) });
         }
         self.give_unless_own(draft, selector.for_failure(call.observation, errors), Some(call))
+    }
+
+    /// Gives the lessons for the files that the agent works on, apart from those that the reply has already.
+    fn answer_paths(&self, draft: &mut Draft<'_>, mut audience: Audience<'_>) {
+        if !self.ingest.catalogue().has_tagged(&[PATHS_TAG]) {
+            return;
+        }
+        let files = draft.event.touched_paths();
+        for entry in &draft.entries {
+            if let Entry::Offer { identity, offer } = entry {
+                let seen = if offer.was_injected() { Seen::Injected } else { Seen::Held };
+                audience.seen.insert(identity.clone(), seen);
+            }
+        }
+        let selection = self.episodes.selector(Audience { files: &files, ..audience }).for_files();
+        self.give_unless_own(draft, selection, None);
     }
 
     /// Like [`Self::give`], without the lessons that this agent has just written itself.

@@ -22,6 +22,7 @@ use crate::{
         session::{Entry, Offer, PROMPT_ACTION, Session},
     },
     learning::episodes::{Deferred, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
+    recall::Audience,
     stats::usage::Row,
 };
 
@@ -129,7 +130,7 @@ impl Conversations {
                 conversation: &conversation,
                 agent: &session.origin.agent,
                 bank,
-                audience: self.audience(session),
+                audience: Audience { os: event.origin.os.or(session.origin.os), ..self.audience(session) },
                 may_ask: bar.is_none() && !is_subagents_prompt,
                 is_control: session.is_control(),
                 deferred: Some(writes),

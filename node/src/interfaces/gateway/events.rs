@@ -55,6 +55,7 @@ impl Channel {
             confined: scope.confined,
             unattended: true,
             visit: None,
+            os: None,
         };
         Self { origin, latest: None }
     }

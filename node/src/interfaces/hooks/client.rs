@@ -19,12 +19,14 @@ use crate::{
     api::json::strip_bom,
     conversations::{Event, Kind, Origin, Reply, digest},
     interfaces::client::remote::Remote,
+    scope::Os,
     sharing::mailbox::{Drift, Invitation, team_bank},
     timing,
     workspace::{
         coding_agents::Agent,
         notes,
-        project::{Project, ProjectHistory, TeamFile},
+        project::{Project, ProjectHistory, TeamFile, native},
+        touched,
     },
 };
 
@@ -78,6 +80,7 @@ fn events(
             aliases: place.project.aliases.clone(),
             bank: bank.map(str::to_owned),
             visit: place.visit,
+            os: Os::of_agent(),
             ..Origin::default()
         };
         let mut event = Event::new(event_id(&report)?, origin, report.kind);
@@ -92,6 +95,10 @@ fn events(
         event.urgent = input.takes_context();
         if !event.replayed && !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
             event.loaded = notes::loaded_by(agent, project, input.folders.first());
+            let folder = input.folders.first().unwrap_or(&project.root);
+            let folder = folder.join(native(report.directory.as_deref().unwrap_or_default()));
+            let action = if let Kind::Tool { action, .. } = &event.kind { action.as_str() } else { "" };
+            event.files = touched::in_checkout(&place.project, &folder, action);
         }
         event.bound();
         events.push((event, place.project));

@@ -19,8 +19,11 @@ use crate::{
 /// can carry of it.
 pub(super) async fn post(client: &Client, event: &Event) -> Result<Reply, CallError> {
     let mut answer = client.try_post("hook", event).await;
-    if answer.as_ref().is_err_and(is_unknown_format) && event.operator.is_some() {
-        answer = client.try_post("hook", &Event { operator: None, ..event.clone() }).await;
+    if answer.as_ref().is_err_and(is_unknown_format) {
+        let released = Event { operator: None, ..event.without_workplace() };
+        if json!(released) != json!(event) {
+            answer = client.try_post("hook", &released).await;
+        }
     }
     if answer.as_ref().is_err_and(is_unknown_format)
         && let Some(plain) = without_newest_fields(event)
@@ -37,7 +40,7 @@ pub(super) async fn post(client: &Client, event: &Event) -> Result<Reply, CallEr
 
 /// The event without what reflection reads and without a gateway's marks. `None` if it has none of these.
 pub(super) fn without_newest_fields(event: &Event) -> Option<Event> {
-    let mut plain = Event { unawaited: false, inherited: false, operator: None, ..event.clone() };
+    let mut plain = Event { unawaited: false, inherited: false, operator: None, ..event.without_workplace() };
     plain.drop_context();
     plain.origin.branch = None;
     (json!(plain) != json!(event)).then_some(plain)

@@ -21,6 +21,7 @@ use crate::{
     banks::engine::local_bank,
     learning::episodes::title,
     recall::{OptionNames, teach_guidance},
+    workspace::touched::pattern_from_root,
 };
 
 /// The agent name in the evidence of lessons and runs.
@@ -103,7 +104,7 @@ impl Tool for Recall {
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Teach {
-    /// The id in Folklore's request. Then give only content and when
+    /// The id in Folklore's request. Then give only content, when and scope
     episode: Option<String>,
     /// One line
     #[serde(default)]
@@ -140,6 +141,14 @@ pub(super) struct Teach {
     /// It is about this user, not the project, so teammates never get it
     #[serde(default)]
     personal: bool,
+    /// Globs from the repository root, if it holds only for those files
+    #[serde(default, deserialize_with = "one_or_many")]
+    paths: Vec<String>,
+    /// linux, macos or windows, if it holds only there
+    os: Option<String>,
+    /// It holds in all the team's repositories
+    #[serde(default)]
+    team: bool,
 }
 
 impl Tool for Teach {
@@ -170,6 +179,10 @@ impl Tool for Teach {
             bank: target.bank.clone(),
             evidence: Some(TeachEvidence { agent: AGENT.into(), ..TeachEvidence::default() }),
         };
+        let paths = match &target.project {
+            Some(project) => self.paths.iter().map(|it| pattern_from_root(project, &project.root, it)).collect(),
+            None => self.paths,
+        };
         let request = SupersedeRequest {
             supersedes: self.supersedes,
             same_as: self.same_as,
@@ -177,6 +190,9 @@ impl Tool for Teach {
             when: self.when,
             decision: self.decision && !self.rule,
             personal: self.personal,
+            paths,
+            os: self.os,
+            team: self.team,
             ..SupersedeRequest::of(lesson)
         };
         let response = target.backend.execute(request).await?;

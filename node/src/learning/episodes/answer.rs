@@ -8,6 +8,7 @@ use crate::{
     api::{Answer, ApiError, SupersedeResponse, UsageCounts},
     privacy::sanitize::{Supplied, brief},
     recall::triggers,
+    scope::StatedScope,
 };
 
 /// A lesson is read by many agents, and several must fit one briefing.
@@ -22,6 +23,7 @@ pub(crate) struct Authored<'a> {
     pub tags: Vec<String>,
     /// Its trigger phrases, besides the episode's error.
     pub when: &'a [String],
+    pub scope: StatedScope,
     /// The lessons that the author says it replaces.
     pub supersedes: Vec<Replaced>,
 }
@@ -61,6 +63,7 @@ impl Episodes {
             self.rate(&only.bank, only.id, Verdict::Helped)?;
             fields = old.fields().clone();
         }
+        authored.scope.apply(&mut fields)?;
         let earlier = if let State::Answered(first) = episode.state { Some(first) } else { None };
         if let Some(id) = earlier.filter(|id| replaced.iter().all(|old| old.id != *id)) {
             let is_repeat = ingest.catalogue().lesson(&id)?.is_some_and(|first| first.content == fields.content);
@@ -68,7 +71,7 @@ impl Episodes {
                 replaced.push(Replaced { id, bank: episode.bank });
             }
         }
-        let response = self.replace(&episode.bank, fields, &replaced, |fields| {
+        let response = self.replace_in_scope(&episode.bank, fields, &authored.scope, &replaced, |fields| {
             let lesson = Draft { fields, evidence: self.evidence(&episode, authored.author) };
             let taught =
                 ingest.teach_from(&episode.bank, lesson, Supplied::of_agent(&episode.agent, "", &episode.steps))?;

@@ -9,6 +9,7 @@ mod archive;
 mod asking;
 mod deferred;
 mod draft;
+mod exceptions;
 #[cfg(test)]
 mod fixtures;
 mod links;

@@ -16,11 +16,9 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, ClosestLesson, SupersedeResponse, TeachResponse},
-    privacy::{
-        personal::is_personal,
-        sanitize::{Supplied, is_automatic},
-    },
+    privacy::sanitize::{Supplied, is_automatic},
     recall::{Candidate, redacted, support, triggers},
+    scope::{Scope, StatedScope, TEAM_TAG},
 };
 
 /// The similar lessons that a reply shows.
@@ -37,6 +35,7 @@ pub(crate) struct ProjectLesson {
     pub fields: LessonDraft,
     /// Its trigger phrases.
     pub when: Vec<String>,
+    pub scope: StatedScope,
     pub evidence: Evidence,
     /// The project's tags, the main one first. Empty for a lesson that applies in any project.
     pub projects: Vec<String>,
@@ -65,6 +64,7 @@ impl ProjectLesson {
         Self {
             fields,
             when: Vec::new(),
+            scope: StatedScope::default(),
             evidence,
             projects,
             bank,
@@ -83,6 +83,7 @@ impl Episodes {
             return Err(ApiError::bad_request("the lesson is empty: say what agents should know or do"));
         }
         let ignored_phrases = triggers::set_phrases(&mut lesson.fields, &lesson.when)?;
+        lesson.scope.apply(&mut lesson.fields)?;
         let similar = self.similar(&lesson);
         let mut response = self.add_or_confirm(lesson, &similar)?;
         let is_involved = |id: &String| {
@@ -193,7 +194,8 @@ impl Episodes {
             !known_phrases.iter().any(|known| triggers::has_words(&phrase, known))
         };
         let new_phrases: Vec<String> = triggers::phrases(&lesson.fields).filter(is_new).map(str::to_owned).collect();
-        let is_new_mark = |tag: &String| [DECISION, TEMPORARY].contains(&tag.as_str()) && !known.lesson.tags.has(tag);
+        let is_new_mark =
+            |tag: &String| [DECISION, TEMPORARY, TEAM_TAG].contains(&tag.as_str()) && !known.lesson.tags.has(tag);
         let adds_something = !new_phrases.is_empty() || lesson.fields.tags.iter().any(is_new_mark);
         if adds_something && known.lesson.content == lesson.fields.content {
             // The same words with another phrase or mark can only be meant to add that.
@@ -238,8 +240,17 @@ impl Episodes {
     }
 
     fn add(&self, lesson: ProjectLesson) -> Answer<SupersedeResponse> {
-        let ProjectLesson { mut fields, mut evidence, mut projects, bank, supersedes, supplied, when: _, counted: _ } =
-            lesson;
+        let ProjectLesson {
+            mut fields,
+            mut evidence,
+            mut projects,
+            bank,
+            supersedes,
+            supplied,
+            scope,
+            when: _,
+            counted: _,
+        } = lesson;
         let ingest = &self.0.ingest;
         for replaced in &supersedes {
             let Some(old) = ingest.catalogue().lesson(&replaced.id)? else { continue };
@@ -256,7 +267,7 @@ impl Episodes {
             evidence.attempts = evidence.attempts.max(u32::try_from(inherited).unwrap_or(u32::MAX));
         }
         complete(&mut fields, &projects, is_automatic(&evidence), ingest.now_ms());
-        self.replace(&bank, fields, &supersedes, |fields| {
+        self.replace_in_scope(&bank, fields, &scope, &supersedes, |fields| {
             Ok(if is_automatic(&evidence) {
                 ingest.teach_from(&bank, Draft { fields, evidence }, supplied)?
             } else {
@@ -297,7 +308,7 @@ impl ClosestLesson {
 /// Whether `lesson` gives the advice of `known` word for word. Any other word may change the meaning.
 fn repeats(ProjectLesson { fields, .. }: &ProjectLesson, known: &Lesson) -> bool {
     // A personal lesson and a project's have other readers, so neither stands in for the other.
-    if is_personal(fields) != is_personal(known) {
+    if Scope::of(fields).is_personal != Scope::of(known).is_personal {
         return false;
     }
     // A mark that the known lesson lacks must not get lost.

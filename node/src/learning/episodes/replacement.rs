@@ -12,8 +12,8 @@ use crate::{
         Answer, ApiError, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, short_id,
         supersede,
     },
-    privacy::personal::is_personal,
     recall::{folds_tag, triggers},
+    scope::Scope,
 };
 
 /// The lessons that one lesson can replace by name.
@@ -197,7 +197,8 @@ impl Episodes {
                 if related.copies.contains(&lesson) || related.lookalikes.contains(&lesson) {
                     continue;
                 }
-                let may_be_folded = lesson.tags.has(FACT) && Advice::of(&lesson) != Advice::of(new);
+                let is_covered = Scope::of(new).covers_places_of(&Scope::of(&lesson));
+                let may_be_folded = is_covered && lesson.tags.has(FACT) && Advice::of(&lesson) != Advice::of(new);
                 if is_copy(&lesson, old) {
                     related.copies.push(lesson);
                 } else if may_be_folded && Wording::of(&lesson).repeats_corrected(&old_wording, &new_wording) {
@@ -224,7 +225,7 @@ pub(crate) fn is_history_tag(tag: &str) -> bool {
 fn is_copy(lesson: &LessonDraft, original: &LessonDraft) -> bool {
     Advice::of(lesson) == Advice::of(original)
         && lesson.tags.is_users_word() == original.tags.is_users_word()
-        && is_personal(lesson) == is_personal(original)
+        && Scope::of(original).covers(&Scope::of(lesson))
         && lesson.tags.errors().all(|error| original.tags.has(error))
 }
 

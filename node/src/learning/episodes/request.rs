@@ -49,7 +49,7 @@ pub(super) fn note(episode: &Episode, conversations: u32) -> String {
         }
         Some((old, _)) => format!(
             "you just got past the error \"{line}\", and lesson [{}] may not give what worked. If you can replace it \
-             by a better one",
+             by a better one (add os (--os) if yours holds only on this system)",
             short_id(&old.to_string())
         ),
         None if conversations > 1 => format!(

@@ -32,6 +32,7 @@ use crate::{
         readers::PRIVATE_TAG,
         sanitize::{GATEWAY_AGENT, Supplied},
     },
+    scope::exception_tag,
 };
 
 /// The lessons that a new one may turn out to repeat.
@@ -127,7 +128,9 @@ impl Reflections {
         }
         let local = self.ingest.ensure_local_bank()?;
         // The old lesson is not personal, so it is replaced only for this node's agents.
-        let mut tags = Vec::from_iter(replaced.as_ref().map(History::tag));
+        let is_limited = !note.scope.paths.is_empty() || note.scope.os.is_some();
+        let mut tags =
+            Vec::from_iter(replaced.map(|id| if is_limited { exception_tag(&id) } else { History::tag(&id) }));
         personal::mark(&mut tags, &source.bank, &local);
         if let Some(stamp_ms) = source.import_stamp_ms {
             self.import_history().add_bank(stamp_ms, local)?;
@@ -228,6 +231,7 @@ fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &
         lesson.fields.tags.extend(error_tags(transcript, &note.when));
     }
     lesson.when = note.when.clone();
+    lesson.scope = note.scope.clone();
     lesson.supplied = if source.serves_callers {
         Supplied::of_agent(GATEWAY_AGENT, &transcript.task, &transcript.steps)
     } else {

@@ -2,6 +2,7 @@
 
 use folklore_fixes::tags::{CORRECTION, FACT, PROJECT_PREFIX, SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{History, Lesson};
+use folklore_store::bank::BankInfo;
 
 use super::{Lessons, readers::visit_behind};
 use crate::{
@@ -9,6 +10,7 @@ use crate::{
     banks::engine::local_bank,
     conversations::Conversations,
     privacy::personal::{self, PERSONAL_TAG},
+    scope::{Reach, Scope, StatedScope, exception_tag},
 };
 
 impl Lessons {
@@ -35,11 +37,20 @@ impl Lessons {
                  it on your own node",
             ));
         }
+        let mut fields = request.lesson.draft();
+        let stated = stated_scope(request);
+        stated.apply(&mut fields)?;
+        // The lesson stays on this node, so it may inherit from a lesson of any bank.
+        stated.inherit(&mut fields, &replaced)?;
+        let scope = Scope::of(&fields);
         let lesson = &mut request.lesson;
+        lesson.not_when = fields.not_when;
+        lesson.tags = fields.tags;
         lesson.tags.push(PERSONAL_TAG.into());
         for old in &replaced {
             // The tag replaces the old lesson for this node's agents, even where its other readers keep it.
-            lesson.tags.push(History::tag(&old.id()));
+            let is_covered = scope.covers_places_of(&Scope::of(old));
+            lesson.tags.push(if is_covered { History::tag(&old.id()) } else { exception_tag(&old.id()) });
             if old.tags.has(PERSONAL_TAG) {
                 lesson.tags.extend(personal::scope_tags(&old.tags).cloned());
                 lesson.tags.extend(old.tags.iter().filter(|tag| self.overrides_shared(tag)).cloned());
@@ -51,6 +62,21 @@ impl Lessons {
             lesson.bank = Some(local_bank::SELECTOR.into());
         }
         Ok(())
+    }
+
+    /// What the author of a stored lesson is told about its scope. `None` for the whole project, or for all projects.
+    pub(super) fn describe_scope(&self, lesson: &Lesson, bank: &BankInfo) -> Option<String> {
+        let scope = Scope::of(lesson);
+        let mut parts = Vec::from_iter(scope.places().map(|places| format!("only {places}")));
+        if scope.reach == Reach::Team {
+            let has_team = self.mailboxes.of_bank(&bank.id).is_some() || personal::names_bank(&lesson.tags);
+            parts.push(if has_team {
+                "in all of the team's repositories".to_owned()
+            } else {
+                "in other projects only if their hooks name this bank, because it is no team's".to_owned()
+            });
+        }
+        if parts.is_empty() { None } else { Some(parts.join(", ")) }
     }
 
     /// Whether a personal lesson's tag replaces a lesson that is not personal. That one is still in force, and would
@@ -80,6 +106,11 @@ impl Lessons {
         }
         is_by_tool(request) || !self.banks.all().iter().any(|known| Some(&known.name) == bank)
     }
+}
+
+/// The paths, system and team that a request names.
+pub(super) fn stated_scope(request: &SupersedeRequest) -> StatedScope {
+    StatedScope { paths: request.paths.clone(), os: request.os.clone(), team: request.team }
 }
 
 fn is_by_tool(request: &SupersedeRequest) -> bool {

@@ -4,7 +4,7 @@ use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, Tags};
 use folklore_protocol::{Evidence, LessonDraft, Outcome};
 use folklore_store::bank::BankInfo;
 
-use super::Lessons;
+use super::{Lessons, scope::stated_scope};
 use crate::{
     api::{self, Answer, ApiError, SupersedeRequest, SupersedeResponse, supersede},
     banks::visibility::short_bank_id,
@@ -81,6 +81,7 @@ impl Lessons {
         conversations: Option<&Conversations>,
         request: SupersedeRequest,
     ) -> Answer<SupersedeResponse> {
+        let scope = stated_scope(&request);
         let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
         let mut supersedes = self.replaced(supersedes.as_deref(), lesson.bank.as_deref())?;
         let implied = supersedes.first().map(|old| old.bank.to_string());
@@ -96,14 +97,15 @@ impl Lessons {
         self.add_review_tags(&mut lesson);
         let mut fields = lesson.draft();
         let ignored_phrases = triggers::set_phrases(&mut fields, &when)?;
-        if fields.title.is_empty() && !when.is_empty() {
+        scope.apply(&mut fields)?;
+        if fields.title.is_empty() && !(when.is_empty() && scope.paths.is_empty()) {
             fields.title = title(&fields.content);
         }
         if !supersedes.is_empty() && lesson.bank.is_none() && bank.is_public() {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
         let commit = |fields| self.commit_fields(&bank, fields, lesson.evidence);
-        let response = self.episodes.replace(&bank.id, fields, &supersedes, commit)?;
+        let response = self.episodes.replace_in_scope(&bank.id, fields, &scope, &supersedes, commit)?;
         Ok(destination.explain(self.conclude(SupersedeResponse { ignored_phrases, ..response }, bank)?))
     }
 
@@ -146,6 +148,7 @@ impl Lessons {
         conversations: Option<&Conversations>,
         request: SupersedeRequest,
     ) -> Answer<SupersedeResponse> {
+        let scope = stated_scope(&request);
         let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
         let projects: Vec<_> = lesson.tags.projects().cloned().collect();
         let only = self.banks.view.bank;
@@ -178,6 +181,7 @@ impl Lessons {
             counted: Vec::new(),
             fields: lesson.draft(),
             when,
+            scope,
             evidence: evidence(author, lesson.evidence),
             projects,
             bank: bank.id,
@@ -212,6 +216,7 @@ impl Lessons {
             self.episodes.enact_taught(&bank.id, &lesson.id())?;
             self.episodes.nominate(&bank.id, &lesson, &mut response);
             response.held = self.held(&lesson);
+            response.scope = self.describe_scope(&lesson, &bank);
         }
         let warning = self.banks.engine.sharing_warning(&self.banks.catalogue, &bank);
         Ok(SupersedeResponse { bank: Some(bank.id.to_string()), bank_name: Some(bank.name), warning, ..response })
@@ -238,6 +243,7 @@ impl Lessons {
         id: &str,
         request: SupersedeRequest,
     ) -> Answer<SupersedeResponse> {
+        let scope = stated_scope(&request);
         let mut episode = self.episodes.find(id)?;
         let bank = self.banks.all().into_iter().find(|bank| bank.id == episode.bank);
         let bank = bank.ok_or_else(|| unknown_episode(id))?;
@@ -253,7 +259,7 @@ impl Lessons {
         let api::TeachRequest { content, mut tags, .. } = request.lesson;
         tags.extend(scope_tags(&answer.tags).cloned());
         tags.extend(answer.tags.into_iter().find(|tag| tag == PRIVATE_TAG));
-        let authored = Authored { content: &content, author: AGENT, tags, when: &request.when, supersedes };
+        let authored = Authored { content: &content, author: AGENT, tags, when: &request.when, scope, supersedes };
         let response = self.conclude(self.episodes.answer(episode, authored)?, destination.bank.clone())?;
         Ok(destination.explain(response))
     }

@@ -9,7 +9,10 @@ use parking_lot::Mutex;
 
 use crate::{
     api::ConflictKind,
-    recall::{conflicts::has_same_advice, triggers},
+    recall::{
+        conflicts::{has_same_advice, share_scope},
+        triggers,
+    },
 };
 
 /// The latest rules, and the latest lessons with phrases, that are examined for opposites.
@@ -101,12 +104,12 @@ impl Search<'_> {
 
     /// A curator who endorses both lessons has decided that they agree.
     fn add_opposites(&mut self, lessons: &[Lesson]) {
-        let profiles: Vec<_> = lessons.iter().map(|lesson| (lesson.id(), Profile::of(lesson))).collect();
+        let profiles: Vec<_> = lessons.iter().map(|lesson| (lesson, Profile::of(lesson))).collect();
         for (at, (one, profile)) in profiles.iter().enumerate() {
             for (other, _) in profiles[..at].iter().filter(|(_, other)| profile.may_contradict(other)) {
-                if !self.is_endorsed(one) || !self.is_endorsed(other) {
-                    self.add(ConflictKind::Opposites, *one, *other);
-                    self.add(ConflictKind::Opposites, *other, *one);
+                if share_scope(one, other) && (!self.is_endorsed(&one.id()) || !self.is_endorsed(&other.id())) {
+                    self.add(ConflictKind::Opposites, one.id(), other.id());
+                    self.add(ConflictKind::Opposites, other.id(), one.id());
                 }
             }
         }

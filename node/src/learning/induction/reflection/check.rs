@@ -11,6 +11,7 @@ use crate::{
     learning::induction::{answer, quotation::single_spaced, render::QUOTE},
     privacy::sanitize::{brief, placeholder},
     recall::triggers::reflected_phrases,
+    scope::{Os, PathPattern, StatedScope, split_patterns},
     service::chat::Prompt,
 };
 
@@ -18,6 +19,9 @@ use crate::{
 pub(super) const MAX_TEXT_CHARS: usize = 600;
 /// The letters and digits without which a quotation proves nothing.
 const MIN_QUOTE_CHARS: usize = 6;
+
+/// So many patterns of any allowed length fit a lesson.
+const MAX_PATHS: usize = 4;
 
 /// The usable operations of an answer, and what is wrong with the others.
 #[derive(Debug, Default)]
@@ -56,6 +60,9 @@ struct Written {
     temporary: Option<bool>,
     risky: Option<bool>,
     personal: Option<bool>,
+    paths: Option<Vec<String>>,
+    os: Option<String>,
+    team: Option<bool>,
 }
 
 struct Checker<'a> {
@@ -85,6 +92,13 @@ impl Reflection {
         }
         checked
     }
+}
+
+/// The valid patterns whose fixed text occurs in the lower-case `conversation`. An invented path would hide the lesson.
+fn shown_paths(patterns: &[String], conversation: &str) -> Vec<String> {
+    let valid = patterns.iter().flat_map(|it| split_patterns(it)).filter_map(|it| PathPattern::parse(it).ok());
+    let shown = valid.filter(|pattern| conversation.contains(&pattern.required_text().to_lowercase()));
+    shown.take(MAX_PATHS).map(|pattern| pattern.as_str().to_owned()).collect()
 }
 
 impl Checker<'_> {
@@ -164,6 +178,11 @@ impl Checker<'_> {
             temporary: written.temporary.unwrap_or_default(),
             risky: written.risky.unwrap_or_default(),
             personal: written.personal.unwrap_or_default(),
+            scope: StatedScope {
+                paths: shown_paths(&written.paths.unwrap_or_default(), &searched),
+                os: written.os.filter(|name| Os::named(name).is_some()),
+                team: written.team.unwrap_or_default(),
+            },
         })
     }
 

@@ -12,6 +12,7 @@ use serde::Deserialize;
 
 pub(crate) use self::digest::{Digest, Source, Transcript, is_bare_message};
 pub(super) use self::{check::Checked, prompt::schemas};
+use crate::scope::StatedScope;
 
 /// The most operations that one reflection may ask for.
 const MAX_OPERATIONS: usize = 3;
@@ -61,6 +62,7 @@ pub(crate) struct Note {
     pub temporary: bool,
     pub risky: bool,
     pub personal: bool,
+    pub scope: StatedScope,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]

@@ -36,6 +36,7 @@ A confirmation needs nothing more. To add or replace, also give:
 - "kind": one of the four above.
 - "text": one fact in at most 50 words, complete without the conversation. Put commands in backticks as they were run, with <name> for a part that belongs to this task. A replacement keeps the old lesson's names and gives only what holds now.
 - "when": up to 4 phrases of a few words that will appear word for word in a later error, command or request just when the lesson is needed, and rarely otherwise. Copy an error's phrase from its message. For a decision, name its subject as the user did. Use no file names or values of this task.
+- "paths": up to 4 globs from the repository root, if it holds only for those files. "os": linux, macos or windows if it holds only there, else "". "team": true if it holds in all the team's repositories.
 - "always": true only if most tasks in the project need it.
 - "temporary": true if it holds only until somebody repairs something.
 - "risky": true if following it could destroy data, weaken a check, expose a secret or run downloaded code.
@@ -132,12 +133,18 @@ fn schema() -> Value {
             "kind": {"type": "string", "enum": ["strategy", "pitfall", "convention", "decision"]},
             "text": {"type": "string"},
             "when": {"type": "array", "items": {"type": "string"}},
+            "paths": {"type": "array", "items": {"type": "string"}},
+            "os": {"type": "string"},
+            "team": {"type": "boolean"},
             "always": {"type": "boolean"},
             "temporary": {"type": "boolean"},
             "risky": {"type": "boolean"},
             "personal": {"type": "boolean"},
         },
-        "required": ["quote", "action", "id", "kind", "text", "when", "always", "temporary", "risky", "personal"],
+        "required": [
+            "quote", "action", "id", "kind", "text", "when", "paths", "os", "team", "always", "temporary", "risky",
+            "personal",
+        ],
         "additionalProperties": false,
     });
     json!({

@@ -1,0 +1,81 @@
+//! Applies lessons' [scopes](crate::scope) to an audience: its system, its team, and the files that it works on.
+
+use std::cmp::Reverse;
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::Lesson;
+
+use super::{Candidate, Selection, Selector, compact, support};
+use crate::{
+    api::SetAsideReason,
+    scope::{Scope, TEAM_TAG, exception_tag, os_of},
+};
+
+/// The size in characters of the lessons that one call's files bring. Further ones come with the next such call.
+const PATH_LESSON_CHARS: usize = 1_500;
+/// The lessons that are ranked for one call, those with the most specific pattern first.
+const MAX_RANKED: usize = 64;
+/// The hits among which those are looked for. The index also has replaced lessons, and those of other projects.
+const MAX_EXAMINED: usize = 1_024;
+/// The exceptions that come with one lesson.
+const MAX_EXCEPTIONS: usize = 4;
+
+impl Selector<'_> {
+    /// The lessons for the audience's files that the conversation has not had.
+    pub fn for_files(mut self) -> Selection {
+        let mut hits = Vec::from_iter(self.library.lessons_for_files(self.audience.files));
+        hits.sort_by_key(|(_, specificity)| Reverse(*specificity));
+        let unseen = hits.iter().take(MAX_EXAMINED).filter(|(id, _)| !self.audience.seen.contains_key(&id.to_string()));
+        let trusted = unseen.filter_map(|(id, _)| self.load(id));
+        let mut candidates: Vec<Candidate> = trusted.filter(|it| self.applies(&it.lesson)).take(MAX_RANKED).collect();
+        candidates.sort_by_cached_key(|it| Reverse((it.lesson.tags.is_users_word(), support(&it.standing))));
+        let mut used = 0;
+        for candidate in candidates {
+            let size = compact::size(candidate.lesson.fields());
+            let fits = used == 0 || used + size <= PATH_LESSON_CHARS;
+            if fits && self.take(vec![candidate], 1) == 1 {
+                used += size;
+            }
+        }
+        self.mark_conflicts();
+        self.selection
+    }
+
+    /// Why a lesson does not hold for the audience: it is for another system or team, or an exception replaces it here.
+    pub(super) fn scope_obstacle(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
+        if let Some(detail) = self.other_scope(lesson) {
+            return Some((SetAsideReason::OutOfScope, detail));
+        }
+        let exception = self.exceptions(lesson).into_iter().find(|it| self.is_within(&Scope::of(&it.lesson)))?;
+        Some((SetAsideReason::Replaced, exception.lesson.id().to_string()))
+    }
+
+    /// The lessons that replace `lesson` within their own scopes. An agent never gets it without them.
+    pub(super) fn exceptions(&self, lesson: &Lesson) -> Vec<Candidate> {
+        let mut found = self.tagged(&[&exception_tag(&lesson.id())], &[]);
+        found.retain(|Candidate { lesson, .. }| {
+            let is_in_scope = !self.is_foreign(lesson) && self.other_scope(lesson).is_none();
+            is_in_scope && self.expired_on(lesson).is_none() && !self.is_held(lesson)
+        });
+        found.truncate(MAX_EXCEPTIONS);
+        found
+    }
+
+    /// The system or team that a lesson is for, if that is known not to be the audience's.
+    fn other_scope(&self, lesson: &Lesson) -> Option<String> {
+        if let (Some(os), Some(own)) = (os_of(lesson), self.audience.os)
+            && os != own
+        {
+            return Some(os.to_string());
+        }
+        (lesson.tags.has(TEAM_TAG) && self.is_foreign(lesson)).then(|| "another team's repositories".to_owned())
+    }
+
+    /// Whether the audience is known to work on the system and the paths of `scope`, and on no others.
+    fn is_within(&self, scope: &Scope) -> bool {
+        let files = self.audience.files;
+        let is_inside = |file: &String| scope.paths.iter().any(|path| path.matches(&Vec::from_iter(file.split('/'))));
+        let is_in_paths = scope.paths.is_empty() || (!files.is_empty() && files.iter().all(is_inside));
+        is_in_paths && (scope.os.is_none() || scope.os == self.audience.os)
+    }
+}
