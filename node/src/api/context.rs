@@ -1,5 +1,7 @@
 //! Types for `context`, which selects lessons that may go into a prompt without a person's review.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -73,6 +75,10 @@ pub struct ContextResponse {
     /// The project's files, and package scripts as `script:NAME`, that the lessons depend on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub needs: Vec<String>,
+    /// By lesson id, the names in a lesson that its author's checkout had, such as `path:db/seed.sh`. The other kinds
+    /// are `script`, `make`, `just` and `identifier`. A lesson may be outdated if the caller's checkout lacks one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub anchors: BTreeMap<String, Vec<String>>,
     /// Names the query-only banks that did not answer, for which the cache was searched instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,

@@ -1,5 +1,7 @@
 //! Types for endorsing and disputing lessons, the review queue, and the reasons behind a lesson's state.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -133,6 +135,9 @@ pub(crate) struct DetailedShow {
     /// Id of the correction that agents get in its place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaced_by: Option<String>,
+    /// By project tag, the names in the lesson that its author's checkout had, spelled as in `context`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub anchors: BTreeMap<String, Vec<String>>,
 }
 
 /// Why a lesson has its state on this node.

@@ -186,7 +186,8 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
 
 /// Renders a compact block, and reports on stderr how many hits did not fit.
 fn compact_block(hits: &[Hit], budget: usize, context: &mut Context) -> Option<String> {
-    let block = compact::render(hits.iter().map(|hit| (hit.lesson.id.as_str(), &hit.lesson.fields)), budget)?;
+    let lessons = hits.iter().map(|hit| (hit.lesson.id.as_str(), &hit.lesson.fields));
+    let block = compact::render(compact::HEADER, lessons, budget)?;
     let omitted = len(hits) - len(&block.shown);
     if omitted > 0 {
         context.out.note(&format!("folklore: {} omitted: raise --budget", count(omitted, "lesson")));

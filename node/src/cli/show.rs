@@ -1,5 +1,7 @@
 //! `folklore show`: print a lesson and its claims.
 
+use std::{collections::BTreeMap, time::Duration};
+
 use clap::Args;
 
 use super::{
@@ -7,10 +9,18 @@ use super::{
     input::number,
     words::{author, count, fields, indent, short_node, state, table},
 };
-use crate::api::{
-    Answer, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, DetailedShow, DetailedShowRequest, MAX_CLAIMS_LIMIT, ShowRequest,
-    TrustExplanation, VoteInfo,
+use crate::{
+    api::{
+        Answer, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, DetailedShow, DetailedShowRequest, MAX_CLAIMS_LIMIT,
+        ShowRequest, TrustExplanation, VoteInfo,
+    },
+    interfaces::client::typed,
+    timing,
+    workspace::project::{Checkout, ProjectHistory, anchors},
 };
+
+/// How long the checkout may be searched for the names in lessons.
+const SEARCH_LIMIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
 pub(super) struct ShowArgs {
@@ -33,11 +43,53 @@ pub(super) struct ShowArgs {
 pub(super) async fn run(args: ShowArgs, context: &mut Context) -> Answer<u8> {
     let ShowArgs { id, limit, offset, why, bank } = args;
     let request = DetailedShowRequest { request: ShowRequest { id, limit, offset }, bank, why };
+    let here = Here::find(context);
     let shown = |it: &DetailedShow| {
         let why = it.why.as_ref().map(|why| explanation(why, it));
-        text(it) + &why.unwrap_or_default()
+        let notice = here.and_then(|here| here.lack_notices(std::slice::from_ref(it)).into_values().next());
+        text(it, &notice.unwrap_or_default()) + &why.unwrap_or_default()
     };
     context.post("show", &request, shown).await
+}
+
+/// The checkout in the current directory, with the tags that its project has or had.
+struct Here {
+    checkout: Checkout,
+    tags: Vec<String>,
+}
+
+impl Here {
+    fn find(context: &Context) -> Option<Self> {
+        let project = super::team::current_project()?;
+        let mut tags = project.tags();
+        if let Ok(home) = context.data() {
+            tags.extend(ProjectHistory::new(&home).synonyms(&project.tag()));
+        }
+        Some(Self { checkout: Checkout::new(&project.root, timing::wait(SEARCH_LIMIT)), tags })
+    }
+
+    /// By lesson id, a sentence about the anchors that the checkout lacks.
+    fn lack_notices(&self, lessons: &[DetailedShow]) -> BTreeMap<String, String> {
+        let mut recorded = BTreeMap::new();
+        for lesson in lessons {
+            let own = self.tags.iter().filter_map(|tag| lesson.anchors.get(tag));
+            recorded.insert(lesson.shown.lesson.id.clone(), own.flat_map(|names| anchors::decode(names)).collect());
+        }
+        self.checkout.lacking(recorded).into_iter().map(|(id, gone)| (id, anchors::lack_notice(&gone))).collect()
+    }
+}
+
+/// By lesson id, the warnings that `show` would print for these lessons.
+pub(super) async fn warnings(ids: Vec<String>, context: &mut Context) -> Answer<BTreeMap<String, String>> {
+    let client = context.client()?;
+    let mut lessons = Vec::new();
+    for id in ids {
+        // An erased lesson cannot be shown, and needs no warning.
+        if let Ok(answer) = client.post("show", &ShowRequest { id, limit: 0, offset: 0 }).await {
+            lessons.push(typed(&answer)?);
+        }
+    }
+    Ok(Here::find(context).map(|here| here.lack_notices(&lessons)).unwrap_or_default())
 }
 
 /// A node without a name keeps its whole id, which commands such as `bank remove` take.
@@ -46,7 +98,7 @@ fn member(node: &str, members: &[Author]) -> String {
     known.map_or_else(|| node.to_owned(), author)
 }
 
-fn text(DetailedShow { shown: response, members, held, replaced_by, .. }: &DetailedShow) -> String {
+fn text(DetailedShow { shown: response, members, held, replaced_by, .. }: &DetailedShow, warning: &str) -> String {
     let authors: Vec<_> = response.authors.iter().map(|node| member(node, members)).collect();
     let lesson = &response.lesson.fields;
     let about = fields(&[
@@ -55,6 +107,7 @@ fn text(DetailedShow { shown: response, members, held, replaced_by, .. }: &Detai
         ("taught by", &authors.join(", ")),
         ("state", &state(&response.standing, held.as_deref())),
         ("replaced by", replaced_by.as_deref().unwrap_or_default()),
+        ("warning", warning),
         ("task", &lesson.task),
         ("domain", &lesson.domain),
         ("applies when", &lesson.applies_when),

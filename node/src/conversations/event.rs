@@ -1,7 +1,12 @@
 //! The request and response of `POST /v1/hook`, which are the same for every agent.
 
+use std::collections::BTreeMap;
+
 use folklore_protocol::Outcome;
-use folklore_store::run::{MAX_LINE_BYTES, MAX_STEP_TEXT_BYTES, clean, elide};
+use folklore_store::{
+    phrases::without_escapes,
+    run::{MAX_LINE_BYTES, MAX_STEP_TEXT_BYTES, clean, elide},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -161,6 +166,10 @@ pub(crate) struct Reply {
     /// The project's files, and package scripts as `script:NAME`, that the lessons in `context` depend on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) needs: Vec<String>,
+    /// By lesson id, the names in a lesson that its author's checkout had, such as `path:db/seed.sh`. The other kinds
+    /// are `script`, `make`, `just` and `identifier`. A lesson may be outdated if the caller's checkout lacks one.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) anchors: BTreeMap<String, Vec<String>>,
 }
 
 impl Event {
@@ -224,7 +233,7 @@ impl Event {
     pub(crate) fn bound(&mut self) {
         self.bound_context();
         for text in self.texts().filter(|text| text.len() > MAX_SENT_BYTES) {
-            *text = elide(&clean(text), MAX_SENT_BYTES);
+            *text = elide(&clean(&without_escapes(text)), MAX_SENT_BYTES);
         }
     }
 
@@ -279,7 +288,7 @@ impl Event {
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
         for text in self.texts() {
             strip_injected(text);
-            *text = clean(text);
+            *text = clean(&without_escapes(text));
         }
         let (names, kind) = self.names_and_kind();
         names.for_each(redact_name);

@@ -90,6 +90,7 @@ impl Contexts {
             held: selection.held_ids().map(|id| id.to_string()).collect(),
             omitted: selected - shown.len(),
             needs: selection.injected.iter().flat_map(|candidate| recall::needs(&candidate.lesson)).collect(),
+            anchors: selection.anchors(),
             note: selection.note,
         })
     }

@@ -266,9 +266,13 @@ impl Reader<'_> {
             if self.progress(&file, 0).is_break() {
                 break;
             }
+            let is_note = entry.problem.is_none() && self.is_note(&entry.path);
+            if is_note {
+                bulk.begin_note(&entry.path);
+            }
             let error = match &entry.problem {
                 Some(_) => None,
-                None if self.is_note(&entry.path) => match self.read_note(&entry.path, bulk, &mut file)? {
+                None if is_note => match self.read_note(&entry.path, bulk, &mut file)? {
                     NoteFile::Read => None,
                     NoteFile::Failed(error) => Some(error),
                     NoteFile::NoAdvice => {

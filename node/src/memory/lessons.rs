@@ -8,8 +8,12 @@ mod removal;
 mod scope;
 mod teach;
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{
     BankId, Claim, LessonDraft, LessonId, LessonKind, RunDigest, canonical::Lines, claim::MAX_REASON_BYTES,
 };
@@ -240,7 +244,24 @@ impl Lessons {
             Some(lesson) if shown.standing.state != api::LessonState::Withdrawn => self.held(&lesson),
             _ => None,
         };
-        Ok(api::DetailedShow { members: members.collect(), held, replaced_by, shown, why })
+        let anchors = self.anchors_by_project(&id, &bank)?;
+        Ok(api::DetailedShow { members: members.collect(), held, replaced_by, shown, why, anchors })
+    }
+
+    fn anchors_by_project(&self, id: &LessonId, bank: &BankInfo) -> Answer<BTreeMap<String, Vec<String>>> {
+        let catalogue = &self.banks.catalogue;
+        let mut anchors = BTreeMap::new();
+        if let Some(lesson) = catalogue.lesson(id)?
+            && let Some((.., standing)) = catalogue.standing(id, Some(&bank.id))
+        {
+            for project in lesson.tags.projects() {
+                let names = crate::recall::shown_anchors(&lesson, &standing, std::slice::from_ref(project));
+                if !names.is_empty() {
+                    anchors.insert(project.clone(), names);
+                }
+            }
+        }
+        Ok(anchors)
     }
 
     /// A lesson and one page of its claims.

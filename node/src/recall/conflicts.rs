@@ -97,6 +97,7 @@ impl Selector<'_> {
             notes.push((candidate.lesson.id(), note + &byline));
         }
         self.selection.conflicts.extend(notes);
+        self.note_freshness();
     }
 }
 

@@ -19,6 +19,7 @@ pub(crate) mod embedders;
 mod findings;
 mod folding;
 mod followers;
+mod freshness;
 mod guidance;
 mod lesson_use;
 mod library;
@@ -47,12 +48,13 @@ pub(crate) use self::{
     findings::Finding,
     folding::folds_tag,
     followers::FollowerView,
+    freshness::{CorrectWith, warn_of_lost_anchors, with_warnings},
     guidance::{OptionNames, teach_guidance},
     lesson_use::{LessonUse, support},
     library::Library,
     matcher::{Place, covered_error},
     pins::Pin,
-    selection::{BUDGET, Candidate, Selection},
+    selection::{BUDGET, Candidate, Selection, shown_anchors},
     selector::Selector,
     state::SelectionState,
     validity::{expiry_tag, needs},

@@ -1,12 +1,13 @@
 //! The result of a selection: the lessons that an agent is given, and those that wait for approval.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Standing};
 use folklore_store::sameness::{Profile, identity};
 
 use super::{approval::redacted, compact, danger::Danger};
+use crate::workspace::project::anchors;
 
 /// The default size of a block in characters.
 pub(crate) const BUDGET: usize = 2 * compact::DEFAULT_BUDGET;
@@ -28,6 +29,10 @@ pub(crate) struct Selection {
     pub phrases: BTreeMap<LessonId, String>,
     /// The note that comes before each injected lesson that disagrees with another.
     pub conflicts: BTreeMap<LessonId, String>,
+    /// The age of each injected lesson, by its author's clock.
+    pub ages: BTreeMap<LessonId, Duration>,
+    /// The tags of the project in whose repository the reader works, if any.
+    pub projects: Vec<String>,
     /// Names the query-only banks that did not answer.
     pub note: Option<String>,
 }
@@ -40,6 +45,18 @@ impl Selection {
     /// The bank and id of each injected lesson.
     pub fn ids(&self) -> Vec<(BankId, LessonId)> {
         self.injected.iter().map(|candidate| (candidate.bank, candidate.lesson.id())).collect()
+    }
+
+    /// The encoded anchors that the injected lessons have in the reader's project, by lesson id.
+    pub fn anchors(&self) -> BTreeMap<String, Vec<String>> {
+        let mut listed = BTreeMap::new();
+        for Candidate { lesson, standing, .. } in &self.injected {
+            let names = shown_anchors(lesson, standing, &self.projects);
+            if !names.is_empty() {
+                listed.insert(lesson.id().to_string(), names);
+            }
+        }
+        listed
     }
 
     /// Whether an injected or a held lesson has this [`identity`].
@@ -68,12 +85,35 @@ impl Selection {
             (lesson.id().to_string(), view)
         };
         let views: Vec<(String, LessonDraft)> = candidates.iter().map(view).collect();
-        let block = compact::render(views.iter().map(|(id, view)| (id.as_str(), view)), budget)?;
+        let header = if self.projects.is_empty() { compact::HEADER } else { compact::REPOSITORY_HEADER };
+        let mut block = compact::render(header, views.iter().map(|(id, view)| (id.as_str(), view)), budget)?;
         for (at, candidate) in candidates.into_iter().enumerate() {
             if block.shown.contains(&at) {
                 self.injected.push(candidate);
             }
         }
+        self.add_ages(&mut block.text, budget);
         Some(block.text)
     }
+
+    /// Ages get only the room that is left, so that no clock decides which lessons fit.
+    fn add_ages(&self, block: &mut String, budget: usize) {
+        for id in self.injected.iter().map(|candidate| candidate.lesson.id()) {
+            if let Some(remark) = self.ages.get(&id).copied().and_then(compact::age_remark)
+                && block.chars().count() + remark.len() < budget
+            {
+                compact::add_remark(block, &id.to_string(), &remark);
+            }
+        }
+    }
+}
+
+/// A lesson's encoded anchors in the project with these tags, apart from those that redaction hides from its readers.
+pub(crate) fn shown_anchors(lesson: &Lesson, standing: &Standing, projects: &[String]) -> Vec<String> {
+    let mut recorded = anchors::recorded(lesson, &standing.evidence, projects);
+    if !recorded.is_empty() {
+        let visible = anchors::named_in(&redacted(lesson).content);
+        recorded.retain(|anchor| visible.contains(anchor));
+    }
+    anchors::encode(&recorded)
 }

@@ -2,6 +2,7 @@
 
 mod briefing;
 mod callers;
+mod checkout;
 mod clients;
 mod contracts;
 mod control;

@@ -169,9 +169,17 @@ impl Conversations {
 
     /// Adds a selection to the reply. `failure` is the call that it answers.
     fn give(&self, draft: &mut Draft<'_>, mut selection: Selection, failure: Option<&ToolCall<'_>>) -> Selection {
+        if draft.event.origin.unattended {
+            // A gateway's project is only a name, with no repository behind it.
+            selection.projects.clear();
+        }
         if let Some(block) = selection.render(BUDGET) {
             self.ingest.usage().gave_block(&selection.ids(), &block);
             draft.say(&block);
+            // Mixed steps get the lessons of two projects, and the hook searches only one checkout.
+            if !draft.event.origin.is_mixed() {
+                draft.reply.anchors.extend(selection.anchors());
+            }
         }
         for candidate in &selection.injected {
             let trial = failure.map(|call| Trial::start(candidate.lesson.fields(), draft.session.steps, call));

@@ -19,13 +19,14 @@ use crate::{
     api::json::strip_bom,
     conversations::{Event, Kind, Origin, Reply, digest},
     interfaces::client::remote::Remote,
+    recall::{CorrectWith, warn_of_lost_anchors},
     scope::Os,
     sharing::mailbox::{Drift, Invitation, team_bank},
     timing,
     workspace::{
         coding_agents::Agent,
         notes,
-        project::{Project, ProjectHistory, TeamFile, native},
+        project::{Checkout, Project, ProjectHistory, TeamFile, native},
         touched,
     },
 };
@@ -33,6 +34,8 @@ use crate::{
 const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
 /// How long to wait for the daemon. Codex allows one second at the end of a session.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(800);
+/// How long the checkout may be searched for the names in lessons, within [`REPLY_TIMEOUT`].
+const SEARCH_LIMIT: Duration = Duration::from_millis(300);
 /// The folder that an agent was started in. Its opt-out still holds after a `cd`.
 pub(crate) const PROJECT_VARIABLES: [&str; 4] =
     ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR", "COPILOT_PROJECT_DIR"];
@@ -125,7 +128,7 @@ fn reply_with_notices(
     }
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let reply = deliver_all(events, |event| runtime.block_on(delivery.deliver(event, deadline)));
+    let reply = deliver_all(events, deadline, |event| runtime.block_on(delivery.deliver(event, deadline)));
     // Dropping the runtime would wait for a DNS lookup that has timed out.
     runtime.shutdown_background();
 
@@ -161,6 +164,7 @@ fn team_invitation(home: &Path, project: &Project) -> Option<String> {
 /// Delivers or queues every event, and joins the replies. Fails only if no reply has text for the model.
 fn deliver_all(
     events: Vec<(Event, Project)>,
+    deadline: Instant,
     deliver: impl Fn(Event) -> Result<Reply, ClientError>,
 ) -> Result<Reply, ClientError> {
     let mut contexts = Vec::new();
@@ -177,7 +181,12 @@ fn deliver_all(
         };
         match reply {
             Ok(reply) => {
-                contexts.extend(reply.context);
+                if let Some(mut context) = reply.context {
+                    let limit = timing::wait(SEARCH_LIMIT).min(deadline.saturating_duration_since(Instant::now()));
+                    let checkout = Checkout::new(&project.root, limit);
+                    warn_of_lost_anchors(&mut context, &reply.anchors, &checkout, CorrectWith::Command);
+                    contexts.push(context);
+                }
                 notices.extend(reply.notices);
             }
             Err(error) => failure = Some(error),

@@ -114,6 +114,13 @@ impl<'a> Bulk<'a> {
         }
     }
 
+    /// Says that the next lessons come from this note file, so that their anchors are looked for in its checkout.
+    pub fn begin_note(&self, path: &std::path::Path) {
+        if self.pipeline.dry.is_none() && self.ingest.keeps_personal() {
+            self.ingest.origins.note_file(path);
+        }
+    }
+
     /// Redacts a text that is about to be split into lessons.
     pub fn redact(&mut self, text: &mut String) {
         self.redactions.redact(text, Classes::ALL);

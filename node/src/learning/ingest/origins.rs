@@ -1,15 +1,20 @@
-//! Finds what the readers of a bank have already, so that a lesson need not lose it.
+//! Compares a new lesson with where it comes from: which of its words its readers have, and which of its names exist.
 
-use std::{collections::BTreeMap, path::Path, sync::Arc};
+use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, LessonDraft};
+use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft};
+use folklore_store::learn;
 use parking_lot::Mutex;
 
 use crate::{
     privacy::sanitize::{Operator, OperatorText, Supplied},
-    workspace::project::{ProjectHistory, tracked_lines},
+    timing,
+    workspace::project::{Anchor, Checkout, Project, ProjectHistory, anchors, tracked_lines},
 };
+
+/// How long a commit waits for the search of one checkout.
+const SEARCH_LIMIT: Duration = Duration::from_secs(2);
 
 pub(super) struct Origins {
     projects: ProjectHistory,
@@ -41,5 +46,31 @@ impl Origins {
             });
         }
         supplied
+    }
+
+    /// Makes the working tree that contains `file` the one that its project's new lessons are compared with.
+    pub fn note_file(&self, file: &Path) {
+        self.projects.note_working_tree(&Project::of(file));
+    }
+
+    /// Adds to each lesson's evidence the anchors that its project's working tree has.
+    pub fn record_anchors(&self, lessons: &mut [(Lesson, Evidence)]) {
+        let mut by_project = BTreeMap::<Vec<String>, Vec<usize>>::new();
+        for (index, (lesson, evidence)) in lessons.iter().enumerate() {
+            // A hook may be waiting for the rules, whose fixes have `needs` instead.
+            if lesson.tags.has_project() && evidence.induced_by != learn::INDUCED_BY {
+                by_project.entry(lesson.tags.projects().cloned().collect()).or_default().push(index);
+            }
+        }
+        for (tags, indexes) in by_project {
+            let Some(project) = self.projects.working_tree(&tags) else { continue };
+            let Some(tag) = project.tags().into_iter().find(|tag| tags.contains(tag)) else { continue };
+            let named: BTreeMap<usize, Vec<Anchor>> =
+                indexes.into_iter().map(|index| (index, anchors::named_in(&lessons[index].0.content))).collect();
+            for (index, present) in Checkout::new(&project.root, timing::wait(SEARCH_LIMIT)).having(named) {
+                let (lesson, evidence) = &mut lessons[index];
+                anchors::record(lesson, &tag, &present, evidence);
+            }
+        }
     }
 }

@@ -457,7 +457,7 @@ impl<'a> Pipeline<'a> {
             Some(rules) => self.report.lessons.extend(rules.commit(self.log)?),
             None => {}
         }
-        let lessons = take(&mut self.lessons);
+        let mut lessons = take(&mut self.lessons);
         let runs = take(&mut self.rows);
         let reserved = self.reserved.take();
         let sightings = self.sightings.take();
@@ -473,6 +473,10 @@ impl<'a> Pipeline<'a> {
         {
             let new = runs.iter().map(|row| row.digest).filter(|run| self.ingest.store.run_outcome(run).is_none());
             log.prepare(self.bank, new.collect())?;
+        }
+        // The checkouts on this machine are not those of a caller who has no local bank here.
+        if self.ingest.keeps_personal() {
+            self.ingest.origins.record_anchors(&mut lessons);
         }
         self.staged.clear();
         self.dedup = Deduplicator::new(self.ingest, self.bank);

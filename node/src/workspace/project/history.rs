@@ -8,6 +8,7 @@
 //! checkout-ID  the names that a checkout had when it was last seen
 //! project-ID   a project's former names on this machine, and its folders
 //! team-ID      the names that a project has in its team's bank
+//! tree-ID      the working tree in which a project was last used
 //! ```
 
 use std::{
@@ -58,10 +59,37 @@ impl ProjectHistory {
         if project.opted_out || !self.home.join("home.json").exists() {
             return None;
         }
+        self.note_working_tree(project);
         self.record(project).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot note the project's name, so a rename would not be followed");
             None
         })
+    }
+
+    /// Notes which of a project's clones and linked worktrees is in use.
+    pub fn note_working_tree(&self, project: &Project) {
+        if project.opted_out || !project.root.join(".git").exists() {
+            return;
+        }
+        for tag in project.source_tags() {
+            let file = file_of("tree", &[tag]);
+            if self.read::<PathBuf>(&file).as_ref() != Some(&project.root)
+                && let Err(error) = self.write_unsynced(&file, &project.root)
+            {
+                tracing::warn!(%error, "cannot note the working tree, so new lessons may be compared with another");
+            }
+        }
+    }
+
+    /// The working tree in which a project with one of these tags was last used, or else any checkout of it.
+    pub fn working_tree(&self, tags: &[String]) -> Option<Project> {
+        let open = |root: PathBuf| {
+            let project = Project::of(&root);
+            let is_same = project.root == root && project.tags().iter().any(|tag| tags.contains(tag));
+            (is_same && !project.opted_out).then_some(project)
+        };
+        let latest = tags.iter().find_map(|tag| open(self.read(&file_of("tree", std::slice::from_ref(tag)))?));
+        latest.or_else(|| open(self.folder_of_all(tags)?))
     }
 
     fn record(&self, project: &Project) -> io::Result<Option<String>> {
@@ -171,6 +199,16 @@ impl ProjectHistory {
         let dir = self.home.join(DIR);
         private::create_dir(&dir)?;
         Replacement::new(&dir.join(name))?.with(&serde_json::to_vec(value)?)?.commit().map(drop)
+    }
+
+    /// For what may change at every prompt, when a hook must not wait for the disk.
+    fn write_unsynced(&self, name: &str, value: &impl Serialize) -> io::Result<()> {
+        let dir = self.home.join(DIR);
+        private::create_dir(&dir)?;
+        let mut file = tempfile::NamedTempFile::new_in(&dir)?;
+        serde_json::to_writer(&mut file, value)?;
+        file.persist(dir.join(name))?;
+        Ok(())
     }
 }
 

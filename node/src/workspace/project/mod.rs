@@ -2,6 +2,8 @@
 //!
 //! Git's files are read directly: starting `git` would double a hook's latency, and it may not be installed.
 
+pub(crate) mod anchors;
+mod checkout;
 mod files;
 mod history;
 mod opt_out;
@@ -25,10 +27,12 @@ use folklore_protocol::{
 use folklore_store::redact::{Classes, fires};
 
 pub(crate) use self::{
+    anchors::Anchor,
+    checkout::Checkout,
     history::{MAX_OTHER_NAMES, ProjectHistory},
     opt_out::touches_excluded_folder,
     paths::{Platform, native},
-    source::tracked_lines,
+    source::{read_git, tracked_lines},
     team_file::TeamFile,
 };
 

@@ -1,16 +1,17 @@
-//! Searches the committed files of a checkout, which everyone who works on the project has.
+//! Runs git to search and list the files of a checkout.
 
 use std::{
     collections::BTreeSet,
     io::{self, Read, Seek, Write},
     path::Path,
-    process::{Command, Stdio},
+    process::{Command, ExitStatus, Stdio},
     time::{Duration, Instant},
 };
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 const MAX_OUTPUT_BYTES: u64 = 4 * 1024 * 1024;
+const MAX_LISTING_BYTES: u64 = 32 * 1024 * 1024;
 
 /// The lines of the files at `HEAD` that have one of `values`. Some or all are missing if git is absent or slow.
 pub(crate) fn tracked_lines(checkout: &Path, values: &BTreeSet<&str>) -> String {
@@ -24,25 +25,75 @@ fn search(checkout: &Path, values: &BTreeSet<&str>) -> io::Result<String> {
     let mut patterns = tempfile::tempfile()?;
     values.iter().try_for_each(|value| writeln!(patterns, "{value}"))?;
     patterns.rewind()?;
-    let mut output = tempfile::tempfile()?;
+    let mut git = git(checkout);
+    git.args(["grep", "-FIh", "--no-color", "--no-line-number", "--no-column", "-f", "-", "HEAD", "--"]);
+    let output = run(git.stdin(patterns), Instant::now() + TIMEOUT, MAX_OUTPUT_BYTES)?;
+    if output.status.is_none() {
+        tracing::warn!("stopped searching the project's source, so a lesson may lose one of its words");
+    }
+    Ok(output.text)
+}
+
+/// A file that git tracks, or a new one that it does not ignore. It may have been deleted.
+pub(super) struct ListedFile {
+    pub path: String,
+    /// Whether a sparse checkout may leave it out.
+    pub is_sparse: bool,
+}
+
+/// Lists all files of a working tree, or fails.
+pub(super) fn list_files(checkout: &Path, deadline: Instant) -> io::Result<Vec<ListedFile>> {
+    let mut git = git(checkout);
+    git.args(["ls-files", "-zt", "--cached", "--others", "--exclude-standard"]);
+    // With a damaged `.git`, git would answer for a repository further up.
+    git.env("GIT_CEILING_DIRECTORIES", checkout.parent().unwrap_or(checkout));
+    let output = run(git.stdin(Stdio::null()), deadline, MAX_LISTING_BYTES)?;
+    let status = output.status.ok_or_else(|| io::Error::other("git ls-files is too slow, or lists too many files"))?;
+    if !status.success() {
+        return Err(io::Error::other(format!("git ls-files failed with {status}")));
+    }
+    let entries = output.text.split('\0').filter_map(|entry| entry.split_once(' '));
+    Ok(entries.map(|(state, path)| ListedFile { path: path.to_owned(), is_sparse: state == "S" }).collect())
+}
+
+fn git(checkout: &Path) -> Command {
     let mut git = Command::new("git");
     git.args(["-c", "core.fsmonitor=false", "-c", "submodule.recurse=false"]);
-    git.args(["grep", "-FIh", "--no-color", "--no-line-number", "--no-column", "-f", "-", "HEAD", "--"]);
+    git.current_dir(checkout).env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
     // A partial clone must not download its files for this.
-    git.current_dir(checkout).env_remove("GIT_DIR").env("GIT_NO_LAZY_FETCH", "1").env("GIT_ALLOW_PROTOCOL", "");
-    let mut child = git.stdin(patterns).stdout(output.try_clone()?).stderr(Stdio::null()).spawn()?;
-    let deadline = Instant::now() + TIMEOUT;
-    while child.try_wait()?.is_none() {
-        if Instant::now() > deadline || output.metadata()?.len() > MAX_OUTPUT_BYTES {
-            tracing::warn!("stopped searching the project's source, so a lesson may lose one of its words");
+    git.env("GIT_NO_LAZY_FETCH", "1").env("GIT_ALLOW_PROTOCOL", "");
+    git
+}
+
+struct Output {
+    text: String,
+    /// `None` if a limit cut the text short.
+    status: Option<ExitStatus>,
+}
+
+fn run(git: &mut Command, deadline: Instant, max_bytes: u64) -> io::Result<Output> {
+    let mut output = tempfile::tempfile()?;
+    let mut child = git.stdout(output.try_clone()?).stderr(Stdio::null()).spawn()?;
+    let status = loop {
+        let status = child.try_wait()?;
+        if Instant::now() > deadline || output.metadata()?.len() > max_bytes {
             child.kill()?;
             child.wait()?;
-            break;
+            break None;
+        }
+        if status.is_some() {
+            break status;
         }
         std::thread::sleep(POLL_INTERVAL);
-    }
+    };
     let mut bytes = Vec::new();
     output.rewind()?;
-    output.take(MAX_OUTPUT_BYTES).read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    output.take(max_bytes).read_to_end(&mut bytes)?;
+    Ok(Output { text: String::from_utf8_lossy(&bytes).into_owned(), status })
+}
+
+/// The output of a git command that only reads. `None` if it fails or exceeds a limit. A search may find nothing.
+pub(crate) fn read_git(checkout: &Path, args: &[&str]) -> Option<String> {
+    let output = run(git(checkout).args(args).stdin(Stdio::null()), Instant::now() + TIMEOUT, MAX_OUTPUT_BYTES).ok()?;
+    matches!(output.status?.code(), Some(0 | 1)).then_some(output.text)
 }
