@@ -125,6 +125,7 @@ class AsyncMemory:
     answer = _threaded(Memory.answer)
     show = _threaded(Memory.show)
     rate = _threaded(Memory.rate)
+    feedback = _threaded(Memory.feedback)
     withdraw = _threaded(Memory.withdraw)
     endorse = _threaded(Memory.endorse)
     dispute = _threaded(Memory.dispute)

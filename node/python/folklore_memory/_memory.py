@@ -24,6 +24,7 @@ from ._types import (
     Json,
     Kind,
     Lesson,
+    Reported,
     Rival,
     Standing,
     Superseded,
@@ -253,6 +254,15 @@ class Memory:
     def rate(self, lesson: str, verdict: Verdict) -> Standing:
         """Record that a lesson helped or hurt."""
         return decode(Standing, self.request("rate", {"id": lesson, "verdict": verdict})["standing"])
+
+    def feedback(
+        self, *, helped: Sequence[str] = (), irrelevant: Sequence[str] = (), wrong: Sequence[str] = ()
+    ) -> Reported:
+        """Report which of one conversation's lessons mattered, by their ids. That changes rank, but not trust."""
+        lists = {"helped": helped, "irrelevant": irrelevant, "wrong": wrong}
+        body = {verdict: [ids] if isinstance(ids, str) else list(ids) for verdict, ids in lists.items()}
+        reply = self.request("feedback", body)
+        return Reported(skipped=reply["skipped"], to_correct=reply["to_correct"])
 
     def withdraw(self, lesson: str, reason: str | None = None) -> Standing:
         """Retract a lesson."""

@@ -103,6 +103,16 @@ class Standing:
 
 
 @dataclass(frozen=True)
+class Reported:
+    """The result of `feedback`."""
+
+    skipped: list[str]
+    """The lessons that were not counted, because their bank is public or read-only."""
+    to_correct: list[str]
+    """The wrong lessons that agents still get. Correct each with `teach(..., supersedes=id)`."""
+
+
+@dataclass(frozen=True)
 class Rival:
     """Another correction of the lesson that a hit corrects. Its text and its author's name are untrusted."""
 

@@ -45,6 +45,14 @@ def test_a_bank_token_from_the_environment_is_enough(daemon: Daemon, monkeypatch
     assert [(hit.lesson.id, hit.bank_name) for hit, _ in Memory().retrieve(ERROR)] == [(lesson, "team")]
 
 
+def test_feedback_counts_each_list_and_asks_for_corrections(memory: Memory) -> None:
+    cards = memory.teach("Refunds", "Refund each card.")
+    fonts = memory.teach("Labels", "Install the barcode font.")
+    reported = memory.feedback(helped=[cards], wrong=fonts)
+    assert (reported.to_correct, reported.skipped) == ([fonts], [])
+    assert memory.request("show", {"id": cards})["reports"] == {"helped": 1, "irrelevant": 0, "wrong": 0}
+
+
 def test_a_failed_step_gets_its_fix_once_and_can_rate_it(memory: Memory) -> None:
     lesson = learn_fix(memory)
     with memory.run("Prepare a release") as run:

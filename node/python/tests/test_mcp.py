@@ -79,6 +79,7 @@ async def teach_correct_and_rate(client: Client, daemon: Daemon) -> None:
     assert isinstance(resource, TextResourceContents)
     assert resource.text == block
     await call(client, "feedback", id=new, verdict="helped")
+    assert f"supersedes {new}" in await call(client, "feedback", helped=[], wrong=new)
     assert "helped" in [claim["claim"] for claim in daemon.cli("show", new)["claims"]]
 
 
@@ -148,6 +149,7 @@ async def test_errors_are_short_and_name_the_remedy(daemon: Daemon) -> None:
         ("teach", {**LESSON, "content": "word " * 2000}, "8192"),
         ("teach", {**LESSON, "kind": "é" * 100_000}, "Correct the arguments"),
         ("feedback", {"id": "bafkr4iaaaaaaaaa", "verdict": "good"}, "`helped` or `hurt`"),
+        ("feedback", {"id": "bafkr4iaaaaaaaaa"}, "one id and its verdict"),
         ("feedback", {"id": "bafkr4iaaaaaaaaa", "verdict": "hurt"}, "from a recall result"),
         ("record_step", {"run": "gone@1", "n": 1, "action": "ls"}, "begin_run"),
         ("record_step", {"run": "r@1", "n": 5, "action": "ls"}, "the next number is 1"),

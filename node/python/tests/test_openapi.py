@@ -97,6 +97,7 @@ def test_successful_responses_match_their_schemas(daemon: Daemon, peer: Daemon) 
     assert call("recall", task=task, explain=True, min_score=0, scope="network")["hits"]
     call("context", query=task)
     call("rate", id=lesson, verdict="helped")
+    call("feedback", wrong=[lesson])
     call("dispute", id=lesson)
     call("endorse", id=lesson)
     assert call("show", id=lesson, why=True)["why"]["votes"]

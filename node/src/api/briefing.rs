@@ -61,7 +61,7 @@ pub(crate) struct Briefing {
     pub bank: Option<String>,
     /// Whether `bank` is a guess, because the project has neither a team nor a conversation on this node.
     pub bank_assumed: bool,
-    /// The lessons in the block, in its order, and then the pinned and held ones that are left out.
+    /// The lessons in the block, in its order, and then the pinned lessons, held lessons and rules that are left out.
     pub lessons: Vec<BriefedLesson>,
 }
 

@@ -129,6 +129,9 @@ pub(crate) struct DetailedShow {
     /// The lesson's authors and those of the claims on this page.
     #[serde(default)]
     pub members: Vec<super::Author>,
+    /// What the members' conversations have reported about it, as far as that is published.
+    #[serde(default, skip_serializing_if = "super::ReportCounts::is_empty")]
+    pub reports: super::ReportCounts,
     /// The danger for which the lesson waits for `approve`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held: Option<String>,

@@ -197,6 +197,9 @@ pub struct SupersedeResponse {
     /// The passages of the stored lesson in which a placeholder stands for something that was removed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) redacted_passages: Vec<String>,
+    /// After a rule, the ids of the bank's rules that the briefing has no room for. The new one may be among them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) rules_left_out: Vec<String>,
 }
 
 /// A known lesson that resembles a new one.
@@ -229,6 +232,7 @@ impl SupersedeResponse {
             ignored_phrases: Vec::new(),
             unstored_phrases: Vec::new(),
             redacted_passages: Vec::new(),
+            rules_left_out: Vec::new(),
         }
     }
 

@@ -46,6 +46,9 @@ pub(crate) struct ConversationReport {
     /// Such lessons that are for another system or team.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub out_of_scope: Vec<OutOfScopeLesson>,
+    /// Rules that it was not given, and that its project's briefing has no room for.
+    #[serde(default)]
+    pub rules_left_out: Vec<LessonName>,
     pub requests: Vec<RequestReport>,
     pub errors: Vec<ErrorReport>,
 }
@@ -131,7 +134,7 @@ pub(crate) enum SetAsideReason {
     Held,
     /// No source that the conversation trusts teaches or backs it. The detail is its bank's name.
     Untrusted,
-    /// The detail is a phrase of it that occurred, but has stopped firing because the lesson went unused.
+    /// Only from a daemon of an earlier release, which stopped the phrases of unused lessons. The detail is the phrase.
     PhraseStopped,
     /// Its authors or a curator withdrew it. A temporary note is withdrawn when its command passes.
     Withdrawn,

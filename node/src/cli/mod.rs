@@ -208,7 +208,7 @@ enum Command {
     Show(show::ShowArgs),
     /// List lessons, newest first
     List(list::ListArgs),
-    /// Record that a lesson helped or hurt
+    /// Rate a lesson, or report which lessons mattered
     Rate(rate::RateArgs),
     /// Put a lesson first in a project's briefing, or show the briefing
     Pin(pin::PinArgs),

@@ -51,7 +51,9 @@ fn text(Briefing { project, text, lessons, .. }: &Briefing) -> String {
     let notes = lessons.iter().filter_map(|lesson| match (&lesson.left_out, lesson.pinned) {
         // The full id still unpins a lesson that was erased.
         (Some(reason), true) => Some(format!("pinned, but left out: {}: {reason}\n  {}", lesson.id, reach(lesson))),
-        (Some(reason), false) => Some(format!("left out [{}]: {reason}", short_id(&lesson.id))),
+        // An agent may read this, and the title of a held lesson states its advice.
+        (Some(reason), false) if lesson.held => Some(format!("left out [{}]: {reason}", short_id(&lesson.id))),
+        (Some(reason), false) => Some(format!("left out [{}]: {reason}\n  {}", short_id(&lesson.id), lesson.title)),
         (None, pinned) => {
             pinned.then(|| format!("pinned [{}]: {}\n  {}", short_id(&lesson.id), lesson.title, reach(lesson)))
         }

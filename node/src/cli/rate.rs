@@ -1,6 +1,6 @@
-//! `folklore rate` and `folklore withdraw`: change the standing of a lesson.
+//! `folklore rate` and `folklore withdraw`: say what came of lessons, or retract one.
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use folklore_protocol::claim::Verdict;
 
 use super::{
@@ -8,15 +8,28 @@ use super::{
     input::one_of,
     words::{in_bank, removed, standing, with_lines},
 };
-use crate::api::{Answer, ForBank, InBank, RateRequest, StandingResponse, WithdrawRequest};
+use crate::api::{
+    Answer, FeedbackRequest, FeedbackResponse, ForBank, InBank, RateRequest, StandingResponse, WithdrawRequest,
+};
 
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("report").multiple(true).conflicts_with_all(["id", "run"])))]
 pub(super) struct RateArgs {
     /// Lesson id or prefix
-    id: String,
-    /// The lesson's effect
-    #[arg(value_parser = one_of([("helped", Verdict::Helped), ("hurt", Verdict::Hurt)]))]
-    verdict: Verdict,
+    #[arg(required_unless_present = "report")]
+    id: Option<String>,
+    /// The lesson's effect, which counts for or against trusting it
+    #[arg(required_unless_present = "report", value_parser = one_of([("helped", Verdict::Helped), ("hurt", Verdict::Hurt)]))]
+    verdict: Option<Verdict>,
+    /// Report the lessons that helped in a conversation; reports change rank, not trust
+    #[arg(long, value_name = "ID,ID", group = "report", num_args = 1..)]
+    helped: Vec<String>,
+    /// Report the lessons that were beside the point
+    #[arg(long, value_name = "ID,ID", group = "report", num_args = 1..)]
+    irrelevant: Vec<String>,
+    /// Report the lessons that are wrong or outdated
+    #[arg(long, value_name = "ID,ID", group = "report", num_args = 1..)]
+    wrong: Vec<String>,
     /// Digest of the run that used the lesson
     #[arg(long, value_name = "RUN")]
     run: Option<String>,
@@ -43,8 +56,12 @@ pub(super) async fn withdraw(args: WithdrawArgs, context: &mut Context) -> Answe
 }
 
 pub(super) async fn run(args: RateArgs, context: &mut Context) -> Answer<u8> {
-    let request = RateRequest { id: args.id, verdict: args.verdict, run: args.run };
-    context.post("rate", &ForBank { request, bank: args.bank }, text).await
+    let RateArgs { id, verdict, helped, irrelevant, wrong, run, bank } = args;
+    if let (Some(id), Some(verdict)) = (id, verdict) {
+        return context.post("rate", &ForBank { request: RateRequest { id, verdict, run }, bank }, text).await;
+    }
+    let request = FeedbackRequest { helped, irrelevant, wrong, bank };
+    context.post("feedback", &request, |response: &FeedbackResponse| response.text("--supersedes")).await
 }
 
 /// Formats a lesson's updated reputation.

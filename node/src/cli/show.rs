@@ -98,14 +98,19 @@ fn member(node: &str, members: &[Author]) -> String {
     known.map_or_else(|| node.to_owned(), author)
 }
 
-fn text(DetailedShow { shown: response, members, held, replaced_by, .. }: &DetailedShow, warning: &str) -> String {
+fn text(
+    DetailedShow { shown: response, members, reports, held, replaced_by, .. }: &DetailedShow,
+    warning: &str,
+) -> String {
     let authors: Vec<_> = response.authors.iter().map(|node| member(node, members)).collect();
     let lesson = &response.lesson.fields;
+    let reports = if reports.is_empty() { String::new() } else { reports.to_string() };
     let about = fields(&[
         ("id", &response.lesson.id),
         ("bank", &response.bank),
         ("taught by", &authors.join(", ")),
         ("state", &state(&response.standing, held.as_deref())),
+        ("reports", &reports),
         ("replaced by", replaced_by.as_deref().unwrap_or_default()),
         ("warning", warning),
         ("task", &lesson.task),

@@ -200,8 +200,9 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
     };
     let shown = |response: &SupersedeResponse| {
         let is_given = response.held.is_none() && response.taught.state == Some(LessonState::Trusted);
+        let fits = !response.rules_left_out.contains(&response.taught.id);
         // The line about a scope says who gets the rule.
-        let has_note = is_given && response.scope.is_none();
+        let has_note = is_given && fits && response.scope.is_none();
         with_lines(outcome(response, |id| short_id(id).to_owned()), has_note.then(|| format!("  {note}")))
     };
     context.post("teach", &lesson, shown).await

@@ -104,6 +104,11 @@ fn conversation(report: &ConversationReport) -> Vec<String> {
     if !rows.is_empty() {
         parts.push(section("Set aside", rows.join("\n")));
     }
+    if !report.rules_left_out.is_empty() {
+        let mut lines: Vec<_> = report.rules_left_out.iter().map(name).collect();
+        lines.push("Shorten or merge rules, limit some with --path, or run 'folklore pin ID'.".to_owned());
+        parts.push(section("Rules that do not fit the briefing", lines.join("\n")));
+    }
     parts.extend([section("Asked", asked), section("Errors", errors(report))]);
     parts
 }

@@ -134,9 +134,6 @@ pub(super) struct Offer {
     /// The trigger phrase that brought it up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub phrase: Option<String>,
-    /// A later step has used it.
-    #[serde(default)]
-    pub used: bool,
 }
 
 impl Offer {

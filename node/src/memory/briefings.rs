@@ -190,14 +190,22 @@ impl Briefings {
         let mut selection = selector.for_task(task, self.episodes.history());
         let text = selection.render(BUDGET).unwrap_or_default();
         let mut ids: Vec<_> = selection.injected.iter().map(|it| it.lesson.id()).collect();
-        for id in pins.iter().map(|pin| pin.lesson).chain(selection.held_ids()) {
+        let rules = self.episodes.selector(audience.clone()).rules_left_out(self.episodes.history());
+        let without_room: Vec<_> = rules.iter().map(|rule| rule.lesson.id()).collect();
+        for id in pins.iter().map(|pin| pin.lesson).chain(selection.held_ids()).chain(without_room.iter().copied()) {
             if !ids.contains(&id) {
                 ids.push(id);
             }
         }
         let describe = |(position, id): (usize, &LessonId)| {
             let lesson = self.banks.catalogue.lesson(id)?;
-            let is_injected = position < selection.injected.len();
+            let left_out = if position < selection.injected.len() {
+                None
+            } else if without_room.contains(id) {
+                Some("the briefing has no room for this rule".to_owned())
+            } else {
+                Some(self.obstacle(id)?)
+            };
             let pin = pins.iter().find(|pin| pin.lesson == *id);
             Ok(api::BriefedLesson {
                 id: id.to_string(),
@@ -205,7 +213,7 @@ impl Briefings {
                 pinned: pin.is_some(),
                 pinned_for: pin.and_then(|pin| pin.shared.as_ref()).map(|(bank, _)| bank.into()),
                 held: lesson.is_some_and(|it| self.approvals.holds(&it).is_some()),
-                left_out: if is_injected { None } else { Some(self.obstacle(id)?) },
+                left_out,
             })
         };
         Ok(api::Briefing {

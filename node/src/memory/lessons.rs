@@ -2,9 +2,11 @@
 
 mod copies;
 mod erasure;
+mod feedback;
 mod listing;
 mod readers;
 mod removal;
+mod room;
 mod scope;
 mod teach;
 
@@ -245,7 +247,8 @@ impl Lessons {
             _ => None,
         };
         let anchors = self.anchors_by_project(&id, &bank)?;
-        Ok(api::DetailedShow { members: members.collect(), held, replaced_by, shown, why, anchors })
+        let reports = self.ingest.library().reports(&bank.id)?.total(id, &roster);
+        Ok(api::DetailedShow { members: members.collect(), reports, held, replaced_by, shown, why, anchors })
     }
 
     fn anchors_by_project(&self, id: &LessonId, bank: &BankInfo) -> Answer<BTreeMap<String, Vec<String>>> {

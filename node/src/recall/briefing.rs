@@ -7,12 +7,20 @@ use std::{
 
 use folklore_fixes::{
     lesson_text::leading_code,
-    tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, RECOVERY, Tags},
+    tags::{ALL_PROJECTS, RECOVERY, Tags},
 };
-use folklore_protocol::{Lesson, LessonKind};
+use folklore_protocol::Lesson;
 
-use super::{Candidate, Place, Selector, compact, folding::Wordings, support, tag_cache::CANDIDATES};
-use crate::stats::errors::ErrorHistory;
+use super::{
+    Candidate, Place, Selector, compact,
+    folding::Wordings,
+    ranked::Ranked,
+    ranking::Section,
+    relevance::{is_mostly_irrelevant, score},
+    support,
+    tag_cache::CANDIDATES,
+};
+use crate::{api::ReportCounts, scope::PATHS_TAG, stats::errors::ErrorHistory};
 
 /// The size of a briefing's lessons in characters. With its frame, that is about 400 tokens.
 const BRIEFING_CHARS: usize = 1_450;
@@ -20,21 +28,18 @@ const BRIEFING_CHARS: usize = 1_450;
 const PITFALL_CHARS: usize = BRIEFING_CHARS / 2;
 /// The room for rules of all projects, on top of a project's briefing.
 const GENERAL_RULE_CHARS: usize = 1_000;
-/// A lesson's rank is halved after this many briefings in a row that did not use it.
-const HALVING_BRIEFINGS: u64 = 8;
-/// A fact that only its author reported leaves the briefing after this many unused briefings. Its phrases and search
-/// still find it.
-const PROBATION_BRIEFINGS: u32 = 12;
+/// The rules that are examined for a list of those that do not fit.
+const MAX_LISTED_RULES: usize = 100;
 
 impl Selector<'_> {
-    /// Selects the project's pins, its rules, the lessons for the task, and what was confirmed most often. The lessons
+    /// Selects the project's pins, its rules, the lessons for the task, and what has mattered most often. The lessons
     /// for the task are those that have a phrase in it, or else its best `matches`.
     ///
     /// Matches that do not belong to the project, and the rules of all projects, come on top of the briefing's size.
     pub(super) fn brief(&mut self, task: &str, mut matches: Vec<Candidate>, history: &ErrorHistory) {
         matches.retain(|it| self.has_tool_of(&it.lesson));
-        let (mut rules, pitfalls): (Vec<_>, Vec<_>) =
-            self.of_project(history).into_iter().partition(|it| it.lesson.tags.has(CORRECTION));
+        let mut rules = self.in_order(&self.of_project(Section::Rules, CANDIDATES), |it| support(&it.standing));
+        let pitfalls = self.facts(history);
         let reserved = pitfalls.iter().map(|it| compact::size(it.lesson.fields())).sum::<usize>().min(PITFALL_CHARS);
         let mut used = self.take_pinned();
         used += self.fill(&mut rules, (BRIEFING_CHARS - reserved).saturating_sub(used));
@@ -44,20 +49,32 @@ impl Selector<'_> {
         }
         let known = self.selection.injected[before..].iter().filter(|it| self.is_of_project(&it.lesson));
         used += known.map(|it| compact::size(it.lesson.fields())).sum::<usize>();
-        let notes =
-            self.projects.iter().flat_map(|it| self.tagged(&[it, crate::workspace::notes::STANDING], &[])).collect();
+        let notes = self.of_project(Section::Notes, CANDIDATES).into_iter().map(|it| it.candidate).collect();
         for mut candidates in [pitfalls, rules, notes] {
             used += self.fill(&mut candidates, BRIEFING_CHARS.saturating_sub(used));
         }
         self.take_general_rules();
     }
 
-    /// Adds the rules that hold in every project. A public bank cannot set any.
+    /// The rules that a briefing has no room for, even without a task.
+    pub fn rules_left_out(mut self, history: &ErrorHistory) -> Vec<Candidate> {
+        self.brief("", Vec::new(), history);
+        let rules = self.of_project(Section::Rules, MAX_LISTED_RULES).into_iter().map(|it| it.candidate);
+        let is_left_out = |Candidate { lesson, .. }: &Candidate| {
+            self.is_new(lesson) && !self.selection.covers(lesson) && !self.is_held(lesson)
+        };
+        rules.chain(self.general_rules(MAX_LISTED_RULES)).filter(is_left_out).collect()
+    }
+
+    /// The best rules that hold in every project. A public bank cannot set any.
+    fn general_rules(&self, count: usize) -> Vec<Candidate> {
+        let is_wanted = |rule: &Candidate| !self.public.contains(&rule.bank) && self.is_valid(&rule.lesson);
+        self.top_ranked(ALL_PROJECTS, Section::Rules, count, is_wanted).into_iter().map(|it| it.candidate).collect()
+    }
+
     fn take_general_rules(&mut self) {
-        let mut rules = self.tagged(&[ALL_PROJECTS, CORRECTION], &[]);
-        rules.retain(|rule| !self.public.contains(&rule.bank));
         let mut room = GENERAL_RULE_CHARS;
-        for rule in rules {
+        for rule in self.general_rules(CANDIDATES) {
             let size = compact::size(rule.lesson.fields());
             if size <= room {
                 room -= size * self.take(vec![rule], 1);
@@ -90,27 +107,42 @@ impl Selector<'_> {
         used
     }
 
-    /// The project's rules, facts and pitfalls, in the order of their rank.
-    fn of_project(&self, history: &ErrorHistory) -> Vec<Candidate> {
-        let mut known = Vec::new();
+    /// The project's best candidates for a section: `count` for each of its names and banks.
+    fn of_project(&self, section: Section, count: usize) -> Vec<Ranked> {
+        let ranked = self.projects.iter().flat_map(|tag| self.top_ranked(tag, section, count, |it| self.may_brief(it)));
+        let mut ids = BTreeSet::new();
+        ranked.filter(|it| ids.insert(it.candidate.lesson.id())).collect()
+    }
+
+    fn may_brief(&self, Candidate { lesson, .. }: &Candidate) -> bool {
+        !repeats_client_tool(lesson) && self.has_tool_of(lesson) && self.is_valid(lesson)
+    }
+
+    /// The project's best facts and pitfalls, and the lessons for the errors that this node meets most often.
+    fn facts(&self, history: &ErrorHistory) -> Vec<Candidate> {
+        let mut for_errors = Vec::new();
         let mut sightings = BTreeMap::new();
         let mut conversations = BTreeMap::new();
         for project in &self.projects {
             let errors = history.ranking(project);
             let seen = [history.bound_in(project), self.library.sightings.most_seen(project)].concat();
-            known.extend(errors.iter().flat_map(|(tag, _)| self.tagged(&[tag, project], &[])).take(2 * CANDIDATES));
-            known.extend(self.tagged(&[project, CORRECTION], &[]));
-            known.extend(self.tagged(&[project, FACT], &[]));
-            known.extend(self.tagged(&[project], &[LessonKind::Pitfall]));
-            known.extend(seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES));
+            for_errors
+                .extend(errors.iter().flat_map(|(tag, _)| self.tagged(&[tag, project], &[])).take(2 * CANDIDATES));
+            for_errors.extend(seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES));
             sightings.extend(seen);
             for (tag, count) in errors {
                 *conversations.entry(tag).or_default() += count;
             }
         }
-        let mut ids = BTreeSet::new();
-        known.retain(|it| ids.insert(it.lesson.id()) && !it.lesson.tags.has(DECISION));
-        known.retain(|it| !repeats_client_tool(&it.lesson) && self.has_tool_of(&it.lesson));
+        let mut known = self.of_project(Section::Facts, CANDIDATES);
+        let mut ids: BTreeSet<_> = known.iter().map(|it| it.candidate.lesson.id()).collect();
+        for_errors.retain(|it| ids.insert(it.lesson.id()) && !it.lesson.tags.is_users_word() && self.may_brief(it));
+        for candidate in for_errors {
+            let reports = self.reports(&candidate);
+            if !is_mostly_irrelevant(reports) && !candidate.lesson.tags.has(PATHS_TAG) {
+                known.push(Ranked { candidate, reports });
+            }
+        }
         // Authors report how many conversations met the error at their sites, and this node counts its own.
         let cost = |Candidate { lesson, standing, .. }: &Candidate| {
             let here = lesson.tags.errors().filter_map(|tag| conversations.get(tag)).chain(sightings.get(&lesson.id()));
@@ -118,36 +150,27 @@ impl Selector<'_> {
                 u64::from(here.copied().max().unwrap_or(0u32)) + u64::from(standing.taught_by.saturating_sub(1));
             support(standing).max(counted + u64::from(standing.helped))
         };
-        // Each further wording of a fact is another report of it.
-        let mut groups = self.wordings(&Vec::from_iter(&known));
+        self.in_order(&known, cost)
+    }
+
+    /// Merges candidates into one order. `evidence` says how often one was taught, confirmed or needed for its error.
+    fn in_order(&self, known: &[Ranked], evidence: impl Fn(&Candidate) -> u64) -> Vec<Candidate> {
+        let mut groups = self.wordings(&Vec::from_iter(known.iter().map(|it| &it.candidate)));
         groups.sort_by_key(Wordings::latest);
         let mut ranked = Vec::new();
         for group in groups {
-            let reports = group.all().iter().map(|at| cost(&known[*at])).sum();
-            let further = group.further().iter().map(|at| (false, &known[*at]));
-            for (is_latest, candidate) in [(true, &known[group.latest()])].into_iter().chain(further) {
-                if let Some(rank) = self.rank(candidate, reports) {
-                    ranked.push((is_latest, rank, candidate));
-                }
-            }
+            // What speaks for one wording of a fact speaks for all of them.
+            let wordings = || group.all().iter().map(|at| &known[*at]);
+            let reports = wordings().map(|it| it.reports).fold(ReportCounts::default(), ReportCounts::plus);
+            let rank = score(wordings().map(|it| evidence(&it.candidate)).sum(), reports);
+            ranked.push((true, rank, group.latest()));
+            ranked.extend(group.further().iter().map(|at| (false, rank, *at)));
         }
-        ranked.sort_by_cached_key(|(is_latest, rank, it)| {
-            Reverse((!self.counts(it).is_blocked, *is_latest, *rank, it.lesson.tags.is_by_model()))
+        ranked.sort_by_cached_key(|(is_latest, rank, at)| {
+            let candidate = &known[*at].candidate;
+            Reverse((!self.counts(candidate).is_blocked, *is_latest, *rank, candidate.lesson.tags.is_by_model()))
         });
-        ranked.into_iter().map(|(.., candidate)| candidate.clone()).collect()
-    }
-
-    /// The `reports` of a lesson and its uses here, discounted by the briefings that did not use it. `None` if it has
-    /// sunk out of the briefing.
-    fn rank(&self, candidate: &Candidate, reports: u64) -> Option<u64> {
-        let counts = self.counts(candidate);
-        let evidence = reports.max(u64::from(counts.confirmations) + 1) + u64::from(counts.uses);
-        // Following a user's rule seldom leaves a trace.
-        let unused = if candidate.lesson.tags.has(CORRECTION) { 0 } else { counts.unused_briefings };
-        if evidence == 1 && unused >= PROBATION_BRIEFINGS && candidate.lesson.tags.has(FACT) {
-            return None;
-        }
-        Some(evidence.saturating_mul(1_000 * HALVING_BRIEFINGS) / (HALVING_BRIEFINGS + u64::from(unused)))
+        ranked.into_iter().map(|(.., at)| known[at].candidate.clone()).collect()
     }
 
     /// False for a lesson about the failure of a tool or program that the agent cannot call.

@@ -37,6 +37,12 @@ pub(crate) fn teach_guidance(response: &SupersedeResponse, options: &OptionNames
     if !response.unstored_phrases.is_empty() {
         lines.push(format!("The known lesson keeps its own phrases, without {}.", listed(&response.unstored_phrases)));
     }
+    if !response.rules_left_out.is_empty() {
+        lines.push(format!(
+            "The briefing is full, with no room for {} of the rules. 'folklore pin' lists them.",
+            response.rules_left_out.len()
+        ));
+    }
     let is_withdrawn = response.taught.state == Some(LessonState::Withdrawn);
     if is_withdrawn && response.closest.is_empty() {
         lines.push(format!("If it does hold again, teach it with {supersedes} {}.", all_ids(response, &[])));

@@ -1,67 +1,32 @@
-//! Counts how often this node's agents used or confirmed each lesson, and how often they got it in vain.
-//!
-//! These counts let a lesson sink in the briefing and stop a trigger phrase. Any use restarts them, and so does new
-//! support from another member.
+//! What only this node knows about each lesson: the counts that it has yet to publish, and whether its fix can run here.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use folklore_protocol::{LessonId, Standing};
+use folklore_protocol::{BankId, LessonId};
 use serde::{Deserialize, Serialize};
 
 use super::Candidate;
 use crate::{
-    api::short_id,
+    api::{ReportCounts, short_id},
     config::private_files::FileError,
     stats::counts_file::{CountsFile, short_hash},
 };
 
 const MAX_LESSONS: usize = 8_192;
-/// A phrase stops after it has brought its lesson to this many conversations in a row that did not use it.
-pub(crate) const MAX_UNUSED_FIRINGS: u32 = 6;
 
 /// What this node knows about the use of one lesson.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Counts {
-    /// Conversations that used the lesson.
-    pub uses: u32,
     /// Times that a model here reported the same thing again.
     pub confirmations: u32,
-    /// Briefings that had the lesson since it was last used or confirmed.
-    pub unused_briefings: u32,
-    /// The same for each phrase, by its hash.
-    unused_firings: BTreeMap<String, u32>,
+    /// The reports since this node last published its totals, by a hash of the bank's id.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    unpublished: BTreeMap<String, ReportCounts>,
     /// When its fix was last tried here, it could not be run, and another command cured the error.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_blocked: bool,
-    /// The bank's support for the lesson when the unused deliveries were counted.
-    support: u64,
     last_ms: u64,
-}
-
-impl Counts {
-    pub fn has_stopped(&self, phrase: &str) -> bool {
-        self.unused_firings.get(&short_hash(phrase)).is_some_and(|firings| *firings >= MAX_UNUSED_FIRINGS)
-    }
-
-    fn restart(&mut self) {
-        self.unused_briefings = 0;
-        self.unused_firings.clear();
-    }
-
-    fn catch_up(&mut self, standing: &Standing) {
-        let support = support(standing);
-        if support > self.support {
-            self.restart();
-        }
-        self.support = support;
-    }
-}
-
-/// How often a bank's members have reported a lesson or found it to help.
-pub(crate) fn support(standing: &Standing) -> u64 {
-    let reported: u64 = standing.evidence.iter().map(|evidence| u64::from(evidence.attempts.max(1))).sum();
-    reported + u64::from(standing.helped)
 }
 
 /// The counts of all lessons, by short id.
@@ -74,31 +39,18 @@ impl LessonUse {
 
     pub fn of(&self, candidate: &Candidate) -> Counts {
         let key = key(&candidate.lesson.id());
-        let mut counts = self.0.read(|all| all.get(&key).cloned().unwrap_or_default());
-        counts.catch_up(&candidate.standing);
-        counts
+        self.0.read(|all| all.get(&key).cloned().unwrap_or_default())
     }
 
-    pub fn briefed(&self, candidate: &Candidate, now_ms: u64) {
-        self.update(&candidate.lesson.id(), now_ms, |counts| {
-            counts.catch_up(&candidate.standing);
-            counts.unused_briefings = counts.unused_briefings.saturating_add(1);
-        });
+    pub fn unpublished(&self, bank: &BankId, id: &LessonId) -> ReportCounts {
+        let bank = short_hash(&bank.to_string());
+        self.0.read(|all| all.get(&key(id))?.unpublished.get(&bank).copied()).unwrap_or_default()
     }
 
-    pub fn fired(&self, candidate: &Candidate, phrase: &str, now_ms: u64) {
-        self.update(&candidate.lesson.id(), now_ms, |counts| {
-            counts.catch_up(&candidate.standing);
-            let firings = counts.unused_firings.entry(short_hash(phrase)).or_default();
-            *firings = firings.saturating_add(1);
-        });
-    }
-
-    pub fn used(&self, id: &LessonId, now_ms: u64) {
-        self.update(id, now_ms, |counts| {
-            counts.uses = counts.uses.saturating_add(1);
-            counts.restart();
-        });
+    pub fn set_unpublished(&self, bank: &BankId, id: &LessonId, reports: ReportCounts, now_ms: u64) {
+        if self.unpublished(bank, id) != reports {
+            self.update(id, now_ms, |counts| counts.unpublished.insert(short_hash(&bank.to_string()), reports));
+        }
     }
 
     pub fn set_blocked(&self, id: &LessonId, is_blocked: bool, now_ms: u64) {
@@ -109,7 +61,6 @@ impl LessonUse {
     pub fn confirmed(&self, id: &LessonId, now_ms: u64) -> u32 {
         self.update(id, now_ms, |counts| {
             counts.confirmations = counts.confirmations.saturating_add(1);
-            counts.restart();
             counts.confirmations
         })
     }

@@ -27,8 +27,8 @@ pub(crate) struct Library {
     pub(super) engine: EngineHandle,
     pub sightings: Arc<LessonSightings>,
     triggers: TriggerIndex,
-    decisions: DecisionIndex,
     paths: PathIndex,
+    pub(super) decisions: DecisionIndex,
 }
 
 impl Library {

@@ -13,6 +13,7 @@
 
 mod phrases;
 mod search;
+mod source;
 
 use std::iter::once_with;
 
@@ -54,6 +55,9 @@ impl Selector<'_> {
         if !self.take_triggered(prompt, Place::Prompt) && self.projects.iter().any(has_any) {
             let mut matches = self.task_matches(prompt, false);
             matches.retain(|it| self.is_of_project(&it.lesson) && it.lesson.tags.is_fact_or_decision());
+            if Analysis::of_prompt(prompt).is_none() {
+                matches.retain(|it| it.lesson.tags.has(DECISION) || !self.is_mostly_irrelevant(it));
+            }
             self.take(matches, 1);
         }
         self.finish()
@@ -69,7 +73,9 @@ impl Selector<'_> {
 
     /// The lessons that the phrases in a tool call bring, if nothing shows that the call failed.
     pub fn for_step(mut self, action: &str, output: &str) -> Selection {
-        self.take_triggered(output, Place::Output);
+        if !source::shows_source(action) {
+            self.take_triggered(output, Place::Output);
+        }
         self.take_triggered(action, Place::Command);
         self.finish()
     }

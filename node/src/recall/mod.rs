@@ -30,6 +30,10 @@ mod path_index;
 mod personal;
 mod pins;
 mod prompt_injection;
+mod ranked;
+mod ranking;
+mod relevance;
+pub(crate) mod reports;
 pub(crate) mod review;
 mod scoping;
 mod selection;
@@ -50,10 +54,11 @@ pub(crate) use self::{
     followers::FollowerView,
     freshness::{CorrectWith, warn_of_lost_anchors, with_warnings},
     guidance::{OptionNames, teach_guidance},
-    lesson_use::{LessonUse, support},
+    lesson_use::LessonUse,
     library::Library,
     matcher::{Place, covered_error},
     pins::Pin,
+    relevance::support,
     selection::{BUDGET, Candidate, Selection, shown_anchors},
     selector::Selector,
     state::SelectionState,

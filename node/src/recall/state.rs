@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
-use super::{boilerplate::Boilerplate, lesson_use::LessonUse, tag_cache::TagCache};
+use super::{boilerplate::Boilerplate, lesson_use::LessonUse, ranking::Rankings, tag_cache::TagCache};
 use crate::config::private_files::FileError;
 
 pub(crate) struct SelectionState {
     pub tagged: TagCache,
+    pub rankings: Rankings,
     pub lesson_use: LessonUse,
     pub boilerplate: Boilerplate,
 }
@@ -16,6 +17,7 @@ impl SelectionState {
     pub fn open(dir: &Path) -> Self {
         Self {
             tagged: TagCache::default(),
+            rankings: Rankings::default(),
             lesson_use: LessonUse::open(dir.join("lesson-use.json")),
             boilerplate: Boilerplate::open(dir.join("sentences.json")),
         }

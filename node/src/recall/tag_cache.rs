@@ -1,5 +1,4 @@
-//! Keeps the lessons with given tags until the catalogue changes. Finding the best of a project's lessons takes a pass
-//! over all of them, and every briefing needs the same ones.
+//! Keeps the lessons with given tags until the catalogue changes. Conversations look up the same errors again and again.
 //!
 //! Only the catalogue's answer is kept. Trust, pins, approvals, expiry and counts are applied to it at each use.
 

@@ -20,7 +20,7 @@ from .failures import Failure, digest, identify, load
 from .scores import Answer, split_of, summary
 
 SPLITS = ("tune", "test")
-VARIANTS = ("plain", "phrases", "unused")
+VARIANTS = ("plain", "phrases")
 OTHERS = 60  # failures without a lesson, for each team and split
 ATTEMPTS = 20
 RECALL_CHARS = 8000  # of the end of an output
@@ -40,7 +40,6 @@ class Node:
     folder: Path
     variant: str
     errors: dict[str, str] = field(default_factory=dict)  # by lesson id
-    requests: dict[str, dict[str, Any]] = field(default_factory=dict)  # those that taught the lessons, by error
 
     def post(self, route: str, body: dict[str, Any]) -> Any:
         api = json.loads((self.folder / "home/daemon.json").read_text())
@@ -52,18 +51,12 @@ class Node:
         """Returns the phrases that the daemon ignored."""
         title = textwrap.shorten(lesson.text, 80, placeholder="…")
         phrases = {} if self.variant == "plain" else {"when": lesson.when}
-        self.requests[error] = {"kind": "pitfall", "title": title, "content": lesson.text} | phrases
-        taught = self.post("teach", self.requests[error])
+        request = {"kind": "pitfall", "title": title, "content": lesson.text} | phrases
+        taught = self.post("teach", request)
         if taught["merged_into"] or taught["id"] in self.errors:
             raise SystemExit(f"the lesson for {error} was taken for a copy of another")
         self.errors[taught["id"]] = error
         return list(taught.get("ignored_phrases", []))
-
-    def confirm(self, errors: frozenset[str]) -> None:
-        """Keeps the phrases of these lessons firing, although no conversation here goes on to use a lesson."""
-        for error in errors:
-            if not self.post("teach", self.requests[error]).get("confirmed"):
-                raise SystemExit(f"teaching the lesson for {error} again did not confirm it")
 
     def hook(self, failure: Failure) -> frozenset[str]:
         """The failure is a new conversation's only event, so there is no briefing, earlier lesson or rating."""
@@ -72,10 +65,7 @@ class Node:
             done = subprocess.run([*self.command, "hook", failure.client], input=event, capture_output=True, text=True)
             if not done.stderr and not done.returncode:
                 context = json.loads(done.stdout or "{}").get("hookSpecificOutput", {}).get("additionalContext", "")
-                given = frozenset(error for lesson, error in self.errors.items() if f"[{lesson[:16]}" in context)
-                if self.variant == "phrases":
-                    self.confirm(given)
-                return given
+                return frozenset(error for lesson, error in self.errors.items() if f"[{lesson[:16]}" in context)
             print(f"retrying: {done.stderr.strip()}", file=sys.stderr)
             time.sleep(2 * attempt)  # The daemon takes the queued event first.
         raise SystemExit(f"no reply to a hook in {ATTEMPTS} attempts")

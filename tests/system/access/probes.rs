@@ -139,6 +139,7 @@ impl Fixture {
             ]),
             "teach" => in_bank(&[lesson("north"), with(lesson("south"), "supersedes", taught)]),
             "withdraw" | "forget" | "hook/approve" => each(json!({}), "id", &ids),
+            "feedback" => in_bank(&ids.map(|id| json!({"wrong": [id]}))),
             "rate" => in_bank(&ids.map(|id| json!({"id": id, "verdict": "hurt"}))),
             "dispute" | "endorse" => in_bank(&ids.map(|id| json!({"id": id}))),
             "show" => in_bank(&ids.map(|id| json!({"id": id, "why": id.len() == 20}))),
@@ -235,7 +236,7 @@ fn tool_arguments(tool: &str, Bank { lesson, open_run: run, finished_run, .. }: 
     match tool {
         "recall" => vec![json!({"query": QUERY, "k": 5}), json!({"query": QUERY, "run": run})],
         "teach" => vec![new.clone(), with(new, "supersedes", lesson)],
-        "feedback" => vec![json!({"id": lesson, "verdict": "hurt"})],
+        "feedback" => vec![json!({"id": lesson, "verdict": "hurt"}), json!({"wrong": [lesson]})],
         "begin_run" => vec![json!({"task": QUERY})],
         "record_step" => vec![json!({"run": run, "n": 2, "action": "ls"})],
         "resume_run" => vec![json!({"run": run})],

@@ -19,6 +19,7 @@ mod privacy;
 mod prose;
 mod recordings;
 mod reliability;
+mod reports;
 mod retention;
 mod scope;
 mod sharing;

@@ -72,20 +72,31 @@ fn the_author_is_told_of_a_general_phrase_and_is_not_given_its_own_lesson() {
 }
 
 #[test]
-fn a_phrase_that_keeps_firing_without_use_stops_until_the_lesson_is_confirmed() {
-    let mut node = Node::started("a");
+fn an_obeyed_warning_keeps_coming_with_its_phrase() {
+    let node = Node::started("a");
+    decide(&node, "alembic revision", "Do not rename columns: the reporting team reads them directly.");
+    for _ in 0..10 {
+        in_shop(&node).tool("alembic revision -m field", 0, "Generating done").gives("rename columns");
+    }
+}
+
+#[test]
+fn a_message_in_source_brings_no_lesson_but_in_a_log_or_a_failure_it_does() {
+    let node = Node::started("a");
     decide(&node, PHRASE, LESSON);
-    let meet = |node: &Node| working(node).tool("sh post.sh", 0, PHRASE).context().contains(LESSON);
-    assert!((0..5).all(|_| meet(&node)));
-    let user = working(&node);
-    user.tool("sh post.sh", 0, PHRASE).gives(LESSON);
-    user.tool("bookctl reopen && sh post.sh", 0, "posted");
-    assert!((0..6).all(|_| meet(&node)), "a use restarts the count");
-    node.stop();
-    node.up();
-    assert!(!meet(&node));
-    decide(&node, PHRASE, LESSON);
-    assert!(meet(&node));
+    let source = "def post():\n    return write() or abort(\"ledger is sealed\")\n";
+    let read = json!({
+        "tool_name": "Read",
+        "tool_input": {"file_path": "books.py"},
+        "tool_response": {"type": "text", "file": {"content": source}},
+    });
+    for command in ["cat books.py", "grep -rn abort .", "git diff", "git show", "rg post", "head a.py", "nl a.py"] {
+        let reader = in_shop(&node);
+        assert_eq!(reader.send(&reader.event(["PostToolUse", "", ""], read.clone())).context(), "");
+        assert_eq!(reader.tool(command, 0, source).context(), "", "{command}");
+    }
+    in_shop(&node).tool("tail server.log", 0, PHRASE).gives(LESSON);
+    in_shop(&node).tool("pytest", 1, "RuntimeError: ledger is sealed").gives(LESSON);
 }
 
 #[test]

@@ -181,7 +181,7 @@ fn the_reply_says_what_was_held_or_redacted() {
 }
 
 #[test]
-fn what_is_confirmed_leads_the_briefing_and_what_nobody_uses_sinks_out_of_it() {
+fn what_is_confirmed_leads_the_briefing_and_silence_changes_nothing() {
     let (a, b) = (Node::started("a"), Node::started("b"));
     let bank = join(&a, &b);
     let author = sharing(&a, &bank);
@@ -199,7 +199,5 @@ fn what_is_confirmed_leads_the_briefing_and_what_nobody_uses_sinks_out_of_it() {
     for _ in 0..11 {
         brief();
     }
-    let later = brief();
-    assert!(later.contains("make proto") && later.contains("kilnctl") && !later.contains("barcode font"), "{later}");
-    sharing(&a, &bank).tool("sh labels.sh", 0, "the font is missing").gives("barcode font");
+    assert_eq!(brief(), first);
 }

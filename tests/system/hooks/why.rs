@@ -170,22 +170,14 @@ fn a_lesson_from_a_bank_that_the_conversation_did_not_choose_is_listed_as_untrus
 }
 
 #[test]
-fn the_phrase_that_brought_a_lesson_is_named_and_so_is_one_that_has_stopped() {
+fn the_phrase_that_brought_a_lesson_is_named() {
     let node = Node::started("a");
     let lesson = ["--json", "--decision", "--when", "kiln is cooling", "Wait an hour before unloading."];
-    let id = text(&working(&node).teach(&lesson).ok().json()["id"]);
-    let meet = || {
-        let agent = working(&node);
-        let is_given = agent.tool("ovenctl state", 0, "The kiln is cooling").context().contains("Wait an hour");
-        (agent, is_given)
-    };
-    let (first, _) = meet();
+    working(&node).teach(&lesson).ok();
+    let first = working(&node);
+    first.tool("ovenctl state", 0, "The kiln is cooling").gives("Wait an hour");
     assert_eq!(report(&node, &first)["given"][0]["phrase"], "kiln is cooling");
     assert!(why(&node, &first, &[]).ok().stdout.contains("by the phrase \"kiln is cooling\""));
-
-    let (last, _) = (0..10).map(|_| meet()).find(|(_, is_given)| !is_given).expect("the phrase stops");
-    let listed = report(&node, &last)["set_aside"][0].take();
-    assert_eq!((&listed["lesson"]["id"], &listed["reason"]), (&json!(id), &json!("phrase-stopped")), "{listed:#}");
 }
 
 #[test]

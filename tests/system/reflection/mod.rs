@@ -5,6 +5,7 @@ mod conversations;
 mod imports;
 #[cfg(unix)]
 mod install;
+mod reports;
 mod runs;
 
 use std::fs;

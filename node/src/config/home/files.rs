@@ -101,8 +101,11 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["episodes/digests"], "conversations that wait for a reflection")
         .erased_by("`runs drop`, `import --undo`")
         .expires("with their job"),
-    copied(&["episodes/lesson-use.json", "episodes/sentences.json"], "the use of lessons; hashes of common sentences")
-        .expires("the oldest entries, when full"),
+    copied(
+        &["episodes/lesson-use.json", "episodes/sentences.json"],
+        "unpublished counts of lessons; hashes of common sentences",
+    )
+    .expires("the oldest entries, when full"),
     copied(&["imports"], "what each import added").erased_by("`import --undo`").expires("after 50 more imports"),
     left_out(&["mailboxes"], "copies of the git mailboxes").erased_by("`forget --everywhere`, `bank leave`"),
     left_out(&["lesson-cache"], "lessons of query-only banks").erased_by("`forget`").expires("the oldest, when full"),

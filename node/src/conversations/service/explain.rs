@@ -98,6 +98,7 @@ impl Conversations {
             given,
             set_aside,
             out_of_scope,
+            rules_left_out: self.rules_left_out(session, only),
             errors: errors.collect(),
             requests,
         })
@@ -130,15 +131,11 @@ impl Conversations {
         let offers = session.contexts().flat_map(|(_, context)| context.offers.values());
         let mut listed: BTreeSet<LessonId> = offers.map(|offer| offer.lesson).collect();
         let selector = self.episodes.selector(audience);
-        let stopped = trigger_texts(session).into_iter().flat_map(|(text, place)| selector.stopped_in(text, place));
-        let stopped = stopped
-            .filter(|(candidate, _)| only.is_none_or(|bank| bank == candidate.bank))
-            .map(|(candidate, phrase)| (candidate.lesson.id(), SetAsideReason::PhraseStopped, phrase));
         let folded = trigger_texts(session).into_iter().flat_map(|(text, place)| selector.folded_in(text, place));
         let folded = folded
             .filter(|(candidate, _)| only.is_none_or(|bank| bank == candidate.bank))
             .map(|(candidate, latest)| (candidate.lesson.id(), SetAsideReason::Folded, latest.to_string()));
-        let found = stopped.chain(folded).chain(selector.set_aside(&tags, only)).filter(|(id, ..)| listed.insert(*id));
+        let found = folded.chain(selector.set_aside(&tags, only)).filter(|(id, ..)| listed.insert(*id));
         let row = |(id, reason, detail): (_, _, String)| SetAsideLesson {
             lesson: self.name(&id),
             reason: if reason == SetAsideReason::Folded { SetAsideReason::Replaced } else { reason },
@@ -146,6 +143,15 @@ impl Conversations {
             folded: reason == SetAsideReason::Folded,
         };
         found.take(MAX_SET_ASIDE).map(row).collect()
+    }
+
+    /// The rules that the project's briefing has no room for now, and that the conversation did not get otherwise.
+    fn rules_left_out(&self, session: &Session, only: Option<BankId>) -> Vec<LessonName> {
+        let audience = Audience { loaded: &session.loaded, ..self.audience(session) };
+        let given: BTreeSet<LessonId> = session.context(None).offers.values().map(|offer| offer.lesson).collect();
+        let mut rules = self.episodes.selector(audience).rules_left_out(self.episodes.history());
+        rules.retain(|rule| only.is_none_or(|bank| bank == rule.bank) && !given.contains(&rule.lesson.id()));
+        rules.iter().map(|rule| self.name(&rule.lesson.id())).collect()
     }
 
     /// `None` if the agent was not asked about the episode.

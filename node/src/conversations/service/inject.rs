@@ -48,7 +48,6 @@ impl Conversations {
         if let Some(call) = call
             && !session.is_control()
         {
-            draft.entries.extend(self.note_uses(context, call.action));
             let selection = self.answer_call(&mut draft, audience.clone(), call);
             audience.seen.extend(selection.injected.iter().map(|it| (identity(&it.lesson), Seen::Injected)));
         }
@@ -80,6 +79,11 @@ impl Conversations {
             draft.say(&format!("{INVITATION_START} {text}"));
             draft.entries.push(Entry::Invited { event: event.id.clone() });
         }
+        if self.settings.ask
+            && let Some(text) = invitation::report_request(session, event, &draft.entries, self.ingest.library())
+        {
+            draft.say(&format!("{INVITATION_START} {text}"));
+        }
         (draft.reply, draft.entries)
     }
 
@@ -95,8 +99,7 @@ impl Conversations {
             return;
         }
         let selection = self.episodes.selector(audience).for_task(task, self.episodes.history());
-        let selection = self.give(draft, selection, None);
-        self.count_deliveries(session, event, &selection, true);
+        self.give(draft, selection, None);
     }
 
     /// Gives the team's lessons that belong in the briefing but arrived after it. That happens when the daemon has just
@@ -162,9 +165,7 @@ impl Conversations {
         if !session.context(subagent).compacted {
             selection.injected.retain(|it| !uses::is_own(session, subagent, &it.lesson));
         }
-        let selection = self.give(draft, selection, failure);
-        self.count_deliveries(session, event, &selection, false);
-        selection
+        self.give(draft, selection, failure)
     }
 
     /// Adds a selection to the reply. `failure` is the call that it answers.
@@ -246,7 +247,6 @@ impl Draft<'_> {
             compacted: false,
             withheld: false,
             phrase: None,
-            used: false,
         }
     }
 

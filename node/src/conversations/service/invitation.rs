@@ -1,22 +1,44 @@
-//! Invites the agent to record what it finds out. Code cannot tell what is worth keeping, so the agent decides.
+//! Invites the agent to record what it finds out, and to say which lessons mattered. Code can tell neither.
 
-use crate::conversations::{
-    event::{Event, Kind},
-    session::Session,
+use crate::{
+    conversations::{
+        event::{Event, Kind},
+        session::{Entry, Offer, Session},
+    },
+    recall::Library,
 };
 
 /// The steps after the invitation at which the first reminder comes. Each later one waits twice as long.
 const REMINDER_STEPS: u32 = 30;
 
 /// At most 120 tokens. It has no angle brackets, because some clients escape them.
-const INVITATION: &str = "Before your final answer, record what a teammate's agent would otherwise have to find out again \
-    here: a set-up step, something already broken, a dead end, or a decision of the user that the code does not show. \
-    Use the folklore teach tool, or `folklore teach --when PHRASE [--decision] NOTE`: one fact, at most 50 words. PHRASE \
-    (repeatable) will appear word for word in the error, command or request that needs it. Often there is nothing to \
-    record.";
+const INVITATION: &str = "Before your final answer, record what a teammate's agent would have to rediscover: a set-up \
+    step, something broken, a dead end, a user's decision. Use the folklore teach tool, or `folklore teach --when \
+    PHRASE [--decision] NOTE`: one fact, up to 50 words. PHRASE will appear verbatim in the error, command or request \
+    that needs it. Add --path GLOB or --os NAME if it holds only there, --team if in all the team's repositories. \
+    Often there is nothing to record.";
 
 const REMINDER: &str = "If you have found a set-up step, something already broken or a dead end, or the user decided \
     something, record it with the folklore teach tool or `folklore teach --when PHRASE NOTE`.";
+
+const REPORT_REQUEST: &str = "Before your final answer, report which of these notes mattered, in one call: the folklore \
+    feedback tool, or `folklore rate --helped ID,ID --irrelevant ID --wrong ID`.";
+
+/// The request for a report, if the `entries` of the reply to `event` bring the main agent's context its first lesson
+/// that can be reported on.
+pub(super) fn report_request(
+    session: &Session,
+    event: &Event,
+    entries: &[Entry],
+    library: &Library,
+) -> Option<&'static str> {
+    if session.origin.unattended || event.subagent.is_some() {
+        return None;
+    }
+    let is_reportable = |offer: &Offer| offer.was_injected() && !offer.compacted && library.takes_reports(&offer.bank);
+    let brings_one = entries.iter().any(|entry| matches!(entry, Entry::Offer { offer, .. } if is_reportable(offer)));
+    (brings_one && !session.context(None).offers.values().any(is_reportable)).then_some(REPORT_REQUEST)
+}
 
 /// The invitation or the reminder, if the reply to `event` is to carry one.
 ///
@@ -40,7 +62,7 @@ pub(super) fn due(session: &Session, event: &Event) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::conversations::{event::Origin, session::Entry};
+    use crate::conversations::event::Origin;
 
     fn event(kind: Kind) -> Event {
         Event::new("event".into(), Origin::default(), kind)

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use folklore_protocol::Outcome;
+use folklore_protocol::{LessonId, Outcome};
 
-use super::{Conversations, logged};
+use super::{Conversations, logged, uses};
 use crate::{
     api::Answer,
     conversations::{
@@ -85,6 +85,7 @@ impl Conversations {
             outcome: reported.unwrap_or(Outcome::Unknown),
             instructions: session.instructions.clone(),
             import_stamp_ms: None,
+            unreported: unreported(session),
         };
         let transcript = session.transcript(end.map_or(&[], |event| &event.said));
         // A session that is resumed after its journal was deleted counts its steps from the start.
@@ -111,4 +112,15 @@ impl Conversations {
         }
         Ok(())
     }
+}
+
+/// The lessons that came during the recent steps and after the agent's own last report, the latest first.
+fn unreported(session: &Session) -> Vec<LessonId> {
+    let first_step = session.numbered_steps().next().map_or(0, |(n, ..)| n.saturating_sub(1));
+    let reports = session.numbered_steps().filter(|(.., step)| uses::is_reporting(&step.action));
+    let since = reports.map(|(n, ..)| n).max().unwrap_or(first_step);
+    let offers = session.contexts().flat_map(|(_, context)| context.offers.values());
+    let mut given: Vec<_> = offers.filter(|offer| offer.was_injected() && offer.step >= since).collect();
+    given.sort_by_key(|offer| offer.step);
+    given.iter().rev().map(|offer| offer.lesson).collect()
 }

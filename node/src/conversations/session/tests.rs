@@ -26,7 +26,6 @@ fn offer(trial: Option<Trial>) -> Offer {
         compacted: false,
         withheld: false,
         phrase: None,
-        used: false,
     }
 }
 

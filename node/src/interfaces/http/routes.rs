@@ -74,6 +74,7 @@ fn lessons() -> Vec<Route> {
         })
         .body_limit(MAX_TEACH_BYTES),
         post("/v1/rate", WriteLessons, "Rate a lesson", |s, q| s.lessons.rate(q)),
+        post("/v1/feedback", WriteLessons, "Report which lessons mattered", |s, q| s.lessons.report(&q)),
         post("/v1/withdraw", WriteLessons, "Retract a lesson", |s, q| s.lessons.withdraw(q)),
         post("/v1/forget", ManageNode, "Erase a lesson's text", forget),
     ]

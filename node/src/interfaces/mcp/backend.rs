@@ -29,6 +29,7 @@ operations! {
     "context": ContextRequest -> ContextResponse;
     "teach": SupersedeRequest -> SupersedeResponse;
     "rate": RateRequest -> StandingResponse;
+    "feedback": FeedbackRequest -> FeedbackResponse;
     "begin": BeginRequest -> BeginResponse;
     "step": StepRequest -> StepResponse;
     "resume": ResumeRequest -> ResumeResponse;

@@ -4,7 +4,7 @@ use folklore_fixes::{
     ErrorSignature,
     tags::{CORRECTION, FACT, TEMPORARY},
 };
-use folklore_protocol::{LessonKind, Verdict};
+use folklore_protocol::LessonKind;
 use folklore_store::run::one_line;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer};
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ContextRequest, ContextResponse, LessonState, OtherBanks, RateRequest, SupersedeRequest, TeachEvidence,
+        Answer, ContextRequest, ContextResponse, LessonState, OtherBanks, SupersedeRequest, TeachEvidence,
         TeachRequest, short_id,
     },
     banks::engine::local_bank,
@@ -227,7 +227,7 @@ fn comma_separated<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<
 }
 
 /// Models often give one phrase as a string instead of a list.
-fn one_or_many<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+pub(super) fn one_or_many<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged, expecting = "expected a string or a list of strings")]
     enum Phrases {
@@ -239,24 +239,4 @@ fn one_or_many<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>
         Some(Phrases::Many(phrases)) => phrases,
         None => Vec::new(),
     })
-}
-
-/// Rate a recalled lesson after you followed it. Ratings change its rank.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Feedback {
-    /// Lesson id, without the brackets
-    id: String,
-    #[schemars(with = "String", extend("enum" = [Verdict::Helped, Verdict::Hurt]))]
-    verdict: Verdict,
-}
-
-impl Tool for Feedback {
-    const NAME: &str = "feedback";
-    const IF_NOT_FOUND: &str = "Use an id from a recall result, without the brackets.";
-
-    async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
-        let rated = target.backend.execute(RateRequest { id: self.id, verdict: self.verdict, run: None }).await?;
-        Ok(format!("Rated [{}]: helped {}, hurt {}.", short_id(&rated.id), rated.standing.helped, rated.standing.hurt))
-    }
 }

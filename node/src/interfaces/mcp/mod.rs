@@ -4,6 +4,7 @@
 //! and reach the API through a [`Backend`]: the route table in the daemon, and HTTP in `folklore mcp`.
 
 mod backend;
+mod feedback;
 mod http;
 mod lessons;
 mod runs;

@@ -11,14 +11,14 @@ use rmcp::{
 use serde_json::json;
 
 use super::{
-    Backend, lessons, runs,
+    Backend, feedback, lessons, runs,
     tool::{Entry, Target, Tool},
     workspace::{Location, Workspace},
 };
 use crate::{api::ContextRequest, banks::engine::local_bank};
 
 const INSTRUCTIONS: &str = "Folklore is a memory shared between agent sessions. Use recall before a task and on \
-    unexpected errors, feedback after following a lesson, and teach when you find out something that the next \
+    unexpected errors, feedback before you finish, and teach when you find out something that the next \
     agent would need, when the user says to remember something, and when a Folklore hook asks with an episode id. Runs are optional.";
 const OPTED_OUT: &str = "the user has turned Folklore off for this project";
 const LESSON_URI: &str = "folklore://lessons/";
@@ -74,7 +74,7 @@ impl<B: Backend> Server<B> {
         [
             Entry::of::<lessons::Recall>(),
             Entry::of::<lessons::Teach>(),
-            Entry::of::<lessons::Feedback>(),
+            Entry::of::<feedback::Feedback>(),
             Entry::of::<runs::BeginRun>(),
             Entry::of::<runs::RecordStep>(),
             Entry::of::<runs::ResumeRun>(),

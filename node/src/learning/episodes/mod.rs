@@ -16,6 +16,7 @@ mod links;
 mod project_lesson;
 mod record;
 mod replacement;
+mod reporting;
 mod request;
 pub(crate) mod trial;
 mod upkeep;
@@ -76,6 +77,8 @@ struct Inner {
     /// The links that this node's agents used last.
     links: Mutex<VecDeque<String>>,
     risky_commands: Mutex<RecentCommands>,
+    /// Held while a report is added to the totals that this node has published.
+    reporting: Mutex<()>,
 }
 
 /// The conversation that a step belongs to.
@@ -115,6 +118,7 @@ impl Episodes {
             unannounced: LessonSet(home.join(HOOKS_DIR).join("unannounced")),
             links: Mutex::default(),
             risky_commands: Mutex::default(),
+            reporting: Mutex::default(),
         }))
     }
 

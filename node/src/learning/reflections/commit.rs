@@ -2,7 +2,7 @@
 //!
 //! The operations are committed before the job is removed. Each can be repeated without counting twice.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::{
     Analysis,
@@ -16,7 +16,7 @@ use super::{
     ledger::{self, Ledger},
 };
 use crate::{
-    api::{Answer, ErrorCode},
+    api::{Answer, ErrorCode, ReportVerdict},
     config::private_files as files,
     learning::{
         episodes::{Episode, ProjectLesson, Replaced, State},
@@ -81,11 +81,19 @@ impl Reflections {
         for operation in &output.operations {
             match operation {
                 Operation::Confirm(id) => self.confirm(&digest.source, id)?,
+                Operation::Report(verdicts) => self.report(&digest.source, verdicts.clone())?,
                 Operation::Add(note) => written.extend(self.add(digest, output, note, None)?),
                 Operation::Replace(old, note) => written.extend(self.add(digest, output, note, Some(*old))?),
             }
         }
         Ok(written)
+    }
+
+    fn report(&self, source: &Source, mut verdicts: BTreeMap<LessonId, ReportVerdict>) -> Answer<()> {
+        verdicts.retain(|id, _| self.awaits_report(source, id));
+        self.episodes.report(&source.bank, &verdicts)?;
+        let keys = verdicts.keys().map(|id| ledger::reported(&source.bank, &source.session, id));
+        self.record(source, keys.map(|key| (key, 1)).collect())
     }
 
     fn confirm(&self, source: &Source, id: &LessonId) -> Answer<()> {
@@ -277,6 +285,7 @@ fn digest_of_episode(episode: Episode) -> Digest {
         outcome: Outcome::Unknown,
         instructions: String::new(),
         import_stamp_ms: None,
+        unreported: Vec::new(),
     };
     Digest { source, transcript: Transcript { steps: episode.steps, ..Transcript::default() } }
 }

@@ -24,6 +24,7 @@ const MAX_QUERIES: usize = 24;
 const MAX_QUERY_BYTES: usize = 1_000;
 const NEAREST_PER_QUERY: usize = 4;
 const MAX_NEAREST: usize = 12;
+const MAX_GIVEN: usize = 16;
 const MAX_CONFIRMED: usize = 8;
 
 /// When a lesson was first taught, by its author's clock, and whether this node did that.
@@ -33,8 +34,8 @@ pub(super) struct FirstTaught {
 }
 
 impl Reflections {
-    /// Adds the nearest and the most confirmed lessons. They are all of the digest's bank, so that no text of another
-    /// bank can reach this one's readers.
+    /// Adds the nearest, the given and the most confirmed lessons. They are all of the digest's bank, so that no text
+    /// of another bank can reach this one's readers.
     pub fn prepare(&self, digest: Digest) -> Reflection {
         let source = &digest.source;
         let mut shown: Vec<Candidate> = Vec::new();
@@ -47,11 +48,13 @@ impl Reflections {
             }
         };
         show(self.nearest(&digest), MAX_NEAREST);
+        show(self.given(source), MAX_GIVEN);
         show(self.most_confirmed(source), MAX_CONFIRMED);
         let describe = |candidate: &Candidate| KnownLesson {
             id: candidate.lesson.id(),
             content: redacted(&candidate.lesson).content,
             replaceable: self.replaceable(source, candidate),
+            awaits_report: self.awaits_report(source, &candidate.lesson.id()),
         };
         let known = shown.iter().map(describe).collect();
         Reflection { digest, known }
@@ -77,6 +80,20 @@ impl Reflections {
         }
         ranked.sort_by_key(|(rank, _)| *rank);
         ranked.into_iter().map(|(_, candidate)| candidate).collect()
+    }
+
+    fn given(&self, source: &Source) -> Vec<Candidate> {
+        let audience =
+            Audience { projects: source.projects.clone(), ..Audience::new(Some(source.bank), OtherBanks::None) };
+        let ids = source.unreported.iter().copied().filter(|id| self.awaits_report(source, id));
+        self.episodes.selector(audience).among(ids).injected
+    }
+
+    /// A conversation reports on a lesson once, even if it is reflected on in parts.
+    pub(super) fn awaits_report(&self, source: &Source, id: &LessonId) -> bool {
+        source.unreported.contains(id)
+            && self.ingest.library().takes_reports(&source.bank)
+            && Ledger::new(self.ingest.store()).get(&ledger::reported(&source.bank, &source.session, id)) == 0
     }
 
     fn most_confirmed(&self, source: &Source) -> Vec<Candidate> {

@@ -30,6 +30,11 @@ pub(super) fn counted(bank: &BankId, session: &str, lesson: &LessonId) -> Key {
     key(&format!("counted {bank} {session} {lesson}"))
 }
 
+/// Set once a reflection has reported on a lesson that a session was given.
+pub(super) fn reported(bank: &BankId, session: &str, lesson: &LessonId) -> Key {
+    key(&format!("reported {bank} {session} {lesson}"))
+}
+
 /// The end of the conversation that a lesson was written from, in milliseconds.
 pub(super) fn dated(bank: &BankId, lesson: &LessonId) -> Key {
     key(&format!("dated {bank} {lesson}"))

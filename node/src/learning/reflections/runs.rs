@@ -68,6 +68,7 @@ impl Conversation {
             outcome: run.outcome.status.into(),
             instructions: String::new(),
             import_stamp_ms: None,
+            unreported: Vec::new(),
         };
         // A session's subagents have its id, and so have the pieces of an overlong one. Their first steps differ.
         let identity = match (session_id(run), run.steps.first()) {

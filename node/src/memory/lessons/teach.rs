@@ -29,6 +29,7 @@ impl Lessons {
     /// With `conversations`, a lesson about a project gets the bank of that project's latest conversation.
     pub fn teach(&self, conversations: Option<&Conversations>, request: SupersedeRequest) -> Answer<SupersedeResponse> {
         let mut response = self.store_taught(conversations, request)?;
+        response.rules_left_out = self.rules_left_out(&response).unwrap_or_default();
         if !response.taught.redacted.is_empty()
             && let Ok(id) = response.taught.merged_into.as_ref().unwrap_or(&response.taught.id).parse()
             && let Some(lesson) = self.banks.catalogue.lesson(&id)?

@@ -1,7 +1,10 @@
-//! Finds the decisions among a bank's records. Each record is read once, and a bank that has not changed costs two
-//! comparisons.
+//! Finds the decisions and the reports among a bank's records. Each record is read once, and a bank that has not
+//! changed costs two comparisons.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use folklore_protocol::{BankId, Record, RecordId, Roster, canonical};
 use folklore_store::{
@@ -12,10 +15,11 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{Decision, Decisions, has_decisions};
-use crate::api::Answer;
+use crate::{api::Answer, recall::reports::Reports};
 
-/// Starts the name of the store setting with a bank's [`Checkpoint`].
-const SETTING_PREFIX: &str = "decisions-read:";
+/// Starts the name of the store setting with a bank's [`Checkpoint`]. Those of earlier releases, under
+/// `decisions-read:`, skip reports.
+const SETTING_PREFIX: &str = "extensions-read:";
 /// A checkpoint is saved after this many further records, so that a start need not read the whole bank.
 const CHECKPOINT_RECORDS: usize = 10_000;
 /// If more than one in this many records is unread, one pass over the bank is quicker than reading each by its id.
@@ -31,10 +35,7 @@ impl DecisionIndex {
         }
         let Some(roster) = catalogue.roster(&bank.id) else { return Ok(Arc::default()) };
         let mut banks = self.0.lock();
-        let index = banks.entry(bank.id).or_insert_with(|| BankIndex::load(store, &bank.id).unwrap_or_default());
-        if index.read != store.record_count(&bank.id) {
-            index.catch_up(store, &bank.id)?;
-        }
+        let index = current(&mut banks, store, &bank.id)?;
         if let Some((evaluated_with, decisions)) = &index.evaluated
             && (index.records.is_empty() || Arc::ptr_eq(evaluated_with, &roster))
         {
@@ -44,6 +45,19 @@ impl DecisionIndex {
         index.evaluated = Some((roster, decisions.clone()));
         Ok(decisions)
     }
+
+    pub fn reports(&self, store: &Store, bank: &BankId) -> Answer<Arc<Reports>> {
+        Ok(current(&mut self.0.lock(), store, bank)?.reports.clone())
+    }
+}
+
+/// A bank's index, once it has read all records.
+fn current<'a>(banks: &'a mut BTreeMap<BankId, BankIndex>, store: &Store, bank: &BankId) -> Answer<&'a mut BankIndex> {
+    let index = banks.entry(*bank).or_insert_with(|| BankIndex::load(store, bank).unwrap_or_default());
+    if index.read != store.record_count(bank) {
+        index.catch_up(store, bank)?;
+    }
+    Ok(index)
 }
 
 #[derive(Default)]
@@ -57,6 +71,7 @@ struct BankIndex {
     /// The decisions of all authors, because the record that makes an author a curator may arrive last.
     records: BTreeMap<RecordId, Record>,
     evaluated: Option<(Arc<Roster>, Arc<Decisions>)>,
+    reports: Arc<Reports>,
 }
 
 /// The progress of a [`BankIndex`]. It is only a cache.
@@ -108,6 +123,10 @@ impl BankIndex {
     }
 
     fn add(&mut self, record: &Record) {
+        if record.claim().lesson_id().is_some() {
+            return;
+        }
+        Arc::make_mut(&mut self.reports).add(record);
         if Decision::of(record.claim()).is_some() && self.records.insert(record.id(), record.clone()).is_none() {
             self.evaluated = None;
         }
@@ -116,7 +135,8 @@ impl BankIndex {
     /// A failure only makes the next start read more.
     fn save(&mut self, store: &Store, bank: &BankId) {
         self.saved = self.read;
-        let records = self.records.keys().copied().collect();
+        let reports: BTreeSet<RecordId> = self.reports.records().collect();
+        let records = self.records.keys().copied().chain(reports).collect();
         let checkpoint = Checkpoint { read: self.read as u64, last: self.last, records };
         if let Err(error) = store.set_setting(&setting(bank), &canonical::encode(&checkpoint)) {
             tracing::debug!(%error, "cannot save the index of a bank's decisions");

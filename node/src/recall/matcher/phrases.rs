@@ -32,12 +32,6 @@ pub(in crate::recall) struct Fired {
 }
 
 impl Selector<'_> {
-    /// The lessons that would apply to `text`, had their phrases not stopped firing, each with such a phrase.
-    pub fn stopped_in(&self, text: &str, place: Place) -> Vec<(Candidate, String)> {
-        let stopped = self.hits(text, place).into_iter().filter(|hit| self.has_stopped(hit));
-        stopped.map(|hit| (hit.candidate, hit.phrase)).collect()
-    }
-
     /// The lessons with a phrase in `text` that are left out as further wordings, each with the latest wording.
     pub fn folded_in(&self, text: &str, place: Place) -> Vec<(Candidate, LessonId)> {
         let hits = self.triggered(text, place);
@@ -49,18 +43,13 @@ impl Selector<'_> {
         folded
     }
 
-    /// A longer phrase is the better evidence. For phrases of one length, the later lesson comes first.
+    /// A longer phrase is the better evidence. For phrases of one length, the more relevant lesson comes first, and
+    /// then the later one.
     fn wordings_of(&self, hits: &[Fired]) -> Vec<Wordings> {
         let mut groups = self.wordings(&Vec::from_iter(hits.iter().map(|hit| &hit.candidate)));
-        groups.sort_by_key(|group| Reverse(group.all().iter().map(|at| hits[*at].phrase.len()).max()));
+        let strength = |hit: &Fired| (hit.phrase.len(), self.relevance(&hit.candidate));
+        groups.sort_by_cached_key(|group| Reverse(group.all().iter().map(|at| strength(&hits[*at])).max()));
         groups
-    }
-
-    /// The lessons that have a phrase in `text`, whether or not the conversation has seen them.
-    pub(in crate::recall) fn triggered(&self, text: &str, place: Place) -> Vec<Fired> {
-        let mut hits = self.hits(text, place);
-        hits.retain(|hit| self.audience.is_explicit || !self.has_stopped(hit));
-        hits
     }
 
     /// Selects the lessons that have a phrase in `text`, each once in a conversation. Returns whether any lesson has
@@ -84,11 +73,8 @@ impl Selector<'_> {
         is_answered
     }
 
-    fn has_stopped(&self, hit: &Fired) -> bool {
-        self.counts(&hit.candidate).has_stopped(&hit.phrase)
-    }
-
-    fn hits(&self, text: &str, place: Place) -> Vec<Fired> {
+    /// The lessons that have a phrase in `text`, whether or not the conversation has seen them.
+    pub(in crate::recall) fn triggered(&self, text: &str, place: Place) -> Vec<Fired> {
         if self.state.is_none() {
             return Vec::new();
         }

@@ -8,7 +8,7 @@ use super::{
     error::Result,
     settings::Settings,
 };
-use crate::{api::ApiError, learning::ingest::Ingest};
+use crate::{api::ApiError, learning::ingest::Ingest, recall::reports};
 
 #[derive(Clone, Copy)]
 pub(super) struct Publisher<'a> {
@@ -57,7 +57,7 @@ impl Publisher<'_> {
             if relays || record.author() == me {
                 ids.push(id);
                 is_worthwhile |= match record.claim() {
-                    Claim::Rated { .. } => relays,
+                    claim if is_feedback(claim) => relays,
                     claim => !(self.settings.ci && claim.is_control() && record.author() == me),
                 };
             }
@@ -65,13 +65,13 @@ impl Publisher<'_> {
         Ok(if is_worthwhile { ids } else { Vec::new() })
     }
 
-    /// The undelivered records that this node wrote, apart from ratings, whose delay does no harm.
+    /// The undelivered records that this node wrote, apart from ratings and reports, whose delay does no harm.
     pub fn waiting(&self, delivered: &Delivered) -> Result<Vec<Record>> {
         let mut records = Vec::new();
         for id in self.undelivered(delivered)? {
             if let Some(record) = self.ingest.store().record(&id).map_err(ApiError::from)?
                 && record.author() == self.ingest.author()
-                && !matches!(record.claim(), Claim::Rated { .. })
+                && !is_feedback(record.claim())
             {
                 records.push(record);
             }
@@ -85,4 +85,8 @@ impl Publisher<'_> {
         let Some(roster) = self.ingest.catalogue().roster(&self.bank.id) else { return false };
         roster.owner() == me || contents.check_ins.keys().any(|key| *key == me || roster.role(key).current_key == me)
     }
+}
+
+fn is_feedback(claim: &Claim) -> bool {
+    matches!(claim, Claim::Rated { .. }) || !reports::totals_in(claim).is_empty()
 }

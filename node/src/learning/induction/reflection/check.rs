@@ -1,12 +1,14 @@
 //! Checks a reflection's answer against its digest. A problem is worded as an objection for the model.
 
-use std::sync::LazyLock;
+use std::{collections::BTreeMap, sync::LazyLock};
 
 use regex::Regex;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{KnownLesson, MAX_OPERATIONS, Note, NoteKind, Operation, Reflection, Replaceable, digest::Voice};
+use super::{
+    KnownLesson, MAX_OPERATIONS, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable, digest::Voice,
+};
 use crate::{
     learning::induction::{answer, quotation::single_spaced, render::QUOTE},
     privacy::sanitize::{brief, placeholder},
@@ -27,12 +29,16 @@ const MAX_PATHS: usize = 4;
 #[derive(Debug, Default)]
 pub(crate) struct Checked {
     pub operations: Vec<Operation>,
+    /// Apart from the others, because it does not make up for operations that are all invalid.
+    pub report: Option<Operation>,
     pub problems: Vec<String>,
 }
 
 #[derive(Deserialize)]
 struct Answer {
     operations: Vec<Value>,
+    #[serde(flatten)]
+    lists: BTreeMap<String, Value>,
 }
 
 /// What every operation has.
@@ -73,14 +79,14 @@ struct Checker<'a> {
 
 impl Reflection {
     pub(in crate::learning::induction) fn check(&self, answer: &str) -> Checked {
-        let operations = match answer::read::<Answer>(answer, "operations") {
-            Ok(answer) => answer.operations,
-            Err(problem) => return Checked { operations: Vec::new(), problems: vec![problem] },
+        let Answer { operations, lists } = match answer::read::<Answer>(answer, "operations") {
+            Ok(answer) => answer,
+            Err(problem) => return Checked { problems: vec![problem], ..Checked::default() },
         };
         let sent = |text: &str| Prompt { system: String::new(), user: text.to_owned() }.outgoing().user;
         let texts = self.digest.transcript.texts().into_iter().map(|(voice, text)| (voice, masked_line(&sent(text))));
         let checker = Checker { reflection: self, texts: texts.collect() };
-        let mut checked = Checked::default();
+        let mut checked = Checked { report: checker.report(&lists), ..Checked::default() };
         for (value, number) in operations.iter().take(MAX_OPERATIONS).zip(1..) {
             match checker.operation(value) {
                 Ok(operation) if checked.operations.iter().any(|earlier| overlap(earlier, &operation)) => {
@@ -119,6 +125,21 @@ impl Checker<'_> {
                 Ok(Operation::Replace(old.id, self.note(value, &voices, Some(old))?))
             }
         }
+    }
+
+    /// Leaves out whatever names no lesson that was given, which is not worth a second call.
+    fn report(&self, lists: &BTreeMap<String, Value>) -> Option<Operation> {
+        let mut verdicts = BTreeMap::new();
+        for (list, verdict) in REPORT_LISTS {
+            for label in lists.get(list).and_then(Value::as_array).into_iter().flatten() {
+                if let Ok(known) = self.known(label.as_str().map(String::from))
+                    && known.awaits_report
+                {
+                    verdicts.insert(known.id, verdict);
+                }
+            }
+        }
+        (!verdicts.is_empty()).then_some(Operation::Report(verdicts))
     }
 
     fn known(&self, id: Option<String>) -> Result<&KnownLesson, String> {
@@ -203,7 +224,7 @@ impl Checker<'_> {
 /// Whether two operations are about the same lesson.
 fn overlap(one: &Operation, other: &Operation) -> bool {
     let subject = |operation: &Operation| match operation {
-        Operation::Add(_) => None,
+        Operation::Add(_) | Operation::Report(_) => None,
         Operation::Confirm(id) | Operation::Replace(id, _) => Some(*id),
     };
     one == other || subject(one).is_some() && subject(one) == subject(other)

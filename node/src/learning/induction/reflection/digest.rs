@@ -1,7 +1,7 @@
 //! The digest of a conversation: who said what, shortened. It knows nothing of particular tools.
 
 use folklore_fixes::{ErrorSignature, failure};
-use folklore_protocol::{BankId, Outcome};
+use folklore_protocol::{BankId, LessonId, Outcome};
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
@@ -55,6 +55,9 @@ pub(crate) struct Source {
     pub instructions: String,
     /// The timestamp of the import that it belongs to.
     pub import_stamp_ms: Option<u64>,
+    /// The lessons that the conversation was given, unless its agent has reported on them itself.
+    #[serde(default)]
+    pub unreported: Vec<LessonId>,
 }
 
 /// Consecutive steps of a conversation. A step's `think` has what the assistant said before it.

@@ -7,15 +7,21 @@ mod check;
 mod digest;
 mod prompt;
 
+use std::collections::BTreeMap;
+
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
+pub(super) use self::check::Checked;
 pub(crate) use self::digest::{Digest, Source, Transcript, is_bare_message};
-pub(super) use self::{check::Checked, prompt::schemas};
-use crate::scope::StatedScope;
+use crate::{api::ReportVerdict, scope::StatedScope};
 
 /// The most operations that one reflection may ask for.
 const MAX_OPERATIONS: usize = 3;
+
+/// The lists of an answer that report on lessons. For a lesson in several, the last one counts.
+const REPORT_LISTS: [(&str, ReportVerdict); 3] =
+    [("irrelevant", ReportVerdict::Irrelevant), ("helped", ReportVerdict::Helped), ("wrong", ReportVerdict::Wrong)];
 
 /// What a model reflects on.
 #[derive(Debug, Clone)]
@@ -31,6 +37,8 @@ pub(crate) struct KnownLesson {
     pub id: LessonId,
     pub content: String,
     pub replaceable: Replaceable,
+    /// The agent was given it, and the model is asked whether it mattered.
+    pub awaits_report: bool,
 }
 
 /// Whether a conversation may replace a lesson.
@@ -50,6 +58,7 @@ pub(crate) enum Operation {
     Add(Note),
     Confirm(LessonId),
     Replace(LessonId, Note),
+    Report(BTreeMap<LessonId, ReportVerdict>),
 }
 
 /// A lesson as the model wrote it.

@@ -4,7 +4,7 @@ use folklore_protocol::Outcome;
 use serde_json::{Value, json};
 
 use super::{
-    MAX_OPERATIONS, Reflection, Replaceable, Transcript,
+    MAX_OPERATIONS, REPORT_LISTS, Reflection, Replaceable, Transcript,
     check::MAX_TEXT_CHARS,
     digest::{DETAILS, shortened},
 };
@@ -48,6 +48,11 @@ const UNATTENDED: &str = "The user here is a customer or a program, not a member
                           A call may have failed although its output is a plain sentence with no mark of an error. \
                           Put that sentence's own words into \"when\". If no remedy worked, say what to avoid.\n";
 
+const REPORT: &str = "The agent was given the lessons marked (given). Beside \"operations\", list their ids under \
+                      \"helped\" if the agent followed or needed one, \"irrelevant\" if it had nothing to do with \
+                      this work, or \"wrong\" if the conversation shows it to be wrong or outdated. A warning that \
+                      applied and was obeyed has helped. Leave out a lesson if you cannot tell.\n";
+
 impl Reflection {
     /// The most detailed prompt within `bytes` of material and `tokens` in all.
     pub fn prompt(&self, bytes: usize, tokens: u64) -> Option<Prompt> {
@@ -63,6 +68,23 @@ impl Reflection {
             }
         }
         None
+    }
+
+    pub(in crate::learning::induction) fn schemas(&self) -> Schemas {
+        let mut schema = schema();
+        if self.asks_for_report() {
+            let mut required = vec!["operations"];
+            for (list, _) in REPORT_LISTS {
+                schema["properties"][list] = json!({"type": "array", "items": {"type": "string"}});
+                required.push(list);
+            }
+            schema["required"] = json!(required);
+        }
+        with_limits(schema)
+    }
+
+    fn asks_for_report(&self) -> bool {
+        self.known.iter().any(|known| known.awaits_report)
     }
 
     /// The instruction files and the existing lessons, with their limits divided by `divisor`.
@@ -83,7 +105,9 @@ impl Reflection {
                 Replaceable::Newer => " (newer than this conversation: do not replace or contradict it)",
                 Replaceable::No => " (cannot be replaced)",
             };
-            text += &format!("L{number}{limit}:\n{}", quoted(&shortened(&known.content, LESSON_BYTES), usize::MAX));
+            let given = if known.awaits_report { " (given)" } else { "" };
+            text +=
+                &format!("L{number}{given}{limit}:\n{}", quoted(&shortened(&known.content, LESSON_BYTES), usize::MAX));
         }
         text + "\n"
     }
@@ -96,6 +120,9 @@ impl Reflection {
         }
         if source.is_unattended {
             text += UNATTENDED;
+        }
+        if self.asks_for_report() {
+            text += REPORT;
         }
         text + "What should be kept? Reply with the JSON object only."
     }
@@ -110,8 +137,7 @@ impl Transcript {
     }
 }
 
-pub(in crate::learning::induction) fn schemas() -> Schemas {
-    let portable = schema();
+fn with_limits(portable: Value) -> Schemas {
     let mut constrained = portable.clone();
     let operations = &mut constrained["properties"]["operations"];
     operations["maxItems"] = json!(MAX_OPERATIONS);

@@ -107,7 +107,7 @@ impl ModelCalls<'_> {
 
     /// Asks what to keep of a conversation. A second call is made only if no operation of the answer is usable.
     pub async fn reflect(&self, reflection: &Reflection) -> Result<Vec<Operation>, ModelError> {
-        let fit = |room| Some((reflection.prompt(self.work.prompt_bytes as usize, room)?, reflection::schemas()));
+        let fit = |room| Some((reflection.prompt(self.work.prompt_bytes as usize, room)?, reflection.schemas()));
         let is_usable = |checked: &reflection::Checked| checked.problems.is_empty() || !checked.operations.is_empty();
         let first = self.ask_fitted(fit, &[]).await?;
         let mut checked = reflection.check(&first);
@@ -125,6 +125,7 @@ impl ModelCalls<'_> {
                 "leaving out operations that the conversation does not support"
             );
         }
+        checked.operations.extend(checked.report);
         Ok(checked.operations)
     }
 

@@ -1,0 +1,36 @@
+//! Counts a conversation's report on its lessons, and publishes the totals that have grown enough.
+
+use std::collections::BTreeMap;
+
+use folklore_protocol::{BankId, LessonId};
+
+use super::Episodes;
+use crate::{
+    api::{Answer, ReportCounts, ReportVerdict},
+    recall::reports,
+};
+
+impl Episodes {
+    /// The bank must [take reports](crate::recall::Library::takes_reports). If its commit fails, nothing is counted.
+    pub fn report(&self, bank: &BankId, verdicts: &BTreeMap<LessonId, ReportVerdict>) -> Answer<()> {
+        let ingest = &self.0.ingest;
+        let _reporting = self.0.reporting.lock();
+        let mut due = Vec::new();
+        let mut waiting = Vec::new();
+        for (&id, &verdict) in verdicts {
+            let published = ingest.library().reports(bank)?.published_by(ingest.author(), id);
+            let mut further = self.lesson_use().unpublished(bank, &id);
+            further.count(verdict);
+            if reports::is_worth_publishing(published, further) {
+                due.push((id, published.plus(further)));
+                further = ReportCounts::default();
+            }
+            waiting.push((id, further));
+        }
+        ingest.claim(bank, reports::to_claims(&due))?;
+        for (id, further) in waiting {
+            self.lesson_use().set_unpublished(bank, &id, further, ingest.now_ms());
+        }
+        Ok(self.lesson_use().save()?)
+    }
+}
