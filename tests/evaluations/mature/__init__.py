@@ -1,0 +1,1 @@
+"""Measures Folklore with the notes that real teams have kept for months."""
