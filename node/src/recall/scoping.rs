@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::Lesson;
 
-use super::{Candidate, Selection, Selector, compact, support};
+use super::{Candidate, Selection, Selector, compact};
 use crate::{
     api::SetAsideReason,
     scope::{Scope, TEAM_TAG, exception_tag, os_of},
@@ -27,8 +27,11 @@ impl Selector<'_> {
         hits.sort_by_key(|(_, specificity)| Reverse(*specificity));
         let unseen = hits.iter().take(MAX_EXAMINED).filter(|(id, _)| !self.audience.seen.contains_key(&id.to_string()));
         let trusted = unseen.filter_map(|(id, _)| self.load(id));
-        let mut candidates: Vec<Candidate> = trusted.filter(|it| self.applies(&it.lesson)).take(MAX_RANKED).collect();
-        candidates.sort_by_cached_key(|it| Reverse((it.lesson.tags.is_users_word(), support(&it.standing))));
+        // A user's rule holds for its files even if most changes do not touch it.
+        let matters = |it: &Candidate| it.lesson.tags.is_users_word() || !self.is_mostly_irrelevant(it);
+        let mut candidates: Vec<Candidate> =
+            trusted.filter(|it| self.applies(&it.lesson) && matters(it)).take(MAX_RANKED).collect();
+        candidates.sort_by_cached_key(|it| Reverse((it.lesson.tags.is_users_word(), self.relevance(it))));
         let mut used = 0;
         for candidate in candidates {
             let size = compact::size(candidate.lesson.fields());

@@ -131,6 +131,25 @@ fn totals_are_published_ever_less_often_and_survive_a_kill() {
 }
 
 #[test]
+fn reports_bring_a_lesson_for_paths_into_the_briefing_and_take_it_from_there_before_its_files() {
+    let node = Node::started("a");
+    in_shop(&node).set_up("touch kiln.py");
+    let lesson = ["--json", "--when", "kiln is cold", "--path", "kiln.py", "Temperatures are in kelvin."];
+    let id = text(&in_shop(&node).teach(&lesson).ok().json()["id"]);
+    let is_briefed = || in_shop(&node).prompt("Rename a button").context().contains("kelvin");
+    let comes_with_file = || in_shop(&node).tool("cat kiln.py", 0, "pass").context().contains("kelvin");
+    assert!(!is_briefed());
+    node.json(["rate", "--helped", &id]);
+    assert!(is_briefed());
+    node.json(["rate", "--irrelevant", &id]);
+    assert!(!is_briefed() && comes_with_file());
+    for _ in 0..4 {
+        node.json(["rate", "--irrelevant", &id]);
+    }
+    assert!(!comes_with_file());
+}
+
+#[test]
 fn a_bad_report_counts_nothing() {
     let node = Node::started("a");
     let id = teach(&node, "hooks-local", "kiln is cold", "Warm the kiln before firing.");

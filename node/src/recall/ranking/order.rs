@@ -23,19 +23,17 @@ impl Section {
     /// `None` for a lesson that waits for its error, phrase, path or task.
     pub fn of(lesson: &Lesson, reports: ReportCounts) -> Option<Self> {
         let tags = &lesson.tags;
-        let is_for_paths = tags.has(PATHS_TAG);
         if tags.has(DECISION) {
             None
-        } else if tags.has(CORRECTION) && !is_for_paths {
+        } else if tags.has(PATHS_TAG) {
+            // It must leave the briefing long before the reports from unrelated tasks could keep it from its files.
+            (reports.helped > reports.irrelevant).then_some(Self::Facts)
+        } else if tags.has(CORRECTION) {
             // A user's rule holds even if most tasks do not touch it.
             Some(Self::Rules)
         } else if is_mostly_irrelevant(reports) {
             None
-        } else if reports.helped > 0 {
-            Some(Self::Facts)
-        } else if is_for_paths {
-            None
-        } else if tags.has(FACT) || lesson.kind == LessonKind::Pitfall {
+        } else if reports.helped > 0 || tags.has(FACT) || lesson.kind == LessonKind::Pitfall {
             Some(Self::Facts)
         } else {
             tags.has(STANDING).then_some(Self::Notes)
