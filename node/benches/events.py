@@ -4,6 +4,8 @@
 A quarter of the lessons are fixes that the rules learned. Another quarter, or as many as `--facts` says, are facts with
 three trigger phrases each. The rest are prose. Fixes and facts belong to the conversations' project. Each program gets
 a copy of one home and the same events. Exits with 1 if a lesson was not given, or if two programs replied differently.
+
+One more fact is taught before each conversation. The daemon's memory is reported too.
 """
 
 import argparse
@@ -32,6 +34,7 @@ PAUSE_SECONDS = 0.02
 # The daemon would warn about each copy of a home.
 QUIET = {"FOLKLORE_LOG": "error", **os.environ}
 BASELINE = "baseline: `GET /healthz`"
+WRITE = "between conversations: `teach`"
 
 Json = dict[str, Any]
 
@@ -119,12 +122,13 @@ def learn_fixes(program: Path, home: Path, count: int) -> list[Json]:
 def fill(program: Path, home: Path, bank: Bank) -> None:
     fixes = learn_fixes(program, home.with_name("transcripts"), bank.fixes)
     subprocess.run([program, "--data", home, "init"], check=True, capture_output=True)
-    with daemon(program, home):
+    with daemon(program, home) as pid:
         import_lines(program, home, [*fixes, *map(fact, range(bank.facts)), *map(prose, range(bank.prose))])
         listing = subprocess.check_output([program, "--data", home, "list", "--limit", "1", "--json"])
         stored = json.loads(listing)["total"]
         if stored != bank.lessons:
             raise SystemExit(f"the bank has {stored} lessons instead of {bank.lessons}")
+        print(f"\nmemory after the import: {memory(pid)}")
 
 
 def conversation(number: int, bank: Bank) -> Iterator[tuple[str, Json, str]]:
@@ -136,10 +140,12 @@ def conversation(number: int, bank: Bank) -> Iterator[tuple[str, Json, str]]:
     rng = random.Random(-number)
     known = number % bank.fixes
     triggered = number % bank.facts
+    taught = bank.lessons * 2 + number
     listing = "\n".join(sentence(rng) for _ in range(20))
     yield "first prompt", {"type": "prompt", "text": sentence(rng)}, ""
     yield "successful call", call("cat notes.txt", listing), ""
     yield "call with a phrase", call("./run", f"{listing}\n{phrase(triggered)}"), f"make {name(triggered)}"
+    yield "call with a phrase just taught", call("./run", phrase(taught)), f"make {name(taught)}"
     yield "known error", call(BUILD, f"Exit code 1\n{error(known)}"), f"-l{name(known)}"
     yield "call that rates a lesson", call(fix(known), ""), ""
     yield "new error", call(BUILD, f"Exit code 1\n{error(bank.lessons + number)}"), ""
@@ -151,12 +157,20 @@ def cpu_seconds(pid: int) -> float:
     return time.clock_gettime(~pid << 3 | 2)
 
 
+def memory(pid: int) -> str:
+    """The process's own memory, and its peak with the mapped files."""
+    status = dict(line.split(":", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines())
+    own, peak = (int(status[key].split()[0]) // 1024 for key in ("RssAnon", "VmHWM"))
+    return f"{own} MiB anonymous, {peak} MiB resident at the peak"
+
+
 @dataclass
 class Measurement:
     cpu_ms: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
     reply_ms: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
     replies: list[str] = field(default_factory=list)
     missed: int = 0
+    memory: str = ""
 
 
 def measure(home: Path, pid: int, bank: Bank, conversations: int) -> Measurement:
@@ -184,6 +198,7 @@ def measure(home: Path, pid: int, bank: Bank, conversations: int) -> Measurement
             measured.reply_ms.clear()
         origin = {"agent": "claude-code", "session": f"measured-{number}", "project": PROJECT, "bank": None}
         given = ""
+        request(WRITE, "POST", "/v1/teach", json.dumps(fact(bank.lessons * 2 + number)).encode())
         for label, kind, expected in conversation(number, bank):
             body = json.dumps({"id": label, "origin": origin, "kind": kind, "urgent": True}).encode()
             context = json.loads(request(label, "POST", "/v1/hook", body))["context"] or ""
@@ -191,6 +206,7 @@ def measure(home: Path, pid: int, bank: Bank, conversations: int) -> Measurement
             given += context
             measured.missed += expected not in given
         request(BASELINE, "GET", "/healthz")
+    measured.memory = memory(pid)
     return measured
 
 
@@ -199,7 +215,7 @@ def quantile(values: list[float], share: float) -> float:
 
 
 def with_total(times: dict[str, list[float]]) -> dict[str, list[float]]:
-    return times | {"all events": [value for label in times if label != BASELINE for value in times[label]]}
+    return times | {"all events": [value for label in times if label not in (BASELINE, WRITE) for value in times[label]]}
 
 
 def report(program: Path, bank: Bank, measured: Measurement) -> None:
@@ -209,7 +225,8 @@ def report(program: Path, bank: Bank, measured: Measurement) -> None:
     for label, times in with_total(measured.reply_ms).items():
         figures = [quantile(times, 0.5), quantile(times, 0.95), quantile(cpu_ms[label], 0.5)]
         print(f"| {label} | {' | '.join(f'{figure:.1f} ms' for figure in figures)} |")
-    print(f"\n{measured.missed} expected lessons were not given", flush=True)
+    print(f"\nmemory after a restart and these events: {measured.memory}")
+    print(f"{measured.missed} expected lessons were not given", flush=True)
 
 
 def compare(programs: list[Path], bank: Bank, conversations: int) -> bool:

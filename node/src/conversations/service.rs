@@ -407,10 +407,9 @@ impl Conversations {
 
     /// Completes urgent events, replays the spool, polls for outages and applies retention until `stop`.
     pub(crate) async fn maintain(self: Arc<Self>, stop: CancellationToken) {
-        // The first event need not wait for the indexes of phrases and decisions.
+        // The first event need not wait for the indexes of paths and decisions.
         let ingest = self.ingest.clone();
         tokio::task::spawn_blocking(move || {
-            ingest.library().index_triggers();
             ingest.library().index_paths();
             ingest.library().index_decisions();
         });

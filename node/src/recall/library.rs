@@ -2,19 +2,22 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use folklore_protocol::{AuthorId, LessonId};
+use folklore_protocol::{AuthorId, Lesson, LessonId};
 use folklore_store::{
     bank::{BankInfo, Store},
     catalogue::Catalogue,
+    phrases::Haystack,
 };
 
 use super::{
     decisions::{DecisionIndex, Decisions},
     path_index::PathIndex,
     sightings::LessonSightings,
-    triggers::{Trigger, TriggerIndex},
 };
 use crate::{api::Answer, banks::engine::EngineHandle};
+
+/// The lessons that are read to find those with a phrase in one text.
+const MAX_EXAMINED: usize = 256;
 
 /// The stored lessons and their indexes. Cheap to clone.
 #[derive(Clone)]
@@ -26,7 +29,6 @@ pub(crate) struct Library {
     /// Reaches the holders of query-only banks.
     pub(super) engine: EngineHandle,
     pub sightings: Arc<LessonSightings>,
-    triggers: TriggerIndex,
     paths: PathIndex,
     pub(super) decisions: DecisionIndex,
 }
@@ -40,7 +42,6 @@ impl Library {
             catalogue,
             engine,
             sightings,
-            triggers: TriggerIndex::default(),
             decisions: DecisionIndex::default(),
             paths: PathIndex::default(),
         }
@@ -68,13 +69,14 @@ impl Library {
         }
     }
 
-    /// The trigger phrases that occur in `text`. The caller must check that their lessons may be given.
-    pub fn triggers_in(&self, text: &str) -> Vec<Trigger> {
-        self.triggers.find(&self.catalogue, text)
-    }
-
-    /// Indexes the trigger phrases of all lessons, so that the next search does not have to.
-    pub fn index_triggers(&self) {
-        self.triggers.prepare(&self.catalogue);
+    /// The lessons that have a trigger phrase in `text`, each with those phrases. Lessons of other projects than
+    /// `projects` come last. The caller must check that they may be given.
+    pub fn triggered_by(&self, text: &Haystack, projects: &[String]) -> impl Iterator<Item = (Lesson, Vec<String>)> {
+        let ids = self.catalogue.phrase_candidates(text, projects);
+        ids.into_iter().take(MAX_EXAMINED).filter_map(move |id| {
+            let lesson = self.catalogue.lesson(&id).ok()??;
+            let phrases: Vec<String> = text.phrases_of(&lesson).into_iter().map(str::to_owned).collect();
+            if phrases.is_empty() { None } else { Some((lesson, phrases)) }
+        })
     }
 }

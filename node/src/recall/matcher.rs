@@ -52,8 +52,11 @@ impl Selector<'_> {
     pub fn for_later_prompt(mut self, prompt: &str) -> Selection {
         let catalogue = &self.library.catalogue;
         let has_any = |project: &String| [FACT, DECISION].iter().any(|tag| catalogue.has_tagged(&[project, tag]));
-        if !self.take_triggered(prompt, Place::Prompt) && self.projects.iter().any(has_any) {
-            let mut matches = self.task_matches(prompt, false);
+        // Only a holder knows the phrases and the facts of a query-only bank.
+        let is_query_only = self.trusted.iter().any(|bank| catalogue.query_only(bank).is_some());
+        let asked = is_query_only.then(|| self.task_matches(prompt, false));
+        if !self.take_triggered(prompt, Place::Prompt) && (is_query_only || self.projects.iter().any(has_any)) {
+            let mut matches = asked.unwrap_or_else(|| self.task_matches(prompt, false));
             matches.retain(|it| self.is_of_project(&it.lesson) && it.lesson.tags.is_fact_or_decision());
             if Analysis::of_prompt(prompt).is_none() {
                 matches.retain(|it| it.lesson.tags.has(DECISION) || !self.is_mostly_irrelevant(it));
@@ -65,8 +68,8 @@ impl Selector<'_> {
 
     /// Only the best matches for a task or an error.
     pub fn for_query(mut self, query: &str) -> Selection {
-        self.take_triggered(query, Place::Prompt);
         let matches = self.task_matches(query, false);
+        self.take_triggered(query, Place::Prompt);
         self.take(matches, self.matches_left());
         self.finish()
     }
@@ -86,7 +89,7 @@ impl Selector<'_> {
     pub fn for_failure(mut self, output: &str, errors: &Analysis) -> Selection {
         let query = Query::from_parsed(output, &errors.stated, &errors.causes).with_command(&errors.command);
         let query = self.refine(query);
-        self.ask_holders(&query, false);
+        self.ask_holders(&query, false, Some(output));
         let is_triggered = self.take_triggered(output, Place::Failure);
         let mut matches = self.search_for_failure(&query, errors);
         if is_triggered {
@@ -168,7 +171,7 @@ impl Selector<'_> {
             _ => task.to_owned(),
         };
         let query = self.refine(Query::new(task));
-        self.ask_holders(&query, with_project);
+        self.ask_holders(&query, with_project, None);
         if task.trim().is_empty() {
             return Vec::new();
         }
@@ -198,14 +201,18 @@ impl Selector<'_> {
         self.history.map(|history| history.bound_to(&self.projects, tags)).unwrap_or_default()
     }
 
-    /// Gathers candidates from the query-only banks whose lessons could be selected.
-    fn ask_holders(&mut self, query: &Query, with_project: bool) {
+    /// Gathers candidates from the query-only banks whose lessons could be selected. `output` is that of a failed call.
+    fn ask_holders(&mut self, query: &Query, with_project: bool, output: Option<&str>) {
         let catalogue = &self.library.catalogue;
         let mut banks = self.library.store.banks();
         banks.retain(|bank| self.banks.contains(&bank.id) && (bank.is_public() || self.trusted.contains(&bank.id)));
         let project = if with_project { self.audience.projects.first() } else { None };
         let policy = Policy::Injection { project, is_hook: self.audience.is_hook };
-        let plan = Plan::new(catalogue, banks, query, &Wish { k: self.audience.matches, ..Wish::default() }, policy);
+        let mut plan =
+            Plan::new(catalogue, banks, query, &Wish { k: self.audience.matches, ..Wish::default() }, policy);
+        if let Some(output) = output {
+            plan.add_phrase_searches(output, self.audience.projects.first());
+        }
         let responses = tokio::runtime::Handle::current().block_on(plan.ask(&self.library.engine));
         let gathered = responses.judge(catalogue, query);
         self.selection.note = gathered.note();

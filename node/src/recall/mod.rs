@@ -28,6 +28,7 @@ mod matcher;
 pub(crate) mod network_recall;
 mod path_index;
 mod personal;
+mod phrase_search;
 mod pins;
 mod prompt_injection;
 mod ranked;

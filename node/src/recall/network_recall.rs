@@ -4,10 +4,13 @@
 
 use std::{cell::LazyCell, collections::BTreeSet};
 
-use folklore_protocol::{BankId, Search, SearchOutcome, canonical::shorten};
+use folklore_fixes::tags::{TRIGGERS, Tags};
+use folklore_protocol::{BankId, LessonId, Search, SearchOutcome, canonical::shorten, message::MAX_QUERY_BYTES};
 use folklore_store::{
     bank::BankInfo,
     catalogue::{Catalogue, Query, RemoteHits, Wish},
+    phrases::without_escapes,
+    run::{clean, elide},
 };
 use futures::future::join_all;
 use tracing::Instrument;
@@ -67,7 +70,7 @@ impl Plan {
                 let mut search = search.clone();
                 search.injectable_only = true;
                 let project = if bank.is_public() { None } else { project };
-                search.project = project.map(|tag| shorten(&redacted(tag), Search::MAX_LABEL_BYTES));
+                search.project = project.map(|tag| project_label(tag));
                 let within_ms = match (is_hook, bank.is_public() && !settings.hook_queries) {
                     (true, true) => 0,
                     (true, false) => HOOK_DEADLINE_MS,
@@ -77,6 +80,25 @@ impl Plan {
             }
         };
         Self(banks.into_iter().filter(|bank| !catalogue.has_left(&bank.id)).filter_map(plan).collect())
+    }
+
+    /// Also asks each private bank for the lessons that have a phrase in the output of a failed call. The main search
+    /// has only the error line, which is all that the holders of a public bank get to see.
+    pub fn add_phrase_searches(&mut self, output: &str, project: Option<&String>) {
+        let search = LazyCell::new(|| {
+            // A search for no hits is answered with the matches of phrases alone.
+            let mut search = Search::default();
+            let text = redacted(&clean(&without_escapes(output)));
+            search.text = shorten(&elide(&text, MAX_QUERY_BYTES), MAX_QUERY_BYTES);
+            search.injectable_only = true;
+            search.project = project.map(|tag| project_label(tag));
+            search
+        });
+        let private = self.0.iter().filter(|main| !main.bank.is_public());
+        let added: Vec<BankSearch> = private
+            .map(|main| BankSearch { bank: main.bank.clone(), search: search.clone(), within_ms: main.within_ms })
+            .collect();
+        self.0.extend(added);
     }
 
     /// Runs the searches concurrently.
@@ -102,6 +124,14 @@ impl Responses {
             answered.extend(outcome.answers.iter().map(|(peer, _)| *peer));
             silent.extend(outcome.silent.iter().copied());
             catalogue.add_answers(&mut gathered.hits, &bank.id, outcome.answers);
+            // The main search of the same bank reports its silence.
+            let is_for_phrases = search.hits == 0;
+            if is_for_phrases {
+                continue;
+            }
+            if let Some(project) = &search.project {
+                cache_lessons_with_phrases(catalogue, &gathered.hits, project);
+            }
             if outcome.is_complete {
                 continue;
             }
@@ -116,6 +146,18 @@ impl Responses {
         gathered.peers = AskedPeers::of(&answered, &silent);
         gathered
     }
+}
+
+fn project_label(tag: &str) -> String {
+    shorten(&redacted(tag), Search::MAX_LABEL_BYTES)
+}
+
+/// Commands and the output of successful calls are never sent to a holder, so only cached phrases can match them.
+fn cache_lessons_with_phrases(catalogue: &Catalogue, hits: &RemoteHits, project: &str) {
+    let lessons = hits.iter().map(|hit| &hit.offer.lesson);
+    let ids = lessons.filter(|lesson| lesson.tags.has(TRIGGERS) && lesson.tags.has(project)).map(|lesson| lesson.id());
+    let new: Vec<LessonId> = ids.filter(|id| matches!(catalogue.lesson(id), Ok(None))).collect();
+    catalogue.cache_used(hits, &new);
 }
 
 impl Gathered {

@@ -1,10 +1,8 @@
 //! Trigger phrases: the words that a lesson's author expects where the lesson is needed. See
 //! `docs/concepts/learning.md`.
 //!
-//! This module decides which phrases a lesson may have, and [`index`] finds them in a text. Their stored form is in
+//! This module decides which phrases a lesson may have. Their stored form, and how they are found in a text, is in
 //! [`folklore_store::phrases`].
-
-mod index;
 
 use std::cell::LazyCell;
 
@@ -13,21 +11,15 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
     lesson::MAX_CONDITION_BYTES,
 };
-pub(crate) use folklore_store::phrases::{comparable, condition, has_words, phrases, without_phrases};
-use folklore_store::{
-    index::{lexical::specificity, tokens::tokenize},
-    phrases::{FILLER, MAX_PHRASES, MIN_CONTENT_SPECIFICITY, add_phrase},
-};
+use folklore_store::phrases::{Haystack, MAX_PHRASES, add_phrase, without_escapes};
+pub(crate) use folklore_store::phrases::{comparable, condition, has_words, is_too_general, phrases, without_phrases};
 
-pub(crate) use self::index::{Trigger, TriggerIndex};
 use crate::{
     api::{Answer, ApiError},
     privacy::sanitize::placeholder,
 };
 
 const MAX_PHRASE_BYTES: usize = 200;
-/// A shorter phrase occurs by chance. Two Chinese or Japanese characters have six bytes.
-const MIN_PHRASE_BYTES: usize = 3;
 /// A reflection's limits are lower, so that any phrases within them fit a lesson's condition together.
 pub(crate) const MAX_REFLECTED_PHRASES: usize = 4;
 const MAX_REFLECTED_PHRASE_BYTES: usize = 120;
@@ -47,7 +39,7 @@ pub(crate) fn set_phrases(lesson: &mut LessonDraft, given: &[String]) -> Answer<
                 phrase.len()
             )));
         }
-        let phrase = normalise(&folklore_store::run::clean(phrase), Lines::One);
+        let phrase = normalise(&folklore_store::run::clean(&without_escapes(phrase)), Lines::One);
         if is_too_general(&phrase) {
             too_general.push(phrase);
         } else if !add_phrase(lesson, &phrase) {
@@ -77,35 +69,10 @@ pub(crate) fn inherit_phrases(lesson: &mut LessonDraft, old: &LessonDraft) {
     }
 }
 
-/// Whether a phrase is at most one word that most conversations have, such as "error" or "the tests".
-///
-/// A request may well be about such a word, as in "release", but then search finds the lesson by the task.
-pub(crate) fn is_too_general(phrase: &str) -> bool {
-    let phrase = literal_part(phrase);
-    let weights: Vec<f32> = tokenize(phrase).iter().map(|token| specificity(&token.term)).collect();
-    let is_long_enough = phrase.len() >= MIN_PHRASE_BYTES && phrase.contains(char::is_alphanumeric);
-    let has_topic_word = weights.iter().any(|weight| *weight >= 1.0);
-    let content_words = weights.iter().filter(|weight| **weight >= MIN_CONTENT_SPECIFICITY).count();
-    // Common words can make a name, a command or a message, as in "release notes", "go test" and "does not implement".
-    let words = phrase.split(' ').filter(|word| !FILLER.contains(&word.to_lowercase().as_str())).count();
-    let is_expression = content_words >= 2 || (content_words == 1 && words >= 2);
-    !is_long_enough || !(has_topic_word || is_expression || phrase.starts_with("--"))
-}
-
-/// The parts of a phrase between the placeholders that redaction left in it.
-fn literal_parts(phrase: &str) -> impl Iterator<Item = &str> {
-    placeholder::split(phrase).map(str::trim).filter(|part| !part.is_empty())
-}
-
-/// The longest of the [`literal_parts`], which is the one that is searched for.
-fn literal_part(phrase: &str) -> &str {
-    literal_parts(phrase).max_by_key(|part| part.len()).unwrap_or_default()
-}
-
 /// Whether one of a lesson's phrases occurs in `text`. This finds no lesson, so a general phrase counts too.
 pub(crate) fn has_phrase_in(lesson: &LessonDraft, text: &str) -> bool {
-    let text = LazyCell::new(|| comparable(text));
-    phrases(lesson).any(|phrase| has_words(&text, &comparable(literal_part(phrase))))
+    let text = LazyCell::new(|| Haystack::new(text));
+    phrases(lesson).any(|phrase| text.contains(phrase))
 }
 
 #[cfg(test)]
@@ -143,9 +110,10 @@ mod tests {
     }
 
     #[test]
-    fn a_redacted_phrase_is_matched_by_its_longest_literal_part() {
-        assert_eq!(literal_part("user [REDACTED:email] is not authorized"), "is not authorized");
-        assert_eq!(literal_part("user [REDACTED_EMAIL] is not authorized"), "is not authorized");
-        assert_eq!(literal_part("no placeholder"), "no placeholder");
+    fn a_redacted_phrase_is_matched_by_its_literal_parts() {
+        for phrase in ["user [REDACTED:email] is not authorized", "user [REDACTED_EMAIL] is not authorized"] {
+            assert!(Haystack::new("user kim is not authorized").contains(phrase));
+            assert!(!Haystack::new("role admin is not authorized").contains(phrase));
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 mod agents;
 mod member;
+mod phrases;
 mod shards;
 
 use folklore_tests::{Node, node::text};

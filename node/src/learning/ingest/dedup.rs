@@ -18,6 +18,7 @@ use folklore_fixes::{
 };
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
 use folklore_store::{
+    phrases::Haystack,
     run::Run,
     sameness::{FixKey, Gist, is_same_finding},
 };
@@ -115,9 +116,14 @@ impl<'a> Deduplicator<'a> {
             return false;
         }
         let triggered_by = |output: &str| {
-            let mut found = if has_phrases { library.triggers_in(output) } else { Vec::new() };
-            found.retain(|trigger| project.iter().all(|tag| trigger.projects.has(tag)));
-            self.usable(found.into_iter().map(|trigger| trigger.lesson).collect())
+            if !has_phrases {
+                return Vec::new();
+            }
+            let text = Haystack::new(output);
+            let own_tags: Vec<String> = recovery.tags.projects().cloned().collect();
+            let found = library.triggered_by(&text, &own_tags).map(|(lesson, _)| lesson);
+            let own = found.filter(|lesson| project.iter().all(|tag| lesson.tags.has(tag)));
+            self.usable(own.map(|lesson| lesson.id()).collect())
         };
         let steps = || runs.iter().flat_map(|run| &run.steps);
         let gives_same_fix = |lesson: &Lesson| {

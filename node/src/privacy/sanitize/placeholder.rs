@@ -19,12 +19,6 @@ pub(crate) fn occurs_in(text: &str) -> bool {
     text.contains(START)
 }
 
-/// The parts of `text` before, between and after its placeholders, and those of other programs: `[REDACTED_EMAIL]`.
-pub(crate) fn split(text: &str) -> impl Iterator<Item = &str> {
-    static ANY: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\[REDACTED[^\]]*\]?").expect("the pattern is valid"));
-    ANY.split(text)
-}
-
 pub(crate) fn replace_all<'t>(text: &'t str, with: &str) -> Cow<'t, str> {
     // Shortening a text may have cut off the end of its last placeholder.
     static PLACEHOLDER: LazyLock<Regex> =

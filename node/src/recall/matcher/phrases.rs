@@ -5,14 +5,10 @@ use std::cmp::Reverse;
 use folklore_protocol::LessonId;
 use folklore_store::sameness::identity;
 
-use crate::recall::{Candidate, Seen, Selector, folding::Wordings, triggers::Trigger};
+use crate::recall::{Candidate, Seen, Selector, folding::Wordings};
 
 /// The lessons that phrases may bring with one hook event.
 const MAX_FIRED: usize = 3;
-/// The current lessons that are read from the store for one text, longest phrase first.
-const MAX_HITS: usize = 64;
-/// The hits among which those are looked for. The index also has replaced and removed lessons.
-const MAX_EXAMINED: usize = 1_024;
 
 /// Where a text comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -78,20 +74,8 @@ impl Selector<'_> {
         if self.state.is_none() {
             return Vec::new();
         }
-        let mut triggers = self.library.triggers_in(text);
-        triggers.retain(|trigger| self.is_own_project(trigger) && belongs(&trigger.phrase, place));
-        // The index has the order of arrival, which differs between nodes.
-        triggers.sort_by_key(|trigger| (Reverse(trigger.phrase.len()), trigger.lesson));
-        let fired = |trigger: &Trigger| {
-            let candidate = self.load(&trigger.lesson).filter(|it| self.is_valid(&it.lesson))?;
-            Some(Fired { candidate, phrase: trigger.phrase.to_string() })
-        };
-        triggers.iter().take(MAX_EXAMINED).filter_map(fired).take(MAX_HITS).collect()
-    }
-
-    fn is_own_project(&self, trigger: &Trigger) -> bool {
-        let projects = &self.projects;
-        projects.is_empty() || trigger.projects.is_empty() || trigger.projects.iter().any(|tag| projects.contains(tag))
+        let hits = self.phrase_hits(text, |phrase| belongs(phrase, place));
+        hits.into_iter().map(|(candidate, phrase)| Fired { candidate, phrase }).collect()
     }
 }
 

@@ -1,0 +1,50 @@
+//! Finds the trusted lessons that have a trigger phrase in a text: stored, cached, or sent by a holder.
+
+use std::cmp::Reverse;
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::Lesson;
+use folklore_store::phrases::Haystack;
+
+use super::{selection::Candidate, selector::Selector};
+
+/// No further stored lesson is read once a text has this many hits.
+const MAX_HITS: usize = 64;
+
+impl Selector<'_> {
+    /// Each phrase in `text` that `counts`, with its lesson, if that applies here. The longest phrase comes first.
+    pub(super) fn phrase_hits(&self, text: &str, counts: impl Fn(&str) -> bool) -> Vec<(Candidate, String)> {
+        let text = Haystack::new(text);
+        let mut hits = Vec::new();
+        for (lesson, mut phrases) in self.library.triggered_by(&text, &self.projects) {
+            phrases.retain(|phrase| counts(phrase));
+            if !phrases.is_empty()
+                && self.may_fire(&lesson)
+                && let Some(candidate) = self.load(&lesson.id())
+            {
+                hits.extend(phrases.into_iter().map(|phrase| (candidate.clone(), phrase)));
+            }
+            if hits.len() >= MAX_HITS {
+                break;
+            }
+        }
+        for candidate in self.remote.iter().filter_map(|hit| self.remote_candidate(hit)) {
+            for phrase in text.phrases_of(&candidate.lesson) {
+                if counts(phrase) && self.may_fire(&candidate.lesson) {
+                    hits.push((candidate.clone(), phrase.to_owned()));
+                }
+            }
+        }
+        let order =
+            |(candidate, phrase): &(Candidate, String)| (Reverse(phrase.len()), candidate.lesson.id(), phrase.clone());
+        hits.sort_by_cached_key(order);
+        // A holder also sends lessons that are cached already.
+        hits.dedup_by_key(|hit| order(hit));
+        hits
+    }
+
+    fn may_fire(&self, lesson: &Lesson) -> bool {
+        let is_own = !self.is_foreign(lesson) || self.projects.iter().any(|tag| lesson.tags.has(tag));
+        is_own && self.is_valid(lesson)
+    }
+}
