@@ -1,5 +1,6 @@
 //! What comes from other systems: lessons that are not induced here, and imports that are cut short.
 
+mod documents;
 mod notes;
 mod undo;
 

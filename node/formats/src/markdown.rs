@@ -3,7 +3,11 @@
 //! Unlike the other formats, most are recognised by their path, because their content looks like any README.
 
 mod blocks;
+mod contents;
 mod front_matter;
+mod joining;
+mod messages;
+mod outline;
 mod passages;
 
 use std::{
@@ -15,9 +19,10 @@ use std::{
 use folklore_protocol::{Evidence, LessonDraft};
 use folklore_store::{
     redact::{Classes, redact},
-    run::clean,
+    run::{clean, shorten_unredacted},
 };
 
+pub use self::contents::Contents;
 use self::{front_matter::FrontMatter, passages::Passage};
 use super::{
     FileError,
@@ -37,7 +42,7 @@ pub(super) const FORMAT: Format = Format {
     gives: Gives::Lessons,
     from_description: false,
     detect: Detect::Lines(is_memory),
-    read: Read::Text(|| Box::new(Document::default())),
+    read: Read::Text(|| Box::new(NoteBytes::default())),
 };
 
 const MAX_FILE_BYTES: usize = 4 * 1024 * 1024;
@@ -47,6 +52,7 @@ const MAX_REPEATED_BYTES: u64 = 256 * 1024 * 1024;
 const SNIFF_BYTES: u64 = 8 * 1024;
 /// A skill or a memory up to this size is one lesson.
 const MAX_WHOLE_BYTES: usize = 3_000;
+const MAX_SKILL_NAME_BYTES: usize = 64;
 /// A longer passage is not treated as a rule.
 const MAX_RULE_BYTES: usize = 500;
 
@@ -118,7 +124,7 @@ fn read_bytes(path: &Path, limit: u64) -> std::io::Result<Vec<u8>> {
 }
 
 /// One lesson of a note file.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Note {
     /// Where it starts, such as `line 12`.
@@ -133,16 +139,23 @@ pub struct Note {
     pub is_rule: bool,
     /// The working directory that a Codex memory is about.
     pub folder: Option<PathBuf>,
+    /// The globs that its file limits it to.
+    pub paths: Vec<String>,
 }
 
-/// Splits a file into lessons. `redact` gets the text first, so that no secret is cut in two.
+/// Splits a file into one lesson for each passage. `redact` gets the text first, so that no secret is cut in two.
 pub fn read(path: &Path, redact: &mut dyn FnMut(&mut String)) -> Result<Vec<Note>, FileError> {
+    Ok(read_contents(path, redact)?.notes)
+}
+
+/// Like [`read`], but also finds the documents that the passages form.
+pub fn read_contents(path: &Path, redact: &mut dyn FnMut(&mut String)) -> Result<Contents, FileError> {
     let file = file_name(path);
     let bytes = read_bytes(path, MAX_FILE_BYTES as u64 + 1).map_err(|error| FileError::unreadable(&file, error))?;
     if is_json(&bytes) && !is_named_as_note(path) {
         return Err(FileError::NothingRead { file, format: NAME });
     }
-    Document(bytes).split(redact).map_err(|error| FileError::broken(&file, error))
+    NoteBytes(bytes).parse(path, redact).map_err(|error| FileError::broken(&file, error))
 }
 
 fn is_json(bytes: &[u8]) -> bool {
@@ -152,9 +165,9 @@ fn is_json(bytes: &[u8]) -> bool {
 
 /// The bytes of a note, up to one more than the limit.
 #[derive(Default)]
-struct Document(Vec<u8>);
+struct NoteBytes(Vec<u8>);
 
-impl Assembler for Document {
+impl Assembler for NoteBytes {
     fn take(&mut self, line: &[u8], _: &mut Parts) -> Parsed {
         self.0.extend(line.iter().chain(b"\n").take((MAX_FILE_BYTES + 1).saturating_sub(self.0.len())));
         Ok(())
@@ -174,7 +187,7 @@ impl Assembler for Document {
     }
 }
 
-impl Document {
+impl NoteBytes {
     fn text(&self) -> Parsed<String> {
         if self.0.len() > MAX_FILE_BYTES {
             return Err(ItemError::TooLong(MAX_FILE_BYTES));
@@ -185,6 +198,10 @@ impl Document {
     }
 
     fn split(&self, redact: &mut dyn FnMut(&mut String)) -> Parsed<Vec<Note>> {
+        Ok(self.parse(Path::new(""), redact)?.notes)
+    }
+
+    fn parse(&self, path: &Path, redact: &mut dyn FnMut(&mut String)) -> Parsed<Contents> {
         let text = self.text()?;
         let (front, body) = FrontMatter::split(&text)?;
         let front_bytes = text.len() - body.len();
@@ -200,18 +217,27 @@ impl Document {
             );
         }
         let is_one_topic = front.is_memory() || !front.get("name").is_empty();
+        let is_codex_memory = !folders.is_empty() || body.lines().take(8).any(|line| line == "## User Profile");
+        let name = file_name(path);
+        let is_skill = name == "SKILL.md";
+        // Instruction files, rules and memories hold independent statements, whatever their headings are.
+        let is_list = (is_named_as_note(path) && !is_skill) || is_codex_memory || front.is_memory();
+        let mut documents = Vec::new();
         let passages = if is_one_topic && body.len() <= MAX_WHOLE_BYTES {
             Vec::from_iter(passages::whole(blocks))
         } else {
-            passages::split(blocks, front.subject())
+            let passages = passages::split(&blocks, front.subject());
+            if !is_list {
+                documents = outline::documents(&name, &front, &blocks, &passages);
+            }
+            passages
         };
         let is_whole = is_one_topic && passages.len() == 1;
         let mut titles = BTreeSet::new();
-        let is_codex_memory = !folders.is_empty() || body.lines().take(8).any(|line| line == "## User Profile");
-        let note = |passage: Passage| {
+        let note = |passage: &Passage| {
             let is_under = |name: &&str| passage.headings.iter().any(|it| it.eq_ignore_ascii_case(name));
             let group = passage.headings.iter().find_map(|heading| heading.strip_prefix(TASK_GROUP)).map(str::trim);
-            let (fields, evidence) = lesson(&passage, &front, is_whole, &mut titles);
+            let (fields, evidence) = lesson(passage, &front, is_whole, &mut titles);
             Note {
                 position: format!("line {}", passage.line),
                 is_personal: front.has("type", "user") || (is_codex_memory && PERSONAL_HEADINGS.iter().any(is_under)),
@@ -219,11 +245,17 @@ impl Document {
                     && (front.has("type", "feedback")
                         || (front.always_applies() && !is_codex_memory && passages::instructs(&passage.text))),
                 folder: folders.iter().find(|(name, _)| Some(name.as_str()) == group).map(|(_, dir)| dir.clone()),
+                paths: Vec::new(),
                 fields,
                 evidence,
             }
         };
-        Ok(passages.into_iter().map(note).collect())
+        let notes = passages.iter().map(note).collect();
+        let source = match front.first_of(&["name"]) {
+            Some(skill) if is_skill => format!("{}/{name}", shorten_unredacted(skill, MAX_SKILL_NAME_BYTES)),
+            _ => name,
+        };
+        Ok(Contents { source, front, passages, notes, documents })
     }
 }
 
@@ -281,7 +313,7 @@ mod tests {
             (format!("| {long} |\n| --- |\n"), "| row |\n"),
             (format!("---\ndescription: {long}\n---\n"), "- Never sleep.\n"),
         ] {
-            let split = |lines| Document((start.clone() + &line.repeat(lines)).into_bytes()).split(&mut |_| ());
+            let split = |lines| NoteBytes((start.clone() + &line.repeat(lines)).into_bytes()).split(&mut |_| ());
             assert_eq!(split(3).unwrap().len(), 3);
             assert!(split(3_000).unwrap_err().to_string().contains("too long to repeat"));
         }

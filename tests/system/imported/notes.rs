@@ -74,7 +74,7 @@ fn memory(kind: &str, body: &str) -> Vec<u8> {
     format!("---\nname: note\ndescription: >\n  About the\n  {kind}\nmetadata:\n  type: {kind}\n---\n\n{body}\n").into()
 }
 
-fn fields(node: &Node, containing: &str) -> Value {
+pub(super) fn fields(node: &Node, containing: &str) -> Value {
     let mut lessons = node.lesson_ids().into_iter().map(|id| node.show(&id)["lesson"].take());
     lessons.find(|lesson| text(&lesson["content"]).contains(containing)).expect("a lesson with that text")
 }
@@ -88,7 +88,7 @@ fn is_given(node: &Node, client: &'static str, folder: &str) -> bool {
     Conversation::new(node, folder).client(client).prompt(TASK).context().contains("make migration")
 }
 
-fn checkout(node: &Node, folder: &str) -> std::path::PathBuf {
+pub(super) fn checkout(node: &Node, folder: &str) -> std::path::PathBuf {
     Conversation::new(node, folder).remote("https://example.com/acme/app.git").folder
 }
 
@@ -128,7 +128,7 @@ fn a_directory_gives_its_notes_and_no_other_markdown() {
     write(&dir.join("node_modules/left-pad"), "AGENTS.md", b"Always pad on the left.\n");
 
     assert_eq!(import(&node, &dir, &[])["lessons"], 4, "{:?}", contents(&node));
-    assert_eq!(fields(&node, "named exports")["applies_when"], "Working on *.ts,*.tsx");
+    assert_eq!(fields(&node, "named exports")["applies_when"], "Working on *.ts,*.tsx\nPath: *.ts\nPath: *.tsx");
     assert_eq!(fields(&node, "pnpm test")["applies_when"], "Working in web/");
     let skill = fields(&node, "make ship");
     assert_eq!((&skill["title"], &skill["applies_when"]), (&json!("Deploy"), &json!("Use when: shipping")));

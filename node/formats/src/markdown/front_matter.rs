@@ -6,10 +6,18 @@ use crate::error::Parsed;
 
 /// The types of Claude Code's memories.
 const MEMORY_TYPES: [&str; 4] = ["user", "feedback", "project", "reference"];
+/// The keys with which clients limit a rule to some files.
+const PATH_KEYS: [&str; 4] = ["globs", "applyto", "paths", "filematchpattern"];
+const OCCASION_KEYS: [&str; 5] = ["applies_when", "applies-when", "when_to_use", "use_when", "read_when"];
+const SYMPTOM_KEYS: [&str; 5] = ["symptoms", "symptom", "error_messages", "error_message", "errors"];
 
 /// Values by lower-case key. Nesting is ignored, and a list is joined with commas.
-#[derive(Default)]
-pub(super) struct FrontMatter(BTreeMap<String, String>);
+#[derive(Debug, Default)]
+pub(super) struct FrontMatter {
+    values: BTreeMap<String, String>,
+    /// The items of each list that has one on a line, still in their quotes.
+    items: BTreeMap<String, Vec<String>>,
+}
 
 impl FrontMatter {
     /// The front matter, which may be empty, and the rest of `text`.
@@ -24,13 +32,15 @@ impl FrontMatter {
             return Ok((Self::default(), text));
         }
         let mut values = BTreeMap::<String, String>::new();
+        let mut items = BTreeMap::<String, Vec<String>>::new();
         // The key whose value may continue on the next line, and its indentation.
         let mut open: Option<(String, usize)> = None;
         while !rest.is_empty() {
             let line;
             (line, rest) = rest.split_once('\n').unwrap_or((rest, ""));
             if is_delimiter(line) || ["...", "+++"].contains(&line.trim_end()) {
-                return Ok((Self(values.into_iter().map(|(key, value)| (key, unquote(&value))).collect()), rest));
+                let values = values.into_iter().map(|(key, value)| (key, unquote(&value))).collect();
+                return Ok((Self { values, items }, rest));
             }
             let indent = line.len() - line.trim_start().len();
             let continues = |(key, depth): &(String, usize)| indent > *depth && key != "metadata";
@@ -45,6 +55,11 @@ impl FrontMatter {
                 && let Some(value) = values.get_mut(key)
             {
                 let item = line.trim().strip_prefix("- ");
+                if let Some(item) = item {
+                    items.entry(key.clone()).or_default().push(item.to_owned());
+                } else if let Some(last) = items.get_mut(key).and_then(|items| items.last_mut()) {
+                    last.extend([" ", line.trim()]);
+                }
                 value.push_str(if item.is_some() && !value.is_empty() { ", " } else { " " });
                 value.push_str(&item.map_or_else(|| line.trim().to_owned(), unquote));
             }
@@ -54,7 +69,54 @@ impl FrontMatter {
 
     /// Empty if the key is absent.
     pub fn get(&self, key: &str) -> &str {
-        self.0.get(key).map_or("", String::as_str)
+        self.values.get(key).map_or("", String::as_str)
+    }
+
+    /// The value of the first of `keys` that has one.
+    pub fn first_of(&self, keys: &[&str]) -> Option<&str> {
+        keys.iter().map(|key| self.get(key)).find(|value| !is_null(value))
+    }
+
+    /// The items of the lists under `keys`. Any other value is one item.
+    fn lists(&self, keys: &[&str]) -> Vec<String> {
+        let list = |key: &&str| -> Vec<String> {
+            if let Some(items) = self.items.get(*key) {
+                return items.iter().map(|item| unquote(item)).collect();
+            }
+            let value = self.get(key);
+            match value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+                Some(inner) => split_at_commas(inner).into_iter().map(unquote).collect(),
+                None => vec![value.to_owned()],
+            }
+        };
+        keys.iter().flat_map(list).filter(|item| !is_null(item)).collect()
+    }
+
+    /// The globs that the note is limited to. Empty if it holds for all files.
+    pub fn paths(&self) -> Vec<String> {
+        let mut paths = Vec::new();
+        for item in self.lists(&PATH_KEYS) {
+            let globs = item.split(" #").next().unwrap_or_default().trim().replace(['"', '\''], "");
+            let globs = globs.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(&globs);
+            paths.extend(split_at_commas(globs).into_iter().filter(|glob| !glob.is_empty()).map(str::to_owned));
+        }
+        let is_unlimited = paths.iter().any(|glob| ["*", "**", "**/*"].contains(&glob.as_str()));
+        if is_unlimited || self.has("alwaysapply", "true") { Vec::new() } else { paths }
+    }
+
+    pub fn symptoms(&self) -> Vec<String> {
+        self.lists(&SYMPTOM_KEYS)
+    }
+
+    /// The situations and symptoms for which the note says it is meant.
+    pub fn occasion(&self) -> Option<String> {
+        let items = [self.lists(&OCCASION_KEYS), self.symptoms()].concat();
+        if items.is_empty() { None } else { Some(items.join("; ")) }
+    }
+
+    /// Whether it has the fields of a solution's write-up.
+    pub fn describes_problem(&self) -> bool {
+        !self.symptoms().is_empty() || self.first_of(&["problem_type", "root_cause"]).is_some()
     }
 
     /// Ignores letter case and a comment.
@@ -64,7 +126,7 @@ impl FrontMatter {
 
     pub fn is_memory(&self) -> bool {
         let has_type = MEMORY_TYPES.iter().any(|name| self.has("type", name));
-        self.0.contains_key("name") && (has_type || self.has("node_type", "memory"))
+        self.values.contains_key("name") && (has_type || self.has("node_type", "memory"))
     }
 
     /// The name of a skill or a memory, in words.
@@ -89,8 +151,35 @@ impl FrontMatter {
 
     /// Whether its client loads the note whatever the task is.
     pub fn always_applies(&self) -> bool {
-        self.patterns().is_none() && !self.has("alwaysapply", "false") && !self.0.contains_key("name")
+        self.patterns().is_none() && !self.has("alwaysapply", "false") && !self.values.contains_key("name")
     }
+}
+
+fn is_null(value: &str) -> bool {
+    ["", "~", "[]", "-", "null", "none", "n/a"].iter().any(|null| value.eq_ignore_ascii_case(null))
+}
+
+/// Splits at the commas outside quoted items and outside braces, as in `*.{ts,tsx}`.
+fn split_at_commas(text: &str) -> Vec<&str> {
+    let mut items = Vec::new();
+    let mut start = 0;
+    let mut closing = None;
+    let mut previous = ',';
+    for (at, character) in text.char_indices().filter(|(_, character)| *character != ' ') {
+        match (closing, character) {
+            (Some(end), _) if character == end && previous != '\\' => closing = None,
+            (None, '"' | '\'') if previous == ',' => closing = Some(character),
+            (None, '{') => closing = Some('}'),
+            (None, ',') => {
+                items.push(text[start..at].trim());
+                start = at + 1;
+            }
+            _ => {}
+        }
+        previous = character;
+    }
+    items.push(text[start..].trim());
+    items
 }
 
 fn entry(line: &str, separator: char) -> Option<(String, &str)> {

@@ -25,7 +25,7 @@ const TABLE_HEADER_LINES: usize = 2;
 const INDEX_HEADINGS: [&str; 7] =
     ["contents", "table of contents", "toc", "memory index", "keywords", "rollout_summary_files", "what's in memory"];
 
-fn pattern(text: &str) -> Regex {
+pub(super) fn pattern(text: &str) -> Regex {
     Regex::new(text).expect("the pattern is valid")
 }
 
@@ -56,6 +56,7 @@ static TASK_REFERENCES: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?: ?\[Task
 /// The id that `folklore export` appends to a heading.
 static EXPORTED_ID: LazyLock<Regex> = LazyLock::new(|| pattern(r" \(bafkr4i[a-z2-7]+\)\z"));
 
+#[derive(Debug)]
 pub(super) struct Passage {
     /// The headings above it, outermost first.
     pub headings: Vec<String>,
@@ -127,8 +128,8 @@ pub(super) fn without_export_labels(text: &str) -> (String, Option<(String, Stri
 }
 
 /// The passages of a note. `subject` is the context of all of them, and replaces the note's own title.
-pub(super) fn split(blocks: Vec<Block>, subject: Option<String>) -> Vec<Passage> {
-    let blocks = without_title(&blocks, subject.is_some());
+pub(super) fn split(blocks: &[Block], subject: Option<String>) -> Vec<Passage> {
+    let blocks = without_title(blocks, subject.is_some());
     let mut passages = Vec::new();
     // The level and the text of each heading above the section.
     let mut path = Vec::<(usize, &str)>::new();
@@ -329,7 +330,7 @@ mod tests {
     use super::{super::blocks, *};
 
     fn passages(note: &str) -> Vec<String> {
-        split(blocks::parse(note, 0).unwrap(), None).iter().map(Passage::with_context).collect()
+        split(&blocks::parse(note, 0).unwrap(), None).iter().map(Passage::with_context).collect()
     }
 
     #[test]

@@ -17,9 +17,10 @@ use crate::{
     formats::{FileError, IMPORTED, file_name, markdown},
     learning::ingest::{Backend, Bulk, ImportLog, OUTDATED},
     privacy::{
-        readers::{PRIVATE_TAG, Readers, Source, Withheld},
-        sanitize::Supplied,
+        readers::{PRIVATE_TAG, Readers, Source, Withheld, public},
+        sanitize::{Redactions, Supplied},
     },
+    scope,
     workspace::{
         notes,
         project::{Project, tracked_lines},
@@ -186,8 +187,8 @@ impl<'a> Reader<'a> {
             }
             bulk.redact(text);
         };
-        let mut lessons = match markdown::read(path, &mut redact) {
-            Ok(lessons) => lessons,
+        let contents = match markdown::read_contents(path, &mut redact) {
+            Ok(contents) => contents,
             Err(error) => return Ok(NoteFile::Failed(error)),
         };
         let name = file_name(path);
@@ -201,6 +202,7 @@ impl<'a> Reader<'a> {
             origin.hide_project();
             identities.push(origin.file.clone());
         }
+        let mut lessons = self.lessons_of(&contents, &origin, &supplied)?;
         // A shard has only some of the file's lessons.
         if options.shard.is_none() && notes::is_note(&origin.file) {
             self.note_files.add_file(&name, &origin, identities);
@@ -215,15 +217,7 @@ impl<'a> Reader<'a> {
         for mut note in lessons {
             // This changes the text, so it must precede `add_tags`, which hashes the text.
             bulk.withhold(&mut note.fields, &mut note.evidence, &supplied);
-            let source = source_of(&note, &origin, options.uploaded.is_none());
-            let verdict = self.admit(&source);
-            let readers = if verdict.is_ok() { &self.readers } else { &Readers::ThisNode };
-            add_tags(&mut note, &origin, options.uploaded.is_none(), readers);
-            // The tag stops later sharing with a team. If a team or the public gets the note now, the user chose that.
-            if source == Source::Private && matches!(readers, Readers::ThisNode | Readers::Members) {
-                note.fields.tags.push(PRIVATE_TAG.into());
-            }
-            match verdict {
+            match self.place(&mut note, &origin) {
                 Ok(()) => admitted.push(note),
                 Err(reason) => withheld.push((note, reason)),
             }
@@ -233,6 +227,58 @@ impl<'a> Reader<'a> {
             self.withhold_notes(withheld, &name, file)?;
         }
         Ok(NoteFile::Read)
+    }
+
+    /// The file's lessons, in which the passages that [were decided on](Importer::is_decided) keep their ids.
+    fn lessons_of(
+        &mut self,
+        contents: &markdown::Contents,
+        origin: &NoteOrigin,
+        supplied: &Supplied,
+    ) -> Answer<Vec<markdown::Note>> {
+        let importer = self.note_files.importer;
+        let mut failure = None;
+        let mut is_changed = false;
+        let lessons = contents.lessons(|passage| {
+            is_changed = true;
+            let Some(stored) = self.as_stored(passage, origin, supplied) else { return false };
+            importer.is_decided(&stored).unwrap_or_else(|error| {
+                failure = Some(error);
+                true
+            })
+        });
+        if let Some(error) = failure {
+            return Err(error);
+        }
+        // Passages must not be withdrawn for a successor that will be refused.
+        if is_changed && lessons.iter().any(|note| self.as_stored(note, origin, supplied).is_none()) {
+            return Ok(contents.lessons(|_| true));
+        }
+        Ok(lessons)
+    }
+
+    /// The lesson that an import makes of a note. `None` if it breaks a lesson's limits.
+    fn as_stored(&mut self, note: &markdown::Note, origin: &NoteOrigin, supplied: &Supplied) -> Option<Lesson> {
+        let mut note = note.clone();
+        let mut uncounted = Redactions::default();
+        uncounted.withhold(&mut note.fields, &mut note.evidence, supplied);
+        let is_public = self.place(&mut note, origin).is_ok() && self.readers == Readers::Public;
+        uncounted.lesson(if is_public { public::without_project(note.fields, None) } else { note.fields }).ok()
+    }
+
+    /// Gives a note its tags and its scope, and says whether the import's bank may get it.
+    fn place(&mut self, note: &mut markdown::Note, origin: &NoteOrigin) -> Result<(), Withheld> {
+        let is_local = self.options.uploaded.is_none();
+        let source = source_of(note, origin, is_local);
+        let verdict = self.admit(&source);
+        let readers = if verdict.is_ok() { &self.readers } else { &Readers::ThisNode };
+        add_tags(note, origin, is_local, readers);
+        // The tag stops later sharing with a team. If a team or the public gets the note now, the user chose that.
+        if source == Source::Private && matches!(readers, Readers::ThisNode | Readers::Members) {
+            note.fields.tags.push(PRIVATE_TAG.into());
+        }
+        limit_to_paths(note, origin);
+        verdict
     }
 
     /// The checkout that a note file is in, unless the bank's readers cannot be expected to have its source.
@@ -303,9 +349,30 @@ fn source_of(note: &markdown::Note, origin: &NoteOrigin, is_local: bool) -> Sour
     Source::of_tags(&project_tags(note, origin, is_local))
 }
 
+/// Globs that a scope cannot hold remain only in the words of the note's condition.
+fn limit_to_paths(note: &mut markdown::Note, origin: &NoteOrigin) {
+    if note.paths.is_empty() {
+        return;
+    }
+    // The globs of a subfolder's rules are relative to that folder, unless they spell it out.
+    let from_root = |glob: &String| match &origin.subfolder {
+        Some(folder) if !glob.contains('/') => format!("{folder}/**/{glob}"),
+        Some(folder) if !Path::new(glob).starts_with(folder) => {
+            format!("{folder}/{}", glob.trim_start_matches("./").trim_start_matches('/'))
+        }
+        _ => glob.clone(),
+    };
+    let globs: Vec<String> = note.paths.iter().map(from_root).collect();
+    let mut limited = note.fields.clone();
+    match scope::set_paths(&mut limited, &globs) {
+        Ok(()) => note.fields = limited,
+        Err(error) => tracing::warn!(%error, file = origin.name, "a note is imported without its paths"),
+    }
+}
+
 fn add_tags(note: &mut markdown::Note, origin: &NoteOrigin, is_local: bool, readers: &Readers) {
     let project = readers.source_tags(project_tags(note, origin, is_local));
-    let is_standing = note.is_rule && origin.subfolder.is_none();
+    let is_standing = note.is_rule && note.paths.is_empty() && origin.subfolder.is_none();
     let fields = &mut note.fields;
     fields.tags.extend(origin.file.iter().cloned().chain(project));
     if origin.name.len() <= MAX_TAG_BYTES {
