@@ -95,8 +95,8 @@ fn front_matter_gives_the_condition_the_phrases_and_the_paths() {
             "old.mdc",
             &format!("---\n{globs}\n---\nIndent with tabs.\n"),
         );
-        let when = condition(&node, "tabs");
-        assert!(when.contains("Path: web/src/*.js") && when.contains("Path: web/**/*.css"), "{when}");
+        let when = text(&fields(&node, "tabs")["not_when"]);
+        assert!(when.contains("`web/src/*.js`") && when.contains("`web/**/*.css`"), "{when}");
     }
 }
 

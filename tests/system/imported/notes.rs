@@ -128,7 +128,7 @@ fn a_directory_gives_its_notes_and_no_other_markdown() {
     write(&dir.join("node_modules/left-pad"), "AGENTS.md", b"Always pad on the left.\n");
 
     assert_eq!(import(&node, &dir, &[])["lessons"], 4, "{:?}", contents(&node));
-    assert_eq!(fields(&node, "named exports")["applies_when"], "Working on *.ts,*.tsx\nPath: *.ts\nPath: *.tsx");
+    assert_eq!(fields(&node, "named exports")["applies_when"], "Working on *.ts,*.tsx");
     assert_eq!(fields(&node, "pnpm test")["applies_when"], "Working in web/");
     let skill = fields(&node, "make ship");
     assert_eq!((&skill["title"], &skill["applies_when"]), (&json!("Deploy"), &json!("Use when: shipping")));

@@ -231,7 +231,7 @@ impl<'a> Reader<'a> {
 
     /// The file's lessons, in which the passages that [were decided on](Importer::is_decided) keep their ids.
     fn lessons_of(
-        &mut self,
+        &self,
         contents: &markdown::Contents,
         origin: &NoteOrigin,
         supplied: &Supplied,
@@ -258,7 +258,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The lesson that an import makes of a note. `None` if it breaks a lesson's limits.
-    fn as_stored(&mut self, note: &markdown::Note, origin: &NoteOrigin, supplied: &Supplied) -> Option<Lesson> {
+    fn as_stored(&self, note: &markdown::Note, origin: &NoteOrigin, supplied: &Supplied) -> Option<Lesson> {
         let mut note = note.clone();
         let mut uncounted = Redactions::default();
         uncounted.withhold(&mut note.fields, &mut note.evidence, supplied);
@@ -267,7 +267,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Gives a note its tags and its scope, and says whether the import's bank may get it.
-    fn place(&mut self, note: &mut markdown::Note, origin: &NoteOrigin) -> Result<(), Withheld> {
+    fn place(&self, note: &mut markdown::Note, origin: &NoteOrigin) -> Result<(), Withheld> {
         let is_local = self.options.uploaded.is_none();
         let source = source_of(note, origin, is_local);
         let verdict = self.admit(&source);
