@@ -102,7 +102,8 @@ pub(crate) struct JoinRequest {
     /// If the bank is joined already, stay a query-only or a full member as before.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep_mode: bool,
-    /// With `query_only`: let hooks query the bank although it is public.
+    /// With `query_only`: let hooks query the bank although it is public, or send a private one every prompt and the
+    /// output of failed calls.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hook_queries: bool,
     /// With `query_only`: the number of lessons to cache, 1 to 10,000. Defaults to 1,000.

@@ -43,7 +43,7 @@ pub(super) enum BankCommand {
         /// Do not copy the bank: send queries to its full members. Join again without this to become a full member
         #[arg(long)]
         query_only: bool,
-        /// Let hooks send prompts and errors to the bank although it is public
+        /// Let hooks query the bank although it is public, or send a private one every prompt and failed output
         #[arg(long, requires = "query_only")]
         hook_queries: bool,
         /// Number of used lessons to keep for offline recall, up to 10000 [default: 1000]

@@ -52,10 +52,10 @@ impl Selector<'_> {
     pub fn for_later_prompt(mut self, prompt: &str) -> Selection {
         let catalogue = &self.library.catalogue;
         let has_any = |project: &String| [FACT, DECISION].iter().any(|tag| catalogue.has_tagged(&[project, tag]));
-        // Only a holder knows the phrases and the facts of a query-only bank.
-        let is_query_only = self.trusted.iter().any(|bank| catalogue.query_only(bank).is_some());
-        let asked = is_query_only.then(|| self.task_matches(prompt, false));
-        if !self.take_triggered(prompt, Place::Prompt) && (is_query_only || self.projects.iter().any(has_any)) {
+        // Only a holder knows all phrases of a query-only bank. It gets every prompt only if the user opted in.
+        let may_ask = self.trusted.iter().any(|bank| catalogue.query_only(bank).is_some_and(|it| it.hook_queries));
+        let asked = may_ask.then(|| self.task_matches(prompt, false));
+        if !self.take_triggered(prompt, Place::Prompt) && (may_ask || self.projects.iter().any(has_any)) {
             let mut matches = asked.unwrap_or_else(|| self.task_matches(prompt, false));
             matches.retain(|it| self.is_of_project(&it.lesson) && it.lesson.tags.is_fact_or_decision());
             if Analysis::of_prompt(prompt).is_none() {

@@ -40,6 +40,8 @@ struct BankSearch {
     search: Search,
     /// With 0, nothing is sent and only the cache is searched.
     within_ms: u64,
+    /// Whether its holders may see more of a failure than the error line.
+    may_see_output: bool,
 }
 
 /// The searches of one query.
@@ -65,7 +67,9 @@ impl Plan {
         let search = LazyCell::new(|| query.to_search(options));
         let plan = |bank: BankInfo| match (policy, catalogue.query_only(&bank.id)) {
             (Policy::Explicit { scope: Scope::Local, .. } | Policy::Injection { .. }, None) => None,
-            (Policy::Explicit { within_ms, .. }, _) => Some(BankSearch { bank, search: search.clone(), within_ms }),
+            (Policy::Explicit { within_ms, .. }, _) => {
+                Some(BankSearch { bank, search: search.clone(), within_ms, may_see_output: false })
+            }
             (Policy::Injection { project, is_hook }, Some(settings)) => {
                 let mut search = search.clone();
                 search.injectable_only = true;
@@ -76,14 +80,15 @@ impl Plan {
                     (true, false) => HOOK_DEADLINE_MS,
                     (false, _) => DEFAULT_DEADLINE_MS,
                 };
-                Some(BankSearch { bank, search, within_ms })
+                let may_see_output = !bank.is_public() && (!is_hook || settings.hook_queries);
+                Some(BankSearch { bank, search, within_ms, may_see_output })
             }
         };
         Self(banks.into_iter().filter(|bank| !catalogue.has_left(&bank.id)).filter_map(plan).collect())
     }
 
-    /// Also asks each private bank for the lessons that have a phrase in the output of a failed call. The main search
-    /// has only the error line, which is all that the holders of a public bank get to see.
+    /// Also asks for the lessons that have a phrase in the output of a failed call. The main search
+    /// has only the error line, which is all that a public bank gets, and all that a hook sends unless the user opted in.
     pub fn add_phrase_searches(&mut self, output: &str, project: Option<&String>) {
         let search = LazyCell::new(|| {
             // A search for no hits is answered with the matches of phrases alone.
@@ -94,10 +99,9 @@ impl Plan {
             search.project = project.map(|tag| project_label(tag));
             search
         });
-        let private = self.0.iter().filter(|main| !main.bank.is_public());
-        let added: Vec<BankSearch> = private
-            .map(|main| BankSearch { bank: main.bank.clone(), search: search.clone(), within_ms: main.within_ms })
-            .collect();
+        let allowed = self.0.iter().filter(|main| main.may_see_output);
+        let added: Vec<BankSearch> =
+            allowed.map(|main| BankSearch { bank: main.bank.clone(), search: search.clone(), ..*main }).collect();
         self.0.extend(added);
     }
 
@@ -120,7 +124,7 @@ impl Responses {
         let mut gathered = Gathered::default();
         let mut answered = BTreeSet::new();
         let mut silent = BTreeSet::new();
-        for (BankSearch { bank, search, within_ms }, outcome) in self.0 {
+        for (BankSearch { bank, search, within_ms, .. }, outcome) in self.0 {
             answered.extend(outcome.answers.iter().map(|(peer, _)| *peer));
             silent.extend(outcome.silent.iter().copied());
             catalogue.add_answers(&mut gathered.hits, &bank.id, outcome.answers);

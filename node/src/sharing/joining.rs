@@ -260,7 +260,8 @@ fn privacy_notice(bank: &BankInfo, settings: QueryOnly) -> String {
     let hooks = match (bank.is_public(), settings.hook_queries) {
         (true, false) => "Hooks send no queries to it, unless you join again with --hook-queries.",
         (true, true) => "Hooks send it each conversation's first prompt and the errors of failed commands.",
-        (false, _) => "Hooks installed for this bank send it each first prompt, errors and the project's name.",
+        (false, true) => "Hooks installed for this bank send it every prompt, failed output and the project's name.",
+        (false, false) => "Hooks installed for this bank send it each first prompt, errors and the project's name.",
     };
     format!(
         "Query-only: the bank's full members will see your queries, with secrets redacted, and this node's id and \

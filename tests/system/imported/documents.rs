@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use folklore_tests::{Node, inputs::write, node::text};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
     import,
@@ -98,6 +98,22 @@ fn front_matter_gives_the_condition_the_phrases_and_the_paths() {
         let when = text(&fields(&node, "tabs")["not_when"]);
         assert!(when.contains("`web/src/*.js`") && when.contains("`web/**/*.css`"), "{when}");
     }
+}
+
+#[test]
+fn a_rule_for_some_paths_comes_when_the_agent_reads_one() {
+    let node = Node::started("a");
+    let dir = checkout(&node, "app");
+    import_text(&node, &dir.join(".cursor/rules"), "old.mdc", "---\nglobs: old/**/*.{js,jsx}\n---\nIndent with tabs.");
+    let agent = Conversation::new(&node, "app");
+    let read = |folder: &str| {
+        let input = json!({"file_path": write(&dir.join(folder), "till.js", b"")});
+        agent.send(
+            &agent.event(["PostToolUse"; 3], json!({"tool_name": "Read", "tool_input": input, "tool_response": ""})),
+        )
+    };
+    assert_eq!(read("new").context(), "");
+    read("old/shop").gives("Indent with tabs");
 }
 
 #[test]

@@ -26,14 +26,20 @@ fn a_phrase_is_found_in_any_line_of_a_failure_and_in_a_later_prompt() {
     teach(&holder, SHOP, "gift vouchers", "Finance numbers them by hand.");
 
     let output = "Error: closing aborted\n  code: E_TILL_OPEN";
+    let prompt = "Now add gift vouchers to the basket page";
+    assert_eq!(agent.prompt(prompt).context(), "", "a hook sends later prompts only after an opt-in");
+    teach(&holder, SHOP, "drawer jammed", "Fetch the spare key.");
+    let jam = || agent.tool("sh open.sh", 1, "Error: opening aborted\n  hint: drawer jammed");
+    assert!(!jam().context().contains("spare key"));
+
     let request = json!({"bank": bank, "project": SHOP, "query": output, "error": true});
     let given = until("the lesson for the failure", PATIENCE, || {
         Some(laptop.door().post("context", &request).1.to_string()).filter(|it| it.contains("Count the float"))
     });
     assert!(!given.contains("editor"), "{given}");
-    until("the lesson for the prompt", PATIENCE, || {
-        agent.prompt("Now add gift vouchers to the basket page").context().contains("Finance").then_some(())
-    });
+    join(&laptop, &holder.ticket(), &["--hook-queries"]);
+    until("the lesson for the hook", PATIENCE, || jam().context().contains("spare key").then_some(()));
+    until("the lesson for the prompt", PATIENCE, || agent.prompt(prompt).context().contains("Finance").then_some(()));
 }
 
 #[test]

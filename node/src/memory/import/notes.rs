@@ -360,13 +360,12 @@ fn limit_to_paths(note: &mut markdown::Note, origin: &NoteOrigin) {
         Some(folder) if !Path::new(glob).starts_with(folder) => {
             format!("{folder}/{}", glob.trim_start_matches("./").trim_start_matches('/'))
         }
-        _ => glob.clone(),
+        _ => glob.trim_start_matches('/').to_owned(),
     };
-    let globs: Vec<String> = note.paths.iter().map(from_root).collect();
-    let mut limited = note.fields.clone();
-    match scope::set_paths(&mut limited, &globs) {
-        Ok(()) => note.fields = limited,
-        Err(error) => tracing::warn!(%error, file = origin.name, "a note is imported without its paths"),
+    // A scope has no exclusions, so those remain in words too.
+    let globs: Vec<String> = note.paths.iter().filter(|glob| !glob.starts_with('!')).map(from_root).collect();
+    if let Err(error) = scope::set_paths(&mut note.fields, &globs) {
+        tracing::warn!(%error, file = origin.name, "a note is imported without its paths");
     }
 }
 
