@@ -14,8 +14,8 @@ mod os;
 mod pattern;
 mod stated;
 
-use folklore_fixes::tags::Tags;
-use folklore_protocol::{LessonDraft, LessonId, lesson::MAX_CONDITION_BYTES};
+use folklore_fixes::tags::{SUPERSEDES_PREFIX, Tags};
+use folklore_protocol::{Lesson, LessonDraft, LessonId, lesson::MAX_CONDITION_BYTES};
 
 pub(crate) use self::{
     os::Os,
@@ -106,7 +106,14 @@ pub(crate) fn exception_tag(lesson: &LessonId) -> String {
     format!("{EXCEPTION_PREFIX}{}", short_id(&lesson.to_string()))
 }
 
-pub(crate) fn is_exception_tag(tag: &str) -> bool {
+/// The tags of the exceptions to a lesson, and to the earlier versions that it names.
+pub(crate) fn exception_tags(lesson: &Lesson) -> Vec<String> {
+    let earlier = lesson.tags.iter().filter_map(|tag| tag.strip_prefix(SUPERSEDES_PREFIX));
+    let inherited = earlier.map(|id| format!("{EXCEPTION_PREFIX}{}", short_id(id)));
+    [exception_tag(&lesson.id())].into_iter().chain(inherited).collect()
+}
+
+fn is_exception_tag(tag: &str) -> bool {
     tag.starts_with(EXCEPTION_PREFIX)
 }
 
@@ -185,7 +192,7 @@ fn listed(paths: &[PathPattern]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use folklore_protocol::{Lesson, LessonKind};
+    use folklore_protocol::LessonKind;
 
     use super::*;
 

@@ -1,6 +1,6 @@
 //! Applies lessons' [scopes](crate::scope) to an audience: its system, its team, and the files that it works on.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::Lesson;
@@ -8,7 +8,7 @@ use folklore_protocol::Lesson;
 use super::{Candidate, Selection, Selector, compact};
 use crate::{
     api::SetAsideReason,
-    scope::{Scope, TEAM_TAG, exception_tag, os_of},
+    scope::{Scope, TEAM_TAG, exception_tag, exception_tags, os_of},
 };
 
 /// The size in characters of the lessons that one call's files bring. Further ones come with the next such call.
@@ -49,18 +49,27 @@ impl Selector<'_> {
         if let Some(detail) = self.other_scope(lesson) {
             return Some((SetAsideReason::OutOfScope, detail));
         }
-        let exception = self.exceptions(lesson).into_iter().find(|it| self.is_within(&Scope::of(&it.lesson)))?;
+        // An exception to an earlier version must not hide the correction, which its author never saw.
+        let exception = self.exceptions_tagged(&exception_tag(&lesson.id())).into_iter().find(|it| self.is_within(&Scope::of(&it.lesson)))?;
         Some((SetAsideReason::Replaced, exception.lesson.id().to_string()))
     }
 
-    /// The lessons that replace `lesson` within their own scopes. An agent never gets it without them.
+    /// The lessons that replace `lesson`, or an earlier version, within their own scopes. They always come with it.
     pub(super) fn exceptions(&self, lesson: &Lesson) -> Vec<Candidate> {
-        let mut found = self.tagged(&[&exception_tag(&lesson.id())], &[]);
+        let mut ids = BTreeSet::new();
+        let found = exception_tags(lesson).into_iter().flat_map(|tag| self.exceptions_tagged(&tag));
+        found.filter(|it| ids.insert(it.lesson.id())).take(MAX_EXCEPTIONS).collect()
+    }
+
+    fn exceptions_tagged(&self, tag: &str) -> Vec<Candidate> {
+        if !self.library.catalogue.has_tagged(&[tag]) && self.remote.iter().next().is_none() {
+            return Vec::new();
+        }
+        let mut found = self.tagged(&[tag], &[]);
         found.retain(|Candidate { lesson, .. }| {
             let is_in_scope = !self.is_foreign(lesson) && self.other_scope(lesson).is_none();
             is_in_scope && self.expired_on(lesson).is_none() && !self.is_held(lesson)
         });
-        found.truncate(MAX_EXCEPTIONS);
         found
     }
 

@@ -80,6 +80,9 @@ fn a_narrower_correction_accompanies_the_lesson_until_one_replaces_both() {
     assert!(text(&narrow["superseded"]["reason"]).contains("replaces it only for `*.go`"), "{narrow}");
     in_shop(&node).prompt("Rename a button").gives("with spaces").gives("where it applies").gives("with tabs");
 
+    let wide = text(&teach(&node, &["--supersedes", &wide, "Indent with four spaces."])["id"]);
+    in_shop(&node).prompt("Rename a button").gives("four spaces").gives("with tabs");
+
     let both = format!("{wide},{}", text(&narrow["id"]));
     assert_eq!(teach(&node, &["--supersedes", &both, "Run the formatter."])["scope"], Value::Null);
     let agent = in_shop(&node);
@@ -124,7 +127,7 @@ fn a_fix_for_one_system_leaves_the_others_theirs_on_every_member() {
                 assert!(!reply.gives(own).context().contains(other), "{reply:?}");
             }
         }
-        assert_eq!(mac.json(["why"])["out_of_scope"][0]["scope"], "Linux");
+        assert_eq!(mac.door().post("hook/why", &json!({})).1["conversation"]["out_of_scope"][0]["scope"], "Linux");
         in_shop(&mac).bank(&bank).os("any").tool("make docs", 2, NO_DOT).gives(BREW).gives("Only on Linux");
     }
 }
