@@ -113,7 +113,7 @@ pub(crate) fn exception_tags(lesson: &Lesson) -> Vec<String> {
     [exception_tag(&lesson.id())].into_iter().chain(inherited).collect()
 }
 
-fn is_exception_tag(tag: &str) -> bool {
+pub(crate) fn is_exception_tag(tag: &str) -> bool {
     tag.starts_with(EXCEPTION_PREFIX)
 }
 

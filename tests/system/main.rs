@@ -55,4 +55,5 @@ mod service;
 mod sets;
 mod stats;
 mod takeover;
+mod tidy;
 mod upgrade;

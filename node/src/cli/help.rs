@@ -7,7 +7,7 @@ use super::words::{indent, table};
 /// Headings and their subcommands. One that is missing here is listed under the last heading.
 const GROUPS: [(&str, &str); 7] = [
     ("Everyday commands", "install scan teach list edit remove why team ui status"),
-    ("Tend lessons", "show recall cure pin project review approve rate endorse dispute withdraw forget stats"),
+    ("Tend lessons", "show recall tidy cure pin project review approve rate endorse dispute withdraw forget stats"),
     ("Import and export", "import formats induce jobs export backup restore"),
     ("Share", "bank share sync peers bundle token key"),
     ("Run the daemon", "up down service config doctor init uninstall"),

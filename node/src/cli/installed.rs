@@ -19,7 +19,7 @@ use crate::{
 
 /// The subcommands that start a missing daemon. Those that agents and scripts drive report its absence instead.
 const STARTING_COMMANDS: &str = "status doctor stats ui teach list show recall edit remove why cure review approve rate \
-    endorse dispute withdraw forget share import export bank";
+    endorse dispute withdraw forget share import export bank tidy";
 
 pub(super) fn starts_daemon(subcommand: &str) -> bool {
     STARTING_COMMANDS.split(' ').any(|name| name == subcommand)

@@ -64,6 +64,7 @@ mod teach;
 mod team;
 #[cfg(test)]
 mod tests;
+mod tidy;
 mod token;
 mod ui;
 mod up;
@@ -152,6 +153,8 @@ enum Command {
     Scan(scan::ScanArgs),
     /// Print a task for an agent that removes a repeated error's cause, or a line for AGENTS.md
     Cure(cure::CureArgs),
+    /// Have your agent or a model merge copies, check doubtful lessons and give notes triggers
+    Tidy(tidy::TidyArgs),
     /// Remove Folklore's hooks and MCP server from a coding agent's settings
     Uninstall(install::Target),
     /// Share a project's lessons with its team, through the git remote
@@ -422,7 +425,7 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: up::BoxedLaunch, contex
         }
         if matches!(
             matches.subcommand_name(),
-            Some("teach" | "team" | "pin" | "import" | "cure" | "project" | "export" | "why")
+            Some("teach" | "team" | "pin" | "import" | "cure" | "edit" | "tidy" | "project" | "export" | "why")
         ) {
             team::observe_checkout(context);
         }
@@ -457,6 +460,7 @@ fn dispatch(command: Command, verbose: u8, launch: up::BoxedLaunch, context: &mu
         Command::Install(args) => wait(install::install(args, context)),
         Command::Scan(args) => wait(scan::run(args, context)),
         Command::Cure(args) => wait(cure::run(args, context)),
+        Command::Tidy(args) => wait(tidy::run(args, context)),
         Command::Uninstall(target) => install::uninstall(&target, context),
         Command::Status => wait(status::run(context)),
         Command::Ui(args) => wait(ui::run(args, context)),

@@ -1,6 +1,6 @@
 //! Terminal output that escapes control characters and tolerates a closed pipe.
 
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind, IsTerminal, Write};
 
 use serde::Serialize;
 
@@ -32,6 +32,11 @@ impl Output {
     /// Writes text, ending in one line break, to stdout.
     pub(super) fn text(&mut self, text: &str) {
         self.write(&format!("{}\n", clean(text.trim_end_matches('\n'))));
+    }
+
+    /// Writes text that a program must get byte for byte. A terminal still gets it escaped.
+    pub(super) fn verbatim(&mut self, text: &str) {
+        if io::stdout().is_terminal() { self.text(text) } else { self.write(text) }
     }
 
     /// Writes a value as one line of JSON to stdout.

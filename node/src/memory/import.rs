@@ -4,6 +4,7 @@ mod decided;
 mod notes;
 mod reflections;
 mod screen;
+mod tidied;
 mod undo;
 
 use std::{

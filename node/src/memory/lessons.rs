@@ -24,6 +24,7 @@ use folklore_store::{
     catalogue::{FindError, Listed, Wish},
 };
 
+pub(super) use self::removal::reworded;
 use crate::{
     api::{self, Answer, ApiError, ForBank, InBank, MIN_ID_PREFIX},
     banks::{

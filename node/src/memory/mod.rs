@@ -5,6 +5,7 @@
 //! disk access runs on blocking threads.
 
 mod admin;
+mod agents_md;
 mod attempts;
 mod briefings;
 mod compat;
@@ -21,6 +22,7 @@ pub(crate) mod retention;
 mod runs;
 mod services;
 mod stats;
+mod tidy;
 
 use std::{sync::Arc, time::Duration};
 

@@ -19,6 +19,7 @@ use super::{
     lessons::Lessons,
     recall::Recall,
     runs::Runs,
+    tidy::{Tidy, Tidying},
 };
 use crate::{
     banks::{
@@ -86,6 +87,7 @@ pub(super) struct Shared {
     pool: BlockingPool,
     deciding: Arc<Mutex<()>>,
     conflicts: Arc<Conflicts>,
+    tidying: Arc<Tidying>,
 }
 
 impl Shared {
@@ -109,6 +111,7 @@ impl Shared {
             pool: BlockingPool::default(),
             deciding: Arc::default(),
             conflicts: Arc::default(),
+            tidying: Arc::default(),
         }
     }
 }
@@ -131,7 +134,8 @@ pub(crate) struct Services {
     pub jobs: Arc<Jobs>,
     pub lessons: Lessons,
     pub contexts: Contexts,
-    pub briefings: Briefings,
+    pub briefings: Arc<Briefings>,
+    pub tidy: Tidy,
     pub curation: Curation,
     pub inbox: Inbox,
     pub runs: Arc<Runs>,
@@ -164,6 +168,7 @@ impl Services {
             pool,
             deciding,
             conflicts,
+            tidying,
         } = &*shared;
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
             parts;
@@ -182,6 +187,7 @@ impl Services {
         let joining = Arc::new(wire!(Joining: banks, peers, ingest));
         let governance = Arc::new(wire!(Governance: banks, ingest, deciding));
         let curation = wire!(Curation: banks, ingest, approvals);
+        let briefings = Arc::new(wire!(Briefings: banks, episodes, approvals, mailboxes, curation));
         Self {
             teams: wire!(Teams: banks, joining, governance, mailboxes, ingest),
             community: wire!(Community: banks, joining, mailboxes, ingest),
@@ -190,7 +196,8 @@ impl Services {
             inducer: Arc::new(wire!(Inducer: ingest, induction, finder, pool)),
             lessons: wire!(Lessons: ingest, banks, episodes, review, mailboxes),
             contexts: wire!(Contexts: ingest, episodes, banks, deliveries, mailboxes, metrics),
-            briefings: wire!(Briefings: banks, episodes, approvals, mailboxes, curation),
+            tidy: wire!(Tidy: banks, ingest, episodes, induction, mailboxes, briefings, tidying),
+            briefings,
             curation,
             inbox: wire!(Inbox: banks, episodes),
             history: wire!(History: banks, runs, finder, episodes, reflections),

@@ -36,6 +36,11 @@ use super::prompt_injection;
 pub(super) const RISKY_TAG: &str = "risky";
 const UNVERIFIED_LINK_TAG: &str = "unverified-link";
 
+/// Whether a tag makes its lesson wait for approval.
+pub(crate) fn is_hold_tag(tag: &str) -> bool {
+    [ran::TAG, RISKY_TAG, UNVERIFIED_LINK_TAG].contains(&tag)
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Danger {
     RunsDownload,

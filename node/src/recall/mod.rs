@@ -49,7 +49,7 @@ mod validity;
 pub(crate) use self::{
     approval::{Approval, Approvals, ApproveRequest, redacted, shown_text},
     audience::{Audience, Seen},
-    danger::{Danger, Harm, ran, recommended},
+    danger::{Danger, Harm, is_hold_tag, ran, recommended},
     findings::Finding,
     folding::folds_tag,
     followers::FollowerView,

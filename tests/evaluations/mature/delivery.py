@@ -41,20 +41,10 @@ class Replay:
         yield f"    {dict(replies)}"
 
     def imported(self) -> Iterator[str]:
-        known = {note.id: shingles(note.text) for note in self.team.notes}
-
-        def notes_of(_: str, text: str) -> set[int]:
-            given = shingles(text)
-            return {note for note, own in known.items() if len(own & given) > MIN_OVERLAP * min(len(own), len(given))}
-
         with started(self.program, self.team) as node:
-            # The files are renamed, because hooks leave out what the client has loaded itself.
-            (node.work / "team-notes").mkdir()
-            for number, path in enumerate(sorted({note.path for note in self.team.notes})):
-                (node.work / path).rename(node.work / f"team-notes/{number}.md")
-            self.log(reply=node.run("import", "--format", "notes", "team-notes").stdout)
+            self.log(reply=import_notes(node, self.team))
             total = json.loads(node.run("list", "--json").stdout)["total"]
-            yield from self.measure("import", node, notes_of)
+            yield from self.measure("import", node, notes_by_text(self.team))
         yield f"    {total} lessons"
 
     def measure(self, part: str, node: Node, notes_of: NotesOf) -> Iterator[str]:
@@ -96,6 +86,24 @@ class Replay:
                 options.append(f"--irrelevant={lesson}")
         if options:
             node.run("rate", *options).check_returncode()
+
+
+def import_notes(node: Node, team: Team) -> str:
+    # The files are renamed, because hooks leave out what the client has loaded it
+    (node.work / "team-notes").mkdir()
+    for number, path in enumerate(sorted({note.path for note in team.notes})):
+        (node.work / path).rename(node.work / f"team-notes/{number}.md")
+    return node.run("import", "--format", "notes", "team-notes").stdout
+
+
+def notes_by_text(team: Team) -> NotesOf:
+    known = {note.id: shingles(note.text) for note in team.notes}
+
+    def notes_of(_: str, text: str) -> set[int]:
+        given = shingles(text)
+        return {note for note, own in known.items() if len(own & given) > MIN_OVERLAP * min(len(own), len(given))}
+
+    return notes_of
 
 
 def shingles(text: str) -> set[tuple[str, ...]]:

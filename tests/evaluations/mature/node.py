@@ -27,8 +27,6 @@ class Node:
         self.work = folder / "work"
         self.env = {"HOME": str(folder / "user"), "PATH": os.defpath, **PATIENCE}
         self.late_hooks = 0
-        self.work.mkdir()
-        (folder / "user").mkdir()
 
     def run(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         command = [*self.command, *args]
@@ -70,26 +68,38 @@ class Node:
         git(self.work, "update-ref", "HEAD", commit)
 
 
+def create(node: Node, team: Team | None) -> None:
+    node.work.mkdir(parents=True)
+    Path(node.env["HOME"]).mkdir()
+    git(node.work, "init", "-qb", "main")
+    # The remote only names the project, and is never contacted.
+    git(node.work, "remote", "add", "origin", "git@example.com:acme/app.git")
+    if team:
+        objects = git(team.repository, "rev-parse", "--absolute-git-dir").strip() + "/objects\n"
+        (node.work / ".git/objects/info/alternates").write_text(objects)
+        node.check_out(team.commit)
+    node.run("init").check_returncode()
+
+
+@contextmanager
+def running(node: Node) -> Iterator[Node]:
+    command = [*node.command, "up", "--no-listen"]
+    daemon = subprocess.Popen(command, env=node.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    try:
+        while node.run("status").returncode:
+            if daemon.poll() is not None:
+                raise SystemExit("the daemon did not start")
+            time.sleep(0.2)
+        yield node
+    finally:
+        daemon.terminate()
+        daemon.wait()
+
+
 @contextmanager
 def started(program: Path, team: Team | None = None) -> Iterator[Node]:
     with tempfile.TemporaryDirectory() as folder:
         node = Node(program, Path(folder))
-        git(node.work, "init", "-qb", "main")
-        # The remote only names the project, and is never contacted.
-        git(node.work, "remote", "add", "origin", "git@example.com:acme/app.git")
-        if team:
-            objects = git(team.repository, "rev-parse", "--absolute-git-dir").strip() + "/objects\n"
-            (node.work / ".git/objects/info/alternates").write_text(objects)
-            node.check_out(team.commit)
-        node.run("init").check_returncode()
-        command = [*node.command, "up", "--no-listen"]
-        daemon = subprocess.Popen(command, env=node.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        try:
-            while node.run("status").returncode:
-                if daemon.poll() is not None:
-                    raise SystemExit("the daemon did not start")
-                time.sleep(0.2)
+        create(node, team)
+        with running(node):
             yield node
-        finally:
-            daemon.terminate()
-            daemon.wait()

@@ -204,6 +204,10 @@ impl Fixture {
             "import" | "import/private" => {
                 vec![json!({"paths": [hotel_file(self.node.scratch(), "a.json", 0..1)], "bank": id})]
             }
+            "tidy" | "tidy/ask" | "tidy/undo" | "tidy/proposal" => {
+                in_bank(&[json!({"project": "plant"}), json!({"project": "plant", "checkout": self.node.scratch()})])
+            }
+            "tidy/apply" => vec![json!({"pass": {"project": "plant"}, "plan": {"keep": [taught]}, "confirmed": true})],
             "import/undo" => in_bank(&[json!({}), json!({"id": 1})]),
             "bank/join" => vec![json!({"ticket": self.node.ticket()})],
             "team/init" | "team/join" => vec![json!({"checkout": self.node.scratch(), "projects": ["plant"]})],

@@ -2,5 +2,5 @@
 
 mod conflicts;
 mod corrections;
-mod member;
+pub mod member;
 mod property;

@@ -286,6 +286,12 @@ export interface Mailbox {
 type InBank<T = object> = T & { bank?: string };
 type Page = { offset: number; limit: number };
 
+export interface TidyWork {
+  backlog: Record<"total" | "similar" | "doubtful" | "without_triggers" | "often_needed", number>;
+  groups: { id: string; title: string; reasons: string[] }[][];
+  warnings: string[];
+}
+
 /** The request and response of each route below `/v1/`. A null request means `GET`. */
 export interface Routes {
   "ui/login": [object, Session];
@@ -325,6 +331,7 @@ export interface Routes {
   endorse: [InBank<{ id: string }>, object];
   "hook/approve": [{ id: string }, { banks: { bank_name: string }[] }];
   review: [InBank<Page & { allow_partial: true }>, { lessons: ReviewItem[]; total: number; partial: boolean }];
+  tidy: [InBank<{ project: string }>, TidyWork];
   "runs/recent": [InBank<{ finished: boolean; offset: number }>, { runs: Run[]; total: number }];
   "runs/show": [{ id: string; offset: number }, { run: Run; steps: Step[]; total: number; given: string[] }];
   jobs: [null, { jobs: Job[]; waiting: number; failed: number; error: string | null }];

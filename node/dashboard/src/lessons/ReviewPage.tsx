@@ -14,6 +14,7 @@ import { PAGE, Pager } from "../ui/Pager";
 import { ConflictItem } from "./ConflictItem";
 import { conflictsIn } from "./conflicts";
 import { DecisionButton } from "./DecisionButton";
+import { TidyQueue } from "./TidyQueue";
 
 export function ReviewPage() {
   const [offset, setOffset] = useState(0);
@@ -49,6 +50,7 @@ export function ReviewPage() {
         </Loaded>
       </Card>
       {may("admin", "node") && <EpisodeQueue />}
+      {may("admin", "node") && <TidyQueue />}
     </Page>
   );
 }

@@ -107,6 +107,9 @@ pub(crate) const FILES: &[HomeFile] = &[
     )
     .expires("the oldest entries, when full"),
     copied(&["imports"], "what each import added").erased_by("`import --undo`").expires("after 50 more imports"),
+    copied(&["tidy"], "ids of the lessons that `tidy` judged or changed")
+        .erased_by("`tidy --undo`")
+        .expires("changes, after 20 more passes"),
     left_out(&["mailboxes"], "copies of the git mailboxes").erased_by("`forget --everywhere`, `bank leave`"),
     left_out(&["lesson-cache"], "lessons of query-only banks").erased_by("`forget`").expires("the oldest, when full"),
     left_out(&["daemon.json", "door.token", "listening.notice"], "the running daemon's address, token and warning")

@@ -37,6 +37,9 @@ pub(crate) enum Action {
     RunGit,
     Approve,
     Pin,
+    ReadTidyWork,
+    Tidy,
+    NameCheckout,
     CloseEpisodes,
     ManageJobs,
     CreateLoginLink,
@@ -76,6 +79,11 @@ impl Action {
             Self::RunGit => (Access::Local, "choosing a git remote, or git's environment,"),
             Self::Approve => (Access::Node(Admin), "approving a lesson"),
             Self::Pin => (Access::Node(Admin), "pinning a lesson"),
+            // It tells what a checkout lacks.
+            Self::ReadTidyWork => (Access::Node(Admin), "listing what awaits a tidy pass"),
+            // A pass changes personal lessons, and spends the model's budget.
+            Self::Tidy => (Access::Node(Admin), "tidying a project's lessons"),
+            Self::NameCheckout => (Access::Local, "naming a checkout"),
             // The lesson quotes a conversation.
             Self::CloseEpisodes => (Access::Node(Admin), "answering or dismissing an episode"),
             Self::ManageJobs => (Access::Node(Admin), "retrying or dropping a job"),
@@ -158,6 +166,7 @@ impl Holder {
                     | Sync
                     | Approve
                     | Pin
+                    | ReadTidyWork
                     | CloseEpisodes
                     | ManageJobs
             ),

@@ -31,8 +31,8 @@ use crate::{
     interfaces::access::{
         Action::{
             self, Approve, ChooseModel, CloseEpisodes, CreateLoginLink, Endorse, EraseRuns, Explain, InspectNode,
-            Invite, JoinBank, LogIn, ManageBank, ManageJobs, ManageNode, Pin, ReadBank, ReadConversations,
-            ReadServerPath, ReadSteps, RecordRuns, RunGit, WriteLessons,
+            Invite, JoinBank, LogIn, ManageBank, ManageJobs, ManageNode, NameCheckout, Pin, ReadBank,
+            ReadConversations, ReadServerPath, ReadSteps, ReadTidyWork, RecordRuns, RunGit, Tidy, WriteLessons,
         },
         Authorized, Caller,
     },
@@ -45,7 +45,8 @@ const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset
 const PROMETHEUS_TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 pub(super) static TABLE: LazyLock<Vec<Route>> = LazyLock::new(|| {
-    let groups = [lessons, runs, learning, transfer::routes, sharing, membership, mailboxes, dashboard, administration];
+    let groups =
+        [lessons, runs, learning, tidy, transfer::routes, sharing, membership, mailboxes, dashboard, administration];
     groups.into_iter().flat_map(|group| group()).collect()
 });
 
@@ -145,6 +146,29 @@ fn learning() -> Vec<Route> {
         get("/v1/jobs", ReadBank, "List model jobs", |s| Ok(s.jobs.list())),
         post("/v1/jobs/retry", ManageJobs, "Retry model jobs", |s, q| s.jobs.retry(&q)),
         post("/v1/jobs/drop", ManageJobs, "Drop model jobs", |s, q| s.jobs.remove(&q)),
+    ]
+}
+
+fn tidy() -> Vec<Route> {
+    vec![
+        post("/v1/tidy", ReadTidyWork, "Show the lessons that await a pass", |s, q| {
+            s.tidy.work(&s.conversations, permitted_pass(s, &q)?)
+        })
+        .watch_reads(true),
+        post("/v1/tidy/ask", Tidy, "Have the configured model plan the next batch", |s, q| {
+            s.tidy.ask(&s.conversations, permitted_pass(s, &q)?)
+        }),
+        post("/v1/tidy/apply", Tidy, "Preview or apply a plan", |s, q: api::ApplyPlanRequest| {
+            permitted_pass(s, &q.pass)?;
+            s.tidy.apply(&s.conversations, &q)
+        })
+        .body_limit(MAX_ANSWER_BODY_BYTES),
+        post("/v1/tidy/undo", Tidy, "Take back a project's latest pass", |s, q| {
+            s.tidy.undo(&s.conversations, permitted_pass(s, &q)?)
+        }),
+        post("/v1/tidy/proposal", Tidy, "List the lines proposed for AGENTS.md", |s, q| {
+            s.tidy.proposal(&s.conversations, permitted_pass(s, &q)?)
+        }),
     ]
 }
 
@@ -303,6 +327,13 @@ fn forget(s: &Authorized, request: api::DetailedForgetRequest) -> Answer<api::De
         answer.forgotten.left.push(format!("the text may still be in a gateway's receipts: {error}"));
     }
     Ok(answer)
+}
+
+fn permitted_pass<'q>(s: &Authorized, request: &'q api::TidyRequest) -> Answer<&'q api::TidyRequest> {
+    if request.checkout.is_some() {
+        s.require(NameCheckout)?;
+    }
+    Ok(request)
 }
 
 fn sync_mailboxes(s: &Authorized, request: api::MailboxRequest) -> Answer<api::MailboxList> {

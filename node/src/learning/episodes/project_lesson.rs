@@ -300,7 +300,7 @@ impl Episodes {
 }
 
 impl ClosestLesson {
-    pub(super) fn of(lesson: &Lesson) -> Self {
+    pub(crate) fn of(lesson: &Lesson) -> Self {
         Self { id: lesson.id().to_string(), content: redacted(lesson).content }
     }
 }

@@ -92,6 +92,41 @@ impl Episodes {
         Ok(response)
     }
 
+    /// Like [`Self::replace`], for an author who has seen the similar lessons and named all that must go. No other
+    /// lesson is replaced or folded. `old` may be any number of `bank`'s: those that no tag has room for get only a claim.
+    pub fn replace_exactly(
+        &self,
+        bank: &BankId,
+        mut fields: LessonDraft,
+        old: &[Replaced],
+        commit: impl FnOnce(LessonDraft) -> Answer<TeachResponse>,
+    ) -> Answer<LessonId> {
+        let mut old_texts = Vec::new();
+        for Replaced { id, .. } in old {
+            old_texts.extend(self.0.ingest.catalogue().lesson(id)?);
+        }
+        let room = MAX_TAGS.saturating_sub(fields.tags.len()).max(1);
+        self.add_history_tags(&mut fields, &old[..old.len().min(room)], &old_texts, &[])?;
+        let new = SupersedeResponse::of(commit(fields)?).stored_id();
+        let new = new.ok_or_else(|| ApiError::failed("the stored lesson has no valid id"))?;
+        self.retire_all(bank, old, new)?;
+        Ok(new)
+    }
+
+    /// The part of [`Self::replace_exactly`] that follows the commit. Safe to repeat.
+    pub fn retire_all(&self, bank: &BankId, old: &[Replaced], new: LessonId) -> Answer<()> {
+        if !self.is_usable(&new, bank) {
+            return Ok(());
+        }
+        for replaced in old.iter().filter(|it| it.id != new) {
+            if let Some(lesson) = self.0.ingest.catalogue().lesson(&replaced.id)? {
+                self.claim_tagged_predecessors(bank, &lesson)?;
+            }
+            self.retire(*replaced, new, bank)?;
+        }
+        Ok(())
+    }
+
     /// Lets a correction that has just been approved replace the lessons that its author named.
     pub fn replace_proposed(&self, id: &LessonId) -> Answer<()> {
         let catalogue = self.0.ingest.catalogue();

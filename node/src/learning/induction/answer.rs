@@ -81,7 +81,7 @@ pub fn verdict(text: &str) -> Result<ToldVerdict, String> {
 }
 
 /// Parses the last JSON object that has `field`, because the model's reasoning may contain earlier drafts.
-pub(in crate::learning) fn read<T: DeserializeOwned>(text: &str, field: &str) -> Result<T, String> {
+pub(crate) fn read<T: DeserializeOwned>(text: &str, field: &str) -> Result<T, String> {
     if text.len() > MAX_ANSWER_BYTES {
         return Err(format!("it has {} bytes, more than the {MAX_ANSWER_BYTES} that are read", text.len()));
     }

@@ -85,15 +85,30 @@ impl Ingest {
     }
 
     /// Commits a lesson that an agent or a model wrote about some work, without the values `supplied` there.
-    pub fn teach_from(&self, bank: &BankId, draft: Draft, mut supplied: Supplied) -> Result<api::TeachResponse> {
+    pub fn teach_from(&self, bank: &BankId, draft: Draft, supplied: Supplied) -> Result<api::TeachResponse> {
+        let mut redactions = Redactions::default();
+        let (lesson, evidence) = self.withhold(bank, draft, supplied, &mut redactions)?;
+        self.commit_taught(bank, lesson, evidence, redactions)
+    }
+
+    /// A model's lesson as [`Self::teach`] would store it.
+    pub fn preview(&self, bank: &BankId, draft: Draft) -> Result<Lesson> {
+        Ok(self.withhold(bank, draft, Supplied::default(), &mut Redactions::default())?.0)
+    }
+
+    fn withhold(
+        &self,
+        bank: &BankId,
+        draft: Draft,
+        mut supplied: Supplied,
+        redactions: &mut Redactions,
+    ) -> Result<(Lesson, Evidence)> {
         // Hooks must not wait while the recent steps are read.
         let recent = self.recent_values.lock().clone();
         recent.add_to(&mut supplied);
         let draft = Draft { fields: self.for_readers(bank, draft.fields), ..draft };
         let supplied = self.unknown_to_readers(bank, &draft.fields, supplied);
-        let mut redactions = Redactions::default();
-        let (lesson, evidence) = redactions.automatic(draft, &supplied)?;
-        self.commit_taught(bank, lesson, evidence, redactions)
+        Ok(redactions.automatic(draft, &supplied)?)
     }
 
     /// A lesson as the readers of `bank` may see it: in a public bank, without the names of its project.

@@ -1,14 +1,12 @@
 //! The wording of a cure: a task for an agent, and a line for AGENTS.md. See `docs/guides/cure.md`.
 
 use folklore_fixes::causes_in;
-use folklore_protocol::{
-    Lesson, LessonDraft,
-    canonical::{Lines, normalise},
-};
+use folklore_protocol::Lesson;
 use folklore_store::run::{clean, one_line};
 
 use crate::{
     api::{Cure, ErrorExample, KnownFix, short_id},
+    memory::agents_md::{advice, agents_md_line},
     privacy::sanitize::{redacted, without_markers},
     recall::{self, Danger, compact},
 };
@@ -46,7 +44,7 @@ impl Cure {
             count,
             held: None,
             task: task + STEPS,
-            agents_md: view.as_ref().map(|(_, view)| list_item(&advice(view))),
+            agents_md: view.as_ref().map(|(_, view)| agents_md_line(view)),
             lesson: view.map(|(id, view)| KnownFix { id, title: view.title }),
         }
     }
@@ -63,17 +61,6 @@ fn error_line(text: &str) -> String {
     one_line(&cause.map_or(text, |cause| cause.text))
 }
 
-/// The content, with its condition unless it states one itself, and its exception.
-fn advice(lesson: &LessonDraft) -> String {
-    let LessonDraft { applies_when, content, not_when, .. } = lesson;
-    let has_condition = ["If ", "When "].iter().any(|start| content.starts_with(start))
-        || content.contains(applies_when.as_str())
-        || lesson.tags.iter().any(|tag| tag == folklore_fixes::tags::CORRECTION);
-    let condition = if has_condition { String::new() } else { format!("{}: ", applies_when.trim_end_matches('.')) };
-    let exception = if not_when.is_empty() { String::new() } else { format!("\nNot when: {not_when}") };
-    format!("{condition}{content}{exception}")
-}
-
 fn quote(text: &str) -> String {
     let mut follows_word = false;
     let defuse = |c: char| {
@@ -81,21 +68,4 @@ fn quote(text: &str) -> String {
         if c == '@' && starts_word { FULLWIDTH_AT } else { c }
     };
     compact::quote(text).chars().map(defuse).collect()
-}
-
-/// One line that can add no heading, HTML, link or `@file` import. Plain code spans stay as they are.
-fn list_item(text: &str) -> String {
-    let line = normalise(text, Lines::One).replace("!`", "! `");
-    let keeps_spans = line.matches('`').count().is_multiple_of(2) && !line.contains("``");
-    let mut item = "- ".to_owned();
-    let mut in_span = false;
-    for (at, c) in line.char_indices() {
-        if c == '`' && keeps_spans {
-            in_span = !in_span;
-        } else if !in_span && ("\\`<[@".contains(c) || at == 0 && c.is_ascii_punctuation()) {
-            item.push('\\');
-        }
-        item.push(c);
-    }
-    item
 }

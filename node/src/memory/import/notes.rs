@@ -10,7 +10,7 @@ use folklore_os::dirs::canonicalize;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, lesson::MAX_TAG_BYTES};
 use folklore_store::{bank::BankInfo, sameness::wording_tag};
 
-use super::{ImportOptions, Importer, Reader};
+use super::{ImportOptions, Importer, Reader, tidied::Tidied};
 use crate::{
     api::{Answer, ImportNotes, ImportedFile, NoteKind, NoteOrigin},
     banks::engine::local_bank,
@@ -31,6 +31,7 @@ const KEPT_LOCAL: &str = "they are in bank hooks-local, which is never shared; -
 const LEFT_OUT: &str = "they were left out; --personal imports them";
 const NO_ADVICE: &str = "it has no advice, apart from an index, references or exported lessons";
 const WITHDRAWN: &str = "the file no longer says so, and they are withdrawn";
+const TIDIED: &str = "the file no longer says so, but their tidied versions have another source or author, and stay";
 const OF_OTHERS: &str = "the file no longer says so, but they stay until the members who imported it do so again";
 
 pub(super) struct Notes<'a> {
@@ -140,6 +141,7 @@ impl<'a> Notes<'a> {
         let banks = &self.importer.jobs.banks;
         let is_curator = !bank.is_public() && banks.roster(bank).role(&banks.me).curator;
         let mut outdated = BTreeSet::new();
+        let mut replaced = Vec::new();
         let readers = self.importer.mailboxes.readers(bank);
         for file @ ReadFile { tags, name, .. } in &self.files {
             let earlier = banks.catalogue.tagged_ids(&tags.iter().map(String::as_str).collect::<Vec<_>>());
@@ -147,10 +149,14 @@ impl<'a> Notes<'a> {
                 let Some((_, _, standing)) = banks.catalogue.standing(&id, Some(&bank.id)) else { continue };
                 // A lesson that a person has edited keeps the file's tags, but must not be withdrawn.
                 let is_imported = standing.evidence.iter().any(|evidence| evidence.induced_by == IMPORTED);
-                if standing.withdrawn || !is_imported || outdated.contains(&id) {
+                if !(standing.withdrawn || is_imported) || outdated.contains(&id) {
                     continue;
                 }
                 if banks.catalogue.lesson(&id)?.is_some_and(|lesson| !file.had(&lesson, &readers)) {
+                    continue;
+                }
+                if standing.withdrawn {
+                    replaced.push((id, name));
                     continue;
                 }
                 let is_final = is_curator || standing.authors == [banks.me];
@@ -160,6 +166,14 @@ impl<'a> Notes<'a> {
                 }
             }
         }
+        let tidied = Tidied::of(banks, &bank.id, replaced.iter().map(|(id, _)| *id))?;
+        for (id, name) in replaced {
+            if let Some(successor) = tidied.successors.get(&id) {
+                let effect = if tidied.withdrawals.contains(successor) { WITHDRAWN } else { TIDIED };
+                notes.add(NoteKind::Outdated, effect, name);
+            }
+        }
+        outdated.extend(tidied.withdrawals);
         Ok(outdated)
     }
 }

@@ -9,7 +9,7 @@ use folklore_fixes::lesson_text::successor_in;
 use folklore_protocol::{AuthorId, BankId, Claim, Evidence, LessonId, RunDigest};
 use folklore_store::{bank::BankInfo, learn::digest_together, run::digest_hex};
 
-use super::Importer;
+use super::{Importer, tidied::Tidied};
 use crate::{
     api::{self, Answer, ApiError, TimeMs},
     banks::archive,
@@ -44,6 +44,8 @@ struct Changes {
     added: BTreeSet<LessonId>,
     /// The lessons that they withdrew.
     outdated: BTreeSet<LessonId>,
+    /// The lessons that they taught, and that this node has since replaced.
+    replaced: BTreeSet<LessonId>,
 }
 
 impl Importer {
@@ -181,7 +183,8 @@ impl Importer {
         let banks = &self.jobs.banks;
         let roster = banks.roster(bank);
         let is_own = |author: &AuthorId| roster.role(author).current_key == banks.me;
-        let Changes { mut added, outdated } = self.changes(entry, bank, work, is_own)?;
+        let Changes { mut added, outdated, replaced } = self.changes(entry, bank, work, is_own)?;
+        let tidied = Tidied::of(banks, &bank.id, &added | &replaced)?.withdrawals;
         // Lessons that other members teach too are kept, because a curator's withdrawal would remove them for everyone.
         added.retain(|id| {
             let standing = banks.catalogue.standing(id, Some(&bank.id)).map(|(.., standing)| standing);
@@ -194,6 +197,8 @@ impl Importer {
             }
             is_only_ours
         });
+        done.withdrawn += tidied.iter().filter(|id| banks.catalogue.teaches(&bank.id, id)).count() as u64;
+        added.extend(tidied);
         let withdrawal = |lesson_id| (Claim::Withdrawn { lesson_id, reason: UNDONE.into() }, None);
         self.ingest.claim_at(&bank.id, added.into_iter().map(withdrawal), None)?;
         for id in outdated {
@@ -216,6 +221,7 @@ impl Importer {
             work.episodes.iter().filter_map(answer).chain(work.reflected.keys().copied()).collect();
         let mut added = BTreeSet::new();
         let mut outdated = BTreeSet::new();
+        let mut replaced = BTreeSet::new();
         // Lessons that were taught before the import. They stay, even if a model wrote them again.
         let mut earlier = BTreeSet::new();
         self.jobs.banks.store.for_each_record(&bank.id, |record| {
@@ -229,7 +235,8 @@ impl Importer {
                     let is_model_work =
                         answers.contains(&id) || evidence.run_digest.is_some_and(|run| work.cited.contains(&run));
                     let is_new_since_import = at_ms > entry.stamp_ms && !earlier.contains(&id);
-                    if at_ms == entry.stamp_ms || (is_model_work && is_new_since_import) {
+                    let is_restored = replaced.remove(&id);
+                    if at_ms == entry.stamp_ms || is_restored || (is_model_work && is_new_since_import) {
                         added.insert(id);
                     } else if is_model_work {
                         earlier.insert(id);
@@ -237,7 +244,9 @@ impl Importer {
                     outdated.remove(&id);
                 }
                 Claim::Withdrawn { reason, .. } => {
-                    added.remove(&id);
+                    if added.remove(&id) && record.claim().successor().is_some() {
+                        replaced.insert(id);
+                    }
                     earlier.remove(&id);
                     outdated.remove(&id);
                     let was_replaced =
@@ -256,7 +265,7 @@ impl Importer {
                 _ => {}
             }
         })?;
-        Ok(Changes { added, outdated })
+        Ok(Changes { added, outdated, replaced })
     }
 
     /// Teaches a lesson again with its earlier evidence and timestamp, so that it keeps its origin and its import.

@@ -66,7 +66,7 @@ impl Lessons {
             if bank.is_public() && request.bank.is_none() {
                 return Err(supersede::implicit_public_bank(&bank.name));
             }
-            let fields = reworded(old, request);
+            let fields = reworded(old, &request.content, request.title.clone());
             if fields.content == old.content && request.title.as_ref().is_none_or(|it| *it == old.title) {
                 if *is_copy {
                     continue;
@@ -281,10 +281,10 @@ impl Lessons {
 }
 
 /// The lesson with new advice. Keeps its conditions, and drops the fields and tags that derive from the old advice.
-fn reworded(old: &Lesson, request: &api::EditLessonRequest) -> LessonDraft {
+pub(in crate::memory) fn reworded(old: &Lesson, content: &str, new_title: Option<String>) -> LessonDraft {
     let LessonDraft { kind, title, applies_when, not_when, content: old_content, task, domain, mut tags } =
         old.fields().clone();
-    let content = request.content.trim().to_owned();
+    let content = content.trim().to_owned();
     let old_text = one_line(&old_content);
     // A title or task that was derived from the advice is its beginning.
     let is_old_advice = |field: &str| !field.is_empty() && old_text.starts_with(field.trim_end_matches(['.', '…']));
@@ -301,7 +301,7 @@ fn reworded(old: &Lesson, request: &api::EditLessonRequest) -> LessonDraft {
     tags.retain(|tag| !episodes::is_history_tag(tag));
     LessonDraft {
         kind,
-        title: request.title.clone().unwrap_or_else(|| episodes::title(&content)),
+        title: new_title.unwrap_or_else(|| episodes::title(&content)),
         applies_when: if is_old_advice(&applies_when) { String::new() } else { applies_when },
         not_when,
         content,

@@ -1,0 +1,127 @@
+//! What every step of a pass needs, and which lessons the pass covers.
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{BankId, LessonKind, State};
+use folklore_store::{
+    bank::BankInfo,
+    catalogue::{Listed, Wish},
+};
+
+use super::journal::Journal;
+use crate::{
+    api::{Answer, OtherBanks},
+    banks::{engine::local_bank, service::Banks},
+    learning::{episodes::Episodes, ingest::Ingest},
+    privacy::personal::is_personal,
+    recall::{Audience, Candidate},
+    workspace::project::Project,
+};
+
+/// The newest lessons of a bank that are read.
+const MAX_LESSONS: usize = 50_000;
+/// Writers wait while a page is read.
+const PAGE: usize = 1_000;
+
+pub(super) struct Pass<'a> {
+    pub banks: &'a Banks,
+    pub ingest: &'a Ingest,
+    pub episodes: &'a Episodes,
+    pub journal: Journal,
+    /// The project's agents.
+    pub audience: Audience<'static>,
+    pub checkout: Option<Project>,
+    /// The checkout's `HEAD`.
+    pub commit: Option<String>,
+    pub checks_all: bool,
+}
+
+impl Pass<'_> {
+    /// The project's tags, with those of its former names.
+    pub fn projects(&self) -> Vec<String> {
+        self.episodes.selector(self.audience.clone()).projects().to_vec()
+    }
+
+    pub fn curates(&self, bank: &BankId) -> bool {
+        self.banks.catalogue.roster(bank).is_some_and(|roster| roster.role(&self.banks.me).curator)
+    }
+
+    /// The lessons that the pass may show and change, with their states. Each bank's oldest come first.
+    pub fn lessons(&self, warnings: &mut Vec<String>) -> Answer<Vec<(Candidate, State)>> {
+        let projects = self.projects();
+        let mut lessons = Vec::new();
+        let mut held = 0;
+        for bank in self.writable_banks(warnings)? {
+            for listed in self.read(&bank, warnings) {
+                if !concerns(&listed, &projects) || !self.trusts(&bank, &listed) {
+                    continue;
+                }
+                let Listed { lesson, state, standing } = listed;
+                if self.episodes.approvals().holds(&lesson).is_some() {
+                    held += 1;
+                } else {
+                    lessons.push((Candidate { lesson, bank: bank.id, standing }, state));
+                }
+            }
+        }
+        if held > 0 {
+            warnings.push(format!("lessons that are held for a person are left out ({held}): see 'folklore review'"));
+        }
+        Ok(lessons)
+    }
+
+    /// The project's bank comes first. A public bank is never chosen implicitly.
+    fn writable_banks(&self, warnings: &mut Vec<String>) -> Answer<Vec<BankInfo>> {
+        let is_named = self.audience.other_banks == OtherBanks::None;
+        let mut banks = Vec::new();
+        for bank in self.banks.all() {
+            let is_main = Some(bank.id) == self.audience.bank;
+            let is_wanted = if is_named { is_main } else { !bank.is_public() };
+            match self.ingest.check_may_write(&bank.id) {
+                _ if !is_wanted => {}
+                Ok(()) if is_main => banks.insert(0, bank),
+                Ok(()) => banks.push(bank),
+                Err(error) if is_named => return Err(error.into()),
+                Err(error) => warnings.push(format!("a bank is left out: {error}")),
+            }
+        }
+        Ok(banks)
+    }
+
+    fn read(&self, bank: &BankInfo, warnings: &mut Vec<String>) -> Vec<Listed> {
+        let catalogue = &self.banks.catalogue;
+        let options = Wish { bank: Some(bank.id), ..Wish::default() };
+        let (_, total) = catalogue.newest(&options, 0, 0);
+        if total > MAX_LESSONS || catalogue.query_only(&bank.id).is_some() {
+            warnings.push(format!("only {} lessons of bank '{}' are read here", total.min(MAX_LESSONS), bank.name));
+        }
+        let offsets = (0..total.min(MAX_LESSONS)).step_by(PAGE);
+        let mut lessons: Vec<_> = offsets.flat_map(|offset| catalogue.newest(&options, offset, PAGE).0).collect();
+        lessons.reverse();
+        lessons
+    }
+
+    /// This node signs a successor, so it must not pass on what its agents would never have been given.
+    fn trusts(&self, bank: &BankInfo, Listed { lesson, state, standing }: &Listed) -> bool {
+        if is_personal(lesson) && !local_bank::is_local(bank) {
+            return false;
+        }
+        if standing.authors.contains(&self.banks.me) {
+            return true;
+        }
+        let assessment = self.banks.catalogue.assess(&bank.id, &lesson.id());
+        let is_given = assessment.is_some_and(|it| it.injectable(bank.is_public()));
+        let was_given = *state == State::Disputed && !bank.is_public();
+        Some(bank.id) == self.audience.bank && (is_given || was_given)
+    }
+}
+
+/// Whether a lesson is the project's, or was written for every project. What runs taught about other tasks is neither.
+fn concerns(Listed { lesson, standing, .. }: &Listed, projects: &[String]) -> bool {
+    if lesson.kind == LessonKind::Procedure {
+        return false;
+    }
+    if lesson.tags.has_project() {
+        return projects.iter().any(|tag| lesson.tags.has(tag));
+    }
+    standing.evidence.iter().all(|evidence| evidence.run_digest.is_none())
+}
