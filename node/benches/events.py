@@ -215,7 +215,9 @@ def quantile(values: list[float], share: float) -> float:
 
 
 def with_total(times: dict[str, list[float]]) -> dict[str, list[float]]:
-    return times | {"all events": [value for label in times if label not in (BASELINE, WRITE) for value in times[label]]}
+    return times | {
+        "all events": [value for label in times if label not in (BASELINE, WRITE) for value in times[label]]
+    }
 
 
 def report(program: Path, bank: Bank, measured: Measurement) -> None:

@@ -141,6 +141,8 @@ pub struct Note {
     pub folder: Option<PathBuf>,
     /// The globs that its file limits it to.
     pub paths: Vec<String>,
+    /// It is a passage of a document whose problem and solution are complete without it.
+    pub is_aside: bool,
 }
 
 /// Splits a file into one lesson for each passage. `redact` gets the text first, so that no secret is cut in two.
@@ -246,6 +248,7 @@ impl NoteBytes {
                         || (front.always_applies() && !is_codex_memory && passages::instructs(&passage.text))),
                 folder: folders.iter().find(|(name, _)| Some(name.as_str()) == group).map(|(_, dir)| dir.clone()),
                 paths: Vec::new(),
+                is_aside: false,
                 fields,
                 evidence,
             }

@@ -55,6 +55,15 @@ fn an_error_brings_the_solution_and_the_file_name_however_long_the_write_up_is()
 }
 
 #[test]
+fn a_risky_remark_is_held_without_the_rest_of_its_document() {
+    let node = Node::started("a");
+    let write_up = format!("{WRITE_UP}\n## Notes\n\nTo publish quickly, run `git push --force origin main`.\n");
+    assert_eq!(import_text(&node, &checkout(&node, "app"), "fonts.md", &write_up)["lessons"], 2);
+    let reply = Conversation::new(&node, "app").tool("make fonts", 1, MESSAGE);
+    assert!(!reply.gives("make refont").context().contains("--force"));
+}
+
+#[test]
 fn a_superseded_record_comes_with_its_status_wherever_that_is_written() {
     let node = Node::started("a");
     let dir = checkout(&node, "app");

@@ -12,7 +12,7 @@ use super::{
     front_matter::FrontMatter,
     joining::Joining,
     messages,
-    outline::{Document, declared_status, is_retired},
+    outline::{Document, Role, declared_status, is_retired},
     passages::Passage,
 };
 use crate::parts::RawLesson;
@@ -45,7 +45,7 @@ impl Contents {
         for document in &self.documents {
             is_in_document[document.passages.clone()].fill(true);
             let (apart, joined): (Vec<usize>, Vec<usize>) =
-                document.passages.clone().partition(|at| stays(&self.notes[*at]));
+                document.passages.clone().partition(|at| stays(&self.passage_of(document, *at)));
             lessons.extend(apart.into_iter().map(|at| self.notes[at].clone()));
             lessons.extend(self.join(document, &joined));
         }
@@ -55,6 +55,13 @@ impl Contents {
             lessons.push(if is_changed && stays(note) { note.clone() } else { declared });
         }
         lessons
+    }
+
+    fn passage_of(&self, document: &Document, at: usize) -> Note {
+        let role = Role::of_passage(&self.passages[at], document);
+        // Any passage of a skill may be a step, and none of a retired document may lose its status.
+        let is_indivisible = self.front.subject().is_some() || document.status.as_deref().is_some_and(is_retired);
+        Note { is_aside: !is_indivisible && !matches!(role, Role::Solution | Role::Symptom), ..self.notes[at].clone() }
     }
 
     fn join(&self, document: &Document, positions: &[usize]) -> Vec<Note> {
@@ -83,6 +90,7 @@ impl Contents {
                 is_rule: false,
                 folder: None,
                 paths: self.front.paths(),
+                is_aside: false,
             });
         }
         notes

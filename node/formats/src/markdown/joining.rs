@@ -35,12 +35,11 @@ impl<'a> Joining<'a> {
     pub fn new(document: &'a Document, passages: impl Iterator<Item = &'a Passage>) -> Self {
         let mut joining = Self { document, passages: Vec::new(), task: String::new() };
         for passage in passages {
-            let by_label = || passage.text.lines().filter_map(Role::of_line).min();
-            let by_heading = Role::below(&passage.headings[document.depth..]);
-            if by_heading == Some(Role::Request) && joining.task.len() + passage.text.len() < MAX_TASK_BYTES {
+            let role = Role::of_passage(passage, document);
+            if role == Role::Request && joining.task.len() + passage.text.len() < MAX_TASK_BYTES {
                 joining.task.extend([passage.text.trim_start_matches(['>', ' ']), "\n"]);
             } else if document.status.as_ref() != Some(&passage.text) {
-                joining.passages.push((by_heading.or_else(by_label).unwrap_or(Role::Other), passage));
+                joining.passages.push((role, passage));
             }
         }
         joining
@@ -88,6 +87,7 @@ impl<'a> Joining<'a> {
     fn pack(&self) -> Vec<Part> {
         let mut parts = Vec::<Part>::new();
         let mut previous: &[String] = &[];
+        let mut lead_in = "";
         for (_, passage) in &self.passages {
             let headings = &passage.headings[self.document.depth..];
             let mut label = shorten_unredacted(&headings.join(" / "), MAX_TITLE_BYTES);
@@ -95,7 +95,12 @@ impl<'a> Joining<'a> {
                 label.push_str(":\n");
             }
             for piece in pieces(&passage.text, MAX_PART_BYTES - size(&label)) {
-                let addition = format!("{}{piece}\n", if headings == previous { "" } else { &label });
+                let addition = if headings == previous {
+                    // Each item of a list repeats the sentence that introduces the list.
+                    format!("{}\n", piece.strip_prefix(lead_in).unwrap_or(piece))
+                } else {
+                    format!("{label}{piece}\n")
+                };
                 match parts.last_mut() {
                     Some(last) if size(&last.content) + size(&addition) <= MAX_PART_BYTES => last.content += &addition,
                     _ => parts.push(Part {
@@ -105,6 +110,7 @@ impl<'a> Joining<'a> {
                     }),
                 }
                 previous = headings;
+                lead_in = piece.find("\n- ").map_or("", |end| &piece[..=end]);
             }
         }
         parts

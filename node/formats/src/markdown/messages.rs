@@ -11,6 +11,8 @@ use super::{blocks::fence, passages::pattern};
 const MAX_PHRASE_BYTES: usize = 100;
 /// A message of fewer words needs an error code.
 const MIN_WORDS: usize = 3;
+/// A longer symptom without quotation marks is taken for a description.
+const MAX_UNQUOTED_WORDS: usize = 10;
 /// The languages of a code block that shows output rather than source.
 const OUTPUT_LANGUAGES: [&str; 10] =
     ["", "text", "txt", "plaintext", "console", "log", "output", "sh", "bash", "shell"];
@@ -76,7 +78,8 @@ pub(super) fn phrases_in(text: &str) -> Vec<String> {
 /// The phrases for one of the symptoms in front matter, which is often a message without quotation marks.
 pub(super) fn phrases_in_symptom(symptom: &str) -> Vec<String> {
     let quoted = phrases_in(symptom);
-    if quoted.is_empty() { Vec::from_iter(phrase_for(symptom)) } else { quoted }
+    let is_message = reports_failure(symptom) && symptom.split_whitespace().count() <= MAX_UNQUOTED_WORDS;
+    if quoted.is_empty() && is_message { Vec::from_iter(phrase_for(symptom)) } else { quoted }
 }
 
 fn quoted_messages(prose: &str) -> Vec<&str> {

@@ -71,6 +71,12 @@ impl Role {
         Self::named(&labelled(line)?.0)
     }
 
+    /// The role of a passage's headings, or else the foremost among its labels.
+    pub fn of_passage(passage: &Passage, document: &Document) -> Self {
+        let by_label = || passage.text.lines().filter_map(Self::of_line).min();
+        Self::below(&passage.headings[document.depth..]).or_else(by_label).unwrap_or(Self::Other)
+    }
+
     /// The role of the outermost of these headings that has one.
     pub fn below(headings: &[String]) -> Option<Self> {
         headings.iter().find_map(|heading| Self::named(heading))

@@ -256,6 +256,10 @@ impl<'a> Reader<'a> {
         let lessons = contents.lessons(|passage| {
             is_changed = true;
             let Some(stored) = self.as_stored(passage, origin, supplied) else { return false };
+            // One risky remark must not get a whole document held for approval.
+            if passage.is_aside && importer.jobs.episodes.approvals().describe(&stored).is_some() {
+                return true;
+            }
             importer.is_decided(&stored).unwrap_or_else(|error| {
                 failure = Some(error);
                 true
