@@ -11,6 +11,7 @@ pub const PATIENCE: Duration = Duration::from_secs(120);
 
 /// How often a condition is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(25);
+const MAX_PAUSE: Duration = Duration::from_millis(500);
 
 /// Looks until there is something to see and returns it.
 ///
@@ -23,14 +24,15 @@ pub fn until<T>(what: &str, patience: Duration, look: impl FnMut() -> Option<T>)
 
 /// The same, for those who have more to say when it does not come.
 pub fn within<T>(patience: Duration, mut look: impl FnMut() -> Option<T>) -> Option<T> {
-    let deadline = Instant::now() + patience;
+    let began = Instant::now();
     loop {
         if let Some(seen) = look() {
             return Some(seen);
         }
-        if Instant::now() >= deadline {
+        if began.elapsed() >= patience {
             return None;
         }
-        thread::sleep(LOOK_EVERY);
+        // Most looks start a process, so a long wait would otherwise keep a core busy.
+        thread::sleep((began.elapsed() / 4).clamp(LOOK_EVERY, MAX_PAUSE));
     }
 }

@@ -19,9 +19,11 @@ TIMEOUT = 120
 def wait_for(condition: Callable[[], T | None], what: str) -> T:
     """Poll until `condition` returns a true value, and return it."""
     deadline = time.monotonic() + TIMEOUT
+    pause = 0.02
     while not (value := condition()):
         assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.02)
+        time.sleep(pause)
+        pause = min(1.25 * pause, 0.5)
     return value
 
 

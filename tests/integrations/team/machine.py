@@ -20,9 +20,11 @@ SPEEDUP = 4
 
 def wait_for(condition: Callable[[], object], what: str) -> None:
     deadline = time.monotonic() + TIMEOUT
+    pause = 0.1
     while not condition():
         assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.1)
+        time.sleep(pause)
+        pause = min(1.25 * pause, 0.5)
 
 
 class Machine:
