@@ -203,6 +203,18 @@ fn a_personal_lesson_stays_out_of_the_servers_bank_and_is_still_recalled() {
 }
 
 #[test]
+fn recall_warns_of_a_file_that_the_checkout_has_lost() {
+    let node = Node::started("lost");
+    let checkout = crate::hooks::conversation::Conversation::new(&node, "loom");
+    checkout.set_up("git init -q && touch seed.sh");
+    let mut client = client_in(&node, "loom");
+    client.call("teach", json!({"title": "Seed the yarn tables", "content": "Run ./seed.sh before the tests."}));
+    checkout.set_up("rm seed.sh");
+    let found = client.call("recall", json!({"query": "Seed the yarn tables"}));
+    assert!(found.contains("\nThis checkout lacks `seed.sh`.") && found.contains("supersedes=bafk"), "{found}");
+}
+
+#[test]
 fn a_setting_lets_lessons_apply_in_every_project_but_not_rules() {
     for (settings, is_general) in [("", false), ("[mcp]\nall_projects = true\n", true)] {
         let mut node = Node::new("projects");

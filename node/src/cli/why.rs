@@ -38,6 +38,9 @@ struct Report {
     /// The state of each client's hooks, as in `doctor`. Null for a remote daemon.
     hooks: Option<Vec<Check>>,
     conversation: Option<ConversationReport>,
+    /// By lesson id, what the checkout now lacks of the names in the given lessons.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    outdated: BTreeMap<String, String>,
 }
 
 pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context: &mut Context) -> Answer<u8> {
@@ -47,7 +50,9 @@ pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context:
     let WhyResponse { conversation } = typed(&context.client()?.post("hook/why", &request).await?)?;
     let hooks = if context.remote()?.is_none() { Some(doctor::hooks::check(&context.data()?).await) } else { None };
     let opted_out = project.is_some_and(|project| project.opted_out);
-    context.show_own(&Report { project: request.project, opted_out, hooks, conversation }, text)
+    let given = conversation.iter().flat_map(|it| &it.given).map(|it| it.lesson.id.clone()).collect();
+    let outdated = super::show::warnings(given, context).await?;
+    context.show_own(&Report { project: request.project, opted_out, hooks, conversation, outdated }, text)
 }
 
 fn text(report: &Report) -> String {
@@ -55,6 +60,10 @@ fn text(report: &Report) -> String {
     if parts.is_empty() {
         let project = report.project.as_ref().map_or_else(String::new, |name| format!(" in {name}"));
         parts.push(format!("No conversation{project} is on record."));
+    }
+    if !report.outdated.is_empty() {
+        let lines = report.outdated.iter().map(|(id, warning)| format!("  {} {warning}", short_id(id)));
+        parts.push(with_lines("May be outdated".to_owned(), lines));
     }
     let broken = report.hooks.iter().flatten().filter(|check| !check.ok);
     parts.extend(broken.map(|check| format!("Trouble with {}: {}", check.name, check.detail)));

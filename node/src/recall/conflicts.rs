@@ -97,7 +97,6 @@ impl Selector<'_> {
             notes.push((candidate.lesson.id(), note + &byline));
         }
         self.selection.conflicts.extend(notes);
-        self.note_freshness();
     }
 }
 

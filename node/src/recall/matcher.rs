@@ -222,6 +222,7 @@ impl Selector<'_> {
     /// Marks conflicts, and caches the selected remote lessons, so that they can be rated and approved.
     fn finish(mut self) -> Selection {
         self.mark_conflicts();
+        self.note_freshness();
         let injected = self.selection.injected.iter().map(|candidate| candidate.lesson.id());
         let used: Vec<LessonId> = injected.chain(self.selection.held_ids()).collect();
         self.library.catalogue.cache_used(&self.remote, &used);

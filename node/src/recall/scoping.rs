@@ -41,6 +41,7 @@ impl Selector<'_> {
             }
         }
         self.mark_conflicts();
+        self.note_freshness();
         self.selection
     }
 

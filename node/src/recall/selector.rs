@@ -138,6 +138,7 @@ impl<'a> Selector<'a> {
         let count = candidates.len();
         self.take(candidates, count);
         self.mark_conflicts();
+        self.note_freshness();
         self.selection
     }
 

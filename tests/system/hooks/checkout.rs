@@ -54,6 +54,7 @@ fn a_lesson_that_outlives_its_script_has_a_warning_until_it_is_corrected() {
     let warning = format!("{WARNING} If the note is outdated, correct it: `folklore teach --supersedes {id} NOTE`.");
     assert_eq!(given(&node, "loom"), before.replace("END FOLKLORE", &format!("{warning}\nEND FOLKLORE")));
     assert!(run_in(&node, "loom", &["show", id]).contains(WARNING));
+    assert!(run_in(&node, "loom", &["why"]).contains(WARNING));
 
     agent.teach(&["--supersedes", id, "Fixtures have replaced `scripts/seed.sh`."]).ok();
     let corrected = given(&node, "loom");

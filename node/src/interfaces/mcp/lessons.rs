@@ -20,7 +20,7 @@ use crate::{
     },
     banks::engine::local_bank,
     learning::episodes::title,
-    recall::{OptionNames, teach_guidance},
+    recall::{OptionNames, teach_guidance, with_warnings},
     workspace::touched::pattern_from_root,
 };
 
@@ -48,7 +48,7 @@ pub(super) async fn select(target: &Target<impl Backend>, request: ContextReques
             if is_task {
                 target.briefed.lock().clone_from(&project.name);
             }
-            return Ok(found);
+            return with_warnings(found, project).await;
         }
     }
 }
