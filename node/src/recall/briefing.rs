@@ -16,7 +16,7 @@ use super::{
     folding::Wordings,
     ranked::Ranked,
     ranking::Section,
-    relevance::{is_mostly_irrelevant, score},
+    relevance::{briefing_score, is_mostly_irrelevant},
     support,
     tag_cache::CANDIDATES,
 };
@@ -162,7 +162,8 @@ impl Selector<'_> {
             // What speaks for one wording of a fact speaks for all of them.
             let wordings = || group.all().iter().map(|at| &known[*at]);
             let reports = wordings().map(|it| it.reports).fold(ReportCounts::default(), ReportCounts::plus);
-            let rank = score(wordings().map(|it| evidence(&it.candidate)).sum(), reports);
+            let latest = &known[group.latest()].candidate.lesson;
+            let rank = briefing_score(latest, wordings().map(|it| evidence(&it.candidate)).sum(), reports);
             ranked.push((true, rank, group.latest()));
             ranked.extend(group.further().iter().map(|at| (false, rank, *at)));
         }

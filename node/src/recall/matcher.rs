@@ -79,7 +79,12 @@ impl Selector<'_> {
         if !source::shows_source(action) {
             self.take_triggered(output, Place::Output);
         }
-        self.take_triggered(action, Place::Command);
+        if let Some(files) = source::edited_files(action) {
+            self.take_triggered(&files, Place::Command);
+            self.take_triggered(action, Place::Edit);
+        } else {
+            self.take_triggered(action, Place::Command);
+        }
         self.finish()
     }
 

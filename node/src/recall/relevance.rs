@@ -2,10 +2,14 @@
 
 use std::sync::Arc;
 
-use folklore_protocol::{BankId, Claim, LessonId, Standing, Verdict};
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{BankId, Claim, Lesson, LessonId, Standing, Verdict};
 
 use super::{Library, reports::Reports};
-use crate::api::{Answer, ReportCounts};
+use crate::{
+    api::{Answer, ReportCounts},
+    scope::PATHS_TAG,
+};
 
 /// The claims about a lesson among which ratings are counted.
 const MAX_CLAIMS: usize = 64;
@@ -15,6 +19,8 @@ const REPORT_WEIGHT: u64 = 3;
 const MIN_IRRELEVANT: u32 = 2;
 /// The score of a lesson that was taught once and has no reports.
 const UNIT: u64 = 1_000;
+/// About the 50 words that an author is asked for.
+const USUAL_CHARS: u64 = 350;
 
 /// How often a bank's members have taught or confirmed a lesson.
 pub(crate) fn support(standing: &Standing) -> u64 {
@@ -27,6 +33,20 @@ pub(super) fn score(support: u64, reports: ReportCounts) -> u64 {
     let in_favour = support.clamp(1, u32::MAX.into()) + REPORT_WEIGHT * u64::from(reports.helped);
     let against = u64::from(reports.irrelevant) + REPORT_WEIGHT * u64::from(reports.wrong);
     in_favour * (UNIT * in_favour / (in_favour + against))
+}
+
+/// The [`score`] with which a lesson competes for the little room of a briefing.
+pub(super) fn briefing_score(lesson: &Lesson, support: u64, reports: ReportCounts) -> u64 {
+    let score = score(support, reports);
+    if lesson.tags.has(PATHS_TAG) {
+        // Its files bring it in time anyway, so it displaces only lessons that nobody has vouched for.
+        score.min(UNIT + 1)
+    } else if reports.helped > 0 {
+        // A long lesson takes the room of several short ones.
+        score * USUAL_CHARS / USUAL_CHARS.max(lesson.content.chars().count() as u64)
+    } else {
+        score
+    }
 }
 
 pub(super) fn is_mostly_irrelevant(reports: ReportCounts) -> bool {

@@ -150,6 +150,16 @@ fn reports_bring_a_lesson_for_paths_into_the_briefing_and_take_it_from_there_bef
 }
 
 #[test]
+fn of_two_lessons_that_helped_equally_the_long_one_ranks_lower() {
+    let node = Node::started("a");
+    let short = teach(&node, "hooks-local", "kiln is cold", "Warm the kiln before firing.");
+    let long = teach(&node, "hooks-local", "glyph is absent", &"The label printer has no Greek font. ".repeat(15));
+    node.json(["rate", "--helped", &short, &long]);
+    let reply = in_shop(&node).prompt("Rename a button");
+    assert!(reply.gives("Greek").context().lines().nth(2).unwrap().contains("kiln"), "{reply:?}");
+}
+
+#[test]
 fn a_bad_report_counts_nothing() {
     let node = Node::started("a");
     let id = teach(&node, "hooks-local", "kiln is cold", "Warm the kiln before firing.");

@@ -100,6 +100,19 @@ fn a_message_in_source_brings_no_lesson_but_in_a_log_or_a_failure_it_does() {
 }
 
 #[test]
+fn what_an_agent_writes_brings_a_decision_but_no_fix_for_that_message() {
+    let node = Node::started("a");
+    decide(&node, "rename_column", "The reporting team reads columns directly.");
+    in_shop(&node).teach(&["--when", PHRASE, LESSON]).ok();
+    in_shop(&node).teach(&["--when", "books.py", "Amounts are in cents."]).ok();
+    let agent = in_shop(&node);
+    let input = json!({"file_path": "books.py", "content": "rename_column(a) or abort('ledger is sealed')"});
+    let write = json!({"tool_name": "Write", "tool_input": input, "tool_response": {}});
+    let reply = agent.send(&agent.event(["PostToolUse", "", ""], write));
+    assert!(!reply.gives("reporting team").gives("cents").context().contains(LESSON));
+}
+
+#[test]
 fn only_trusted_and_unheld_lessons_fire() {
     let (a, b) = (Node::started("a"), Node::started("b"));
     let bank = join(&a, &b);

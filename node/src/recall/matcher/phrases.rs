@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
 use folklore_store::sameness::identity;
 
@@ -15,6 +16,8 @@ const MAX_FIRED: usize = 3;
 pub(crate) enum Place {
     Prompt,
     Command,
+    /// What the agent writes into a file. That can go against the user's word, but is no error or command.
+    Edit,
     /// The output of a call that failed.
     Failure,
     /// Any other output.
@@ -74,7 +77,10 @@ impl Selector<'_> {
         if self.state.is_none() {
             return Vec::new();
         }
-        let hits = self.phrase_hits(text, |phrase| belongs(phrase, place));
+        let mut hits = self.phrase_hits(text, |phrase| belongs(phrase, place));
+        if place == Place::Edit {
+            hits.retain(|(candidate, _)| candidate.lesson.tags.is_users_word());
+        }
         hits.into_iter().map(|(candidate, phrase)| Fired { candidate, phrase }).collect()
     }
 }

@@ -50,6 +50,13 @@ pub(super) fn shows_source(action: &str) -> bool {
     }
 }
 
+/// The names of the files, if `action` is a call of a tool that edits them.
+pub(super) fn edited_files(action: &str) -> Option<String> {
+    let (_, arguments) = tool_call(action).filter(|(tool, _)| ToolKind::of_tool(tool) == ToolKind::Edit)?;
+    let files: Vec<&str> = FILE_ARGUMENTS.split(' ').filter_map(|key| arguments.get(key)?.as_str()).collect();
+    (!files.is_empty()).then(|| files.join("\n"))
+}
+
 /// The name and the arguments of a structured call.
 fn tool_call(action: &str) -> Option<(&str, Map<String, Value>)> {
     let (name, arguments) = action.split_once(' ')?;

@@ -12,7 +12,7 @@ use folklore_protocol::{BankId, Basis, LessonId, State};
 use super::order::{Entry, Order, Section, Tier};
 use crate::{
     api::Answer,
-    recall::{Library, relevance::score, reports::totals_in, support},
+    recall::{Library, relevance::briefing_score, reports::totals_in, support},
 };
 
 /// After more new records than this, all lessons are ranked again, which can be done in the background.
@@ -157,7 +157,7 @@ impl Ranking {
         };
         let tier = Tier {
             section,
-            score: Reverse(score(support(&assessment.standing), reports)),
+            score: Reverse(briefing_score(&lesson, support(&assessment.standing), reports)),
             is_by_model: Reverse(lesson.tags.is_by_model()),
         };
         Ok(teaching.map(|record| Entry { tier, author: record.author(), seq: record.seq(), reports }))
