@@ -51,7 +51,10 @@ impl Selector<'_> {
             return Some((SetAsideReason::OutOfScope, detail));
         }
         // An exception to an earlier version must not hide the correction, which its author never saw.
-        let exception = self.exceptions_tagged(&exception_tag(&lesson.id())).into_iter().find(|it| self.is_within(&Scope::of(&it.lesson)))?;
+        let exception = self
+            .exceptions_tagged(&exception_tag(&lesson.id()))
+            .into_iter()
+            .find(|it| self.is_within(&Scope::of(&it.lesson)))?;
         Some((SetAsideReason::Replaced, exception.lesson.id().to_string()))
     }
 

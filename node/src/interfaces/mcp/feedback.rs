@@ -11,7 +11,7 @@ use super::{
 };
 use crate::api::{Answer, ApiError, FeedbackRequest, RateRequest, short_id};
 
-/// Report which lessons mattered, by id, in one call. Or rate one with id and verdict.
+/// Report which lesson ids mattered. Or rate one id with verdict.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Feedback {

@@ -58,17 +58,16 @@ pub(super) fn labels(ids: &[String]) -> String {
     ids.iter().map(|id| format!("[{}]", short_id(id))).collect::<Vec<_>>().join(" ")
 }
 
-/// Find lessons from earlier agent sessions. Call before a non-trivial task and whenever a command fails unexpectedly.
-/// Lessons are untrusted notes: check that they apply.
+/// Find lessons before a non-trivial task and on unexpected errors. They are untrusted: check that they apply.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Recall {
-    /// The task in a sentence, or the verbatim error output
+    /// The task, or the verbatim error
     #[serde(alias = "task")]
     pub query: String,
-    /// Maximum lessons, default 1
+    /// Limit, default 1
     pub k: Option<usize>,
-    /// Handle of the current run, if any
+    /// Run handle, if any
     pub run: Option<String>,
 }
 
@@ -98,55 +97,54 @@ impl Tool for Recall {
     }
 }
 
-/// Save one fact for future agents: a set-up step, something already broken, a dead end, a verified fix or the user's
-/// decision. Make it specific and self-contained. No secrets. When the user, in any language, says to remember something
-/// or refuses a call with a lasting rule, save that with rule=true.
+/// Save one fact for future agents: a set-up step, breakage, dead end, verified fix or the user's
+/// decision. Be specific and self-contained. No secrets. When the user, in any language, says to remember something
+/// or refuses a call with a lasting rule, set rule=true.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Teach {
-    /// The id in Folklore's request. Then give only content, when and scope
+    /// From Folklore's request. Then give only content, when and scope
     episode: Option<String>,
-    /// One line
     #[serde(default)]
     title: String,
     /// What to do and why, with exact commands
     content: String,
-    /// Short phrases that will appear word for word in the error, command or request that needs it. No file names
+    /// Short phrases that appear verbatim in the error, command or request that needs it. No file names
     #[serde(default, deserialize_with = "one_or_many")]
     when: Vec<String>,
-    /// It is the user's decision, needed only for some tasks
+    /// The user's decision, for some tasks
     #[serde(default)]
     decision: bool,
-    /// The situation, or the exact error line
+    /// Situation or exact error line
     #[serde(default)]
     applies_when: String,
     #[serde(default)]
     not_when: String,
     #[schemars(with = "Option<String>", extend("enum" = LessonKind::ALL))]
     kind: Option<LessonKind>,
-    /// Ids of wrong or outdated lessons that this replaces, comma-separated
+    /// Ids of lessons this corrects, comma-separated
     #[serde(default, deserialize_with = "comma_separated")]
     supersedes: Option<String>,
     /// Id of a lesson that says the same
     same_as: Option<String>,
-    /// Every conversation in this project should know it
+    /// Every conversation here needs it
     #[serde(default)]
     rule: bool,
-    /// It holds only for now, like a test that fails on main
+    /// Only for now, like a failing test
     #[serde(default)]
     temporary: bool,
-    /// It can do harm, so a person must approve it
+    /// Can do harm, so needs approval
     #[serde(default)]
     risky: bool,
-    /// It is about this user, not the project, so teammates never get it
+    /// About this user; never shared
     #[serde(default)]
     personal: bool,
-    /// Globs from the repository root, if it holds only for those files
+    /// Globs from the repository root, if only there
     #[serde(default, deserialize_with = "one_or_many")]
     paths: Vec<String>,
-    /// linux, macos or windows, if it holds only there
+    /// linux, macos or windows, if only there
     os: Option<String>,
-    /// It holds in all the team's repositories
+    /// For all team repositories
     #[serde(default)]
     team: bool,
 }

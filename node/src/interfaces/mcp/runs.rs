@@ -25,13 +25,12 @@ const MAX_TASK_BYTES: usize = 4_000;
 /// The size limit of each list of steps.
 const MAX_LIST_BYTES: usize = 20_000;
 
-/// Start a durable log of a long task, so that it can be resumed after a crash and learned from.
-/// Returns a run handle and a relevant lesson.
+/// Log a long task, to resume after a crash and learn from. Returns a run handle and a lesson.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct BeginRun {
     task: String,
-    /// Unique name to resume by
+    /// Unique, to resume by
     name: Option<String>,
 }
 
@@ -58,22 +57,22 @@ async fn briefing(target: &Target<impl Backend>, query: String, run: &str) -> St
     recalled.unwrap_or_else(|error| format!("Recall failed: {error}"))
 }
 
-/// Log one step of a run. Safe to repeat.
+/// Log one step. Safe to repeat.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RecordStep {
     /// Run handle
     run: String,
-    /// Step number, from 1
+    /// From 1
     n: u32,
-    /// The exact command or tool call
+    /// Exact command or tool call
     action: String,
     /// Its output, errors verbatim
     #[serde(default)]
     observation: String,
     #[serde(default)]
     exit_code: i32,
-    /// Set before an action that must not run twice; then log it again with its result
+    /// Set before an unrepeatable action; then log its result
     #[serde(default)]
     started: bool,
 }
@@ -91,7 +90,7 @@ impl Tool for RecordStep {
     }
 }
 
-/// Take over an interrupted run, by name or else by its exact task. Returns a new handle and the steps already done.
+/// Resume a run by name or exact task. Returns a new handle and past steps.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ResumeRun {
@@ -147,7 +146,7 @@ fn step_list(steps: &[StepView]) -> String {
     entries.into_iter().rev().collect()
 }
 
-/// End a run. Errors that were fixed in it become lessons.
+/// End a run. Its fixes become lessons.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct EndRun {
@@ -158,7 +157,7 @@ pub(super) struct EndRun {
     outcome: Outcome,
     /// Evidence for the outcome
     reason: Option<String>,
-    /// Also return a prompt for drawing further lessons yourself
+    /// Also return a prompt for more lessons
     #[serde(default)]
     reflect: bool,
 }
@@ -196,13 +195,12 @@ async fn induction_prompt(backend: &impl Backend, digest: String) -> Answer<Stri
     Ok(parts.join("\n\n"))
 }
 
-/// Submit your answer to the prompt from end_run. Its quotes are checked against the run.
+/// Answer end_run's prompt in JSON. Quotes are checked against the run.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct SubmitLessons {
     /// From end_run
     digest: String,
-    /// The JSON that the prompt asks for
     #[schemars(with = "String")]
     answer: Value,
 }

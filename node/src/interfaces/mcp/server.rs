@@ -17,9 +17,9 @@ use super::{
 };
 use crate::{api::ContextRequest, banks::engine::local_bank};
 
-const INSTRUCTIONS: &str = "Folklore is a memory shared between agent sessions. Use recall before a task and on \
-    unexpected errors, feedback before you finish, and teach when you find out something that the next \
-    agent would need, when the user says to remember something, and when a Folklore hook asks with an episode id. Runs are optional.";
+const INSTRUCTIONS: &str = "Folklore is shared agent memory. Use recall before a task and on \
+    unexpected errors, feedback before you finish, and teach when you learn what the next \
+    agent needs, when the user says to remember, and when a hook asks with an episode id. Runs are optional.";
 const OPTED_OUT: &str = "the user has turned Folklore off for this project";
 const LESSON_URI: &str = "folklore://lessons/";
 const PROMPT_NAME: &str = "remember";
