@@ -79,7 +79,12 @@ impl Selector<'_> {
         if !source::shows_source(action) {
             self.take_triggered(output, Place::Output);
         }
-        self.take_triggered(action, Place::Command);
+        if let Some(files) = source::edited_files(action) {
+            self.take_triggered(&files, Place::Command);
+            self.take_triggered(action, Place::Edit);
+        } else {
+            self.take_triggered(action, Place::Command);
+        }
         self.finish()
     }
 
@@ -222,6 +227,7 @@ impl Selector<'_> {
     /// Marks conflicts, and caches the selected remote lessons, so that they can be rated and approved.
     fn finish(mut self) -> Selection {
         self.mark_conflicts();
+        self.note_freshness();
         let injected = self.selection.injected.iter().map(|candidate| candidate.lesson.id());
         let used: Vec<LessonId> = injected.chain(self.selection.held_ids()).collect();
         self.library.catalogue.cache_used(&self.remote, &used);
