@@ -20,7 +20,11 @@ use super::{
     support,
     tag_cache::CANDIDATES,
 };
-use crate::{api::ReportCounts, scope::PATHS_TAG, stats::errors::ErrorHistory};
+use crate::{
+    api::ReportCounts,
+    scope::{PATHS_TAG, TEAM_TAG},
+    stats::errors::ErrorHistory,
+};
 
 /// The size of a briefing's lessons in characters. With its frame, that is about 400 tokens.
 const BRIEFING_CHARS: usize = 1_450;
@@ -109,7 +113,11 @@ impl Selector<'_> {
 
     /// The project's best candidates for a section: `count` for each of its names and banks.
     fn of_project(&self, section: Section, count: usize) -> Vec<Ranked> {
-        let ranked = self.projects.iter().flat_map(|tag| self.top_ranked(tag, section, count, |it| self.may_brief(it)));
+        // Every project has the team's tag, so it must not let another bank's lessons in.
+        let is_teams = |it: &Candidate| !self.public.contains(&it.bank) && self.is_of_project(&it.lesson);
+        let ranked = self.projects.iter().flat_map(|tag| {
+            self.top_ranked(tag, section, count, |it| (tag != TEAM_TAG || is_teams(it)) && self.may_brief(it))
+        });
         let mut ids = BTreeSet::new();
         ranked.filter(|it| ids.insert(it.candidate.lesson.id())).collect()
     }

@@ -27,6 +27,8 @@ impl Selector<'_> {
         hits.sort_by_key(|(_, specificity)| Reverse(*specificity));
         let unseen = hits.iter().take(MAX_EXAMINED).filter(|(id, _)| !self.audience.seen.contains_key(&id.to_string()));
         let trusted = unseen.filter_map(|(id, _)| self.load(id));
+        // A public bank cannot set rules for every project, and a wide pattern would amount to that.
+        let trusted = trusted.filter(|it| !self.public.contains(&it.bank) || !it.lesson.tags.is_users_word());
         // A user's rule holds for its files even if most changes do not touch it.
         let matters = |it: &Candidate| it.lesson.tags.is_users_word() || !self.is_mostly_irrelevant(it);
         let mut candidates: Vec<Candidate> =
@@ -72,7 +74,8 @@ impl Selector<'_> {
         let mut found = self.tagged(&[tag], &[]);
         found.retain(|Candidate { lesson, .. }| {
             let is_in_scope = !self.is_foreign(lesson) && self.other_scope(lesson).is_none();
-            is_in_scope && self.expired_on(lesson).is_none() && !self.is_held(lesson)
+            let is_current = self.expired_on(lesson).is_none() && self.overriding(&lesson.id()).is_none();
+            is_in_scope && is_current && !self.is_held(lesson)
         });
         found
     }

@@ -88,7 +88,7 @@ impl Selector<'_> {
 
     /// The trusted lesson that takes the place of `id` on this node alone. A bank's history does not have corrections
     /// that are in another bank or on a holder, or that wait for a curator.
-    fn overriding(&self, id: &LessonId) -> Option<LessonId> {
+    pub(super) fn overriding(&self, id: &LessonId) -> Option<LessonId> {
         let successors = self.tagged(&[&History::tag(id)], &[]);
         successors.iter().find(|it| !self.is_held(&it.lesson)).map(|it| it.lesson.id())
     }

@@ -10,6 +10,8 @@ use crate::{
 const MAX_PATTERN_BYTES: usize = 200;
 /// The patterns that the braces of one pattern may stand for.
 const MAX_ALTERNATIVES: usize = 32;
+/// The names in all of them together.
+const MAX_SEGMENTS: usize = 128;
 const ANY_DEPTH: &str = "**";
 const WILDCARDS: [char; 3] = ['*', '?', '['];
 
@@ -35,6 +37,9 @@ impl PathPattern {
         }
         let expanded = expand_braces(&text)
             .ok_or_else(|| refuse(&format!("stands for more than {MAX_ALTERNATIVES} patterns: use fewer braces")))?;
+        if expanded.iter().map(|it| it.split('/').count()).sum::<usize>() > MAX_SEGMENTS {
+            return Err(refuse(&format!("stands for more than {MAX_SEGMENTS} names: use fewer braces or folders")));
+        }
         Ok(Self { alternatives: expanded.iter().map(|it| segments(it)).collect(), text })
     }
 

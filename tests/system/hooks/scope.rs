@@ -91,6 +91,16 @@ fn a_narrower_correction_accompanies_the_lesson_until_one_replaces_both() {
 }
 
 #[test]
+fn a_personal_correction_replaces_an_exception() {
+    let node = Node::started("a");
+    let wide = text(&teach(&node, &["Indent with spaces."])["id"]);
+    let narrow = text(&teach(&node, &["--path", "*.go", "--supersedes", &wide, "Indent with tabs."])["id"]);
+    teach(&node, &["--personal", "--supersedes", &narrow, "Let gofmt decide."]);
+    let reply = in_shop(&node).prompt("Rename a button");
+    assert!(!reply.gives("with spaces").gives("Only for `*.go`").gives("gofmt").context().contains("with tabs"));
+}
+
+#[test]
 fn a_correction_keeps_the_scope_that_it_does_not_restate() {
     let node = Node::started("a");
     let mut id = text(&teach(&node, &["--path", "web/**", "--os", "mac", "Use port 3000."])["id"]);
@@ -141,6 +151,9 @@ fn a_teams_lesson_reaches_its_other_repositories_and_no_others() {
     teach(&node, &["--bank", "acme", "--team", "Give each commit a Ticket trailer."]);
     teach(&node, &["--bank", "acme", "--team", "--decision", "--when", "Acme registry", "Run `acme-login` first."]);
     teach(&node, &["--bank", "acme", "Keep money in cents."]);
+
+    let unbound = json!({"kind": "strategy", "title": "Sign", "content": "Sign each tag.", "tags": ["correction"], "team": true, "bank": "acme"});
+    assert_eq!(node.door().post("teach", &unbound).0, 200);
 
     let sister = Conversation::new(&node, "api").bank("acme");
     assert!(!sister.prompt("Add a route").gives("Ticket trailer").context().contains("cents"));

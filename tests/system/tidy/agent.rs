@@ -45,6 +45,18 @@ fn a_plan_is_shown_first_and_changes_only_the_lessons_that_it_names() {
 }
 
 #[test]
+fn a_pass_cannot_revive_what_a_personal_correction_replaced() {
+    let node = Node::started("a");
+    let checkout = Checkout::of(&node);
+    let [one, two] = [STUBS, STUBS_AGAIN].map(|content| checkout.teach("depot_pb2", content, &[]));
+    checkout.teach("depot_pb2", "On this laptop, use `buf generate`.", &["--personal", "--supersedes", &one]);
+    let before = node.lesson_ids();
+    checkout.try_apply(&json!({"changes": [{"ids": [one, two], "text": "Stubs come from `make proto`."}]}));
+    assert_eq!(node.lesson_ids(), before);
+    assert!(checkout.json(&["tidy"])["warnings"].to_string().contains("a correction hides are left out (1)"));
+}
+
+#[test]
 fn a_sound_lesson_is_nominated_again_only_for_new_evidence() {
     let node = Node::started("a");
     let checkout = Checkout::of(&node);

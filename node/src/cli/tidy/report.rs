@@ -74,7 +74,8 @@ fn change(change: &DescribedChange) -> String {
 
 pub(super) fn summary(plan: &AppliedPlan) -> String {
     let verb = if plan.applied { "Made" } else { "Would make" };
-    let mut text = format!("{verb} {}, with {} kept.", count(len(&plan.changes), "change"), count(plan.kept, "lesson"));
+    let mut text =
+        format!("{verb} {}, with {} unchanged.", count(len(&plan.changes), "change"), count(plan.kept, "lesson"));
     if plan.proposed > 0 {
         text += &format!(" Proposed for AGENTS.md: {}.", plan.proposed);
         if plan.applied {

@@ -43,6 +43,10 @@ impl Lessons {
         // The lesson stays on this node, so it may inherit from a lesson of any bank.
         stated.inherit(&mut fields, &replaced)?;
         let scope = Scope::of(&fields);
+        // The answer to an episode takes its paths from the request alone.
+        if !scope.paths.is_empty() {
+            request.paths = scope.paths.iter().map(|it| it.as_str().to_owned()).collect();
+        }
         let lesson = &mut request.lesson;
         lesson.not_when = fields.not_when;
         lesson.tags = fields.tags;

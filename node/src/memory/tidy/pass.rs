@@ -1,7 +1,7 @@
 //! What every step of a pass needs, and which lessons the pass covers.
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, LessonKind, State};
+use folklore_protocol::{BankId, History, LessonId, LessonKind, State};
 use folklore_store::{
     bank::BankInfo,
     catalogue::{Listed, Wish},
@@ -13,7 +13,7 @@ use crate::{
     banks::{engine::local_bank, service::Banks},
     learning::{episodes::Episodes, ingest::Ingest},
     privacy::personal::is_personal,
-    recall::{Audience, Candidate},
+    recall::{Audience, Candidate, folds_tag},
     workspace::project::Project,
 };
 
@@ -50,6 +50,7 @@ impl Pass<'_> {
         let projects = self.projects();
         let mut lessons = Vec::new();
         let mut held = 0;
+        let mut hidden = 0;
         for bank in self.writable_banks(warnings)? {
             for listed in self.read(&bank, warnings) {
                 if !concerns(&listed, &projects) || !self.trusts(&bank, &listed) {
@@ -58,6 +59,8 @@ impl Pass<'_> {
                 let Listed { lesson, state, standing } = listed;
                 if self.episodes.approvals().holds(&lesson).is_some() {
                     held += 1;
+                } else if self.is_hidden_by_correction(&bank.id, &lesson.id()) {
+                    hidden += 1;
                 } else {
                     lessons.push((Candidate { lesson, bank: bank.id, standing }, state));
                 }
@@ -66,7 +69,20 @@ impl Pass<'_> {
         if held > 0 {
             warnings.push(format!("lessons that are held for a person are left out ({held}): see 'folklore review'"));
         }
+        if hidden > 0 {
+            warnings.push(format!("lessons that a correction hides are left out ({hidden}): see 'folklore why'"));
+        }
         Ok(lessons)
+    }
+
+    /// Whether a current lesson is folded under a correction, or replaced by one in another bank. That correction knows
+    /// it only by its id, so a new version would bring the old advice back.
+    fn is_hidden_by_correction(&self, bank: &BankId, id: &LessonId) -> bool {
+        let catalogue = &self.banks.catalogue;
+        let is_taught_elsewhere =
+            |it: &LessonId| catalogue.banks().iter().any(|other| other.id != *bank && catalogue.teaches(&other.id, it));
+        catalogue.tagged_ids(&[&folds_tag(id)]).iter().any(|it| catalogue.teaches(bank, it))
+            || catalogue.tagged_ids(&[&History::tag(id)]).iter().any(is_taught_elsewhere)
     }
 
     /// The project's bank comes first. A public bank is never chosen implicitly.

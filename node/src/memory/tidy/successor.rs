@@ -115,9 +115,11 @@ fn inherit(fields: &mut LessonDraft, old: &[&Entry]) {
     if !old.iter().all(|entry| notes::is_note(&entry.lesson.tags)) {
         fields.tags.retain(|tag| !notes::is_note(std::slice::from_ref(tag)));
     }
+    let has_paths = fields.tags.iter().any(|tag| tag == scope::PATHS_TAG);
     let is_inherited = |tag: &&String| {
         [ERROR_PREFIX, PROJECT_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
             || [FACT, RECOVERY].contains(&tag.as_str())
+            || (tag.as_str() == notes::STANDING && !has_paths)
             || is_hold_tag(tag)
             || scope::is_exception_tag(tag)
     };

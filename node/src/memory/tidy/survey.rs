@@ -110,6 +110,7 @@ impl Entry {
         let is_alike = |tag: &&str| self.lesson.tags.has(tag) == other.lesson.tags.has(tag);
         self.bank == other.bank
             && self.scope == other.scope
+            && self.lesson.tags.last_days().eq(other.lesson.tags.last_days())
             && [CORRECTION, DECISION, TEMPORARY, PRIVATE_TAG].iter().all(is_alike)
     }
 
