@@ -34,7 +34,8 @@ class Author:
         if self.key_file:
             values["key_file"] = str(self.key_file.resolve())
         lines = (f"{key} = {json.dumps(value, ensure_ascii=False)}\n" for key, value in values.items())
-        return "[induction]\n" + "".join(lines)
+        # The author only writes lessons. It would otherwise also be asked to judge those that arrive from site B.
+        return "[induction]\nscreen = false\n" + "".join(lines)
 
 
 @contextmanager
