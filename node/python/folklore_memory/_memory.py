@@ -230,7 +230,8 @@ class Memory:
         if not (project or when or decision):
             raise ValueError("a note needs a project or a phrase; use teach for a general lesson")
         target = {"bank": self.bank, "supersedes": _joined(supersedes), "same_as": same_as, "project": project}
-        return self._teach({"content": content, "decision": decision or None, **target}, when, _scope(personal, paths, os, team))
+        lesson = {"content": content, "decision": decision or None, **target}
+        return self._teach(lesson, when, _scope(personal, paths, os, team))
 
     def answer(
         self,
@@ -245,7 +246,8 @@ class Memory:
         team: bool = False,
     ) -> str:
         """Store a model's answer to `Run.lesson_request` as a lesson, and return its id."""
-        return _only_id(self._teach({"episode": episode, "content": content, "tags": list(tags)}, when, _scope(personal, paths, os, team)))
+        lesson = {"episode": episode, "content": content, "tags": list(tags)}
+        return _only_id(self._teach(lesson, when, _scope(personal, paths, os, team)))
 
     def show(self, lesson: str) -> Lesson:
         """The lesson with this id or id prefix."""
