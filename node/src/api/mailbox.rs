@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt, path::PathBuf};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankLabel, LessonView, TimeMs};
+use super::{BankLabel, InBank, LessonView, StandingResponse, TimeMs};
 
 /// The caller's environment variables, with which git then runs until the daemon stops. They are never stored. Empty
 /// keeps the current ones, which at first are the daemon's.
@@ -247,6 +247,19 @@ pub(crate) struct ShareRequest {
     pub project: Option<String>,
     /// The id of the copy that an earlier response showed. Without it, nothing is written.
     pub confirm: Option<String>,
+}
+
+/// Response of `dispute`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct DisputeResponse {
+    #[serde(flatten)]
+    pub standing: InBank<StandingResponse>,
+    /// For a follower of a public bank in a repository: the dispute as Markdown for an issue or a pull request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub text: Option<String>,
+    /// The URL of that repository.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remote: Option<String>,
 }
 
 /// Response of `share`.

@@ -20,9 +20,10 @@ use crate::{
     api::{Answer, ApiError, BundleReport, BundleRequest},
     interfaces::client::typed,
     sharing::transfer::{
+        armor::{self, MAX_TEXT_BYTES},
         bundle, cannot,
         container::{Container, Kind},
-        contribution::{MAX_TEXT_BYTES, SignedLesson},
+        contribution::SignedContribution,
     },
 };
 
@@ -38,7 +39,7 @@ pub(super) enum BundleCommand {
     },
     /// Check and store the records of a bundle, as if a peer had sent them, or take in a contribution
     Read {
-        /// A bundle, a text that holds a contribution from 'folklore share', or - for stdin
+        /// A bundle, a text that holds a contribution from 'folklore share' or 'folklore dispute', or - for stdin
         file: PathBuf,
         /// Endorse the contribution without asking, so that the bank's followers get it
         #[arg(long)]
@@ -61,7 +62,7 @@ pub(super) async fn run(command: BundleCommand, context: &mut Context) -> Answer
 
 enum Input {
     Bundle(File),
-    Contribution(Box<SignedLesson>),
+    Contribution(Box<SignedContribution>),
 }
 
 /// Reads no more of an input that is no bundle than a contribution can have.
@@ -78,7 +79,7 @@ fn open(path: &Path, stdin: &mut dyn Read) -> Answer<Input> {
     (&mut *input).take(MAX_TEXT_BYTES as u64 + 1).read_to_end(&mut head).map_err(&failed)?;
     // An issue may well begin with this command, whose first words are also those of a bundle.
     if !Kind::Bundle.starts(&head) || head.starts_with(b"folklore bundle read") {
-        return Ok(Input::Contribution(Box::new(SignedLesson::from_text(&head).map_err(&failed)?)));
+        return Ok(Input::Contribution(Box::new(armor::read(&head).map_err(&failed)?)));
     }
     // A pipe cannot be opened again.
     let source = if !is_stdio(path) && path.is_file() { path } else { Path::new("-") };

@@ -3,14 +3,15 @@
 use clap::Args;
 
 use super::{
-    Context, rate,
+    Context, rate, share,
     words::{bank_label, indent},
 };
 use crate::{
     api::{
-        Answer, ConflictKind, DisputeRequest, EndorseRequest, MAX_LIST_LIMIT, ReviewItem, ReviewQueue, ReviewRequest,
-        short_id,
+        Answer, ConflictKind, DisputeRequest, DisputeResponse, EndorseRequest, MAX_LIST_LIMIT, ReviewItem, ReviewQueue,
+        ReviewRequest, short_id,
     },
+    interfaces::client::typed,
     recall::{Approval, ApproveRequest},
 };
 
@@ -86,7 +87,20 @@ pub(super) async fn endorse(LessonArgs { id, bank }: LessonArgs, context: &mut C
 }
 
 pub(super) async fn dispute(DisputeArgs { lesson, reason }: DisputeArgs, context: &mut Context) -> Answer<u8> {
-    context.post("dispute", &DisputeRequest { id: lesson.id, reason, bank: lesson.bank }, rate::text).await
+    let request = DisputeRequest { id: lesson.id, reason, bank: lesson.bank };
+    let answer = context.client()?.post("dispute", &request).await?;
+    context.show(&answer, rate::text)?;
+    let DisputeResponse { standing, text, remote } = typed(&answer)?;
+    if let (Some(bank), Some(text)) = (standing.bank, text)
+        && !context.out.is_json()
+        && !share::deliver(&bank, context).await?
+    {
+        let send = share::how_to_send("the text below", remote.as_deref());
+        context.out.text(&format!(
+            "No mailbox has taken the dispute: this node may be offline or unable to push.\n{send}\n\n{text}"
+        ));
+    }
+    Ok(0)
 }
 
 fn queue(queue: &ReviewQueue) -> String {

@@ -15,7 +15,7 @@ use super::{
     words::{fields, indent, short_id},
 };
 use crate::{
-    api::{Answer, ApiError, Contribution, MailboxList, MailboxRequest, ShareRequest},
+    api::{Answer, ApiError, BankLabel, Contribution, MailboxList, MailboxRequest, ShareRequest},
     interfaces::client::typed,
     sharing::transfer::cannot,
 };
@@ -63,16 +63,28 @@ pub(super) async fn run(ShareArgs { id, bank, yes, out }: ShareArgs, context: &m
         file.file().write_all(sendable()?.as_bytes()).map_err(&failed)?;
         file.commit().map_err(&failed)?;
     }
-    let sync = MailboxRequest { bank: Some(contribution.bank.bank.clone()), environment: team::environment(context)? };
-    // The lesson is stored, so a mailbox that does not take it is no failure.
-    let synced = team::call("team/sync", &sync, context).await.and_then(|answer| typed::<MailboxList>(&answer));
-    let delivered = synced.is_ok_and(|list| list.mailboxes.first().is_some_and(|mailbox| mailbox.undelivered == 0));
+    let delivered = deliver(&contribution.bank, context).await?;
     if out.as_deref().is_some_and(is_stdio) && !context.out.is_json() {
         context.out.text(sendable()?);
         context.out.note(&text(&Report { contribution, delivered }, Some(Path::new("this text"))));
         return Ok(0);
     }
     context.show_own(&Report { contribution, delivered }, |report| text(report, out.as_deref()))
+}
+
+/// Syncs a bank's mailbox, and says whether it has taken all of this node's records.
+pub(super) async fn deliver(bank: &BankLabel, context: &mut Context) -> Answer<bool> {
+    let sync = MailboxRequest { bank: Some(bank.bank.clone()), environment: team::environment(context)? };
+    // The records are stored, so a mailbox that does not take them is no failure.
+    let synced = team::call("team/sync", &sync, context).await.and_then(|answer| typed::<MailboxList>(&answer));
+    Ok(synced.is_ok_and(|list| list.mailboxes.first().is_some_and(|mailbox| mailbox.undelivered == 0)))
+}
+
+pub(super) fn how_to_send(what: &str, remote: Option<&str>) -> String {
+    match remote {
+        Some(remote) => format!("Paste {what} into an issue, or add it as a file in a pull request, at\n  {remote}"),
+        None => format!("Send {what} to a curator of the bank."),
+    }
 }
 
 fn exact_text(Contribution { bank, lesson, .. }: &Contribution) -> String {
@@ -101,10 +113,7 @@ fn text(Report { contribution, delivered }: &Report, out: Option<&Path>) -> Stri
         return format!("{shared}. Its curators will find it in 'folklore review'.");
     }
     let shared = format!("{shared}, but no mailbox has taken it: this node may be offline or unable to push.");
-    let send = |what: &str| match remote {
-        Some(remote) => format!("Paste {what} into an issue, or add it as a file in a pull request, at\n  {remote}"),
-        None => format!("Send {what} to a curator of the bank."),
-    };
+    let send = |what: &str| how_to_send(what, remote.as_deref());
     match (text, out) {
         (Some(_), Some(path)) => format!("{shared}\n{}", send(&path.display().to_string())),
         (Some(text), None) => format!("{shared}\n{}\n\n{text}", send("the text below")),

@@ -107,7 +107,7 @@ fn advice(lesson: &LessonDraft, context: bool) -> String {
     let states_condition = lesson.tags.fix().is_some() || lesson.tags.has(EPISODE) || lesson.tags.has(CORRECTION);
     if context && !states_condition {
         for (label, field) in [("When: ", &triggers::condition(lesson)), ("", &lesson.title)] {
-            if !normalise(&text, Lines::One).contains(normalise(field, Lines::One).trim_end_matches(['.', '…'])) {
+            if !repeats(field, &text) {
                 text = format!("{label}{field}\n{text}");
             }
         }
@@ -120,6 +120,11 @@ fn advice(lesson: &LessonDraft, context: bool) -> String {
         text = format!("{text}\nNot when: {not_when}");
     }
     text
+}
+
+/// Whether a title or a condition is only a passage of `text`, perhaps cut short.
+pub(crate) fn repeats(field: &str, text: &str) -> bool {
+    normalise(text, Lines::One).contains(normalise(field, Lines::One).trim_end_matches(['.', '…']))
 }
 
 /// Prefixes every non-blank line with the quote mark.

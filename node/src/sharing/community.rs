@@ -10,10 +10,10 @@ use super::{
     joining::Joining,
     mailbox::{Location, Mailboxes, PUBLIC_SLOT, PageState, Settings},
     teams::describe,
-    transfer::{bundle, cannot, contribution::SignedLesson},
+    transfer::{armor::Armored, bundle, cannot, contribution::SignedContribution},
 };
 use crate::{
-    api::{self, Answer, ApiError, CONTRIBUTION_TAG, CommunityRequest, ErrorCode},
+    api::{self, Answer, ApiError, CONTRIBUTION_TAG, CommunityRequest, ErrorCode, InBank},
     banks::{service::Banks, views::to_view},
     learning::ingest::{Ingest, IngestError},
     privacy::{
@@ -132,25 +132,40 @@ impl Community {
         if shared {
             let id = copy.id();
             self.ingest.teach_stored(&bank.id, vec![(copy, Evidence::told("person"))])?;
-            text = Some(self.contribution_text(&bank.id, &id)?);
+            if !self.banks.catalogue.may_share(&bank.id, &id) {
+                return Err(ApiError::refused("the bank's curators have withdrawn this lesson"));
+            }
+            text = Some(self.contribution_text(&bank.id, &id, |claim| matches!(claim, Claim::Taught { .. }))?);
         }
         let remote = self.mailboxes.of_bank(&bank.id).map(|link| link.settings.location.url.clone());
         Ok(api::Contribution { bank: (&bank).into(), lesson, shared, text, remote })
     }
 
-    /// The text that carries this node's latest teaching of a lesson.
-    fn contribution_text(&self, bank: &BankId, id: &LessonId) -> Answer<String> {
-        let catalogue = &self.banks.catalogue;
-        if !catalogue.may_share(bank, id) {
-            return Err(ApiError::refused("the bank's curators have withdrawn this lesson"));
+    /// Adds to a follower's dispute the text with which it can reach a curator by hand.
+    pub fn with_contribution(&self, standing: InBank<api::StandingResponse>) -> Answer<api::DisputeResponse> {
+        let bank = self.banks.resolve(standing.bank.as_ref().map(|label| label.bank.as_str()))?;
+        let follows = bank.is_public() && !self.banks.roster(&bank).role(&self.banks.me).curator;
+        let mut response = api::DisputeResponse { standing, text: None, remote: None };
+        if follows
+            && let Some(link) = self.mailboxes.of_bank(&bank.id)
+            && let Ok(id) = response.standing.response.id.parse()
+        {
+            let is_dispute = |claim: &Claim| matches!(claim, Claim::Disputed { .. });
+            response.text = Some(self.contribution_text(&bank.id, &id, is_dispute)?);
+            response.remote = Some(link.settings.location.url.clone());
         }
-        let claims = catalogue.claims(bank, id)?;
-        let own = claims.iter().rfind(|it| it.author() == self.banks.me && matches!(it.claim(), Claim::Taught { .. }));
+        Ok(response)
+    }
+
+    /// The text that carries this node's latest claim of one kind about a lesson.
+    fn contribution_text(&self, bank: &BankId, id: &LessonId, is_kind: fn(&Claim) -> bool) -> Answer<String> {
+        let claims = self.banks.catalogue.claims(bank, id)?;
+        let own = claims.iter().rfind(|it| it.author() == self.banks.me && is_kind(it.claim()));
         let own = own.ok_or_else(|| ApiError::failed("the lesson's record cannot be read: run 'folklore doctor'"))?;
         let failed = cannot("write the contribution");
         let mut bytes = Vec::new();
         bundle::write_records(&self.ingest, bank, &[own.id()], &mut bytes).map_err(&failed)?;
-        Ok(SignedLesson::from_bundle(bytes).map_err(&failed)?.to_text())
+        Ok(SignedContribution::from_bundle(bytes).map_err(&failed)?.to_text())
     }
 
     /// The named bank if it is public, or else the only public one.

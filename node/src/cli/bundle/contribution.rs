@@ -1,4 +1,4 @@
-//! `folklore bundle read` for the text that `folklore share` made.
+//! `folklore bundle read` for the text that `folklore share` or `folklore dispute` made.
 
 use std::io::{Seek, Write};
 
@@ -14,7 +14,11 @@ use crate::{
         words::{indent, short_hash, short_id},
     },
     interfaces::client::{Client, typed},
-    sharing::transfer::{cannot, contribution::SignedLesson},
+    sharing::transfer::{
+        armor::Armored,
+        cannot,
+        contribution::{SignedContribution, Subject},
+    },
 };
 
 #[derive(Serialize)]
@@ -27,15 +31,19 @@ struct Report {
     endorsed: bool,
 }
 
-pub(super) async fn take_in(signed: &SignedLesson, endorse: bool, context: &mut Context) -> Answer<u8> {
+pub(super) async fn take_in(signed: &SignedContribution, endorse: bool, context: &mut Context) -> Answer<u8> {
+    let is_dispute = matches!(signed.subject, Subject::Dispute { .. });
+    if is_dispute && endorse {
+        return Err(ApiError::bad_request("this contribution disputes a lesson: read it without --endorse"));
+    }
     let client = context.client()?;
     let bank = signed.record.bank().to_string();
     check_public(&client, &bank).await?;
     // The text around a contribution is not signed, so the curator decides by this copy.
-    context.out.note(&format!("The author signed this lesson:\n{}", indent(&signed.readable(), "  ")));
+    context.out.note(&format!("The author signed this {}:\n{}", signed.noun(), indent(&signed.readable(), "  ")));
     let mut report = Report {
-        bundle: store(&client, &signed.bundle).await?,
-        lesson: signed.lesson.id().to_string(),
+        bundle: store(&client, signed.bundle()).await?,
+        lesson: signed.lesson_id().to_string(),
         author: signed.record.author().to_string(),
         endorsed: false,
     };
@@ -49,6 +57,9 @@ pub(super) async fn take_in(signed: &SignedLesson, endorse: bool, context: &mut 
         Err(error) if error.code == ErrorCode::NotFound => return skip(&report, "the lesson was erased", context),
         shown => shown?,
     };
+    if is_dispute {
+        return context.show_own(&report, |report| dispute_text(report, shown.shown.standing.state));
+    }
     if let Some(danger) = &shown.held {
         context.out.note(&format!("Each follower must approve it, and the bank's page omits it, because it {danger}."));
     }
@@ -87,6 +98,17 @@ async fn store(client: &Client, bundle: &[u8]) -> Answer<BundleReport> {
 async fn show(client: &Client, id: &str, bank: &str) -> Answer<DetailedShow> {
     let request = ShowRequest { id: id.to_owned(), limit: 0, offset: 0 };
     typed(&client.post("show", &DetailedShowRequest { request, bank: Some(bank.to_owned()), why: true }).await?)
+}
+
+fn dispute_text(Report { bundle, lesson, author, .. }: &Report, state: LessonState) -> String {
+    let id = short_id(lesson);
+    let verb = if bundle.stored > 0 { "took in" } else { "already had" };
+    let next = if state == LessonState::Disputed {
+        format!("The lesson is disputed, so agents do not get it. If it is right, run 'folklore endorse {id}'.")
+    } else {
+        format!("The lesson stands. Read it with 'folklore show {id}', and if it is wrong, edit or remove it.")
+    };
+    format!("bank '{}': {verb} the dispute of {id} by {author}\n{next}", bundle.bank_name)
 }
 
 fn text(Report { bundle, lesson, author, endorsed }: &Report, was_backed: bool) -> String {

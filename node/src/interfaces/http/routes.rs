@@ -199,7 +199,9 @@ fn membership() -> Vec<Route> {
         post("/v1/peers/drop", ManageNode, "Forget a peer", |s, q| s.joining.drop_peer(&q)),
         post("/v1/review", ReadBank, "List lessons to review", |s, q| s.review.queue(&q)),
         post("/v1/endorse", Endorse, "Vouch for a lesson", |s, q| s.lessons.endorse(&q)),
-        post("/v1/dispute", WriteLessons, "Mark a lesson as wrong", |s, q| s.lessons.dispute(q)),
+        post("/v1/dispute", WriteLessons, "Mark a lesson as wrong", |s, q| {
+            s.community.with_contribution(s.lessons.dispute(q)?)
+        }),
     ]
 }
 

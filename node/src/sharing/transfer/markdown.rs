@@ -2,8 +2,6 @@
 
 use std::io;
 
-use folklore_protocol::LessonDraft;
-
 use crate::{
     api::{LessonLine, short_id},
     recall::triggers,
@@ -26,13 +24,11 @@ pub(crate) fn around_lessons(document: &str) -> io::Result<(String, String)> {
     Ok((format!("{before}{BEGIN}\n## Lessons from Folklore\n\n{CAUTION}\n\n"), format!("{END}\n{after}")))
 }
 
+/// A heading and a code block. The task and trigger phrases are left out: neither is checked for danger.
 pub(crate) fn lesson(line: &LessonLine, heading: &str) -> String {
-    section(heading, &escape(&line.fields.title), line.id.as_deref().unwrap_or_default(), &line.fields)
-}
-
-/// A heading with `title`, which is Markdown, and a code block. The task and trigger phrases are left out: neither is
-/// checked for danger.
-pub(crate) fn section(heading: &str, title: &str, id: &str, lesson: &LessonDraft) -> String {
+    let lesson = &line.fields;
+    let title = escape(&lesson.title);
+    let id = line.id.as_deref().unwrap_or_default();
     let condition = triggers::condition(lesson);
     let fields = [("When: ", &condition), ("", &lesson.content), ("Not when: ", &lesson.not_when)];
     let fields = fields.iter().filter(|(_, text)| !text.is_empty()).map(|(label, text)| format!("{label}{text}"));

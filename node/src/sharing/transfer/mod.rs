@@ -2,6 +2,7 @@
 //!
 //! Everything here blocks, and streams its data. Only ids are held in memory.
 
+pub(crate) mod armor;
 pub(crate) mod backup;
 pub(crate) mod bundle;
 pub(crate) mod container;

@@ -2,13 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{LessonDraft, LessonId};
-use folklore_store::bank::BankInfo;
+use folklore_protocol::{
+    LessonDraft, LessonId,
+    canonical::{Lines, normalise},
+};
+use folklore_store::{
+    bank::BankInfo,
+    phrases::{condition, phrases},
+};
 
 use crate::{
-    api::Answer,
-    recall::{FollowerView, redacted},
-    sharing::transfer::markdown::{self, CAUTION, code_block, code_span},
+    api::{Answer, short_id},
+    recall::{Danger, FollowerView, compact::repeats, redacted},
+    sharing::transfer::markdown::{CAUTION, code_block, code_span, without_commands},
 };
 
 const BEGIN: &str = "<!-- folklore:page (curators' nodes replace the text between these markers) -->";
@@ -76,6 +82,7 @@ impl Listing {
              folklore share ID --bank {short_bank} --out lesson.md\n\n\
              Paste the file into an issue here, or add it in a pull request. A curator takes it in with\n\
              `folklore bundle read lesson.md`, and you stay its author.\n\n\
+             To report a wrong lesson, run `folklore dispute ID --reason TEXT`, and send the text that it prints.\n\n\
              ## Lessons\n\n\
              {CAUTION}\n\n\
              {lessons}{END}\n"
@@ -83,10 +90,31 @@ impl Listing {
     }
 }
 
-/// The title is a code span, because hosts turn even escaped addresses, mentions and emoji names into markup.
+/// A heading, and the lesson with the phrases on which agents get it.
 fn section(id: &LessonId, lesson: &LessonDraft) -> String {
+    // Agents are never shown phrases, so a dangerous one does not hold its lesson.
+    let phrases = phrases(lesson).filter(|phrase| Danger::of(phrase, &[]).is_none());
+    let mut lines: Vec<String> = phrases.map(|phrase| format!("On: \"{phrase}\"")).collect();
+    let condition = condition(lesson);
+    if !repeats(&condition, &lesson.content) {
+        lines.push(format!("When: {condition}"));
+    }
+    lines.push(lesson.content.clone());
+    if !lesson.not_when.is_empty() {
+        lines.push(format!("Not when: {}", lesson.not_when));
+    }
+    let body = code_block(&without_commands(&lines.join("\n")));
     let id = id.to_string();
-    format!("{ID_MARKER}{id} -->\n{}\n", markdown::section("###", &code_span(&lesson.title), &id, lesson))
+    format!("{ID_MARKER}{id} -->\n### {} ({})\n\n{body}\n\n", heading(lesson), short_id(&id))
+}
+
+/// The title is a code span, because hosts turn even escaped addresses, mentions and emoji names into markup.
+fn heading(lesson: &LessonDraft) -> String {
+    // A note has no title of its own: its first words serve as one.
+    if normalise(&lesson.content, Lines::One).starts_with(lesson.title.trim_end_matches(['.', '…'])) {
+        return "Note".to_owned();
+    }
+    code_span(&lesson.title)
 }
 
 /// The lessons that these lines of a page list.
