@@ -1,6 +1,7 @@
 """The client."""
 
 import copy
+import heapq
 import logging
 import os
 import uuid
@@ -15,6 +16,7 @@ from ._errors import ConflictError, NotFoundError, RefusedError
 from ._proxy import proxy_for
 from ._run import Run
 from ._run_lock import RunLock, RunLocks
+from ._selection import select
 from ._text import MAX_TASK_BYTES, clip
 from ._transport import Connections, Transport
 from ._types import (
@@ -49,7 +51,7 @@ class Memory:
         url: A remote daemon. Defaults to $FOLKLORE_URL unless `home` is given.
         token: The token for `url`. Defaults to $FOLKLORE_TOKEN.
         home: A local daemon's directory. Defaults to that of the `folklore` command.
-        bank: The bank to use. Naming one also copies open runs to its members.
+        bank: The bank to use. Naming one also copies open runs to its members, and leaves out followed banks.
         project: Tags what runs teach, and adds the project's corrections to their context.
         autostart: Whether to start the local daemon when none runs, and to restart an outdated one.
         timeout: Seconds for a call, including its retries.
@@ -116,7 +118,7 @@ class Memory:
             # With a name, the daemon can recognise a retry of this request.
             opened = self.request("begin", {"name": name or uuid.uuid4().hex[:16], "bank": self.bank, **fields})
         lock = lock or locks.create(opened["name"])
-        run = Run(self._transport, opened, self.project, lock)
+        run = Run(self._transport, opened, self.project, lock, reads_followed=not self.bank)
         with ExitStack() as on_error:
             on_error.callback(lock.release)
             run.context = run.recall(task) if recall else Context()
@@ -137,11 +139,13 @@ class Memory:
         min_score: float | None = None,
     ) -> list[tuple[Hit, Context]]:
         """Up to `k` lessons that pass the rules of `context`, each in its own block with its rivals."""
-        bank = self.bank or next((each["id"] for each in self.request("banks")["banks"] if each["default"]), None)
         count = min(k + SPARE_HITS, MAX_HITS)
         found: list[tuple[Hit, Context]] = []
         ranking = {"diverse": 0.3 if diverse else None, "kinds": list(kinds), "min_score": min_score}
-        for hit in self._hits("search", task=clip(query), k=count, bank=bank, **ranking):
+        ranked = [
+            self._hits("search", task=clip(query), k=count, bank=bank, **ranking) for bank in self._searched_banks()
+        ]
+        for hit in heapq.merge(*ranked, key=lambda hit: -hit.score):
             is_given = any(hit.lesson.id in block.lessons for _, block in found)
             if len(found) < k and not is_given and (context := self._context(query="", candidates=[hit.lesson.id])):
                 found.append((hit, context))
@@ -336,7 +340,17 @@ class Memory:
         )
 
     def _context(self, **fields: object) -> Context:
-        return decode(Context, self.request("context", {"bank": self.bank, "project": self.project, **fields}))
+        request = {"bank": self.bank, "project": self.project, **fields}
+        return select(self._transport, request, with_followed=not self.bank)
+
+    def _searched_banks(self) -> list[str | None]:
+        """The named bank, or else the default one and the public banks that can be searched without asking a peer."""
+        if self.bank:
+            return [self.bank]
+        listed = self.request("banks")
+        remote = listed.get("query_only", [])
+        banks = [bank for bank in listed["banks"] if bank["default"] or (bank["public"] and bank["id"] not in remote)]
+        return [bank["id"] for bank in banks] or [None]
 
     def _hits(self, route: str, **fields: object) -> list[Hit]:
         return [

@@ -8,6 +8,7 @@ from types import TracebackType
 
 from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError
 from ._run_lock import RunLock
+from ._selection import select
 from ._text import MAX_TASK_BYTES, clip, describe, reports_failure, with_returncode
 from ._transport import Transport
 from ._types import Context, Json, LessonRequest, Outcome, RunResult, Step, Verdict, decode
@@ -22,7 +23,15 @@ class Run:
     `KeyboardInterrupt` and `SystemExit` leave it open, as a crash does.
     """
 
-    def __init__(self, transport: Transport, opened: Json, project: str | None, file_lock: RunLock) -> None:
+    def __init__(
+        self,
+        transport: Transport,
+        opened: Json,
+        project: str | None,
+        file_lock: RunLock,
+        *,
+        reads_followed: bool = False,
+    ) -> None:
         self.name: str = opened["name"]
         self.resumed = "steps" in opened
         """Whether this continues an interrupted run."""
@@ -42,6 +51,7 @@ class Run:
         self._scope = {"bank": opened["bank"], "project": project, "run": self._handle}
         self._acknowledged = len(opened.get("steps", []))
         self._file_lock = file_lock
+        self._reads_followed = reads_followed
         self._mutex = threading.RLock()
 
     def recall(self, query: str, *, error: bool = False) -> Context:
@@ -87,11 +97,18 @@ class Run:
             return decode(LessonRequest, found) if found["episode"] else None
 
     def rate(self, verdict: Verdict, *lessons: str) -> None:
-        """Rate the named lessons, or all that the run was given. Also works after the run has ended."""
+        """Rate the named lessons, or all that the run got from its bank. Also works after the run has ended."""
         digest = self.result.digest if self.result else None
         for lesson in lessons or self.lessons:
             bank = self._scope["bank"] if lesson in self.lessons else None
-            self._transport.call("rate", {"id": lesson, "verdict": verdict, "run": digest, "bank": bank})
+            try:
+                self._transport.call("rate", {"id": lesson, "verdict": verdict, "run": digest, "bank": bank})
+            except NotFoundError:
+                if bank is None or not self._reads_followed:
+                    raise
+                # The lesson is a followed bank's. Anyone can read a rating there, so the caller must name it.
+                if lessons:
+                    self._transport.call("rate", {"id": lesson, "verdict": verdict})
 
     def review_prompt(self, round: int = 1) -> str:
         """A prompt that asks the agent to check its steps so far."""
@@ -155,8 +172,8 @@ class Run:
 
     def _deliver(self, request: Json) -> Context:
         with self._mutex:
-            context = decode(
-                Context, self._transport.call("context", request | self._scope | {"exclude": self.lessons})
+            context = select(
+                self._transport, request | self._scope | {"exclude": self.lessons}, with_followed=self._reads_followed
             )
             self.lessons.extend(context.lessons)
             return context

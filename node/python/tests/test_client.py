@@ -122,6 +122,24 @@ def test_a_public_lesson_reaches_a_prompt_only_once_it_is_backed(daemon: Daemon,
     assert not commons.context(TASK)
 
 
+def test_a_followed_bank_gives_its_backed_lessons_unless_another_is_named(daemon: Daemon, peer: Daemon) -> None:
+    peer.cli("bank", "create", "commons", "--public")
+    lesson = Memory(home=peer.home, bank="commons").teach("Refunds", "Refund once.", task=TASK)
+    daemon.cli("bank", "join", peer.cli("bank", "invite", "commons")["ticket"])
+    daemon.cli("bank", "create", "private")
+    Memory(home=daemon.home, bank="private").teach("Refunds", "Ask the finance desk.", task=TASK)
+    memory = Memory(home=daemon.home)
+    wait_for(lambda: memory.context(TASK).lessons == [lesson], "the public lesson")
+    assert [hit.lesson.id for hit, _ in memory.retrieve(TASK, 5)] == [lesson]
+    with memory.run(TASK) as run:
+        assert "Refund once." in str(run.context)
+        run.rate("helped")
+        assert daemon.cli("show", lesson)["standing"]["helped"] == 0
+        run.rate("helped", lesson)
+        assert daemon.cli("show", lesson)["standing"]["helped"] == 1
+    assert not Memory(home=daemon.home, bank="home").context(TASK)
+
+
 def test_both_clients_take_the_same_arguments() -> None:
     assert inspect.signature(AsyncMemory) == inspect.signature(Memory)
 

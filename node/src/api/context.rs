@@ -17,6 +17,14 @@ pub enum OtherBanks {
     Own,
     /// Those of any member.
     All,
+    /// None of them, and of the public banks only those of other owners.
+    Followed,
+}
+
+impl OtherBanks {
+    pub(crate) fn reads_private(self) -> bool {
+        matches!(self, Self::Own | Self::All)
+    }
 }
 
 /// Request body of `context`. It needs `query` or `candidates`.
@@ -51,7 +59,7 @@ pub struct ContextRequest {
     /// Full ids of lessons that the agent has already seen. No weaker match takes their place.
     pub exclude: Vec<String>,
     /// The requesting run, as `NAME@LEASE`. The lessons are recorded so that they are not relearned from it.
-    /// The run's bank takes the place of `bank` and `other_banks`.
+    /// The run's bank takes the place of `bank`, and of `other_banks` unless that is `followed`.
     pub run: Option<String>,
     /// Maximum number of matches for the query, 1 to 100. Defaults to 1.
     pub k: Option<usize>,

@@ -46,7 +46,8 @@ impl Contexts {
             }
         };
         // What a run is given may end up in its steps and lessons, which is harmless only if its bank is never shared.
-        let is_confined = self.banks.view.bank.is_some() || (lease.is_some() && !local_bank::is_local(&bank));
+        let may_leak = lease.is_some() && !local_bank::is_local(&bank) && request.other_banks.reads_private();
+        let is_confined = self.banks.view.bank.is_some() || may_leak;
         let audience = Audience {
             bank: Some(bank.id),
             other_banks: if is_confined { api::OtherBanks::None } else { request.other_banks },

@@ -134,8 +134,7 @@ impl Selector<'_> {
         for project in &self.projects {
             let errors = history.ranking(project);
             let seen = [history.bound_in(project), self.library.sightings.most_seen(project)].concat();
-            for_errors
-                .extend(errors.iter().flat_map(|(tag, _)| self.tagged(&[tag, project], &[])).take(2 * CANDIDATES));
+            for_errors.extend(errors.iter().flat_map(|(tag, _)| self.tagged(&[tag, project])).take(2 * CANDIDATES));
             for_errors.extend(seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES));
             sightings.extend(seen);
             for (tag, count) in errors {

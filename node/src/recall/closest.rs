@@ -19,7 +19,7 @@ impl Selector<'_> {
         found.extend(self.ranked(text));
         // In a bank of many projects, the best matches may all be other projects' lessons.
         for project in &self.projects {
-            found.extend([FACT, DECISION, CORRECTION].into_iter().flat_map(|tag| self.tagged(&[project, tag], &[])));
+            found.extend([FACT, DECISION, CORRECTION].into_iter().flat_map(|tag| self.tagged(&[project, tag])));
         }
         let mut ids = BTreeSet::new();
         let mut scored = Vec::new();

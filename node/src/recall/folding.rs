@@ -53,15 +53,14 @@ impl Selector<'_> {
         if lesson.tags.has(CORRECTION) {
             return self.reversed_rules.get_or_init(|| self.find_reversed_rules()).get(&lesson.id()).copied();
         }
-        let correction =
-            self.tagged(&[&folds_tag(&lesson.id())], &[]).into_iter().find(|it| self.is_deliverable(it))?;
+        let correction = self.tagged(&[&folds_tag(&lesson.id())]).into_iter().find(|it| self.is_deliverable(it))?;
         let is_endorsed = self.load(&lesson.id()).is_some_and(|it| it.standing.endorsed_by_curator);
         (!is_endorsed).then(|| correction.lesson.id())
     }
 
     fn find_reversed_rules(&self) -> BTreeMap<LessonId, LessonId> {
         let mut rules = self.in_project(CORRECTION);
-        rules.extend(self.tagged(&[ALL_PROJECTS, CORRECTION], &[]));
+        rules.extend(self.tagged(&[ALL_PROJECTS, CORRECTION]));
         let profiles: Vec<_> = rules.iter().map(|rule| Profile::of(&rule.lesson)).collect();
         let mut reversed = BTreeMap::new();
         for (earlier, profile) in rules.iter().zip(&profiles) {

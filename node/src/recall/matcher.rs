@@ -33,7 +33,7 @@ use super::{
     tag_cache::CANDIDATES,
     triggers,
 };
-use crate::stats::errors::ErrorHistory;
+use crate::{api::OtherBanks, stats::errors::ErrorHistory};
 
 /// The causes of one failure that get a lesson each.
 const MAX_CAUSES: usize = 3;
@@ -110,7 +110,7 @@ impl Selector<'_> {
 
     /// The lesson that agents are given for `errors` in this project, or that would be once it is approved.
     pub fn working(&self, output: &str, errors: &Analysis) -> Option<Candidate> {
-        let tagged = errors.tags.iter().flat_map(|tag| self.tagged(&[tag], &[]));
+        let tagged = errors.tags.iter().flat_map(|tag| self.tagged(&[tag]));
         let quoting = once_with(|| self.quoting(errors)).flatten();
         let bound = self.bound_to(&errors.tags).into_iter().filter_map(|id| self.load(&id));
         let triggered = once_with(|| self.triggered(output, Place::Failure)).flatten();
@@ -211,6 +211,11 @@ impl Selector<'_> {
         let catalogue = &self.library.catalogue;
         let mut banks = self.library.store.banks();
         banks.retain(|bank| self.banks.contains(&bank.id) && (bank.is_public() || self.trusted.contains(&bank.id)));
+        if self.audience.other_banks == OtherBanks::Followed {
+            // The caller did not name these banks, so their holders get its queries only if the user opted in.
+            let takes_queries = |bank| catalogue.query_only(&bank).is_some_and(|settings| settings.hook_queries);
+            banks.retain(|bank| Some(bank.id) == self.audience.bank || takes_queries(bank.id));
+        }
         let project = if with_project { self.audience.projects.first() } else { None };
         let policy = Policy::Injection { project, is_hook: self.audience.is_hook };
         let mut plan =

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use folklore_protocol::{BankId, LessonId};
 
 use super::{Audience, Library};
-use crate::{api::OtherBanks, banks::engine::local_bank, privacy::personal};
+use crate::{banks::engine::local_bank, privacy::personal};
 
 /// The lessons that were kept out of an audience's bank because they are personal.
 pub(super) struct PersonalLessons {
@@ -17,7 +17,7 @@ pub(super) struct PersonalLessons {
 impl PersonalLessons {
     /// `None` if there are none, if the audience may not have them, or if it reads the whole local bank anyway.
     pub fn of(library: &Library, audience: &Audience<'_>) -> Option<Self> {
-        if !audience.gets_personal || audience.other_banks != OtherBanks::None {
+        if !audience.gets_personal || audience.other_banks.reads_private() {
             return None;
         }
         let ids = BTreeSet::from_iter(library.catalogue.tagged_ids(&[&personal::bank_tag(&audience.bank?)]));

@@ -1,6 +1,6 @@
 //! Ranks all of a project's lessons, so that a briefing needs to read only the best ones.
 //!
-//! Only their order is kept. Each briefing checks trust and validity anew, so a correction or a removal takes effect at
+//! Only their order is kept. Each briefing checks trust and validity again, so a correction or a removal takes effect at
 //! once, even while a large ranking is being built.
 
 mod index;

@@ -39,7 +39,7 @@ pub(super) fn score(support: u64, reports: ReportCounts) -> u64 {
 pub(super) fn briefing_score(lesson: &Lesson, support: u64, reports: ReportCounts) -> u64 {
     let score = score(support, reports);
     if lesson.tags.has(PATHS_TAG) {
-        // Its files bring it in time anyway, so it displaces only lessons that nobody has vouched for.
+        // Its files bring it in time anyway, so it displaces only lessons without any confirmation.
         score.min(UNIT + 1)
     } else if reports.helped > 0 {
         // A long lesson takes the room of several short ones.

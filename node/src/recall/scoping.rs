@@ -68,10 +68,7 @@ impl Selector<'_> {
     }
 
     fn exceptions_tagged(&self, tag: &str) -> Vec<Candidate> {
-        if !self.library.catalogue.has_tagged(&[tag]) && self.remote.iter().next().is_none() {
-            return Vec::new();
-        }
-        let mut found = self.tagged(&[tag], &[]);
+        let mut found = self.tagged(&[tag]);
         found.retain(|Candidate { lesson, .. }| {
             let is_in_scope = !self.is_foreign(lesson) && self.other_scope(lesson).is_none();
             let is_current = self.expired_on(lesson).is_none() && self.overriding(&lesson.id()).is_none();

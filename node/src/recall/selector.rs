@@ -6,7 +6,7 @@
 use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, Lesson, LessonId, LessonKind};
+use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{
     catalogue::{RemoteHits, RemoteLesson},
     sameness::{Profile, identity},
@@ -63,17 +63,21 @@ impl<'a> Selector<'a> {
         let mut public = Vec::new();
         let mut trusted = Vec::new();
         let mut other_private = Vec::new();
+        let mut banks = Vec::from_iter(audience.bank);
         for bank in library.store.banks() {
             if bank.is_public() {
                 public.push(bank.id);
+                let is_followed = bank.owner != library.me && Some(bank.id) != audience.bank;
+                if is_followed && audience.other_banks == OtherBanks::Followed {
+                    banks.push(bank.id);
+                }
             } else if Some(bank.id) == audience.bank {
                 trusted.push(bank.id);
             } else {
                 other_private.push(bank.id);
             }
         }
-        let mut banks = Vec::from_iter(audience.bank);
-        if audience.other_banks != OtherBanks::None {
+        if audience.other_banks.reads_private() {
             banks.extend(&other_private);
             banks.extend(public.iter().filter(|id| Some(**id) != audience.bank));
         }
@@ -145,28 +149,29 @@ impl<'a> Selector<'a> {
     /// The trusted lessons with a tag, apart from those of other projects. Those that a model wrote come first.
     pub fn in_project(&self, tag: &str) -> Vec<Candidate> {
         let mut found: Vec<Candidate> = if self.audience.projects.is_empty() {
-            self.tagged(&[tag], &[])
+            self.tagged(&[tag])
         } else {
-            self.projects.iter().flat_map(|project| self.tagged(&[project, tag], &[])).collect()
+            self.projects.iter().flat_map(|project| self.tagged(&[project, tag])).collect()
         };
         found.sort_by_key(|it| !it.lesson.tags.is_by_model());
         found
     }
 
-    /// The best trusted lessons that have all of `tags`, and one of `kinds` unless that is empty.
-    pub(super) fn tagged(&self, tags: &[&str], kinds: &[LessonKind]) -> Vec<Candidate> {
+    /// The best trusted lessons that have all of `tags`.
+    pub(super) fn tagged(&self, tags: &[&str]) -> Vec<Candidate> {
         let mut found = Vec::new();
-        for &bank in &self.banks {
+        let banks = if self.library.catalogue.has_tagged(tags) { &self.banks[..] } else { &[] };
+        for &bank in banks {
             let listed = match self.state {
-                Some(state) => state.tagged.get(self.library, bank, tags, kinds),
-                None => tag_cache::look_up(self.library, bank, tags, kinds),
+                Some(state) => state.tagged.get(self.library, bank, tags),
+                None => tag_cache::look_up(self.library, bank, tags),
             };
             let trusted = listed.into_iter().filter(|it| self.trusts(bank, &it.lesson.id()));
             found.extend(trusted.map(|it| Candidate { lesson: it.lesson, bank, standing: it.standing }));
         }
         for hit in self.remote.iter() {
             let lesson = &hit.offer.lesson;
-            if (kinds.is_empty() || kinds.contains(&lesson.kind)) && tags.iter().all(|tag| lesson.tags.has(tag)) {
+            if tags.iter().all(|tag| lesson.tags.has(tag)) {
                 found.extend(self.remote_candidate(hit));
             }
         }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{BankId, LessonKind};
+use folklore_protocol::BankId;
 use folklore_store::catalogue::{Listed, Wish};
 use parking_lot::Mutex;
 
@@ -19,7 +19,6 @@ const MAX_LOOKUPS: usize = 256;
 struct Lookup {
     bank: BankId,
     tags: Vec<String>,
-    kinds: Vec<LessonKind>,
 }
 
 #[derive(Default)]
@@ -33,8 +32,8 @@ struct Kept {
 
 impl TagCache {
     /// Gives the same as [`look_up`].
-    pub fn get(&self, library: &Library, bank: BankId, tags: &[&str], kinds: &[LessonKind]) -> Vec<Listed> {
-        let lookup = Lookup { bank, tags: tags.iter().map(ToString::to_string).collect(), kinds: kinds.to_vec() };
+    pub fn get(&self, library: &Library, bank: BankId, tags: &[&str]) -> Vec<Listed> {
+        let lookup = Lookup { bank, tags: tags.iter().map(ToString::to_string).collect() };
         let revision = library.catalogue.revision();
         {
             let mut kept = self.0.lock();
@@ -47,7 +46,7 @@ impl TagCache {
             }
         }
         let reads = library.store.watch_reads();
-        let listed = look_up(library, bank, tags, kinds);
+        let listed = look_up(library, bank, tags);
         // Most lookups find nothing, which is quick. A failed read may have left a lesson out.
         if !listed.is_empty() && reads.check().is_ok() {
             let mut kept = self.0.lock();
@@ -59,8 +58,8 @@ impl TagCache {
     }
 }
 
-/// A bank's best supported lessons that have all of `tags`, and one of `kinds` unless that is empty.
-pub(super) fn look_up(library: &Library, bank: BankId, tags: &[&str], kinds: &[LessonKind]) -> Vec<Listed> {
-    let options = Wish { k: CANDIDATES, bank: Some(bank), kinds: kinds.to_vec(), ..Wish::default() };
+/// A bank's best supported lessons that have all of `tags`.
+pub(super) fn look_up(library: &Library, bank: BankId, tags: &[&str]) -> Vec<Listed> {
+    let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
     library.catalogue.tagged(tags, &options)
 }

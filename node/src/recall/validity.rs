@@ -89,7 +89,7 @@ impl Selector<'_> {
     /// The trusted lesson that takes the place of `id` on this node alone. A bank's history does not have corrections
     /// that are in another bank or on a holder, or that wait for a curator.
     pub(super) fn overriding(&self, id: &LessonId) -> Option<LessonId> {
-        let successors = self.tagged(&[&History::tag(id)], &[]);
+        let successors = self.tagged(&[&History::tag(id)]);
         successors.iter().find(|it| !self.is_held(&it.lesson)).map(|it| it.lesson.id())
     }
 
@@ -102,6 +102,6 @@ impl Selector<'_> {
         let is_read = |note: &Lesson| !self.is_foreign(note) && note.tags.iter().any(|tag| loaded.contains(tag));
         let wording = wording_tag(&lesson.content);
         (lesson.tags.has(&wording) && is_read(lesson))
-            || self.tagged(&[&wording], &[]).iter().any(|copy| is_read(&copy.lesson))
+            || self.tagged(&[&wording]).iter().any(|copy| is_read(&copy.lesson))
     }
 }

@@ -17,8 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::{Decision, Decisions, has_decisions};
 use crate::{api::Answer, recall::reports::Reports};
 
-/// Starts the name of the store setting with a bank's [`Checkpoint`]. Those of earlier releases, under
-/// `decisions-read:`, skip reports.
+/// Starts the name of the store setting with a bank's [`Checkpoint`].
 const SETTING_PREFIX: &str = "extensions-read:";
 /// A checkpoint is saved after this many further records, so that a start need not read the whole bank.
 const CHECKPOINT_RECORDS: usize = 10_000;
