@@ -1,4 +1,4 @@
-//! Whether somebody has made a decision about an imported passage.
+//! Whether a person or an agent has made a decision about an imported passage.
 //!
 //! Decisions refer to a lesson's id. Joining such a passage into its document would bring back what was removed or
 //! corrected, and would drop a pin or an approval. The passage therefore stays the lesson that it is.

@@ -1,6 +1,7 @@
 //! Identifies the project that a folder belongs to.
 //!
-//! Git's files are read directly: starting `git` would double a hook's latency, and it may not be installed.
+//! Git's files are read directly: starting `git` would double a hook's latency, and it may not be installed. Only
+//! the search for a lesson's anchors starts it.
 
 pub(crate) mod anchors;
 mod checkout;
