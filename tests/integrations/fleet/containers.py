@@ -11,6 +11,7 @@ from .network import Network
 
 ROOT = Path(__file__).resolve().parents[3]
 DEPLOY = ROOT / "deploy"
+CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt"
 PROMETHEUS_UID = 65534
 
 
@@ -93,7 +94,7 @@ class Container:
     def _confined(self, command: list[str]) -> list[str]:
         words = ["ip", "netns", "exec", self.network.namespace(self.host), "bwrap", "--die-with-parent"]
         words += ["--unshare-pid", "--proc", "/proc", "--dev", "/dev", "--chdir", "/", "--clearenv"]
-        system = [Path(path) for path in ("/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64")]
+        system = [Path(path) for path in ("/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64", CERTIFICATES)]
         mounts = [Mount(path, str(path)) for path in system if path.exists()]
         for mount in [*mounts, Mount(self.network.hosts_file, "/etc/hosts"), *self.spec.mounts]:
             words += ["--dir", os.path.dirname(mount.target)]
