@@ -1,9 +1,12 @@
 # Builds the wheels, archives and install scripts. A tag drafts a release with them; a manual run only keeps them.
+# Publishing the draft uploads its wheels to PyPI, if the repository's variable PUBLISH_TO_PYPI is "true".
 name: Release
 
 on:
   push:
     tags: ["v*"]
+  release:
+    types: [published]
   workflow_dispatch:
 
 permissions:
@@ -11,6 +14,7 @@ permissions:
 
 jobs:
   build:
+    if: github.event_name != 'release'
     strategy:
       fail-fast: false
       matrix:
@@ -101,3 +105,24 @@ jobs:
             exit 1
           fi
           gh release create "$GITHUB_REF_NAME" release/* --draft --verify-tag --notes "See CHANGELOG.md."
+
+  # Uploads the files that were reviewed, and builds nothing. PyPI trusts this workflow, so there is no token to keep.
+  pypi:
+    if: github.event_name == 'release' && vars.PUBLISH_TO_PYPI == 'true'
+    runs-on: ubuntu-24.04
+    environment:
+      name: pypi
+      url: https://pypi.org/p/folklore-memory
+    permissions:
+      contents: read
+      id-token: write
+    steps:
+      - name: Download the release's wheels
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: gh release download "$GITHUB_REF_NAME" --pattern '*.whl' --dir dist
+      - uses: pypa/gh-action-pypi-publish@release/v1
+        with:
+          # A second attempt uploads the wheels that the first one did not.
+          skip-existing: true
