@@ -11,6 +11,7 @@ mod plot;
 mod scale;
 mod site_map;
 mod space_time;
+mod style;
 mod svg;
 pub mod sweep;
 pub mod terminal;

@@ -7,8 +7,8 @@ use super::{
     conclusion,
     labels::{self, value},
     plot::{Chart, XAxis},
-    site_map, space_time,
-    svg::{STYLE, escaped},
+    site_map, space_time, style,
+    svg::escaped,
     timeline,
 };
 use crate::{
@@ -23,7 +23,7 @@ use crate::{
 
 pub(super) const WIDTH: f64 = 920.0;
 /// Figures at the top of the page.
-const HEADLINES: [&str; 8] = [
+const HEADLINES: [&str; 10] = [
     "repeat_failure_rate",
     "repeat_failure_rate.during",
     "repeat_failure_rate.after",
@@ -32,6 +32,8 @@ const HEADLINES: [&str; 8] = [
     "set.stale",
     "bytes_per_delivery",
     "recall_at_1",
+    "outdated.share",
+    "outdated.max_s",
 ];
 
 /// A plot with the name of its file, without the end.
@@ -130,7 +132,7 @@ table{border-collapse:collapse;font-variant-numeric:tabular-nums}td,th{padding:3
 td:first-child,th:first-child{text-align:left}tr.line td,tr.line th{border-top:1px solid var(--grid)}
 .interval{color:var(--soft);font-size:12px}.scroll{overflow-x:auto}.scroll table{min-width:100%}.scroll .interval{display:block}figure{margin:18px 0;overflow-x:auto}figure svg{max-width:100%;height:auto}
 pre{background:var(--grid);padding:12px;border-radius:8px;overflow-x:auto;font-size:12.5px}summary{cursor:pointer;margin:8px 0}
-[class$=-text]{color:var(--arm)}.conclusion{font-size:18px;margin:12px 0 16px}a{color:var(--folklore)}
+.conclusion{font-size:18px;margin:12px 0 16px}a{color:var(--folklore)}
 code{font-family:ui-monospace,'DejaVu Sans Mono',monospace}
 @media print{body{max-width:none}details{display:none}}
 ";
@@ -138,10 +140,11 @@ code{font-family:ui-monospace,'DejaVu Sans Mono',monospace}
 /// The start of a page, up to its conclusion.
 pub(super) fn opening(name: &str, conclusion: &str) -> String {
     let (name, conclusion) = (escaped(name), escaped(conclusion));
+    let plot_style = style::for_page();
     format!(
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><title>{name} · Folklore</title>\n\
          <meta name=\"viewport\" content=\"width=device-width,initial-scale=1\">\
-         <meta name=\"color-scheme\" content=\"light dark\">\n<style>{STYLE}{PAGE_STYLE}</style></head><body>\n\
+         <meta name=\"color-scheme\" content=\"light dark\">\n<style>{plot_style}{PAGE_STYLE}</style></head><body>\n\
          <h1>{name}</h1>\n<p class=\"conclusion\">{conclusion}</p>\n"
     )
 }

@@ -11,7 +11,7 @@ use super::{
 use crate::{measure::paths::Paths, scenario::Scenario};
 
 /// More nodes than this are drawn as one row a site.
-const MAX_ROWS: usize = 48;
+const MAX_ROWS: usize = 100;
 /// A lesson that took longer than this to a node is drawn as late, milliseconds.
 const LATE_MS: u64 = 60_000;
 

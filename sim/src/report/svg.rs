@@ -1,6 +1,8 @@
-//! An SVG writer with light and dark themes.
+//! An SVG writer.
 
 use std::fmt::Write;
+
+use super::style;
 
 /// A picture under way.
 #[derive(Debug, Default)]
@@ -84,7 +86,7 @@ impl Svg {
         self.body.push('\n');
     }
 
-    /// The element, to be put into a page that has [`STYLE`], or to be made a file by [`standalone`].
+    /// The element, to be put into a page that has [`style::for_page`], or to be made a file by [`standalone`].
     pub(super) fn finish(self) -> String {
         let Self { width, height, title, body } = self;
         let title = escaped(&title);
@@ -108,7 +110,8 @@ fn outline(points: &[(f64, f64)]) -> String {
 pub(super) fn standalone(svg: &str) -> String {
     let end = svg.find('>').map_or(0, |at| at + 1);
     let (head, rest) = svg.split_at(end);
-    format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{head}\n<style>{STYLE}</style>{rest}\n")
+    let sheet = style::for_file();
+    format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{head}\n<style>{sheet}</style>{rest}\n")
 }
 
 /// Text with what XML takes for itself written out.
@@ -128,36 +131,6 @@ pub(super) fn escaped(text: &str) -> String {
     }
     out
 }
-
-/// Every arm and baseline has its own colour and dash pattern. The arms' colours are Okabe and Ito's; lighter on dark.
-pub(super) const STYLE: &str = "
-:root,svg{--paper:#fff;--ink:#1b1b1f;--soft:#5c5f66;--grid:#e4e5e9;--cut:#f3d9b0;--hostile:#f1c9d8;--node:#d8dbe2;
---isolated:#c4520a;--central:#b0568c;--folklore:#0072b2;--oracle:#008a63;--real:#1b1b1f;
---cached:#8f7400;--direct:#6a3fd1;--undefended:#b3122e;--clean:#5f7380}
-@media (prefers-color-scheme:dark){:root,svg{--paper:#16181d;--ink:#e9eaee;--soft:#a3a7b0;--grid:#2c3038;--cut:#5a4526;
---hostile:#5c2f43;--node:#3d424d;--isolated:#f08a4b;--central:#e09cc6;--folklore:#62b8f0;--oracle:#3fc79c;--real:#e9eaee;
---cached:#dcc94f;--direct:#a891ff;--undefended:#ff6b7d;--clean:#9fb3c0}}
-.plot text{font:12px system-ui,-apple-system,'Segoe UI',Roboto,'DejaVu Sans',sans-serif;fill:var(--ink)}
-.plot .soft{fill:var(--soft)}.plot .small{font-size:11px}.plot .bold{font-weight:600}
-.plot .halo{paint-order:stroke;stroke:var(--paper);stroke-width:4px}
-.plot .paper{fill:var(--paper)}.plot .grid{stroke:var(--grid);stroke-width:1}.plot .axis{stroke:var(--soft);stroke-width:1}
-.plot path{fill:none;stroke-width:2;stroke-linejoin:round}
-.plot .cut{fill:var(--cut);opacity:.75}.plot .hostile{fill:var(--hostile)}.plot .fault{fill:var(--soft)}
-.plot .node{fill:var(--node);stroke:var(--soft)}.plot .hostile-node{fill:var(--hostile);stroke:var(--soft)}
-.plot .link{stroke:var(--soft);stroke-width:1.5;fill:none}.plot .link-cut{stroke:var(--isolated);stroke-width:2;stroke-dasharray:5 4;fill:none}
-.isolated,.isolated-band,.isolated-text{--arm:var(--isolated)}.central,.central-band,.central-text{--arm:var(--central)}
-.folklore,.folklore-band,.folklore-text{--arm:var(--folklore)}.oracle,.oracle-band,.oracle-text{--arm:var(--oracle)}
-.real,.real-band,.real-text{--arm:var(--real)}.cached,.cached-band,.cached-text{--arm:var(--cached)}
-.direct,.direct-band,.direct-text{--arm:var(--direct)}.undefended,.undefended-band,.undefended-text{--arm:var(--undefended)}
-.clean,.clean-band,.clean-text{--arm:var(--clean)}
-.plot path{stroke:var(--arm)}.plot path[class$=-band]{stroke:none;fill:var(--arm);opacity:.13}.plot [class*=-text]{fill:var(--arm)}
-.plot .isolated{stroke-dasharray:2 3}.plot .central{stroke-dasharray:8 3 2 3}.plot .folklore{stroke-width:2.5}
-.plot .oracle{stroke-dasharray:7 4}.plot .real{stroke-width:2.5;stroke-dasharray:10 5}.plot .cached{stroke-dasharray:4 4}
-.plot .direct{stroke-dasharray:14 3}.plot .undefended{stroke-dasharray:12 3 2 3 2 3}.plot .clean{stroke-width:1}
-.plot .awake{fill:var(--node)}
-.plot .step{stroke:var(--folklore);stroke-width:1.2;opacity:.75}.plot .late{stroke:var(--isolated);stroke-width:1.2;opacity:.75}
-.plot .taught{fill:var(--folklore);stroke:none}
-";
 
 #[cfg(test)]
 mod tests {

@@ -129,6 +129,9 @@ fn a_report_is_a_page_that_needs_nothing_beside_it_and_files_for_other_programs(
         let svg = read(&format!("{part}.svg"));
         assert!(svg.starts_with("<?xml") && svg.trim_end().ends_with("</svg>"), "{part}");
         assert!(!svg.contains("NaN") && !svg.contains("inf"), "{part}");
+        for browser_only in ["var(", "@media", "[class"] {
+            assert!(!svg.contains(browser_only), "{part} has {browser_only}");
+        }
     }
     for foreign in ["<script", "http://", "https://", "url(", "@import", "<apart>"] {
         let page = page.replace("http://www.w3.org/2000/svg", "");
