@@ -4,7 +4,10 @@ use super::{
     Curve, RunFigures,
     holding::{Change, Holding},
 };
-use crate::observe::Observed;
+use crate::{
+    library::{Number, Numbers},
+    observe::Observed,
+};
 
 /// Times after the heal at which the share that was made up is looked at: so many for each tenfold.
 const PER_DECADE: u32 = 12;
@@ -25,6 +28,8 @@ pub struct Healing {
     /// Of the honest nodes that are up.
     missing_of_up: u64,
     missing_at_heal: u64,
+    /// For each node, the older records of other sites that it has received since the heal.
+    delivered: Vec<Numbers>,
     first_ms: Option<u64>,
     first_useful_ms: Option<u64>,
     all_ms: Option<u64>,
@@ -40,6 +45,7 @@ impl Healing {
             missing: Vec::new(),
             missing_of_up: 0,
             missing_at_heal: 0,
+            delivered: Vec::new(),
             first_ms: None,
             first_useful_ms: None,
             all_ms: None,
@@ -52,6 +58,7 @@ impl Healing {
         let Some(heal_ms) = self.heal_ms.filter(|heal| at_ms >= *heal) else { return };
         if !self.healed {
             self.healed = true;
+            self.delivered = vec![Numbers::default(); holding.nodes()];
             self.records = holding.records();
             self.missing = (0..holding.nodes()).map(|node| self.records - holding.count(node)).collect();
             let up = (0..holding.nodes()).filter(|node| holding.is_up(*node) && holding.is_honest(*node));
@@ -78,6 +85,9 @@ impl Healing {
                 }
                 if holding.site_of(node) != holding.site_of(entry.node) {
                     self.first_ms.get_or_insert(at_ms);
+                    if !entry.poison {
+                        self.delivered[node].insert(record as Number);
+                    }
                 }
             }
             Some(Change::Lost { node, record }) if old(record).is_some() => {
@@ -91,11 +101,10 @@ impl Healing {
         if self.missing_of_up == 0 {
             self.all_ms.get_or_insert(at_ms);
         }
-        if let Observed::Attempted { node, failed: false, record: Some(record), .. } = *what {
-            let entry = usize::try_from(record).ok().and_then(old);
-            if entry.is_some_and(|entry| !entry.poison && holding.site_of(entry.node) != holding.site_of(node)) {
-                self.first_useful_ms.get_or_insert(at_ms);
-            }
+        if let Observed::Attempted { node, failed: false, record: Some(record), .. } = *what
+            && self.delivered.get(node).is_some_and(|records| records.contains(record as Number))
+        {
+            self.first_useful_ms.get_or_insert(at_ms);
         }
     }
 

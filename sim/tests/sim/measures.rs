@@ -154,6 +154,17 @@ fn staleness_and_hops_are_those_of_copies_that_came_over_links() {
 }
 
 #[test]
+fn a_lesson_that_arrived_before_the_partition_is_no_benefit_of_the_heal() {
+    let mut stream = Stream::new(Arm::Folklore);
+    stream.taught(10, 0, 0, 7).stored(11, 2, 0, 0, 1).taught(110, 0, 1, 8);
+    stream.tried(201, 2, 7, Some(0));
+    stream.stored(215, 2, 1, 0, 1).tried(220, 2, 8, Some(1));
+    let run = stream.finish();
+    is(&run, "converge.first_s", 15.0);
+    is(&run, "converge.first_useful_s", 20.0);
+}
+
+#[test]
 fn convergence_is_timed_from_the_heal_for_what_is_older_than_it() {
     let mut stream = Stream::new(Arm::Folklore);
     stream.taught(110, 0, 0, 7).stored(111, 1, 0, 0, 1);
