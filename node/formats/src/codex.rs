@@ -7,6 +7,7 @@
 
 use super::{
     prelude::*,
+    script::{self, SCRIPT_TOOL},
     session::{SIDECHAIN, Sessions},
     steps::user_text,
 };
@@ -161,7 +162,7 @@ impl Assembler for Rollout {
                 let command = payload.pointer("/action/command").cloned().unwrap_or_default();
                 session.chat.call(text("call_id"), "shell", &json!({ "command": command }));
             }
-            "custom_tool_call" if text("name") == "exec" => {
+            "custom_tool_call" if text("name") == SCRIPT_TOOL => {
                 let script =
                     Script { id: text("call_id").to_owned(), source: payload["input"].clone(), has_items: false };
                 remember(&mut self.scripts, script);
@@ -183,9 +184,9 @@ impl Assembler for Rollout {
 impl Script {
     /// Records the script itself as a call, for want of items.
     fn record(&self, chat: &mut Chat) {
-        match self.source.as_str().and_then(scripted_command) {
-            Some(command) => chat.call(&self.id, "shell", &json!({ "command": command })),
-            None => chat.call(&self.id, "exec", &self.source),
+        match self.source.as_str().and_then(script::calls).as_deref() {
+            Some([only]) => chat.call(&self.id, only.tool, &only.argument),
+            _ => chat.call(&self.id, SCRIPT_TOOL, &self.source),
         }
     }
 }
@@ -239,19 +240,6 @@ fn patch(changes: &Value, cwd: &str) -> String {
     lines.join("\n") + "\n*** End Patch"
 }
 
-/// The command of a script whose only tool call is `tools.exec_command({cmd: "literal"})`.
-fn scripted_command(script: &str) -> Option<String> {
-    if script.matches("await tools.").count() != 1 {
-        return None;
-    }
-    let (_, call) = script.split_once("tools.exec_command(")?;
-    let (key, value) = call.split_once(':')?;
-    let mut literals = serde_json::Deserializer::from_str(value).into_iter::<String>();
-    let command = literals.next()?.ok()?;
-    let is_whole = value[literals.byte_offset()..].trim_start().starts_with([',', '}']);
-    (is_whole && key.trim_matches(|c: char| !c.is_alphabetic()) == "cmd").then_some(command)
-}
-
 #[cfg(test)]
 mod tests {
     use super::{super::parts::Part, *};
@@ -296,7 +284,7 @@ mod tests {
             json!({"type": "custom_tool_call_output", "call_id": "a", "output": output}),
         ]);
         assert_eq!([&run.steps[0].action, &run.steps[0].observation], ["make", "<returncode>2</returncode>\nno rule"]);
-        assert_eq!(scripted_command(r#"await tools.exec_command({cmd: "make " + target})"#), None);
+        assert!(script::calls(r#"await tools.exec_command({cmd: "make " + target})"#).is_none());
     }
 
     #[test]

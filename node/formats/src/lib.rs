@@ -59,6 +59,7 @@ mod reader;
 mod reasoning_bank;
 mod reasoning_traces;
 mod reflexion;
+mod script;
 mod session;
 mod skillrl;
 mod spans;

@@ -10,7 +10,9 @@ use self::written::WrittenAction;
 use super::{
     arguments::literal,
     chat::{CALL_IDS, Role, ToolCall, inline, is_result, is_tool_output},
-    mini_swe_agent, steps,
+    mini_swe_agent,
+    script::{self, SCRIPT_TOOL},
+    steps,
     value::{field, join, list, string, text_of},
 };
 
@@ -20,7 +22,8 @@ use super::{
 pub struct Reply {
     /// The text, without reasoning.
     pub text: String,
-    /// The id and the action of each call. A call that is written into the text has no id.
+    /// The id and the action of each call. A call that is written into the text has no id, and the calls of one
+    /// script share its id.
     pub calls: Vec<(String, String)>,
     /// The signature of its first thinking block. The provider checks it against all earlier messages.
     pub signature: Option<String>,
@@ -120,12 +123,20 @@ impl Reply {
     fn add_call(&mut self, part: &Value) {
         let custom = part.get("custom").and_then(ToolCall::parse);
         let Some(ToolCall { name, arguments, .. }) = custom.or_else(|| ToolCall::parse(part)) else { return };
+        let id = string(part, &CALL_IDS);
+        if part["type"] == "custom_tool_call"
+            && name == SCRIPT_TOOL
+            && let Some(calls) = arguments.as_str().and_then(script::calls)
+        {
+            self.calls.extend(calls.iter().map(|call| (id.to_owned(), steps::action(call.tool, &call.argument))));
+            return;
+        }
         let script = if name == "shell" { arguments["commands"].as_array() } else { None };
         let action = match script {
             Some(commands) => commands.iter().filter_map(Value::as_str).collect::<Vec<_>>().join("\n"),
             None => steps::action(name, arguments),
         };
-        self.calls.push((string(part, &CALL_IDS).to_owned(), action));
+        self.calls.push((id.to_owned(), action));
     }
 
     /// The action that ends the text: a code fence, an XML-like element, a list of calls, or what follows `Action:`.
@@ -229,12 +240,36 @@ impl Reader {
     fn result(&mut self, result: &Value, place: Place) {
         self.begin_input();
         let output = field(result, &["content", "output"]);
+        let id = string(result, &CALL_IDS);
+        if result["type"] == "custom_tool_call_output" && self.open.iter().filter(|(open, _)| open == id).count() > 1 {
+            return self.close_script(id, text_of(output), place);
+        }
         // The shell tool of the Responses API has a result for each command.
         let shell = list(output).last().filter(|last| last["outcome"].is_object()).map(|last| {
             json!({"stdout": last["stdout"], "stderr": last["stderr"], "exit_code": last["outcome"]["exit_code"]})
         });
         let is_error = result["is_error"] == true || result["status"] == "failed";
-        self.close(string(result, &CALL_IDS), text_of(shell.as_ref().unwrap_or(output)), is_error, place);
+        let output = shell.as_ref().unwrap_or(output);
+        // The text of `{output, exit_code}` alone would not show a failure.
+        let has_exit_code = !field(output, &["exit_code", "exitCode", "returncode"]).is_null();
+        self.close(id, if has_exit_code { output.to_string() } else { text_of(output) }, is_error, place);
+    }
+
+    /// Gives each command of a script its own result. If the output cannot be divided, the script is one step.
+    fn close_script(&mut self, id: &str, output: String, place: Place) {
+        let calls = self.open.extract_if(.., |(open, _)| open == id);
+        let commands: Vec<String> = calls.map(|(_, command)| command).collect();
+        let mut push = |action, output| {
+            self.turns.push(Turn::Result(ToolResult { action, output, is_error: false }, place));
+        };
+        match script::printed_results(&output) {
+            Some(results) if results.len() == commands.len() => {
+                for (command, result) in commands.into_iter().zip(results) {
+                    push(command, result.to_string());
+                }
+            }
+            _ => push(steps::action(SCRIPT_TOOL, &json!({"commands": commands})), output),
+        }
     }
 
     /// A result without its call, which a client has trimmed away, gets no action.

@@ -1,5 +1,6 @@
 """Restarts, replicas and branches: added text comes back unchanged, and nothing is counted twice."""
 
+import gzip
 import hashlib
 import json
 import os
@@ -20,12 +21,13 @@ def signature(messages: list[Json]) -> str:
     return hashlib.sha256(json.dumps(messages).encode()).hexdigest()
 
 
-def thinking_model(handler: Handler, request: Received) -> None:
+def thinking_model(handler: Handler, request: Received, error: str = "an earlier message has changed") -> None:
     """Signs its thinking with all earlier messages, and refuses a request in which they have changed."""
     messages = request.json["messages"]
     for at, message in enumerate(messages):
-        if message["role"] == "assistant" and not message["content"][0]["signature"].endswith(signature(messages[:at])):
-            return handler.reply(b'{"error": "an earlier message has changed"}', 400)
+        signed = message["role"] == "assistant" and message["content"][0].get("signature")
+        if signed and not signed.endswith(signature(messages[:at])):
+            return handler.reply(gzip.compress(json.dumps({"error": error}).encode()), 400, Content_Encoding="gzip")
     signed = uuid.uuid4().hex + signature(messages)
     if request.json.get("stream"):
         handler.begin_stream()
@@ -34,6 +36,11 @@ def thinking_model(handler: Handler, request: Received) -> None:
         return None
     content = [{"type": "thinking", "thinking": "", "signature": signed}, {"type": "text", "text": "Done."}]
     return handler.reply(json.dumps({"role": "assistant", "content": content}).encode())
+
+
+def explicit_model(handler: Handler, request: Received) -> None:
+    """Its refusal blames the thinking, so a gateway can recover from it."""
+    thinking_model(handler, request, "Invalid `signature` in `thinking` block.")
 
 
 class Thinker:
@@ -72,6 +79,47 @@ def test_signed_thinking_survives_restarts_replicas_and_token_counts(daemon: Dae
         del early.messages[3:]
         early.ask(second)
         assert upstream.received[-1].json["messages"][0] == briefing
+
+
+def test_at_another_daemon_only_the_refused_thinking_is_lost(daemon: Daemon, peer: Daemon, upstream: Upstream) -> None:
+    def ask(url: str) -> list[int]:
+        """The number of thinking blocks in each request that reaches the model."""
+        upstream.received.clear()
+        agent.ask(url)
+        return [request.body.count(b'"signature"') for request in upstream.received]
+
+    with gateway(daemon, upstream.url) as first:
+        learn(first, upstream, project="gateway")
+        upstream.respond = explicit_model
+        agent = Thinker().ask(first).ask(first)
+        with gateway(peer, upstream.url) as second:
+            assert agent.post(second, "/v1/messages/count_tokens").status_code == 200
+            assert ask(second) == [2, 0]
+            assert ask(second) == [1]
+            assert HTTP.get(f"{second}/folklore/health").json()["calls"]["thinking_removed"] == 2
+        with gateway(peer, upstream.url) as restarted:
+            assert ask(restarted) == [2]
+        assert ask(first) == [5, 0]
+        assert ask(first) == [1]
+    assert "without its earlier thinking" in log_of(peer).read_text()
+
+
+def test_a_conversation_goes_on_after_its_lesson_is_erased(url: str, daemon: Daemon, upstream: Upstream) -> None:
+    learn(url, upstream, project="gateway")
+    upstream.respond = explicit_model
+    agent = Thinker().ask(url)
+    daemon.cli("forget", daemon.cli("list")["lessons"][0]["id"])
+    with gateway(daemon, upstream.url) as other:
+        agent.ask(other)
+    assert b"-lgeo" not in upstream.received[-1].body
+
+
+def test_a_client_that_edits_its_own_history_gets_the_refusal(url: str, upstream: Upstream) -> None:
+    upstream.respond = explicit_model
+    agent = Thinker().ask(url)
+    agent.messages[0]["content"] = "Build another tool"
+    assert agent.post(url).status_code == 400
+    assert len(upstream.received) == 2
 
 
 def test_a_plain_chat_borrows_no_text_from_a_task_that_began_alike(daemon: Daemon, upstream: Upstream) -> None:

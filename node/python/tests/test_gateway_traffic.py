@@ -133,7 +133,7 @@ def test_unread_calls_and_a_missing_author_are_reported(url: str, upstream: Upst
     upstream.respond = says("Fine.")
     bomb = gzip.compress(b" " * 33 * 2**20)
     HTTP.post(f"{url}/v1/embeddings", json={})
-    HTTP.post(f"{url}/model/m/converse", json={})
+    HTTP.post(f"{url}/model/meta.llama/invoke", json={})
     HTTP.post(url + CHAT, content=b"[]")
     HTTP.post(url + CHAT, content=b"?", headers={"Content-Encoding": "br"})
     HTTP.post(url + CHAT, content=bomb, headers={"Content-Encoding": "gzip"})
@@ -145,7 +145,7 @@ def test_unread_calls_and_a_missing_author_are_reported(url: str, upstream: Upst
     assert health["calls"]["unread"] == dict.fromkeys(
         ["unknown_api", "malformed", "encoding", "too_long", "websocket"], 1
     )
-    assert "a call of 'converse' passed unread" in log_of(daemon).read_text()
+    assert "a call of 'invoke' passed unread" in log_of(daemon).read_text()
 
 
 def test_agents_that_rebuild_their_prompt_make_one_run_each(url: str, upstream: Upstream, daemon: Daemon) -> None:

@@ -46,6 +46,9 @@ pub(crate) struct Receipt {
     /// The id and the action of each call in the reply, if the model's server keeps the history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub calls: Option<Vec<(String, String)>>,
+    /// The hash of the signature of the last reply whose thinking was left out, like that of all replies before it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refused_thinking: Option<u64>,
 }
 
 /// A text, and the turn that it was appended to.

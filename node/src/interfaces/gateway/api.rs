@@ -30,6 +30,10 @@ pub(super) enum Api {
     Messages,
     /// Google's `generateContent`.
     Gemini,
+    /// Google's Interactions.
+    Interactions,
+    /// Amazon Bedrock's Converse.
+    Converse,
     /// Ollama's `/api/chat`.
     Ollama,
 }
@@ -40,7 +44,9 @@ pub(super) enum Operation<'a> {
     /// Counts the tokens of a request that the client may send next.
     Count(Api),
     /// Fetches a response that was started in the background.
-    Poll,
+    Poll(Api),
+    /// Creates one of Gemini's context caches.
+    CreateCache,
     /// Probably a model call, in an API that the gateway does not read. It has the end of the path.
     Unknown(&'a str),
     Other,
@@ -50,9 +56,9 @@ impl Api {
     /// The name under which the daemon reaches a model of this API.
     pub fn provider(self) -> &'static str {
         match self {
-            Self::Chat | Self::Responses | Self::Ollama => "openai",
+            Self::Chat | Self::Responses | Self::Converse | Self::Ollama => "openai",
             Self::Messages => "anthropic",
-            Self::Gemini => "gemini",
+            Self::Gemini | Self::Interactions => "gemini",
         }
     }
 }
@@ -62,7 +68,10 @@ impl<'a> Operation<'a> {
         let path = path.trim_end_matches('/');
         let (parent, last) = path.rsplit_once(['/', ':']).unwrap_or(("", path));
         if method == Method::GET && parent.ends_with("/responses") {
-            return Self::Poll;
+            return Self::Poll(Api::Responses);
+        }
+        if method == Method::GET && parent.ends_with("/interactions") {
+            return Self::Poll(Api::Interactions);
         }
         if method != Method::POST {
             return Self::Other;
@@ -78,6 +87,10 @@ impl<'a> Operation<'a> {
             "rawPredict" | "streamRawPredict" if is_anthropic => Self::Generate(Api::Messages),
             "generateContent" | "streamGenerateContent" => Self::Generate(Api::Gemini),
             "countTokens" => Self::Count(Api::Gemini),
+            "interactions" => Self::Generate(Api::Interactions),
+            "cachedContents" => Self::CreateCache,
+            "converse" | "converse-stream" => Self::Generate(Api::Converse),
+            "invoke" | "invoke-with-response-stream" if may_be_claude(path) => Self::Generate(Api::Messages),
             "chat" if parent.ends_with("/api") => Self::Generate(Api::Ollama),
             _ if OTHER_WORK.iter().any(|part| path.to_ascii_lowercase().contains(part)) => Self::Other,
             _ => Self::Unknown(last),
@@ -85,8 +98,16 @@ impl<'a> Operation<'a> {
     }
 }
 
-/// The model in a path of Gemini or Vertex AI, such as `/v1beta/models/NAME:generateContent`.
+/// On Bedrock, each model's `invoke` has a body of its own. An application's profile does not show its model.
+fn may_be_claude(path: &str) -> bool {
+    model_in(path).is_some_and(|model| model.contains("anthropic.") || model.contains("application-inference-profile"))
+}
+
+/// The model in a path such as Bedrock's `/model/NAME/invoke` or Gemini's `/v1beta/models/NAME:generateContent`.
 pub(super) fn model_in(path: &str) -> Option<&str> {
+    if let Some((_, rest)) = path.split_once("/model/") {
+        return Some(rest.rsplit_once('/')?.0);
+    }
     Some(path.rsplit_once("/models/")?.1.rsplit_once(':')?.0)
 }
 
@@ -108,13 +129,18 @@ mod tests {
             ("/v1beta/models/m:countTokens", Count(Gemini)),
             ("/api/chat", Generate(Ollama)),
             ("/v1/threads/t/messages", Unknown("messages")),
-            ("/model/m/converse", Unknown("converse")),
+            ("/v1beta/interactions", Generate(Interactions)),
+            ("/v1beta/interactions/i/cancel", Other),
+            ("/model/m/converse", Generate(Converse)),
+            ("/model/us.anthropic.claude-v1:0/invoke", Generate(Messages)),
+            ("/model/meta.llama/invoke", Unknown("invoke")),
+            ("/model/amazon.titan-embed-text/invoke", Other),
             ("/v1/completions", Unknown("completions")),
             ("/v1beta/models/m:batchEmbedContents", Other),
         ] {
             assert_eq!(Operation::of(&Method::POST, path), expected, "{path}");
         }
-        assert_eq!(Operation::of(&Method::GET, "/v1/responses/resp_1"), Poll);
+        assert_eq!(Operation::of(&Method::GET, "/v1/responses/resp_1"), Poll(Responses));
         assert_eq!(Operation::of(&Method::GET, "/v1/responses/resp_1/input_items"), Other);
     }
 }

@@ -105,7 +105,7 @@ impl<'a> Call<'a> {
         format!("{:016x}", self.outline.chains[at])
     }
 
-    fn has_results(&self) -> bool {
+    pub fn has_results(&self) -> bool {
         self.dropped.is_some() || self.turns.iter().any(|turn| matches!(turn, Turn::Result(..)))
     }
 

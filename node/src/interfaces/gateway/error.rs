@@ -29,6 +29,14 @@ pub(super) enum GatewayError {
     Path,
     #[error("the request's body is incomplete")]
     IncompleteBody,
+    #[error("the upstream's response is incomplete")]
+    IncompleteResponse,
+    #[error(
+        "an AWS signature covers the host and the body, so it is not valid behind a gateway: use a Bedrock API key \
+         (AWS_BEARER_TOKEN_BEDROCK), or send unsigned requests and make --upstream a proxy that signs them. The \
+         upstream said: {1}"
+    )]
+    Signed(StatusCode, String),
     #[error("WebSockets are not proxied: use HTTP")]
     Websocket,
     #[error(
@@ -48,9 +56,12 @@ impl IntoResponse for GatewayError {
             Self::TokenUnchecked | Self::NotRecorded | Self::AdditionsUnknown => StatusCode::SERVICE_UNAVAILABLE,
             Self::Header(..) | Self::NoRun | Self::Path | Self::IncompleteBody => StatusCode::BAD_REQUEST,
             Self::UnknownRun(_) | Self::UnknownRoute => StatusCode::NOT_FOUND,
-            Self::Upstream(..) => StatusCode::BAD_GATEWAY,
+            Self::Upstream(..) | Self::IncompleteResponse => StatusCode::BAD_GATEWAY,
+            Self::Signed(status, _) => status,
         };
-        let error = json!({"type": "gateway_error", "message": format!("folklore gateway: {self}")});
-        (status, Json(json!({"type": "error", "error": error}))).into_response()
+        let message = format!("folklore gateway: {self}");
+        let error = json!({"type": "gateway_error", "message": message});
+        // Amazon's clients look for the message at the top.
+        (status, Json(json!({"type": "error", "error": error, "message": message}))).into_response()
     }
 }

@@ -28,6 +28,8 @@ pub(super) struct Exchange {
     request: u64,
     labels: Labels,
     thread: Option<String>,
+    /// The request's context cache, if a tool's result shows that it is an agent's.
+    agent_cache: Option<String>,
     marks: Vec<Mark>,
     chain: Mark,
     last_text: Option<LastText>,
@@ -54,6 +56,7 @@ impl Exchange {
             is_reported: conversation.is_reported,
             has_tools: conversation.has_tools,
             model: conversation.model.clone(),
+            refused_thinking: conversation.history.refused_thinking,
             ..Receipt::default()
         };
         Self {
@@ -62,6 +65,7 @@ impl Exchange {
             request: conversation.latest_request,
             labels: call.labels.clone(),
             thread: call.request.thread.clone(),
+            agent_cache: if call.has_results() { call.request.cache.clone() } else { None },
             marks: call.outline.marks.clone(),
             chain: call.outline.chain(),
             last_text: call.last_text().map(LastText::of),
@@ -98,6 +102,12 @@ impl Exchange {
         self.update(|conversation| conversation.history.additions = self.additions.clone());
     }
 
+    /// Notes that the request went without its thinking up to `signature`, as all later ones then must.
+    pub fn thinking_removed(&mut self, signature: Mark) {
+        self.receipt.refused_thinking = Some(signature);
+        self.update(|conversation| conversation.history.refused_thinking = Some(signature));
+    }
+
     /// Saves the receipt as soon as thinking is signed, because a client may keep that from an interrupted answer.
     pub fn signed(&self, signature: &str) -> Option<Saving> {
         let key = Keys(&self.labels).signature(mark_of_signature(signature));
@@ -124,6 +134,9 @@ impl Exchange {
         if let Some(id) = id {
             keys.push(Keys(&self.labels).stored(id));
             calls = Some(calls_of(&reply));
+        }
+        if let Some(cache) = &self.agent_cache {
+            keys.push(Keys(&self.labels).cache(cache));
         }
         keys.extend(self.latest_keys());
         let saving = self.save(keys, calls);

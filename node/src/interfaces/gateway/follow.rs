@@ -6,7 +6,7 @@ use super::{
     call::{Call, Earlier},
     conversation::{Conversation, shortened},
     exchange::Exchange,
-    history::{Additions, Relation},
+    history::{Additions, History, Mark, Relation},
     keys::Keys,
     labels::Labels,
     receipts::NoAnswer,
@@ -38,6 +38,23 @@ pub(super) struct Treatment {
     /// `None` if the reply is of no interest.
     pub exchange: Option<Exchange>,
     pub is_task: bool,
+    /// See [`History::refused_thinking`].
+    pub refused_thinking: Option<Mark>,
+    /// The call's latest signature, if a refusal of its thinking could be a gateway's fault.
+    pub doubtful_thinking: Option<Mark>,
+}
+
+impl Treatment {
+    /// What becomes of the thinking in a call with this history.
+    fn of_thinking(call: &Call<'_>, history: &History) -> Self {
+        // No gateway adds text to a plain chat.
+        let is_doubtful = history.may_lack_text && (call.is_followed || call.is_task() || call.has_results());
+        Self {
+            refused_thinking: history.refused_thinking,
+            doubtful_thinking: if is_doubtful { call.outline.signature() } else { None },
+            ..Self::default()
+        }
+    }
 }
 
 /// A call that passes as it is.
@@ -88,15 +105,16 @@ impl Tracker {
         let may_become_task = !is_read_only && call.outline.replies.is_empty();
         if !is_task && !may_become_task {
             let position = self.table.lock().locate(&call, anchor.as_ref());
-            return Ok(Treatment { additions: spots(&call, &position.history.additions), ..Treatment::default() });
+            let additions = spots(&call, &position.history.additions);
+            return Ok(Treatment { additions, ..Treatment::of_thinking(&call, &position.history) });
         }
-        let (mut exchange, unreported) = self.begin(&call, anchor.as_ref(), is_task);
+        let (mut exchange, unreported, treatment) = self.begin(&call, anchor.as_ref(), is_task);
         if let Some(unreported) = unreported {
             exchange.await_texts(report::send(&self.recorder, &call, unreported)).await;
         }
         let additions = spots(&call, &exchange.additions);
         exchange.prompt = call.prompt;
-        Ok(Treatment { additions, exchange: Some(exchange), is_task })
+        Ok(Treatment { additions, exchange: Some(exchange), is_task, ..treatment })
     }
 
     fn is_task(&self, call: &Call<'_>) -> bool {
@@ -169,7 +187,7 @@ impl Tracker {
         call: &Call<'_>,
         anchor: Option<&Anchor>,
         is_task: bool,
-    ) -> (Exchange, Option<Unreported>) {
+    ) -> (Exchange, Option<Unreported>, Treatment) {
         let mut table = self.table.lock();
         let request = table.next_id();
         let position = table.locate(call, anchor);
@@ -187,6 +205,7 @@ impl Tracker {
             conversation.is_ended = false;
             conversation.has_outcome = false;
         }
+        let treatment = Treatment::of_thinking(call, &history);
         conversation.history = history;
         conversation.latest_request = request;
         conversation.requests = earlier_requests + 1;
@@ -207,7 +226,7 @@ impl Tracker {
         }
         let exchange = Exchange::new(self.clone(), id, &conversation, call);
         table.open.insert(id, conversation);
-        (exchange, unreported)
+        (exchange, unreported, treatment)
     }
 
     /// Creates the state of a conversation that the table lacks, and makes room for it.

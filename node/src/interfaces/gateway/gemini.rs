@@ -22,20 +22,24 @@ fn part(part: &Value) -> Value {
         let input = call.get("args").filter(|args| !args.is_null()).cloned().unwrap_or(json!({}));
         return json!({"type": "tool_use", "name": call["name"], "input": input});
     }
-    if let Some(result) = either(part, "functionResponse", "function_response") {
-        let response = &result["response"];
-        let is_error = response.get("error").is_some_and(|error| !error.is_null() && error != "" && error != false);
-        let is_wrapper = response.as_object().is_some_and(|fields| fields.len() == 1);
-        let content = match RESULT_FIELDS.iter().find_map(|name| response.get(name)) {
-            Some(inside) if is_wrapper => inside,
-            _ => response,
-        };
-        return json!({"type": "tool_result", "content": content, "is_error": is_error});
+    if let Some(response) = either(part, "functionResponse", "function_response") {
+        return result(&response["response"]);
     }
     match part["text"].as_str() {
         Some(text) if part["thought"] != true => json!({"type": "text", "text": text}),
         _ => json!({}),
     }
+}
+
+/// The result of a call whose function has returned `response`.
+pub(super) fn result(response: &Value) -> Value {
+    let is_error = response.get("error").is_some_and(|error| !error.is_null() && error != "" && error != false);
+    let is_wrapper = response.as_object().is_some_and(|fields| fields.len() == 1);
+    let content = match RESULT_FIELDS.iter().find_map(|name| response.get(name)) {
+        Some(inside) if is_wrapper => inside,
+        _ => response,
+    };
+    json!({"type": "tool_result", "content": content, "is_error": is_error})
 }
 
 /// Adds the parts of a streamed chunk to those so far. A text continues the text before it.

@@ -170,6 +170,10 @@ pub(super) struct History {
     pub follows: Option<Mark>,
     /// The latest signature in the request and its reply.
     pub signature: Option<Mark>,
+    /// Whether some thinking may have been signed after added text that `additions` lacks.
+    pub may_lack_text: bool,
+    /// The signature of the last reply whose thinking is [left out](super::thinking).
+    pub refused_thinking: Option<Mark>,
 }
 
 impl History {
@@ -187,7 +191,21 @@ impl History {
             let Some(text) = found.texts.get(&added.text) else { continue };
             additions.entry(at).or_default().push(Context { id: Some(added.text), text: text.as_str().into() });
         }
-        Self::new(request, additions)
+        let is_erased = found.receipt.added.iter().any(|added| !found.texts.contains_key(&added.text));
+        let was_elsewhere = request.replies.iter().any(|later| later.at > reply && later.signature.is_some());
+        let refused_thinking = found.receipt.refused_thinking;
+        let may_lack_text = is_erased || was_elsewhere || refused_thinking.is_some();
+        Self { may_lack_text, refused_thinking, ..Self::new(request, additions) }
+    }
+
+    /// The history of the conversation's next request.
+    pub fn next(&self, request: &Outline, additions: Additions) -> Self {
+        let was_elsewhere = ![None, self.follows, self.signature].contains(&request.signature());
+        Self {
+            may_lack_text: self.may_lack_text || was_elsewhere,
+            refused_thinking: self.refused_thinking,
+            ..Self::new(request, additions)
+        }
     }
 
     /// Whether `relation` is so sure that the daemon's receipts cannot know better.
@@ -259,7 +277,7 @@ impl History {
             }
             _ => common,
         };
-        (Self::new(request, additions), new_from)
+        (self.next(request, additions), new_from)
     }
 
     pub fn size_bytes(&self) -> usize {

@@ -38,6 +38,11 @@ impl Keys<'_> {
         self.derive("stored", id)
     }
 
+    /// A context cache with tools. Vertex AI has several spellings for the path before its id.
+    pub fn cache(&self, name: &str) -> u64 {
+        self.derive("cache", name.rsplit('/').next().unwrap_or(name))
+    }
+
     /// The latest reply of a named run.
     pub fn run(&self) -> u64 {
         self.derive("run", &self.0.run_hash().to_string())

@@ -12,7 +12,9 @@
 
 mod access;
 mod api;
+mod bedrock;
 mod body;
+mod caches;
 mod call;
 mod conversation;
 mod dropped;
@@ -23,6 +25,7 @@ mod exchange;
 mod follow;
 mod gemini;
 mod history;
+mod interactions;
 mod keys;
 mod labels;
 mod proxy;
@@ -38,6 +41,8 @@ mod splice;
 mod table;
 #[cfg(test)]
 mod testing;
+mod thinking;
+mod tools;
 mod tracker;
 mod traffic;
 mod upstream;

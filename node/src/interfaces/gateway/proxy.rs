@@ -6,9 +6,11 @@ use axum::{
     Json, Router,
     body::{Body, Bytes},
     extract::{Request, State},
-    http::{HeaderMap, Method, StatusCode, header},
+    http::{HeaderMap, Method, StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
+use folklore_store::run::elide;
+use reqwest::Url;
 use serde_json::json;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -16,16 +18,19 @@ use tokio_util::sync::CancellationToken;
 use super::{
     access::{self, Access},
     api::{Api, Operation},
+    bedrock,
     body::{self, Received},
+    caches,
     error::GatewayError,
     follow::Unfollowed,
+    history::Mark,
     labels::Labels,
     receipts::Receipts,
     recorder::Recorder,
     request::ModelRequest,
     response::{self, ResponseTo},
     settings::Settings,
-    splice,
+    splice, thinking,
     tracker::{RECEIPT_WAIT, Tracker},
     traffic::{Traffic, Unread},
     upstream::Upstream,
@@ -35,6 +40,8 @@ use crate::interfaces::{hooks::Relay, http::ProxyListener};
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long shutdown waits for events that are not delivered yet.
 const STOP_GRACE: Duration = Duration::from_secs(10);
+/// How much of the upstream's error the gateway quotes in its own.
+const MAX_QUOTED_BYTES: usize = 500;
 const NO_AUTHOR: &str = "no model reflects on conversations, so only errors that the rules recognise will teach: pass \
                          --induce, or set induction.provider for the daemon";
 
@@ -53,11 +60,13 @@ struct Outgoing {
     response_to: Option<ResponseTo>,
     /// See [`Unfollowed::may_be_refused`].
     may_be_refused: bool,
+    /// The body again and its latest signature, if it may have to be sent without its thinking.
+    doubtful_thinking: Option<(Bytes, Mark)>,
 }
 
 impl From<Body> for Outgoing {
     fn from(body: Body) -> Self {
-        Self { body, response_to: None, may_be_refused: false }
+        Self { body, response_to: None, may_be_refused: false, doubtful_thinking: None }
     }
 }
 
@@ -128,30 +137,105 @@ impl Gateway {
             return Err(GatewayError::Websocket);
         }
         let url = self.upstream.url(&path, head.uri.query())?;
-        let outgoing = match Operation::of(&head.method, &path) {
+        let operation = Operation::of(&head.method, &path);
+        if bedrock::is_signed(&head) {
+            if matches!(operation, Operation::Generate(_) | Operation::Unknown(_)) {
+                self.count_unread(Unread::Signed, &path);
+            }
+            return self.forward_signed(url, head, body).await;
+        }
+        let outgoing = match operation {
             Operation::Generate(api) => self.read(api, false, &path, &mut head.headers, body, &labels).await?,
             Operation::Count(api) => self.read(api, true, &path, &mut head.headers, body, &labels).await?,
-            Operation::Poll => Outgoing { response_to: Some(ResponseTo::Poll(labels)), ..body.into() },
+            Operation::CreateCache => return self.create_cache(url, head, body, &labels).await,
+            Operation::Poll(api) => Outgoing { response_to: Some(ResponseTo::Poll(api, labels)), ..body.into() },
             Operation::Unknown(name) => {
                 self.traffic.count_unread(Unread::UnknownApi, name);
                 body.into()
             }
             Operation::Other => body.into(),
         };
-        if outgoing.response_to.is_some() {
+        self.forward(url, head, outgoing).await
+    }
+
+    async fn forward(&self, url: Url, mut head: Parts, outgoing: Outgoing) -> Result<Response, GatewayError> {
+        let Outgoing { body, mut response_to, may_be_refused, doubtful_thinking } = outgoing;
+        if response_to.is_some() || doubtful_thinking.is_some() {
             response::accept_readable_encodings(&mut head.headers);
         }
-        let response = self.upstream.send(url, head, outgoing.body).await?;
+        let mut response = self.upstream.send(url.clone(), head.clone(), body).await?;
+        let is_refused = response.status() == StatusCode::BAD_REQUEST;
         // Clients give up at a 400, and try again after a 503.
-        if outgoing.may_be_refused && response.status() == StatusCode::BAD_REQUEST {
+        if is_refused && may_be_refused {
             return Err(GatewayError::AdditionsUnknown);
         }
-        match outgoing.response_to {
+        if is_refused && let Some((body, signature)) = doubtful_thinking {
+            response = self.retry_without_thinking(url, head, &body, signature, response).await?;
+            if response.status().is_success() {
+                self.traffic.count_removed_thinking();
+                if let Some(ResponseTo::Call(_, exchange)) = &mut response_to {
+                    exchange.thinking_removed(signature);
+                }
+            }
+        }
+        match response_to {
             Some(response_to) if response.status().is_success() => {
                 Ok(response::observe(response, self.tracker.clone(), response_to))
             }
             _ => Ok(response),
         }
+    }
+
+    /// Returns `refusal` as it is unless that blames the thinking.
+    async fn retry_without_thinking(
+        &self,
+        url: Url,
+        mut head: Parts,
+        body: &[u8],
+        signature: Mark,
+        refusal: Response,
+    ) -> Result<Response, GatewayError> {
+        let (refusal, error) = response::with_text(refusal).await?;
+        if !thinking::is_refusal(&error) {
+            return Ok(refusal);
+        }
+        let Some(body) = thinking::remove_through(body, signature) else { return Ok(refusal) };
+        head.headers.remove(header::CONTENT_ENCODING);
+        head.headers.insert(header::CONTENT_LENGTH, body.len().into());
+        self.upstream.send(url, head, body.into()).await
+    }
+
+    /// A signed request passes unchanged, because its client may have signed it for the upstream's host.
+    async fn forward_signed(&self, url: Url, head: Parts, body: Body) -> Result<Response, GatewayError> {
+        let response = self.upstream.send(url, head, body).await?;
+        let status = response.status();
+        if !matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
+            return Ok(response);
+        }
+        let (_, error) = response::with_text(response).await?;
+        Err(GatewayError::Signed(status, elide(&error, MAX_QUOTED_BYTES)))
+    }
+
+    async fn create_cache(
+        &self,
+        url: Url,
+        mut head: Parts,
+        body: Body,
+        labels: &Labels,
+    ) -> Result<Response, GatewayError> {
+        let request = match body::receive(body).await? {
+            Received::Whole(bytes) => bytes,
+            Received::TooLong(stream) => return self.upstream.send(url, head, stream).await,
+        };
+        let decoded = body::decompress(&head.headers, &request).unwrap_or_default();
+        if body::check_values(&decoded).is_err() || !caches::offers_tools(&decoded) {
+            return self.upstream.send(url, head, request.into()).await;
+        }
+        response::accept_readable_encodings(&mut head.headers);
+        let response = self.upstream.send(url, head, request.into()).await?;
+        let (response, text) = response::with_text(response).await?;
+        self.tracker.note_cache(labels, &text).await;
+        Ok(response)
     }
 
     /// Reads a model call and adds its text. One that is not understood stays as it is.
@@ -174,7 +258,10 @@ impl Gateway {
         let followed = async {
             let decoded = body::decompress(headers, &received)?;
             body::check_values(&decoded)?;
-            let request = ModelRequest::parse(api, path, &decoded).ok_or(Unread::Malformed)?;
+            let mut request = ModelRequest::parse(api, path, &decoded).ok_or(Unread::Malformed)?;
+            if let Some(cache) = &request.cache {
+                request.has_cached_tools = self.tracker.cache_has_tools(labels, cache).await;
+            }
             let treatment = self.tracker.follow(&request, labels, only_counts).await?;
             Ok::<(Bytes, _), Unfollowed>((decoded.clone(), treatment))
         };
@@ -190,15 +277,21 @@ impl Gateway {
         if !only_counts {
             self.traffic.count(treatment.is_task);
         }
-        let bytes = if treatment.additions.is_empty() {
+        let is_unchanged = treatment.additions.is_empty() && treatment.refused_thinking.is_none();
+        let mut edited = if is_unchanged { decoded } else { splice::splice(&decoded, treatment.additions) };
+        if let Some(signature) = treatment.refused_thinking {
+            edited = thinking::remove_through(&edited, signature).unwrap_or(edited);
+        }
+        let doubtful_thinking = treatment.doubtful_thinking.map(|signature| (edited.clone(), signature));
+        let bytes = if is_unchanged {
             received
         } else {
             headers.remove(header::CONTENT_ENCODING);
-            splice::splice(&decoded, treatment.additions)
+            edited
         };
         headers.insert(header::CONTENT_LENGTH, bytes.len().into());
         let response_to = treatment.exchange.map(|exchange| ResponseTo::Call(api, Box::new(exchange)));
-        Ok(Outgoing { response_to, ..Body::from(bytes).into() })
+        Ok(Outgoing { response_to, doubtful_thinking, ..Body::from(bytes).into() })
     }
 
     fn count_unread(&self, reason: Unread, path: &str) {

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io};
 
 use serde_json::{Value, json};
 
-use super::{api::Api, gemini};
+use super::{api::Api, bedrock, gemini, interactions};
 use crate::formats::turns::Reply;
 
 /// A longer response, or a stream with a longer event, is not read.
@@ -22,10 +22,32 @@ pub(super) enum Finding {
     Reply { reply: Reply, id: Option<String> },
 }
 
+/// How a response is divided into events.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Framing {
+    Whole,
+    /// Server-sent events or JSON lines.
+    Lines,
+    /// The binary frames of Amazon's event streams.
+    Frames,
+}
+
+impl Framing {
+    pub fn of(content_type: &str) -> Self {
+        if content_type.contains("amazon.eventstream") {
+            Self::Frames
+        } else if content_type.contains("event-stream") || content_type.contains("ndjson") {
+            Self::Lines
+        } else {
+            Self::Whole
+        }
+    }
+}
+
 pub(super) struct ReplyParser {
     api: Api,
-    is_stream: bool,
-    /// The whole body, or the incomplete last line of a stream.
+    framing: Framing,
+    /// The whole body, or the incomplete last event of a stream.
     buffer: Vec<u8>,
     total_bytes: usize,
     deltas: Deltas,
@@ -52,20 +74,30 @@ struct PartialCall {
 }
 
 impl ReplyParser {
-    pub fn new(api: Api, is_stream: bool) -> Self {
-        Self { api, is_stream, buffer: Vec::new(), total_bytes: 0, deltas: Deltas::default(), findings: Vec::new() }
+    pub fn new(api: Api, framing: Framing) -> Self {
+        Self { api, framing, buffer: Vec::new(), total_bytes: 0, deltas: Deltas::default(), findings: Vec::new() }
     }
 
-    /// Takes the next bytes. Returns what a stream's complete lines have shown.
+    /// Takes the next bytes. Returns what a stream's complete events have shown.
     pub fn push(&mut self, bytes: &[u8]) -> io::Result<Vec<Finding>> {
         self.total_bytes += bytes.len();
         if self.buffer.len() + bytes.len() > MAX_BUFFERED_BYTES || self.total_bytes > MAX_TOTAL_BYTES {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
-        if !self.is_stream {
-            self.buffer.extend_from_slice(bytes);
-            return Ok(Vec::new());
+        match self.framing {
+            Framing::Whole => self.buffer.extend_from_slice(bytes),
+            Framing::Lines => self.push_lines(bytes),
+            Framing::Frames => {
+                self.buffer.extend_from_slice(bytes);
+                for event in bedrock::take_events(&mut self.buffer)? {
+                    self.event(event);
+                }
+            }
         }
+        Ok(std::mem::take(&mut self.findings))
+    }
+
+    fn push_lines(&mut self, bytes: &[u8]) {
         for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
             self.buffer.extend_from_slice(piece);
             if piece.ends_with(b"\n") {
@@ -75,12 +107,11 @@ impl ReplyParser {
                 }
             }
         }
-        Ok(std::mem::take(&mut self.findings))
     }
 
     /// Parses a response that is not streamed, if all of it has arrived.
     pub fn flush(&mut self) -> Vec<Finding> {
-        if !self.is_stream
+        if self.framing == Framing::Whole
             && matches!(self.buffer.trim_ascii_end().last(), Some(b'}' | b']'))
             && let Ok(response) = serde_json::from_slice(&self.buffer)
         {
@@ -113,10 +144,18 @@ impl ReplyParser {
             Api::Chat => std::slice::from_ref(&response["choices"][0]["message"]),
             Api::Ollama => std::slice::from_ref(&response["message"]),
             Api::Messages => std::slice::from_ref(response),
-            Api::Responses if response["status"] == "queued" || response["status"] == "in_progress" => {
+            Api::Converse => &[bedrock::message(&response["output"]["message"])],
+            Api::Responses | Api::Interactions
+                if response["status"] == "queued" || response["status"] == "in_progress" =>
+            {
                 return self.queued(response);
             }
             Api::Responses => response["output"].as_array().filter(|it| !it.is_empty()).unwrap_or(&self.deltas.items),
+            Api::Interactions => {
+                let steps = response["steps"].as_array().filter(|steps| !steps.is_empty());
+                let reply = steps.map_or_else(|| self.deltas.reply(), |steps| interactions::reply(steps));
+                return self.answered(reply, response["id"].as_str());
+            }
             // Without `alt=sse`, a stream is one list of chunks.
             Api::Gemini => {
                 for chunk in response.as_array().map_or(std::slice::from_ref(response), Vec::as_slice) {
@@ -141,6 +180,45 @@ impl ReplyParser {
         }
     }
 
+    fn interaction_event(&mut self, event: &Value) {
+        let index = event["index"].as_u64().unwrap_or(0);
+        let step = &event["step"];
+        let delta = &event["delta"];
+        match event["event_type"].as_str().unwrap_or_default() {
+            "step.start" if step["type"] == "function_call" => {
+                // Arguments that are streamed start as an empty object.
+                let is_whole = step["arguments"].as_object().is_some_and(|fields| !fields.is_empty());
+                let arguments = if is_whole { step["arguments"].to_string().into() } else { Value::Null };
+                self.deltas.add_call(index, &step["id"], &step["name"], &arguments);
+            }
+            "step.start" if step["type"] == "model_output" => {
+                for part in step["content"].as_array().into_iter().flatten() {
+                    self.deltas.add_text(index, &part["text"]);
+                }
+            }
+            "step.delta" if self.deltas.calls.contains_key(&index) => {
+                self.deltas.add_call(index, &Value::Null, &Value::Null, &delta["arguments"]);
+            }
+            "step.delta" if delta["type"] == "text" => self.deltas.add_text(index, &delta["text"]),
+            "interaction.completed" => self.whole(&event["interaction"]),
+            _ => {}
+        }
+    }
+
+    fn converse_event(&mut self, event: &Value) {
+        let index = event["contentBlockIndex"].as_u64().unwrap_or(0);
+        let delta = &event["delta"];
+        if let Some(call) = event["start"].get("toolUse").or(delta.get("toolUse")) {
+            self.deltas.add_call(index, &call["toolUseId"], &call["name"], &call["input"]);
+        } else if let Some(reasoning) = delta.get("reasoningContent") {
+            self.signed(bedrock::signature(reasoning));
+        } else if let Some(text) = delta.get("text") {
+            self.deltas.add_text(index, text);
+        } else if event["stopReason"].is_string() {
+            self.answered(self.deltas.reply(), None);
+        }
+    }
+
     fn ollama_chunk(&mut self, chunk: &Value) {
         self.deltas.add_text(0, &chunk["message"]["content"]);
         for call in chunk["message"]["tool_calls"].as_array().into_iter().flatten() {
@@ -155,6 +233,8 @@ impl ReplyParser {
     fn event(&mut self, mut event: Value) {
         match self.api {
             Api::Gemini => return self.gemini_chunk(&event["candidates"][0]),
+            Api::Interactions => return self.interaction_event(&event),
+            Api::Converse => return self.converse_event(&event),
             Api::Ollama => return self.ollama_chunk(&event),
             Api::Chat | Api::Responses | Api::Messages => {}
         }
@@ -234,8 +314,8 @@ mod tests {
     use super::*;
 
     /// Describes what is found in a response that arrives one byte at a time.
-    fn findings(api: Api, is_stream: bool, body: &str) -> Vec<String> {
-        let mut parser = ReplyParser::new(api, is_stream);
+    fn findings(api: Api, framing: Framing, body: &str) -> Vec<String> {
+        let mut parser = ReplyParser::new(api, framing);
         let mut findings = Vec::new();
         for byte in body.bytes() {
             findings.extend(parser.push(&[byte]).unwrap());
@@ -264,7 +344,7 @@ mod tests {
             (Api::Responses, json!({"id": "r1", "output": [message]}), "Hello as r1"),
             (Api::Responses, json!({"id": "r1", "status": "queued"}), "queued r1"),
         ] {
-            assert_eq!(findings(api, false, &response.to_string()), [expected], "{response}");
+            assert_eq!(findings(api, Framing::Whole, &response.to_string()), [expected], "{response}");
         }
     }
 
@@ -306,7 +386,7 @@ mod tests {
         ] {
             let prefix = if api == Api::Ollama { "" } else { "data: " };
             let lines: Vec<String> = events.iter().map(|event| format!("{prefix}{event}\n\n")).collect();
-            assert_eq!(findings(api, true, &lines.concat()), expected, "{api:?}");
+            assert_eq!(findings(api, Framing::Lines, &lines.concat()), expected, "{api:?}");
         }
     }
 }

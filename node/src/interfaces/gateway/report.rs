@@ -45,7 +45,7 @@ pub(super) fn send(recorder: &Arc<Recorder>, call: &Call<'_>, unreported: Unrepo
     // The daemon's text for the event would go to the turn at `target`.
     let mut report = |batch: &mut Batch, id: String, kind: Kind, target: usize| {
         if target >= fresh_from && call.spot(target).is_some() {
-            awaited.push((target, batch.push_awaited(id, kind, || call.request.closed_toolset())));
+            awaited.push((target, batch.push_awaited(id, kind, || call.request.tools.closed_set())));
         } else {
             batch.push(id, kind);
         }

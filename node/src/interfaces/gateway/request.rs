@@ -7,17 +7,11 @@ use serde_json::{Value, json, value::RawValue};
 
 use super::{
     api::{self, Api},
-    gemini,
-    splice::{Spot, elements, fields},
+    bedrock, gemini, interactions,
+    splice::{Spot, elements, field, one_or_more},
+    tools::Tools,
 };
-use crate::{
-    formats::{steps, turns::Place},
-    interfaces::hooks::client::without_surrogates,
-    privacy::sanitize::OperatorText,
-};
-
-const MAX_TOOLS: usize = 512;
-const MAX_TOOL_NAME_BYTES: usize = 128;
+use crate::{formats::turns::Place, interfaces::hooks::client::without_surrogates, privacy::sanitize::OperatorText};
 
 /// The parts of a request that identify its conversation.
 pub(super) struct ModelRequest<'a> {
@@ -29,13 +23,16 @@ pub(super) struct ModelRequest<'a> {
     pub continues: Option<String>,
     /// The id of the server's conversation, which the response extends.
     pub thread: Option<String>,
+    /// The name of the context cache that holds the start of the request.
+    pub cache: Option<String>,
+    /// Whether that cache is known to hold tools.
+    pub has_cached_tools: bool,
+    pub tools: Tools<'a>,
     body: &'a [u8],
     /// The messages after the first.
     raw: Vec<&'a RawValue>,
     /// The spot in each part of each of these. A message is read once, however many of its parts get text.
     part_spots: Vec<OnceLock<Vec<Option<Spot>>>>,
-    tools: Vec<&'a RawValue>,
-    tool_choice: Value,
 }
 
 #[derive(Deserialize)]
@@ -52,15 +49,37 @@ struct Envelope<'a> {
     tools: Option<&'a RawValue>,
     #[serde(borrow)]
     functions: Option<&'a RawValue>,
-    #[serde(default, alias = "toolConfig", alias = "tool_config")]
-    tool_choice: Value,
+    /// In Converse, this also has the tools.
+    #[serde(borrow, alias = "toolConfig", alias = "tool_config")]
+    tool_choice: Option<&'a RawValue>,
+    /// In Interactions, this has the `tool_choice`.
+    #[serde(borrow)]
+    generation_config: Option<&'a RawValue>,
+    #[serde(alias = "cachedContent")]
+    cached_content: Option<String>,
     /// The request whose tokens Gemini is asked to count.
     #[serde(borrow, rename = "generateContentRequest")]
     counted: Option<&'a RawValue>,
     model: Option<String>,
+    #[serde(alias = "previous_interaction_id")]
     previous_response_id: Option<String>,
     #[serde(default)]
     conversation: Value,
+}
+
+impl<'a> Envelope<'a> {
+    /// `input` are the request's messages, among which two of the APIs can list further tools.
+    fn tools(&self, api: Api, input: &[&'a RawValue]) -> Tools<'a> {
+        let mut lists = Vec::from_iter(self.tools.or(self.functions));
+        match api {
+            Api::Responses => lists.extend(input.iter().copied().filter_map(|item| field(item, "tools"))),
+            Api::Interactions => lists.extend(input.iter().copied().filter_map(|step| field(step, "added_tools"))),
+            Api::Converse => lists.extend(self.tool_choice.and_then(|config| field(config, "tools"))),
+            Api::Chat | Api::Messages | Api::Gemini | Api::Ollama => {}
+        }
+        let choice = self.tool_choice.or_else(|| field(self.generation_config?, "tool_choice"));
+        Tools::new(lists, &choice.and_then(decode).unwrap_or_default())
+    }
 }
 
 impl<'a> ModelRequest<'a> {
@@ -70,9 +89,9 @@ impl<'a> ModelRequest<'a> {
             envelope = serde_json::from_str(inner.get()).ok()?;
         }
         let raw = match api {
-            Api::Responses => one_or_more(envelope.input?),
+            Api::Responses | Api::Interactions => one_or_more(envelope.input?),
             Api::Gemini => one_or_more(envelope.contents?),
-            Api::Chat | Api::Messages | Api::Ollama => elements(envelope.messages?)?,
+            Api::Chat | Api::Messages | Api::Converse | Api::Ollama => elements(envelope.messages?)?,
         };
         let system = envelope.system.and_then(decode).unwrap_or_default();
         let system = if system.get("parts").is_some() { gemini::message(&system)["content"].take() } else { system };
@@ -81,10 +100,12 @@ impl<'a> ModelRequest<'a> {
             messages.push(match decode(message)? {
                 Value::String(text) => json!({"role": "user", "content": text}),
                 content if api == Api::Gemini => gemini::message(&content),
+                step if api == Api::Interactions => interactions::message(&step),
+                message if api == Api::Converse => bedrock::message(&message),
                 message => message,
             });
         }
-        let tools = envelope.tools.or(envelope.functions).map(one_or_more).unwrap_or_default();
+        let tools = envelope.tools(api, &raw);
         let conversation = &envelope.conversation;
         let thread = conversation.as_str().or(conversation["id"].as_str()).map(String::from);
         Some(Self {
@@ -93,11 +114,12 @@ impl<'a> ModelRequest<'a> {
             messages,
             continues: envelope.previous_response_id.or(thread.clone()),
             thread,
+            cache: envelope.cached_content,
+            has_cached_tools: false,
+            tools,
             body,
             part_spots: vec![OnceLock::new(); raw.len()],
             raw,
-            tools: if api == Api::Gemini { tools.into_iter().flat_map(declarations).collect() } else { tools },
-            tool_choice: envelope.tool_choice,
         })
     }
 
@@ -119,35 +141,11 @@ impl<'a> ModelRequest<'a> {
     }
 
     pub fn operator_text(&self) -> Option<OperatorText> {
-        OperatorText::new(&self.system_text(), self.tools.iter().take(MAX_TOOLS).map(|tool| tool.get()))
+        OperatorText::new(&self.system_text(), self.tools.definitions())
     }
 
-    /// Whether the model may choose among tools. A call that it is forced to make is a form for its answer.
     pub fn offers_tools(&self) -> bool {
-        let choice = &self.tool_choice;
-        let choice = choice.get("functionCallingConfig").or(choice.get("function_calling_config")).unwrap_or(choice);
-        let mode = choice.as_str().or(choice["type"].as_str()).or(choice["mode"].as_str()).unwrap_or_default();
-        match mode.to_ascii_lowercase().as_str() {
-            "none" | "function" | "tool" => false,
-            "required" | "any" => self.tools.len() > 1,
-            _ => !self.tools.is_empty(),
-        }
-    }
-
-    /// The names of the offered tools. Empty if one of them can run or load others.
-    pub fn closed_toolset(&self) -> Vec<String> {
-        let name = |tool: &&RawValue| {
-            let outer = fields(tool)?;
-            let inner = ["function", "custom"].iter().find_map(|kind| fields(outer.get(*kind)?));
-            let name = inner.as_ref().unwrap_or(&outer).get("name").copied()?;
-            let name: String = serde_json::from_str(name.get()).ok()?;
-            let is_shell = steps::action(&name, &json!({"command": "true"})) == "true";
-            (!is_shell && name.len() <= MAX_TOOL_NAME_BYTES).then_some(name)
-        };
-        if self.tools.len() > MAX_TOOLS {
-            return Vec::new();
-        }
-        self.tools.iter().map(name).collect::<Option<_>>().unwrap_or_default()
+        self.has_cached_tools || self.tools.are_offered()
     }
 
     /// Where text can be appended to `place`.
@@ -157,26 +155,15 @@ impl<'a> ModelRequest<'a> {
         let Some(part) = place.part else { return Spot::in_value(self.body, message) };
         let spots = self.part_spots[at].get_or_init(|| {
             let name = if self.api == Api::Gemini { "parts" } else { "content" };
-            let parts = fields(message).and_then(|fields| fields.get(name).copied()).map(one_or_more);
+            let parts = field(message, name).map(one_or_more);
             parts.into_iter().flatten().map(|part| Spot::in_value(self.body, part)).collect()
         });
         *spots.get(part)?
     }
 }
 
-fn one_or_more(value: &RawValue) -> Vec<&RawValue> {
-    elements(value).unwrap_or_else(|| vec![value])
-}
-
 fn decode(raw: &RawValue) -> Option<Value> {
     serde_json::from_str(raw.get()).or_else(|_| serde_json::from_str(&without_surrogates(raw.get()))).ok()
-}
-
-/// The functions of one of Gemini's tools, or the tool itself if it is built in.
-fn declarations(tool: &RawValue) -> Vec<&RawValue> {
-    let listed =
-        fields(tool).and_then(|it| it.get("functionDeclarations").or(it.get("function_declarations")).copied());
-    listed.and_then(elements).unwrap_or_else(|| vec![tool])
 }
 
 #[cfg(test)]
@@ -191,6 +178,8 @@ mod tests {
             (&json!([]), json!("auto"), false),
             (&one, json!("required"), false),
             (&two, json!({"type": "any"}), true),
+            (&one, json!({"allowed_tools": {"mode": "any"}}), false),
+            (&two, json!({"toolChoice": {"tool": {"name": "finish"}}}), false),
             (&two, json!({"type": "function", "function": {"name": "finish"}}), false),
             (&two, json!({"functionCallingConfig": {"mode": "NONE"}}), false),
         ] {

@@ -20,9 +20,11 @@ use tokio::time::Instant;
 
 use super::{
     api::Api,
+    body::{self, Received},
+    error::GatewayError,
     exchange::{self, Exchange},
     labels::Labels,
-    reply_parser::{Finding, ReplyParser},
+    reply_parser::{Finding, Framing, ReplyParser},
     tracker::{RECEIPT_WAIT, Tracker},
 };
 
@@ -37,11 +39,23 @@ pub(super) fn accept_readable_encodings(headers: &mut HeaderMap) {
     }
 }
 
+/// Waits for all of a response that is not streamed. Returns it unchanged, and its text, which is empty if unreadable.
+pub(super) async fn with_text(response: Response) -> Result<(Response, String), GatewayError> {
+    let (head, body) = response.into_parts();
+    match body::receive(body).await.map_err(|_| GatewayError::IncompleteResponse)? {
+        Received::Whole(bytes) => {
+            let decoded = body::decompress(&head.headers, &bytes).unwrap_or_default();
+            Ok((Response::from_parts(head, bytes.into()), String::from_utf8_lossy(&decoded).into_owned()))
+        }
+        Received::TooLong(stream) => Ok((Response::from_parts(head, stream), String::new())),
+    }
+}
+
 /// What a response belongs to.
 pub(super) enum ResponseTo {
     Call(Api, Box<Exchange>),
     /// A response that was started in the background.
-    Poll(Labels),
+    Poll(Api, Labels),
 }
 
 /// Writes to the daemon that the client's next request may depend on.
@@ -53,13 +67,12 @@ pub(super) fn observe(response: Response, tracker: Arc<Tracker>, response_to: Re
     let text = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let (api, has_new_text) = match &response_to {
         ResponseTo::Call(api, exchange) => (*api, exchange.has_new_text),
-        ResponseTo::Poll(_) => (Api::Responses, false),
+        ResponseTo::Poll(api, _) => (*api, false),
     };
-    let is_stream = ["event-stream", "ndjson"].iter().any(|kind| text(header::CONTENT_TYPE).contains(kind));
+    let framing = Framing::of(text(header::CONTENT_TYPE));
     let pending = Pending::default();
     let recorder = tracker.recorder.clone();
-    let observer =
-        Observer { tracker, response_to, pending: pending.clone(), parser: ReplyParser::new(api, is_stream) };
+    let observer = Observer { tracker, response_to, pending: pending.clone(), parser: ReplyParser::new(api, framing) };
     let mut decoder: Option<Box<dyn Write + Send>> = match text(header::CONTENT_ENCODING) {
         "gzip" => Some(Box::new(MultiGzDecoder::new(observer))),
         "deflate" => Some(Box::new(ZlibDecoder::new(observer))),
@@ -120,7 +133,7 @@ impl Observer {
                     self.pending.lock().push(saving.map(drop).boxed());
                 }
             }
-            ResponseTo::Poll(labels) => {
+            ResponseTo::Poll(_, labels) => {
                 if let Finding::Reply { reply, id: Some(id) } = finding {
                     let noted = exchange::polled(self.tracker.clone(), labels.clone(), id, reply);
                     self.pending.lock().push(tokio::spawn(noted).map(drop).boxed());

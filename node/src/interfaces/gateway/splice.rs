@@ -1,6 +1,6 @@
 //! Inserts text into the bytes of a JSON request, and leaves all other bytes as they are.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use axum::body::Bytes;
 use serde_json::{Value, value::RawValue};
@@ -30,25 +30,43 @@ impl Spot {
     ///
     /// Text added there stays the same if a client turns a string into a list of parts, as it does to mark a cache.
     pub fn in_value(body: &[u8], value: &RawValue) -> Option<Self> {
-        let (last, kind) = match function_response(value) {
-            Some(response) => {
+        let (last, kind) = match returned_value(value) {
+            Some(response) if response.get().starts_with('{') => {
                 let fields = fields(response)?;
                 let text =
                     RESULT_FIELDS.iter().filter_map(|name| fields.get(*name)).find(|it| it.get().starts_with('"'));
                 let whole = (response, SpotKind::EndOfObject { is_empty: fields.is_empty() });
                 text.map_or(whole, |text| (*text, SpotKind::EndOfString))
             }
-            None => (last_text(value, MAX_DEPTH)?, SpotKind::EndOfString),
+            returned => (last_text(returned.unwrap_or(value), MAX_DEPTH)?, SpotKind::EndOfString),
         };
-        let last = last.get();
-        Some(Self { offset: last.as_ptr().addr() - body.as_ptr().addr() + last.len() - 1, kind })
+        Some(Self { offset: span(body, last).end - 1, kind })
     }
 }
 
-/// The result in a part of Gemini's API, which is always an object.
-fn function_response(part: &RawValue) -> Option<&RawValue> {
+/// The position of `value`, which is a slice of `source`.
+fn span(source: &[u8], value: &RawValue) -> Range<usize> {
+    let start = value.get().as_ptr().addr() - source.as_ptr().addr();
+    start..start + value.get().len()
+}
+
+/// `source` with `new` in place of its slice `old`.
+pub(super) fn replace(source: &[u8], old: &RawValue, new: &[u8]) -> Vec<u8> {
+    let Range { start, end } = span(source, old);
+    [&source[..start], new, &source[end..]].concat()
+}
+
+/// What a tool has returned, in the APIs where that may be any object: Gemini's two, and Converse.
+fn returned_value(part: &RawValue) -> Option<&RawValue> {
     let part = fields(part)?;
-    fields(part.get("functionResponse").or(part.get("function_response"))?)?.get("response").copied()
+    if let Some(result) = part.get("functionResponse").or(part.get("function_response")).copied() {
+        return field(result, "response");
+    }
+    if let Some(result) = part.get("toolResult").copied() {
+        let blocks = elements(field(result, "content")?)?;
+        return blocks.into_iter().rev().find_map(|block| field(block, "text").or_else(|| field(block, "json")));
+    }
+    if part.get("type")?.get() == "\"function_result\"" { part.get("result").copied() } else { None }
 }
 
 fn last_text(value: &RawValue, depth: u8) -> Option<&RawValue> {
@@ -69,6 +87,14 @@ pub(super) fn elements(value: &RawValue) -> Option<Vec<&RawValue>> {
 
 pub(super) fn fields(value: &RawValue) -> Option<BTreeMap<String, &RawValue>> {
     serde_json::from_str(value.get()).ok()
+}
+
+pub(super) fn field<'a>(value: &'a RawValue, name: &str) -> Option<&'a RawValue> {
+    fields(value)?.remove(name)
+}
+
+pub(super) fn one_or_more(value: &RawValue) -> Vec<&RawValue> {
+    elements(value).unwrap_or_else(|| vec![value])
 }
 
 /// Texts for the same spot keep their order.

@@ -138,7 +138,11 @@ impl Table {
         }
         let Some(Candidate { relation, id, .. }) = closest else {
             // The call's receipt may still be on its way to the daemon, so a retry must look for it again.
-            let history = History { follows: None, ..History::new(&call.outline, Additions::new()) };
+            let history = History {
+                follows: None,
+                may_lack_text: call.outline.is_signed(),
+                ..History::new(&call.outline, Additions::new())
+            };
             return Position {
                 known: None,
                 is_branch: false,
@@ -151,7 +155,7 @@ impl Table {
         let known = &self.open[&id];
         let (history, new_from) = match call.dropped {
             // Only the last turn differs, and it keeps its text.
-            Some(_) => (History::new(&call.outline, known.history.additions.clone()), call.outline.marks.len()),
+            Some(_) => (known.history.next(&call.outline, known.history.additions.clone()), call.outline.marks.len()),
             None => known.history.followed_by(&call.outline, relation),
         };
         let is_branch = relation == Relation::Branch;

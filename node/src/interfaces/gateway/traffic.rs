@@ -9,8 +9,13 @@ use serde::Serialize;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Unread {
-    #[error("the gateway reads Chat Completions, Responses, Messages, Gemini's generateContent and Ollama's chat")]
+    #[error(
+        "the gateway reads Chat Completions, Responses, Messages, Gemini's generateContent and Interactions, \
+         Bedrock's Converse and Ollama's chat"
+    )]
     UnknownApi,
+    #[error("it has an AWS signature, which added text would break: use a Bedrock API key")]
+    Signed,
     #[error("its Content-Encoding is not valid gzip, deflate or zstd")]
     Encoding,
     #[error("it is longer than 32 MiB, 8,192 turns or 250,000 JSON values")]
@@ -30,6 +35,9 @@ pub(super) struct Counts {
     /// Calls that were read, and are no agent's task.
     plain: u64,
     unread: BTreeMap<Unread, u64>,
+    /// Calls that were sent again without the thinking that the provider had refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    thinking_removed: Option<u64>,
 }
 
 #[derive(Default)]
@@ -62,6 +70,18 @@ impl Traffic {
             let is_word = name.len() <= 32 && name.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'-');
             let name = if is_word { name } else { "…" };
             tracing::warn!("a call of '{name}' passed unread ({count} so far): {reason}");
+        }
+    }
+
+    pub fn count_removed_thinking(&self) {
+        let mut counts = self.0.lock();
+        let count = counts.thinking_removed.get_or_insert(0);
+        *count += 1;
+        if is_power_of_ten(*count) {
+            tracing::warn!(
+                "a conversation goes on without its earlier thinking ({count} so far): the provider refused it, and \
+                 this daemon lacks the text that may have been added before. Keep each conversation with one daemon"
+            );
         }
     }
 

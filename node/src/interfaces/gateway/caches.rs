@@ -1,0 +1,40 @@
+//! Remembers which of Gemini's context caches hold tools.
+//!
+//! A request that names a cache may not repeat its tools, so an agent's first call looks like a question about a cached
+//! document. A cache with tools has a receipt: from its creation, or else from the first request with a result.
+
+use serde::Deserialize;
+use serde_json::{Value, value::RawValue};
+
+use super::{keys::Keys, labels::Labels, tools::Tools, tracker::Tracker};
+use crate::conversations::receipts::Receipt;
+
+/// The request that creates a cache.
+#[derive(Deserialize)]
+struct NewCache<'a> {
+    #[serde(borrow)]
+    tools: Option<&'a RawValue>,
+    #[serde(default, alias = "toolConfig")]
+    tool_config: Value,
+}
+
+/// Whether a request creates a cache that offers tools.
+pub(super) fn offers_tools(request: &[u8]) -> bool {
+    serde_json::from_slice(request).is_ok_and(|it: NewCache<'_>| Tools::new(it.tools, &it.tool_config).are_offered())
+}
+
+impl Tracker {
+    /// Notes that the cache which `response` describes has tools.
+    pub async fn note_cache(&self, labels: &Labels, response: &str) {
+        let cache: Value = serde_json::from_str(response).unwrap_or_default();
+        let Some(name) = cache["name"].as_str() else { return };
+        let receipt = Receipt { has_tools: true, ..Receipt::default() };
+        let saving = self.receipts.save(vec![Keys(labels).cache(name)], receipt);
+        // The write goes on after the deadline.
+        let _ = tokio::time::timeout_at(self.recorder.deadline(), saving).await;
+    }
+
+    pub async fn cache_has_tools(&self, labels: &Labels, name: &str) -> bool {
+        matches!(self.receipts.find(vec![Keys(labels).cache(name)], self.recorder.deadline()).await, Ok(Some(_)))
+    }
+}
