@@ -1,6 +1,7 @@
 //! Stored runs. A finished run is an indexed header and opaque bytes; an open run is a step [`log`].
 
 pub mod log;
+pub mod state;
 
 use folklore_protocol::{
     canonical::{self, DecodeError},

@@ -197,7 +197,7 @@ pub(super) fn scan(store: &Store, home: &Path) -> Answer<Vec<Check>> {
     for info in store.runs_here() {
         // Ended runs keep their names. Report the id, because the name itself may be the secret.
         audit.scan(&|| format!("the name of run {}", info.id), [info.name.as_str()]);
-        if info.ended.is_some() {
+        if info.ended.is_some() || info.is_state() {
             continue;
         }
         // Look up by id, because a peer's run may have the same name as a local run.

@@ -1,0 +1,111 @@
+//! Deletes state logs, and erases the branches that they have left behind.
+
+use std::{sync::Arc, time::Duration};
+
+use folklore_protocol::{BankId, Outcome};
+use folklore_store::runs::log::{Ending, RunInfo};
+use tokio::task::spawn_blocking;
+use tokio_util::sync::CancellationToken;
+
+use super::{States, entries, is_deleted, lease_of, lock};
+use crate::{
+    activity::Pacer,
+    api::{self, Answer, Empty},
+    memory::runs::failover::{Found, State, Wanted},
+};
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+const IDLE_SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
+
+impl States {
+    pub fn delete(&self, request: &api::DeleteStateRequest) -> Answer<Empty> {
+        let bank = self.bank(request.bank.as_deref())?.id;
+        let _lock = lock(&request.key)?;
+        for found in self.search(bank, &request.key)?.iter().filter(|found| !is_deleted(found)) {
+            self.delete_shared(found)?;
+        }
+        for lost in self.registered(bank, &request.key)? {
+            self.record_deletion(bank, &request.key, lost.id)?;
+        }
+        self.own_branches(bank, &request.key).iter().try_for_each(|run| self.erase(run, Outcome::Unknown))?;
+        Ok(Empty {})
+    }
+
+    /// Deletes an open log or branch of this node, if one has that name or id and `may_erase` is no refusal.
+    pub fn drop_own(&self, name: &str, may_erase: &Answer<()>) -> Answer<Option<RunInfo>> {
+        let Some(run) = self.own().find(|run| run.name == name || run.id.to_string() == name) else { return Ok(None) };
+        may_erase.clone()?;
+        let _lock = lock(&run.task_key)?;
+        if self.failover.successor(&run)?.is_some() {
+            self.erase(&run, Outcome::Unknown)?;
+        } else {
+            self.end(&run)?;
+        }
+        Ok(Some(run))
+    }
+
+    /// Only a run's own node can end it, so another node's log is first continued here as an empty one. Searches
+    /// then find the deletion even before its records arrive.
+    fn delete_shared(&self, found: &Found) -> Answer<()> {
+        if self.is_written_here(&found.info)? {
+            return self.end(&found.info);
+        }
+        let empty = entries::replaced(found.info.clone(), "", self.ingest.now_ms());
+        let (lease, _) = self.failover.continue_from(found, &empty)?;
+        self.end(&self.banks.store.run_info(&lease.name)?)
+    }
+
+    /// A success outranks every concurrent branch, so a deleted log cannot come back after a partition.
+    fn end(&self, run: &RunInfo) -> Answer<()> {
+        self.erase(run, Outcome::Success)?;
+        self.failover.publish_end(&self.banks.store.run_info(&run.name)?)
+    }
+
+    /// Erases the steps of a local branch, and has the neighbours erase their copies.
+    pub(super) fn erase(&self, run: &RunInfo, outcome: Outcome) -> Answer<()> {
+        let ending = Ending { lease: lease_of(run), state: run.state, outcome, digest: run.state.0 };
+        self.banks.store.discard_run(&ending, self.ingest.now_ms())?;
+        self.deliveries.announce(&run.name)
+    }
+
+    /// Erases the local branches of a log that were replaced.
+    pub(super) fn erase_replaced(&self, bank: BankId, key: &str) -> Answer<()> {
+        for run in self.own_branches(bank, key) {
+            if self.failover.successor(&run)?.is_some() {
+                self.erase(&run, Outcome::Unknown)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Erases replaced branches, and the copies of ended runs, until `stop`.
+    pub async fn maintain(self: Arc<Self>, stop: CancellationToken) {
+        let mut pacer = Pacer::new(crate::timing::interval(SWEEP_INTERVAL));
+        while stop.run_until_cancelled(pacer.next_round(IDLE_SWEEP_INTERVAL)).await.is_some() {
+            let states = self.clone();
+            let stop = stop.clone();
+            if let Ok(Err(error)) = spawn_blocking(move || states.sweep(&stop)).await {
+                tracing::warn!(%error, "cannot erase the saved state that was replaced or deleted");
+            }
+        }
+    }
+
+    /// A replaced branch stays as a fallback until two nodes have its successor.
+    fn sweep(&self, stop: &CancellationToken) -> Answer<()> {
+        let is_safe = |found: &Found| match found.state {
+            State::Resumable => found.holders() > 1,
+            State::Unreachable(_) => false,
+            State::Ended(..) => true,
+        };
+        self.failover.delete_ended_copies()?;
+        for run in self.own().take_while(|_| !stop.is_cancelled()) {
+            let Some(successor) = self.failover.successor(&run)? else { continue };
+            let _lock = lock(&run.task_key)?;
+            let wanted = Wanted::Key(run.bank, &run.task_key);
+            if successor.end.is_some() || self.failover.search(&wanted)?.runs.iter().all(is_safe) {
+                self.erase_replaced(run.bank, &run.task_key)?;
+            }
+        }
+        Ok(())
+    }
+}

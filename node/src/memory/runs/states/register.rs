@@ -1,0 +1,45 @@
+//! Records in the bank that a state log exists, so that one without a reachable copy is not taken for a new one.
+
+use std::collections::BTreeMap;
+
+use folklore_protocol::{BankId, Outcome, attempts::TaskName, run_log::RunKey};
+use folklore_store::runs::{log::RunId, state::STATE_PREFIX};
+
+use super::States;
+use crate::{
+    api::Answer,
+    banks::handovers::{End, Handover, RecordedBranch, Takeover},
+    memory::runs::run_id,
+};
+
+impl States {
+    /// The first branch is recorded as the takeover of a branch that never existed. Later takeovers inherit its name.
+    /// A copy with fewer than `steps` steps does not count.
+    pub(super) fn register(&self, bank: BankId, key: &str, id: RunId, steps: u32) -> Answer<()> {
+        let takeover = Takeover { parent: run_id()?, steps, name: recorded_name(key) };
+        self.ingest.claim(&bank, vec![Handover::TookOver(RunKey(id.0), takeover).to_claim()])?;
+        Ok(())
+    }
+
+    /// The current branches of the logs with this key that are not deleted, according to the records.
+    pub(super) fn registered(&self, bank: BankId, key: &str) -> Answer<Vec<RecordedBranch>> {
+        let lineage = self.ingest.library().lineage(&bank)?;
+        let current = lineage.open_branches_named(recorded_name(key)).filter_map(|id| lineage.current(id));
+        let open: BTreeMap<_, _> = current.filter(|branch| branch.end.is_none()).map(|it| (it.id, it)).collect();
+        Ok(open.into_values().collect())
+    }
+
+    /// Deletes a log that has no reachable copy, by recording a further branch that ends at once.
+    pub(super) fn record_deletion(&self, bank: BankId, key: &str, branch: RunId) -> Answer<()> {
+        self.ingest.check_may_write(&bank)?;
+        let last = RunKey(run_id()?.0);
+        let takeover = Handover::TookOver(last, Takeover { parent: branch, steps: 0, name: recorded_name(key) });
+        let end = Handover::Ended(last, End { outcome: Outcome::Success, steps: 0 });
+        self.ingest.claim(&bank, vec![takeover.to_claim(), end.to_claim()])?;
+        Ok(())
+    }
+}
+
+fn recorded_name(key: &str) -> TaskName {
+    TaskName::of(&format!("{STATE_PREFIX}{key}"))
+}
