@@ -8,6 +8,8 @@ from ._errors import (
     ModelError,
     NotFoundError,
     RefusedError,
+    StateError,
+    TakenOverError,
     UnavailableError,
 )
 from ._memory import Memory
@@ -57,8 +59,10 @@ __all__ = [
     "Run",
     "RunResult",
     "Standing",
+    "StateError",
     "Step",
     "Superseded",
+    "TakenOverError",
     "Taught",
     "UnavailableError",
     "Verdict",

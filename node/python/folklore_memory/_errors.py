@@ -1,4 +1,4 @@
-"""One exception for each error code of the HTTP API, and one for model servers."""
+"""One exception for each error code of the HTTP API, and those that the client tells apart itself."""
 
 
 class FolkloreError(Exception):
@@ -13,6 +13,10 @@ class RefusedError(FolkloreError):
     """The token does not permit the call, or another agent has resumed the run."""
 
 
+class TakenOverError(RefusedError):
+    """Another agent has continued the run or thread, on this node or another. The write was not recorded."""
+
+
 class NotFoundError(FolkloreError):
     """There is no such lesson, run or bank."""
 
@@ -23,6 +27,10 @@ class ConflictError(FolkloreError):
 
 class UnavailableError(FolkloreError):
     """The daemon did not answer in time. The request may have taken effect."""
+
+
+class StateError(FolkloreError):
+    """A graph's state cannot be saved or restored exactly."""
 
 
 class ModelError(FolkloreError):

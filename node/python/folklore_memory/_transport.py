@@ -11,12 +11,14 @@ from dataclasses import dataclass
 import httpx
 
 from ._daemon import Endpoint, LocalDaemon
-from ._errors import BY_STATUS, BadRequestError, FolkloreError, NotFoundError, UnavailableError
+from ._errors import BY_STATUS, BadRequestError, FolkloreError, NotFoundError, TakenOverError, UnavailableError
 from ._types import Json
 
 FIRST_BACKOFF_S = 0.1
 # How a daemon of any release refuses a route or field that it does not know.
 _UNKNOWN = re.compile(r"no endpoint at /|there is nothing at /|unknown (field|variant)")
+# How it refuses a write to a run that another agent has resumed.
+_TAKEN_OVER = re.compile(r"was resumed as|taken over")
 
 
 class Connections:
@@ -122,4 +124,6 @@ def _decode(response: httpx.Response) -> Json:
         message = data["error"]["message"]
     except (ValueError, KeyError, TypeError):
         message = f"unexpected response from {response.url} (HTTP {response.status_code})"
+    if response.status_code == httpx.codes.FORBIDDEN and _TAKEN_OVER.search(str(message)):
+        raise TakenOverError(message)
     raise BY_STATUS.get(response.status_code, FolkloreError)(message)

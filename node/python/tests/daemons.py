@@ -30,6 +30,9 @@ def wait_for(condition: Callable[[], T | None], what: str) -> T:
 class Daemon:
     """A home and its daemon. `url`, `token` and `pid` change at every start."""
 
+    # Divides a debug build's pauses between background tasks.
+    speedup = 1
+
     def __init__(self, home: Path) -> None:
         self.home = home
         self.url = ""
@@ -60,6 +63,7 @@ class Daemon:
         env = {name: value for name, value in os.environ.items() if not name.startswith("FOLKLORE_")}
         # However busy the machine is, a debug build then replies to a step only after the step's commits.
         env["FOLKLORE_TEST_WAIT_FACTOR"] = "25"
+        env["FOLKLORE_TEST_SPEEDUP"] = str(self.speedup)
         return subprocess.run(
             command, input=stdin, env=env, capture_output=True, text=True, timeout=TIMEOUT, check=False
         )

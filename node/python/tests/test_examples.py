@@ -14,6 +14,7 @@ from daemons import ROOT, TIMEOUT, Daemon
 EXPECTED = {
     "README.md": "add `-lm` to the command",
     "python.md": "| Refund each card separately.",
+    "langgraph.md": "{'order': 7, 'approved': True}",
     "langchain_agent.py": "first call `request_review`",
     "llama_index_agent.py": "| Refund each card separately.",
     "mini_agent.py": "first run `chmod +x build.sh`",
@@ -21,7 +22,7 @@ EXPECTED = {
 }
 # The example that needs a model server runs in test_reasoning_memory.py.
 EXAMPLES = [path for path in sorted(ROOT.glob("node/python/examples/*.py")) if path.name != "reasoning_memory.py"]
-SOURCES = [ROOT / "README.md", ROOT / "docs/guides/python.md", *EXAMPLES]
+SOURCES = [ROOT / "README.md", ROOT / "docs/guides/python.md", ROOT / "docs/guides/langgraph.md", *EXAMPLES]
 LOOPBACK_ONLY = "import pytest_socket; pytest_socket.socket_allow_hosts(['127.0.0.1'])\n"
 
 
