@@ -35,7 +35,7 @@ pub struct NetworkConfig {
     pub nat_interval: Duration,
     /// Where libp2p's own metrics are counted.
     pub metrics: Option<Arc<Metrics>>,
-    /// The time between pings. A connection that receives nothing for `ping_interval + ping_timeout` is closed.
+    /// A connection that receives nothing for this long is pinged, and is closed after another `ping_timeout`.
     pub ping_interval: Duration,
     /// How long the answer to a ping may take.
     pub ping_timeout: Duration,

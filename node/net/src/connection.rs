@@ -12,7 +12,7 @@ use std::{
 
 use futures::AsyncRead;
 use libp2p::swarm::ConnectionId;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::event::{DisconnectReason, Route};
 
@@ -51,6 +51,13 @@ impl Activity {
     pub(super) fn idle_time(&self) -> Duration {
         let last = Duration::from_millis(self.last_ms.load(Relaxed));
         self.since.elapsed().saturating_sub(last)
+    }
+
+    /// Waits until nothing has been received for `duration`.
+    pub(super) async fn silence(&self, duration: Duration) {
+        while self.idle_time() < duration {
+            sleep(duration.saturating_sub(self.idle_time())).await;
+        }
     }
 }
 

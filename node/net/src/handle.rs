@@ -13,6 +13,7 @@ use super::{
     dial,
     event::{DialError, DialTarget, NetworkEvent, Route, SendError, StartError},
     identity::{PeerKey, peer_of_secret},
+    meter::WireCount,
     registry::Registry,
     send_queue::Queued,
     status::{DhtKey, Reach},
@@ -193,6 +194,11 @@ impl NetworkHandle {
     /// Byte and frame counts since the start.
     pub fn counters(&self) -> Counters {
         self.registry.counters()
+    }
+
+    /// The traffic since the start, with what the transports add to frames.
+    pub fn wire_count(&self) -> WireCount {
+        self.registry.meter.snapshot()
     }
 
     /// Stops the network and waits up to two seconds for its tasks. Each peer gets a `Disconnected` if events are still

@@ -14,6 +14,7 @@
 //!
 //! # Modules
 //! - `transport` builds the swarm, `swarm` drives it, and `write_timeout` adds socket write timeouts.
+//! - `keep_alive` pings silent connections, `coalesce` merges small packets, and `meter` counts the traffic.
 //! - `admission` admits connections and opens streams.
 //! - `session` runs one task per peer, fed by its `send_queue`.
 //! - `addr` parses addresses, `dial` tries them, and `dns` resolves those that libp2p dials itself.
@@ -24,6 +25,7 @@
 mod addr;
 mod admission;
 mod candidates;
+mod coalesce;
 mod config;
 mod connection;
 mod dht;
@@ -33,7 +35,9 @@ mod event;
 mod frame;
 mod handle;
 mod identity;
+mod keep_alive;
 mod memory_limit;
+mod meter;
 mod providers;
 mod reach;
 mod registry;
@@ -55,6 +59,7 @@ pub use event::{DialError, DialTarget, DisconnectReason, NetworkEvent, Route, Se
 pub use frame::{FRAME_HEADER_BYTES, MAX_FRAME_BYTES};
 pub use handle::{Network, NetworkHandle};
 pub use identity::{PeerIdError, PeerKey, parse_peer_id, peer_id_text, peer_of_secret};
+pub use meter::WireCount;
 pub use send_queue::Queued;
 #[doc(hidden)]
 pub use status::LimitHits;

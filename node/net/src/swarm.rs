@@ -405,7 +405,10 @@ impl Driver {
     fn on_behaviour_event(&mut self, event: BehaviourEvent) {
         match event {
             BehaviourEvent::Admission(stream) => self.on_stream(stream),
-            BehaviourEvent::Ping(ping) => self.on_ping(ping),
+            BehaviourEvent::Ping(ping::Event { peer, result: Err(error), .. }) => {
+                debug!(%peer, %error, "a ping failed")
+            }
+            BehaviourEvent::Ping(_) => {}
             BehaviourEvent::Identify(event) => self.on_identify(event),
             BehaviourEvent::Mdns(event) => self.on_mdns(event),
             BehaviourEvent::Relay(event) => self.relays.on_server_event(&self.swarm, event),
@@ -485,6 +488,9 @@ impl Driver {
                 }
             }
             SwarmEvent::ExternalAddrConfirmed { .. } | SwarmEvent::ExternalAddrExpired { .. } => {
+                // libp2p pushes only changes of the listen addresses.
+                let peers = self.peers.keys().map(to_peer_id);
+                self.swarm.behaviour_mut().identify.push(peers);
                 self.relays.report(&self.swarm);
                 self.update_dht_mode();
             }
@@ -540,6 +546,7 @@ impl Driver {
         };
         debug!(peer = %id, address = connection.address, dialer = connection.dialer, "connection established");
         self.swarm.behaviour_mut().admission.set_live(id, true);
+        self.swarm.behaviour_mut().ping.watch(id, connection.id, connection.activity.clone());
         if let Some(peer) = self.peers.get_mut(&key) {
             peer.connections.send_modify(|list| list.push(connection));
             peer.dials.extend(attempt.filter(|_| !peer.session_up));
@@ -605,19 +612,6 @@ impl Driver {
         // If the queue is full, the stream is dropped unacknowledged and the peer retries.
         if peer.arrivals.try_send((inbound.connection, inbound.stream)).is_err() {
             debug!(peer = %inbound.peer, "dropped an inbound stream");
-        }
-    }
-
-    fn on_ping(&mut self, ping: ping::Event) {
-        match ping.result {
-            Ok(_) => {
-                let connections = from_peer_id(&ping.peer).map(|peer| self.connections(&peer)).unwrap_or_default();
-                connections.iter().filter(|c| c.id == ping.connection).for_each(|c| c.activity.touch());
-            }
-            // Reported once per connection, which then times out unless frames arrive.
-            Err(ping::Failure::Unsupported) => debug!(peer = %ping.peer, "peer does not answer pings"),
-            // libp2p reports only the second failure, so `close_silent` usually ends a dead connection first.
-            Err(error) => debug!(peer = %ping.peer, %error, "a ping failed"),
         }
     }
 

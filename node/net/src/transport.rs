@@ -13,7 +13,7 @@ use libp2p::{
     },
     dcutr, identify,
     identity::Keypair,
-    mdns, noise, ping,
+    mdns, noise,
     pnet::{PnetConfig, PnetError},
     quic, relay,
     swarm::{self, NetworkBehaviour, behaviour::toggle::Toggle},
@@ -24,12 +24,15 @@ use rand_chacha::{ChaCha20Rng, rand_core::SeedableRng};
 use super::{
     admission::{Admission, PROTOCOL},
     candidates::NatTester,
+    coalesce::Coalescing,
     config::{NetworkConfig, RelayLimits},
     dht,
     dns::Resolving,
     event::StartError,
     identity::keypair,
+    keep_alive::KeepAlive,
     memory_limit::MemoryLimit,
+    meter::Metered,
     registry::Registry,
     write_timeout::WriteTimeout,
 };
@@ -44,6 +47,9 @@ const YAMUX_STREAMS: usize = 128;
 /// How long a transport may take from the first packet to the end of the handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(DIAL_TIMEOUT_MS);
 
+/// Changed addresses are pushed, so this only repairs a lost push.
+const IDENTIFY_INTERVAL: Duration = Duration::from_secs(3600);
+
 /// The circuit requests that a relay takes from one peer: a burst, and the time in which one more is allowed. Requests
 /// for absent peers count, so this covers a node that redials 128 sleeping members every 30 s.
 const REQUESTS_PER_PEER: (NonZeroU32, Duration) = (NonZeroU32::new(256).unwrap(), Duration::from_millis(200));
@@ -56,7 +62,7 @@ pub(super) struct Behaviour {
     // First, so that they refuse before the others prepare anything.
     pub(super) admission: Admission,
     pub(super) memory: MemoryLimit,
-    pub(super) ping: ping::Behaviour,
+    pub(super) ping: KeepAlive,
     pub(super) identify: identify::Behaviour,
     pub(super) mdns: Toggle<mdns::tokio::Behaviour>,
     pub(super) relay: Toggle<relay::Behaviour>,
@@ -77,19 +83,18 @@ pub(super) fn build_swarm(config: &NetworkConfig, registry: &Arc<Registry>) -> R
     let identify = identify::Behaviour::new(
         identify::Config::new(PROTOCOL.to_string(), keypair.public())
             .with_agent_version(concat!("folklore/", env!("CARGO_PKG_VERSION")).to_owned())
+            .with_interval(IDENTIFY_INTERVAL)
             .with_push_listen_addr_updates(true)
             // Only the caller's address book stores peers' addresses.
             .with_cache_size(0)
             .with_hide_listen_addrs(!config.announce.is_empty()),
     );
-    let ping =
-        ping::Behaviour::new(ping::Config::new().with_interval(config.ping_interval).with_timeout(config.ping_timeout));
     let nat = autonat::v2::client::Config::default().with_probe_interval(config.nat_interval);
     let (relayed, circuits) = relay::client::new(local);
     let behaviour = Behaviour {
         admission: Admission::new(&config.limits),
         memory: MemoryLimit::new(config.limits.memory_bytes),
-        ping,
+        ping: KeepAlive::new(config.ping_interval, config.ping_timeout),
         identify,
         mdns: mdns.into(),
         relay: config.relay.as_ref().map(|limits| relay::Behaviour::new(local, relay_config(limits))).into(),
@@ -118,10 +123,13 @@ fn transports(
     let mut muxer = yamux::Config::default();
     muxer.set_max_num_streams(YAMUX_STREAMS);
     let stall_after = config.ping_interval.saturating_add(config.ping_timeout);
+    let tcp_meter = registry.meter.clone();
+    let quic_meter = registry.meter.clone();
     let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
-        .map(move |stream, _| WriteTimeout::new(stream, stall_after));
+        .map(move |stream, _| WriteTimeout::new(Metered::tcp(stream, tcp_meter), stall_after));
     let mut transport: Transports = match config.psk {
         None => tcp
+            .map(|stream, _| Coalescing::new(stream))
             .upgrade(upgrade::Version::V1Lazy)
             .authenticate(noise()?)
             .multiplex(muxer.clone())
@@ -137,7 +145,7 @@ fn transports(
                     if let ConnectedPoint::Dialer { address, .. } = &point {
                         registry.note_psk_handshake(address);
                     }
-                    Ok::<_, PnetError>(stream)
+                    Ok::<_, PnetError>(Coalescing::new(stream))
                 }
             })
             .upgrade(upgrade::Version::V1Lazy)
@@ -148,8 +156,8 @@ fn transports(
     };
     if config.quic && config.psk.is_none() {
         // Opens no socket until a QUIC address is listened on or dialled.
-        transport = quic::tokio::Transport::new(quic::Config::new(keypair))
-            .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)))
+        transport = quic::tokio::Transport::new(quic_config(config, keypair))
+            .map(move |(peer, muxer), _| (peer, StreamMuxerBox::new(Metered::quic(muxer, quic_meter))))
             .or_transport(transport)
             .map(|either, _| either.into_inner())
             .boxed();
@@ -162,6 +170,16 @@ fn transports(
         .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)));
     let transport = relayed.or_transport(Resolving::new(transport)).map(|either, _| either.into_inner());
     Ok(TransportTimeout::new(transport, HANDSHAKE_TIMEOUT).boxed())
+}
+
+/// Pings keep a connection open, so QUIC's own keep-alive is due only once a ping is late. A peer that negotiates a
+/// shorter idle timeout sends keep-alives to match.
+fn quic_config(config: &NetworkConfig, keypair: &Keypair) -> quic::Config {
+    let dead_after = config.ping_interval.saturating_add(config.ping_timeout);
+    let mut quic = quic::Config::new(keypair);
+    quic.max_idle_timeout = u32::try_from(dead_after.as_millis()).unwrap_or(u32::MAX);
+    quic.keep_alive_interval = Duration::from_millis(quic.max_idle_timeout.into()) * 3 / 4;
+    quic
 }
 
 /// The source of AutoNAT nonces. A peer that guesses one can fake a dial-back.
