@@ -7,8 +7,9 @@
 //! | modules | role |
 //! | --- | --- |
 //! | `node` | dispatches events, messages and timers |
+//! | `overlay` | chooses neighbours, from the address book and presence |
 //! | `replication` | connects broadcast, fetch and reconcile for one bank |
-//! | `membership`, `broadcast`, `fetch`, `reconcile`, `query`, `routing`, `runs` | independent sub-protocols |
+//! | `membership`, `presence`, `broadcast`, `fetch`, `reconcile`, `query`, `routing`, `runs` | independent sub-protocols |
 //! | `context`, `replica` | state that sub-protocols share, per node and per bank |
 //! | `outbox`, `event`, `query_event`, `peers` | output queue, driver interface, address book |
 //! | `wire` | messages and their limits |
@@ -98,7 +99,9 @@ mod membership;
 mod model;
 pub mod node;
 mod outbox;
+mod overlay;
 pub mod peers;
+mod presence;
 mod query;
 mod query_event;
 mod reconcile;
@@ -106,6 +109,7 @@ mod replica;
 mod replication;
 mod routing;
 mod runs;
+mod survey;
 mod wire;
 
 pub use model::{bank, canonical, claim, identity, known, lesson, record, tally, time};
@@ -129,11 +133,13 @@ pub use model::{
 };
 pub use node::{Backlog, Node};
 pub use peers::{DialTarget, Peer, Peers, Reach};
-pub use query_event::{QueryEffect, QueryEvent, SearchHits, SearchOutcome};
+pub use presence::{Contact, MemberPresence};
+pub use query_event::{QueryEffect, QueryEvent, SearchHits, SearchOutcome, SurveyOutcome, SurveyReply};
 pub use record::{Record, RecordError, RecordId, UnverifiedRecord};
 pub use tally::{LocalPolicy, Standing, State, Tally};
 pub use time::Time;
 pub use wire::{
     capabilities::Capabilities,
+    presence::{Availability, Profile},
     query::{QueryMessage, Search, TermStatistics},
 };

@@ -2,6 +2,8 @@
 //!
 //! See the [crate documentation](crate) for the rules that a driver must follow.
 
+mod overlay;
+mod presence;
 mod queries;
 mod sharing;
 mod storage;
@@ -18,7 +20,9 @@ use crate::{
     membership::{Membership, credentials, handshake, introductions},
     model::{bank::BankId, identity::AuthorId, known::Root, record::RecordId, time::Time},
     outbox::{Origin, StorageRequest, Timer},
+    overlay::{Overlay, shedding},
     peers::{DialTarget, Peers},
+    presence::Presence,
     query::{self, Queries},
     replica::Replica,
     replication::Replication,
@@ -28,6 +32,7 @@ use crate::{
         follower::Follower,
         publisher::{self, Publisher},
     },
+    survey::Surveys,
     wire::message::{Message, RefusalCode},
 };
 
@@ -39,7 +44,10 @@ type Banks = BTreeMap<BankId, Box<Replication>>;
 pub struct Node {
     cx: Context,
     membership: Membership,
+    overlay: Overlay,
     banks: Banks,
+    /// The banks for which the driver enabled presence.
+    presence: BTreeMap<BankId, Presence>,
     queries: Queries,
     router: Router,
     /// The open banks of which this node is a query-only member.
@@ -47,6 +55,7 @@ pub struct Node {
     publisher: Publisher,
     follower: Follower,
     downloads: Downloads,
+    surveys: Surveys,
 }
 
 impl Node {
@@ -55,13 +64,16 @@ impl Node {
         Self {
             cx: Context::new(me, config, seed),
             membership: Membership::default(),
+            overlay: Overlay::default(),
             banks: Banks::new(),
+            presence: BTreeMap::new(),
             queries: Queries::default(),
             router: Router::default(),
             subscriptions: BTreeMap::new(),
             publisher: Publisher::default(),
             follower: Follower::default(),
             downloads: Downloads::default(),
+            surveys: Surveys::default(),
         }
     }
 
@@ -139,9 +151,9 @@ impl Node {
         }
         self.dispatch_event(event);
         self.poll_routing();
-        for (target, addresses) in self.cx.peers.due(now) {
-            self.cx.out.emit(Effect::Dial { target, addresses });
-        }
+        self.surveys.poll(&mut self.cx);
+        self.presence.values_mut().for_each(|presence| presence.poll(&mut self.cx));
+        self.poll_dials();
     }
 
     /// Takes the next action for the driver to perform.
@@ -156,7 +168,7 @@ impl Node {
 
     /// The time at which the driver must send [`Event::Tick`].
     pub fn next_deadline(&self) -> Option<Time> {
-        self.cx.out.next_deadline().into_iter().chain(self.cx.peers.next_due()).min()
+        self.cx.out.next_deadline().into_iter().chain(self.next_dial()).min()
     }
 
     fn dispatch_event(&mut self, event: Event) {
@@ -167,7 +179,10 @@ impl Node {
 
             Event::AddressLearned { peer, address, keep } => membership.address_learned(cx, peer, address, keep),
             Event::PeerFound { peer, .. } if peer == cx.me => {}
-            Event::PeerFound { peer, address } => cx.peers.found(peer, address, cx.now),
+            Event::PeerFound { peer, address } => {
+                cx.peers.found(peer, address, cx.now);
+                cx.peers.suggest(&peer);
+            }
             Event::Connected { peer, dialled } => membership.connected(cx, peer, dialled, replicas(banks)),
             Event::PeerNear { peer, reach } => {
                 if let Some(entry) = cx.peers.get_mut(&peer) {
@@ -175,6 +190,7 @@ impl Node {
                 }
             }
             Event::Disconnected { peer } => {
+                shedding::disconnected(cx, &peer);
                 membership.disconnected(cx, &peer);
                 publisher.disconnected(&peer);
                 follower.disconnected(cx, &peer);
@@ -254,10 +270,13 @@ impl Node {
                     self.membership.handshake_done(&mut self.cx, peer);
                 }
             }
+            Message::Refusal { code: RefusalCode::Bank, detail } if detail == shedding::REQUEST && cx.has_overlay() => {
+                self.receive_shed_request(peer)
+            }
             Message::Refusal { code: RefusalCode::Bank, .. } => handshake::send_hello(cx, peer, replicas(banks)),
             // After a version mismatch the peer closes the connection itself.
             Message::Refusal { .. } => {}
-            Message::Members { members, .. } => introductions::receive_members(cx, peer, members),
+            Message::Members { bank, members } => introductions::receive_members(cx, peer, bank, members),
 
             Message::Push { bank, .. }
             | Message::Have { bank, .. }
@@ -358,6 +377,7 @@ impl Node {
     fn sync(&mut self, only: Option<AuthorId>) {
         let cx = &mut self.cx;
         cx.peers.dial_soon(only.as_ref(), cx.now);
+        self.overlay.probe_now(cx.now);
         let links = self.subscriptions.values_mut().flat_map(Subscription::links);
         links.filter(|link| only.is_none_or(|only| only == link.peer)).for_each(|link| link.sync(cx.now));
         for (id, bank) in &mut self.banks {

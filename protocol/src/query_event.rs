@@ -38,6 +38,28 @@ pub struct SearchOutcome {
     pub is_complete: bool,
 }
 
+/// One member's reply to a survey.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct SurveyReply {
+    /// The member that replied. The roster is not applied.
+    pub member: AuthorId,
+    /// The hops from a neighbour to the member.
+    pub route: Vec<AuthorId>,
+    /// Signed by the member, or empty if it has nothing to report.
+    pub payload: Vec<u8>,
+}
+
+/// The result of a [`QueryEvent::Survey`].
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct SurveyOutcome {
+    /// At most one for each member.
+    pub replies: Vec<SurveyReply>,
+    /// Whether every member that was asked has replied. A member without a path to this node is not asked.
+    pub is_complete: bool,
+}
+
 /// An input to [`Node::handle_query`](crate::Node::handle_query).
 #[derive(Debug, Clone)]
 #[non_exhaustive]
@@ -57,6 +79,10 @@ pub enum QueryEvent {
     Cached { ticket: Ticket, lessons: Vec<LessonId> },
     /// Answers [`QueryEffect::UpdateCached`], unless the write failed.
     Updated { ticket: Ticket },
+    /// Asks every reachable member, or only the one at the end of `route`. Ends with [`QueryEffect::Surveyed`].
+    Survey { ask: u64, bank: BankId, route: Option<Vec<AuthorId>>, question: Vec<u8>, deadline: Time },
+    /// Answers [`QueryEffect::AnswerSurvey`] with at most 56 KiB; `None` after a failure.
+    SurveyAnswered { ticket: Ticket, payload: Option<Vec<u8>> },
 }
 
 /// An action that the driver must perform.
@@ -76,4 +102,8 @@ pub enum QueryEffect {
     UpdateCached { ticket: Ticket, bank: BankId, records: Vec<Record> },
     /// The result of a [`QueryEvent::Search`].
     Finished { ask: u64, outcome: SearchOutcome },
+    /// Answer a question that the neighbour `peer` has asked or relayed.
+    AnswerSurvey { ticket: Ticket, bank: BankId, peer: AuthorId, question: Vec<u8> },
+    /// The result of a [`QueryEvent::Survey`].
+    Surveyed { ask: u64, outcome: SurveyOutcome },
 }

@@ -1,6 +1,6 @@
 //! Run sharing: live replication of active runs, and downloads of finished ones.
 //!
-//! A node advertises its active runs to a bank's readers, which copy the steps so that they can take a run over.
+//! A node advertises its active runs to a few neighbours, which copy the steps so that a run outlives its node.
 //!
 //! ```text
 //! publisher                 follower
@@ -14,4 +14,5 @@
 
 pub(crate) mod download;
 pub(crate) mod follower;
+mod placement;
 pub(crate) mod publisher;

@@ -4,6 +4,8 @@ pub mod attempts;
 pub(crate) mod capabilities;
 mod limits;
 pub mod message;
+pub(crate) mod presence;
 pub(crate) mod query;
 pub mod run_log;
+pub(crate) mod survey;
 pub(crate) mod validate;

@@ -14,6 +14,7 @@ mod demo;
 mod doctor;
 mod documents;
 mod durability;
+mod failover;
 mod fleet;
 mod forget;
 mod full_disk;
@@ -31,10 +32,12 @@ mod introductions;
 #[cfg(unix)]
 mod managing;
 mod mcp;
+mod neighbours;
 mod network_recall;
 mod offline;
 mod one_home;
 mod partition;
+mod presence;
 #[cfg(unix)]
 mod privacy;
 #[cfg(unix)]

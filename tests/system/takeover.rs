@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use folklore_tests::{
     Link, Node,
-    node::{join, text},
+    node::{join, same_root, text},
     until,
 };
 use serde_json::{Value, json};
@@ -81,9 +81,11 @@ fn a_run_goes_on_elsewhere_as_a_branch_and_both_count() {
     let again = post(&b, "resume", json!({"task": TASK}));
     assert_eq!((&again["name"], &again["lease"]), (&held["name"], &json!(2)));
 
-    // The first site comes back: nothing is fenced across a partition, and both go on.
+    // The first site comes back: its agent is stopped, but can still end its branch.
     a.up();
-    record(&a, &run, step(6));
+    same_root(&a, &b, &bank);
+    let (code, refused) = a.door().post("step", &json!({"run": run, "n": 6, "action": "move 6"}));
+    assert_eq!(code, 403, "{refused}");
     let seen = until("the branch at a", PATIENCE, || copies(&a).into_iter().find(|run| run["steps"] == 7));
     assert_eq!((&seen["branch"]["from"], &seen["branch"]["steps"]), (&json!(first_site), &json!(5)));
     let first = post(&a, "end", json!({"run": run, "outcome": "failure", "reason": "two sites moved the same shelf"}));

@@ -253,7 +253,7 @@ pub struct ResumeResponse {
     /// The embedder used for recall. Absent if no lessons were requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub embedder: Option<EmbedderInfo>,
-    /// Human-readable detail about the recall, such as the use of a fallback embedder.
+    /// Human-readable warnings, one per line: about steps that may be missing, or about the recall.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
@@ -334,4 +334,45 @@ pub struct RunSummary {
 pub struct RunsResponse {
     /// Active runs first, then ordered by most recent write.
     pub runs: Vec<RunSummary>,
+}
+
+/// The branch that has replaced a run.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Successor {
+    /// Id of the node that has the branch.
+    pub node: String,
+    /// Its outcome. Null while it is active.
+    #[schemars(with = "Option<schema::Outcome>")]
+    pub outcome: Option<Outcome>,
+    /// Whether the two branches went on side by side, so that work may have been done twice.
+    pub concurrent: bool,
+}
+
+/// A run without its steps, and what became of it in the fleet.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ListedRun {
+    #[serde(flatten)]
+    pub run: RunSummary,
+    /// Id of a member that has the newest copy. Absent if this node has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_by: Option<String>,
+    /// Present if the run takes no more steps because another branch has replaced it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaced_by: Option<Successor>,
+}
+
+impl From<RunSummary> for ListedRun {
+    fn from(run: RunSummary) -> Self {
+        Self { run, held_by: None, replaced_by: None }
+    }
+}
+
+/// Response of `runs`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ListedRuns {
+    /// Active runs first, then ordered by most recent write.
+    pub runs: Vec<ListedRun>,
+    /// Whether runs may be missing because a connected member did not answer in time or in full.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub incomplete: bool,
 }

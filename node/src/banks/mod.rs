@@ -6,10 +6,13 @@
 pub(crate) mod archive;
 pub(crate) mod blocking;
 pub mod engine;
+pub(crate) mod handovers;
 pub(crate) mod members;
 pub(crate) mod peer_query;
 pub(crate) mod peers;
 pub(crate) mod remote_runs;
+pub(crate) mod run_copies;
+pub(crate) mod run_questions;
 pub(crate) mod service;
 pub(crate) mod views;
 pub(crate) mod visibility;

@@ -9,7 +9,7 @@ use std::{
 
 use folklore_protocol::{
     AuthorId, BankId, Event, RunDigest, TaskAnswer,
-    attempts::{Attempt, MAX_GIVEN_RUN_BYTES, MAX_TOLD_TASK_BYTES, TaskName, ToldTask},
+    attempts::{Attempt, MAX_GIVEN_RUN_BYTES, MAX_TOLD_TASK_BYTES, TaskName, ToldTask, check_tasks},
     canonical,
 };
 use folklore_store::{
@@ -18,12 +18,14 @@ use folklore_store::{
     run::{self, Run, digest_hex},
     runs::log::MAX_STEP_BYTES,
 };
-use futures::future::try_join_all;
+use futures::future::{try_join, try_join_all};
 
 use super::{
     archive::{self, run_in_bank, task_in_bank},
     blocking::BlockingPool,
+    engine::{TaskAnswers, decode_reply},
     peer_query::outgoing,
+    run_questions::Question,
     service::Banks,
 };
 use crate::{
@@ -110,7 +112,7 @@ impl RemoteRuns {
             let prefix = task_in_bank(&bank.id, "");
             let keys = groups.iter().filter_map(|(key, _)| key.strip_prefix(&prefix)).map(TaskName::of);
             let names: BTreeSet<TaskName> = named.iter().copied().chain(keys).collect();
-            self.banks.engine.ask_attempts(bank.id, names.into_iter().collect(), within_ms)
+            self.ask_members(bank.id, names.into_iter().collect(), within_ms)
         };
         let asking: Vec<_> = banks.iter().map(ask).collect();
         let (mut raw, mut answered, mut silent) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
@@ -121,6 +123,22 @@ impl RemoteRuns {
         }
         let listed = self.pool.run(self, move |this| this.merge_answers(raw)).await?;
         Ok((listed, api::AskedPeers::of(&answered, &silent)))
+    }
+
+    /// Asks the neighbours directly, which every release understands, and all other members in a survey.
+    async fn ask_members(&self, bank: BankId, names: Vec<TaskName>, within_ms: u64) -> Answer<TaskAnswers> {
+        let engine = &self.banks.engine;
+        let question = Question::Attempts(names.clone());
+        let asking = try_join(engine.ask_attempts(bank, names, within_ms), engine.survey(bank, &question, within_ms));
+        let (mut found, survey) = asking.await?;
+        for reply in survey.replies {
+            let tasks: Vec<ToldTask> = decode_reply(&reply).unwrap_or_default();
+            if check_tasks(&tasks).is_ok() && !found.answers.iter().any(|answer| answer.peer == reply.member) {
+                found.answers.push(TaskAnswer { peer: reply.member, tasks });
+            }
+        }
+        found.silent.extend(engine.expected_members(bank).await?);
+        Ok(found)
     }
 
     /// Merges the valid listings by task.
@@ -155,7 +173,7 @@ impl RemoteRuns {
         self.banks.catalogue.roster(bank).is_some_and(|roster| roster.may_write(peer))
     }
 
-    /// Fetches each run from the first listed peer that serves it, or from any peer of the bank if none is listed.
+    /// Fetches each run from the first listed peer that serves it, or else from any reachable member of the bank.
     /// Unavailable runs are omitted.
     pub async fn fetch_runs(
         self: &Arc<Self>,
@@ -182,29 +200,74 @@ impl RemoteRuns {
         digest: RunDigest,
         nodes: Vec<AuthorId>,
     ) -> Answer<Option<BankRun>> {
-        let end_ms = self.banks.engine.clock.now().0.saturating_add(FETCH_TIMEOUT_MS);
+        let engine = &self.banks.engine;
+        let end_ms = engine.clock.now().0.saturating_add(FETCH_TIMEOUT_MS);
         for node in nodes {
-            let (bank_id, engine) = (bank.id, &self.banks.engine);
-            let within_ms = end_ms.saturating_sub(self.banks.engine.clock.now().0);
-            let fetched = engine.fetch_attempt(node, bank_id, digest, within_ms).await?;
-            let Some(bytes) = fetched else { continue };
-            let verify =
-                move |this: &Self| Ok(this.is_writer(&bank_id, &node).then(|| verify_run(&bank_id, &digest, &bytes)));
-            match self.pool.run(self, verify).await? {
-                Some(Ok(mut run)) => {
-                    let (id, owner) = (digest_hex(&digest), node.to_string());
-                    run.source = format!("run {} of {owner}", id.get(..16).unwrap_or(&id));
-                    return Ok(Some(BankRun { digest, bank, run }));
-                }
-                Some(Err(Rejection::Breach)) => {
-                    tracing::warn!(peer = %node, "fetched run does not match its digest");
-                    engine.event(Event::Breach { peer: node }).await?;
-                }
-                Some(Err(Rejection::Secret(rule))) => {
-                    tracing::warn!(peer = %node, rule, "ignoring a fetched run: part of it looks like a secret");
-                }
-                None => {}
+            let fetched = engine.fetch_attempt(node, bank.id, digest, self.time_left_ms(end_ms)).await?;
+            if let Some(run) = self.accept(bank.id, digest, node, fetched).await? {
+                return Ok(Some(BankRun { digest, bank, run }));
             }
+        }
+        // Asking for one byte finds the members that have the run, and a route to each.
+        let question = Question::Attempt { run: digest, offset: 0, bytes: 1 };
+        let replies = engine.survey(bank.id, &question, api::DEFAULT_DEADLINE_MS).await?.replies;
+        for holder in replies.iter().filter(|reply| !reply.payload.is_empty()) {
+            let fetched = self.fetch_relayed(bank.id, digest, &holder.route, end_ms).await?;
+            if let Some(run) = self.accept(bank.id, digest, holder.member, fetched).await? {
+                return Ok(Some(BankRun { digest, bank, run }));
+            }
+        }
+        Ok(None)
+    }
+
+    fn time_left_ms(&self, end_ms: u64) -> u64 {
+        end_ms.saturating_sub(self.banks.engine.clock.now().0)
+    }
+
+    async fn fetch_relayed(
+        &self,
+        bank: BankId,
+        run: RunDigest,
+        route: &[AuthorId],
+        end_ms: u64,
+    ) -> Answer<Option<Vec<u8>>> {
+        let mut bytes = Vec::new();
+        while bytes.len() <= MAX_GIVEN_RUN_BYTES {
+            let question = Question::Attempt { run, offset: bytes.len() as u32, bytes: u32::MAX };
+            let reply = self.banks.engine.ask_member(bank, route, &question, self.time_left_ms(end_ms)).await?;
+            let Some((piece, left)): Option<(Vec<u8>, u32)> = reply else { break };
+            bytes.extend(piece);
+            if left == 0 {
+                return Ok(Some(bytes));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Verifies what `node` has sent as the run with this digest.
+    async fn accept(
+        self: &Arc<Self>,
+        bank: BankId,
+        digest: RunDigest,
+        node: AuthorId,
+        fetched: Option<Vec<u8>>,
+    ) -> Answer<Option<Run>> {
+        let Some(bytes) = fetched else { return Ok(None) };
+        let verify = move |this: &Self| Ok(this.is_writer(&bank, &node).then(|| verify_run(&bank, &digest, &bytes)));
+        match self.pool.run(self, verify).await? {
+            Some(Ok(mut run)) => {
+                let id = digest_hex(&digest);
+                run.source = format!("run {} of {node}", id.get(..16).unwrap_or(&id));
+                return Ok(Some(run));
+            }
+            Some(Err(Rejection::Breach)) => {
+                tracing::warn!(peer = %node, "fetched run does not match its digest");
+                self.banks.engine.event(Event::Breach { peer: node }).await?;
+            }
+            Some(Err(Rejection::Secret(rule))) => {
+                tracing::warn!(peer = %node, rule, "ignoring a fetched run: part of it looks like a secret");
+            }
+            None => {}
         }
         Ok(None)
     }

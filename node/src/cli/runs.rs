@@ -7,7 +7,7 @@ use super::{
     retention::{self, ERASE_TIMEOUT, RetentionArgs},
     words::{count, short_node, table},
 };
-use crate::api::{Answer, DropRunRequest, DroppedRun, RunSummary, RunsRequest, RunsResponse};
+use crate::api::{Answer, DropRunRequest, DroppedRun, ListedRun, ListedRuns, RunsRequest, Successor};
 
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -54,16 +54,29 @@ fn dropped(DroppedRun { run, lessons, left }: &DroppedRun) -> String {
     lines.join("\n")
 }
 
-fn list(RunsResponse { runs, .. }: &RunsResponse) -> String {
-    if runs.is_empty() { "no run is under way".to_owned() } else { table(runs.iter().map(row)) }
+fn list(ListedRuns { runs, incomplete }: &ListedRuns) -> String {
+    let mut text = if runs.is_empty() { "no run is under way".to_owned() } else { table(runs.iter().map(row)) };
+    if *incomplete {
+        text += "\nsome members did not answer in full, so their runs may be missing";
+    }
+    text
 }
 
-fn row(run: &RunSummary) -> Vec<String> {
-    let state = match (&run.outcome, &run.copy_of, &run.branch) {
-        (Some(outcome), ..) => outcome.to_string(),
-        (None, Some(node), _) => format!("under way at {}", short_node(node)),
-        (None, None, Some(branch)) => format!("under way, branch of {}", short_node(&branch.from)),
-        (None, None, None) => "under way".to_owned(),
+fn replaced(successor: &Successor) -> String {
+    let how = if successor.concurrent { "lost to a concurrent branch at" } else { "taken over by" };
+    let end = successor.outcome.map(|outcome| format!(", ended there ({outcome})")).unwrap_or_default();
+    format!("{how} {}{end}", short_node(&successor.node))
+}
+
+fn row(ListedRun { run, replaced_by, .. }: &ListedRun) -> Vec<String> {
+    let state = match (&run.outcome, replaced_by, &run.copy_of, &run.branch) {
+        (Some(outcome), Some(successor), ..) => format!("{outcome}, {}", replaced(successor)),
+        (Some(outcome), None, ..) => outcome.to_string(),
+        (None, Some(successor), Some(node), _) => format!("at {}, {}", short_node(node), replaced(successor)),
+        (None, Some(successor), None, _) => replaced(successor),
+        (None, None, Some(node), _) => format!("under way at {}", short_node(node)),
+        (None, None, None, Some(branch)) => format!("under way, branch of {}", short_node(&branch.from)),
+        (None, None, None, None) => "under way".to_owned(),
     };
     let uncertain = if run.uncertain > 0 { format!("{} uncertain", run.uncertain) } else { String::new() };
     let steps = format!("{} steps", run.steps);

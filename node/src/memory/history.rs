@@ -10,7 +10,7 @@ use folklore_store::{
     runs::log::Lease,
 };
 
-use super::runs::{Runs, to_detail, to_run, to_summary};
+use super::runs::{Runs, States, to_detail, to_run, to_summary};
 use crate::{
     api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode, RunSummary},
     banks::{archive, service::Banks},
@@ -26,22 +26,26 @@ use crate::{
 pub(crate) struct History {
     pub(super) banks: Arc<Banks>,
     pub(super) runs: Arc<Runs>,
+    pub(super) states: Arc<States>,
     pub(super) finder: Arc<RunFinder>,
     pub(super) episodes: Episodes,
     pub(super) reflections: Reflections,
 }
 
 impl History {
-    pub fn list(&self, conversations: &Conversations, request: &api::RunsRequest) -> Answer<api::RunsResponse> {
-        let mut runs = self.runs.list(request).runs;
-        runs.extend(conversations.runs(request.all, self.banks.view.bank)?);
-        runs.sort_by_key(|run| (run.outcome.is_some(), run.copy_of.is_some(), Reverse(run.touched)));
-        Ok(api::RunsResponse { runs })
+    pub fn list(&self, conversations: &Conversations, request: &api::RunsRequest) -> Answer<api::ListedRuns> {
+        let mut list = self.runs.failover.list(request.all)?;
+        list.runs.extend(conversations.runs(request.all, self.banks.view.bank)?.into_iter().map(Into::into));
+        list.runs.sort_by_key(|api::ListedRun { run, .. }| {
+            (run.outcome.is_some(), run.copy_of.is_some(), Reverse(run.touched))
+        });
+        Ok(list)
     }
 
     /// One page of the open or of the finished runs, latest first.
     pub fn recent(&self, conversations: &Conversations, request: &api::RecentRunsRequest) -> Answer<api::RecentRuns> {
         let (only, store) = (self.banks.search_filter(request.bank.as_deref())?, &self.banks.store);
+        self.runs.failover.delete_ended_copies()?;
         let journalled = conversations.runs(request.finished, only)?.into_iter().map(|run| (None, run));
         let stored = self.banks.view.runs(store).into_iter().filter(|run| only.is_none_or(|only| only == run.bank));
         let stored = stored.map(|run| (run.ended.map(|ended| ended.digest), to_summary(run)));
@@ -76,8 +80,8 @@ impl History {
             return may_read_conversations.map(|()| page(summary, run, request.offset));
         };
         let run = match info.ended {
-            Some(ended) => archive::load(store, &ended.digest)?.0,
-            None => to_run(store.checkpoint_of(&info.id)?),
+            Some(ended) if !info.is_state() => archive::load(store, &ended.digest)?.0,
+            _ => to_run(store.checkpoint_of(&info.id)?),
         };
         Ok(page(to_summary(info), run, request.offset))
     }
@@ -90,6 +94,11 @@ impl History {
         may_erase: Answer<()>,
     ) -> Answer<DroppedRun> {
         let name = request.run.parse::<Lease>().map_or(request.run, |lease| lease.name);
+        if let Some(log) = self.states.drop_own(&name, &may_erase)? {
+            let run =
+                DropRunResponse { name: log.name, id: log.id.to_string(), copy_of: String::new(), steps: log.steps };
+            return Ok(DroppedRun { run, ..Default::default() });
+        }
         let not_a_copy = match self.runs.drop_copy(&name) {
             Err(error) if matches!(error.code, ErrorCode::NotFound | ErrorCode::BadRequest) => error,
             result => return result.map(|run| DroppedRun { run, ..Default::default() }),

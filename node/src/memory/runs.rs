@@ -3,25 +3,33 @@
 //! An open run that is not shared keeps personal data such as addresses, because the agent that resumes it needs them.
 //! Credentials are always redacted. Anything derived from the run (the finished run, prompts, lists) is fully redacted.
 
+mod choice;
 mod convert;
+mod failover;
 mod lookup;
+mod states;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use folklore_protocol::{AuthorId, BankId, Lesson, Outcome, State, canonical::shorten};
+use folklore_protocol::{AuthorId, BankId, Lesson, Outcome, State};
 use folklore_store::{
     catalogue::Wish,
     run::{self, Run, Step, digest_hex},
-    runs::log::{Branch, Checkpoint, Ending, Lease, MAX_RUN_NAME_BYTES, NewRun, RunError, RunId, RunInfo},
+    runs::log::{Checkpoint, Ending, Lease, MAX_OPEN_RUNS, NewRun, RunError, RunId, RunInfo},
+    runs::state::STATE_PREFIX,
 };
 
 use self::{
-    convert::{finished, repeated_end, step_view, to_branch, to_step},
-    lookup::{copies_named, only_one, redacted_classes, run_named, run_of_task},
+    choice::{choose, unshared_run},
+    convert::{finished, repeated_end, step_view, to_branch, to_step, without_state},
+    failover::Wanted,
+    lookup::{copies_named, only_one, redacted_classes},
 };
 pub(super) use self::{
     convert::{to_detail, to_run, to_summary},
+    failover::Failover,
     lookup::open_runs_of_task,
+    states::States,
 };
 use super::recall::Recall;
 use crate::{
@@ -29,7 +37,7 @@ use crate::{
     banks::{archive::run_in_bank, service::Banks, views::to_view},
     config::home::refuse_secret,
     learning::{ingest::Ingest, reflections::Reflections},
-    privacy::sanitize::{Redactions, redacted},
+    privacy::sanitize::{Redactions, brief, redacted},
     recall::deliveries::Deliveries,
     stats::errors::Source,
 };
@@ -40,6 +48,7 @@ const MAX_REDELIVERED: usize = 16;
 pub(crate) struct Runs {
     pub(super) ingest: Ingest,
     pub(super) banks: Arc<Banks>,
+    pub(super) failover: Arc<Failover>,
     pub(super) recall: Arc<Recall>,
     pub(super) deliveries: Arc<Deliveries>,
     pub(super) reflections: Reflections,
@@ -79,9 +88,13 @@ impl Runs {
         run.tidy();
         let name = request.name.unwrap_or_else(|| id.to_string().chars().take(12).collect());
         refuse_secret("run", &name)?;
+        if name.starts_with(STATE_PREFIX) {
+            return Err(RunError::BadName(brief(&name)).into());
+        }
         let (task_key, task, tags) = (run.task_key, run.task, run.tags);
         let new =
             NewRun { id, name, bank: bank.id, shared, task_key, task, domain: run.domain, agent: run.agent, tags };
+        self.make_room()?;
         let lease = match self.banks.store.begin_run(new, self.ingest.now_ms()) {
             // Always the first lease: a late retry must not undo a takeover.
             Err(RunError::Taken { name, .. }) if self.banks.store.run_info(&name).is_ok_and(|run| run.id == id) => {
@@ -109,6 +122,14 @@ impl Runs {
             RunError::Taken { name, .. } if is_hidden(name) => {
                 ApiError::new(api::ErrorCode::Conflict, "that run name is not available: choose another")
             }
+            RunError::Taken { name, .. } => {
+                match self.banks.store.run_info(name).map(|run| self.failover.check_current(&run)) {
+                    Ok(Err(replaced)) => {
+                        ApiError::new(api::ErrorCode::Conflict, format!("that name is in use: {}", replaced.message))
+                    }
+                    _ => error.into(),
+                }
+            }
             RunError::TooManyRuns(oldest) if is_hidden(oldest) => {
                 ApiError::refused("this node has too many open runs: end one, or try again later")
             }
@@ -120,6 +141,9 @@ impl Runs {
         let lease = self.banks.lease(&request.run)?;
         // An ended run is rejected by the store below.
         let info = self.banks.store.run_info(&lease.name).ok();
+        if let Some(info) = &info {
+            self.failover.check_current(info)?;
+        }
         let shared = info.as_ref().is_some_and(|info| info.shared);
         let mut redactions = Redactions::default();
         let mut clean = |text: String| {
@@ -176,9 +200,12 @@ impl Runs {
         let (bank, task_key) = (checkpoint.info.bank, checkpoint.info.task_key.clone());
         let mut response = match checkpoint.info.ended {
             Some(_) => repeated_end(&checkpoint.info, &lease, request.outcome)?,
-            None => self.end_open_run(checkpoint, lease, &request)?,
+            None => self.end_open_run(checkpoint, lease.clone(), &request)?,
         };
-        // Also on a repeated request: the node may have stopped between the two commits.
+        // Also on a repeated request: the node may have stopped between these commits.
+        if let Ok(ended) = self.banks.store.run_info(&lease.name) {
+            self.failover.publish_end(&ended)?;
+        }
         if request.outcome != Outcome::Unknown && self.ingest.check_may_write(&bank).is_ok() {
             let report = self.ingest.contrast_task(&bank, &task_key)?;
             response.lessons.extend(report.lesson_ids());
@@ -229,16 +256,13 @@ impl Runs {
         if request.k > api::MAX_K {
             return Err(ApiError::bad_request(format!("k is 0 to {}", api::MAX_K)));
         }
-        let found = match (&request.run, &request.task) {
-            (Some(run), None) => run_named(&self.banks, run.rsplit_once('@').map_or(run.as_str(), |(name, _)| name))?,
-            (None, Some(task)) => run_of_task(&self.banks, task)?,
+        let wanted = match (&request.run, &request.task) {
+            (Some(run), None) => Wanted::Named(run.rsplit_once('@').map_or(run.as_str(), |(name, _)| name)),
+            (None, Some(task)) => Wanted::Task(task),
             _ => return Err(ApiError::bad_request("name either a run or its task")),
         };
-        let lease = match found.copy_of {
-            None => self.banks.store.take_lease(&found.name, self.ingest.now_ms())?,
-            Some(from) => self.take_over(&found, from)?,
-        };
-        let Checkpoint { info, steps, uncertain, beyond } = self.banks.store.checkpoint(&lease.name)?;
+        let (lease, mut notes) = self.acquire(&wanted)?;
+        let Checkpoint { info, steps, uncertain, beyond } = without_state(self.banks.store.checkpoint(&lease.name)?);
         let options = Wish { k: request.k, bank: Some(info.bank), ..Wish::default() };
         let mut answer = (request.k > 0).then(|| self.recall.for_resume(&info.task, options, &lease)).transpose()?;
         let hits = answer.as_mut().map(api::DetailedRecall::take_hits).unwrap_or_default();
@@ -248,6 +272,7 @@ impl Runs {
         }
         let (embedder, note, reason) =
             answer.as_ref().map_or((None, None, None), |a| (a.embedder.clone(), a.note.clone(), a.reason));
+        notes.extend(note);
         let state = info.state.to_string();
         let next = info.steps.saturating_add(1);
         Ok(api::ResumeResponse {
@@ -274,7 +299,7 @@ impl Runs {
             given,
             reason,
             embedder,
-            note,
+            note: (!notes.is_empty()).then(|| notes.join("\n")),
         })
     }
 
@@ -299,43 +324,48 @@ impl Runs {
         Ok(given.iter().map(to_view).collect())
     }
 
-    /// Continues a peer's run as a local branch. The copy of the original is kept.
-    fn take_over(&self, copy: &RunInfo, from: AuthorId) -> Answer<Lease> {
-        let bank = self.banks.resolve(Some(&copy.bank.to_string()))?;
-        self.ingest.check_may_write(&bank.id)?;
-        let shared = !bank.is_public();
-        let checkpoint = self.banks.store.checkpoint_of(&copy.id)?;
-        let RunInfo { name, bank, task_key, task, domain, agent, tags, steps, state, .. } = checkpoint.info.clone();
-        // Idempotent: a repeated takeover reuses the branch, so the remaining work is not done twice.
-        let branch = Some(Branch { from, steps, state });
-        // Leave room for the id suffix.
-        let stem = shorten(&name, MAX_RUN_NAME_BYTES - 9);
-        let branch_name = |id: &RunId| format!("{stem}-{}", &id.to_string()[..8]);
-        let is_same_branch = |run: &RunInfo| {
-            let has_name = run.name == name || run.name == branch_name(&run.id);
-            run.copy_of.is_none() && run.branch == branch && has_name
-        };
-        let branches = self.banks.view.runs(&self.banks.store).into_iter().filter(is_same_branch);
-        if let Some(run) = branches.max_by_key(|run| run.ended.is_none()) {
-            return self.banks.store.take_lease(&run.name, self.ingest.now_ms()).map_err(ApiError::from);
+    /// At the limit on open runs, closes the longest idle one that another branch has replaced.
+    fn make_room(&self) -> Answer<()> {
+        let open = self.failover.open_runs();
+        if open.len() < MAX_OPEN_RUNS {
+            return Ok(());
         }
-        let id = run_id()?;
-        let is_free = |name: &str| matches!(self.banks.store.run_info(name), Err(RunError::Unknown(_)));
-        let name = match is_free(&name) {
-            true => name,
-            false => branch_name(&id),
-        };
-        let new = NewRun { id, name, bank, shared, task_key, task, domain, agent, tags };
-        let lease = self.banks.store.begin_branch(new, from, &checkpoint, self.ingest.now_ms());
-        let lease = lease.map_err(|error| self.begin_error(error))?;
-        self.deliveries.announce(&lease.name)?;
-        Ok(lease)
+        for info in open.into_iter().rev().filter(|run| self.banks.view.shows(&run.bank)) {
+            if self.failover.successor(&info)?.is_some() {
+                let lease = Lease { name: info.name, number: info.lease };
+                let run = lease.to_string();
+                let request = api::EndRequest {
+                    run,
+                    outcome: Outcome::Unknown,
+                    reward_milli: None,
+                    reason: None,
+                    judged_by: None,
+                };
+                return self.end(request).map(drop);
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes a lease on the wanted run, wherever it is. Also returns warnings for the agent.
+    fn acquire(&self, wanted: &Wanted<'_>) -> Answer<(Lease, Vec<String>)> {
+        if let Some(run) = unshared_run(&self.banks, wanted)? {
+            return Ok((self.banks.store.take_lease(&run.name, self.ingest.now_ms())?, Vec::new()));
+        }
+        self.make_room()?;
+        let search = self.failover.search(wanted)?;
+        let found = choose(&self.banks, wanted, &search)?;
+        let (lease, mut warnings) = self.failover.acquire(found)?;
+        if warnings.is_empty() {
+            warnings.extend(search.doubt(self.banks.me, found));
+        }
+        Ok((lease, warnings))
     }
 
     /// Drops the copy of a peer's run and prevents it from being copied again.
     pub fn drop_copy(&self, name: &str) -> Answer<api::DropRunResponse> {
         let named = copies_named(&self.banks, name);
-        let named = if named.is_empty() { vec![run_named(&self.banks, name)?] } else { named };
+        let named = if named.is_empty() { vec![self.banks.view.run(&self.banks.store, name)?] } else { named };
         let run = only_one(named, "with that name")?;
         self.banks.store.drop_copy(&run.id)?;
         Ok(api::DropRunResponse {

@@ -18,7 +18,7 @@ use super::{
     jobs::Jobs,
     lessons::Lessons,
     recall::Recall,
-    runs::Runs,
+    runs::{Failover, Runs, States},
     tidy::{Tidy, Tidying},
 };
 use crate::{
@@ -86,6 +86,7 @@ pub(super) struct Shared {
     mailboxes: Arc<Mailboxes>,
     pool: BlockingPool,
     deciding: Arc<Mutex<()>>,
+    taking_over: Arc<Mutex<()>>,
     conflicts: Arc<Conflicts>,
     tidying: Arc<Tidying>,
 }
@@ -110,6 +111,7 @@ impl Shared {
             mailboxes,
             pool: BlockingPool::default(),
             deciding: Arc::default(),
+            taking_over: Arc::default(),
             conflicts: Arc::default(),
             tidying: Arc::default(),
         }
@@ -139,6 +141,7 @@ pub(crate) struct Services {
     pub curation: Curation,
     pub inbox: Inbox,
     pub runs: Arc<Runs>,
+    pub states: Arc<States>,
     pub history: History,
     pub importer: Importer,
     pub admin: Admin,
@@ -167,6 +170,7 @@ impl Services {
             mailboxes,
             pool,
             deciding,
+            taking_over,
             conflicts,
             tidying,
         } = &*shared;
@@ -183,7 +187,9 @@ impl Services {
         let remote = Arc::new(wire!(RemoteRuns: banks, pool));
         let finder = Arc::new(wire!(RunFinder: ingest, banks, remote, pool));
         let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, reflections, banks, remote, pool));
-        let runs = Arc::new(wire!(Runs: ingest, banks, recall, deliveries, reflections));
+        let failover = Arc::new(wire!(Failover: ingest, banks, deliveries, taking_over));
+        let states = Arc::new(wire!(States: ingest, failover, banks, deliveries));
+        let runs = Arc::new(wire!(Runs: ingest, failover, banks, recall, deliveries, reflections));
         let joining = Arc::new(wire!(Joining: banks, peers, ingest));
         let governance = Arc::new(wire!(Governance: banks, ingest, deciding));
         let curation = wire!(Curation: banks, ingest, approvals);
@@ -200,7 +206,7 @@ impl Services {
             briefings,
             curation,
             inbox: wire!(Inbox: banks, episodes),
-            history: wire!(History: banks, runs, finder, episodes, reflections),
+            history: wire!(History: banks, runs, states, finder, episodes, reflections),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
             admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, jobs, mailboxes, http, opening, verifying),
             episodes: episodes.clone(),
@@ -215,6 +221,7 @@ impl Services {
             recall,
             jobs,
             runs,
+            states,
             shared,
         }
     }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use folklore_protocol::{AuthorId, Lesson, LessonId};
+use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Roster};
 use folklore_store::{
     bank::{BankInfo, Store},
     catalogue::Catalogue,
@@ -14,7 +14,10 @@ use super::{
     path_index::PathIndex,
     sightings::LessonSightings,
 };
-use crate::{api::Answer, banks::engine::EngineHandle};
+use crate::{
+    api::Answer,
+    banks::{engine::EngineHandle, handovers::Lineage},
+};
 
 /// The lessons that are read to find those with a phrase in one text.
 const MAX_EXAMINED: usize = 256;
@@ -60,6 +63,12 @@ impl Library {
     /// The pins and approvals of a bank's curators.
     pub fn decisions(&self, bank: &BankInfo) -> Answer<Arc<Decisions>> {
         self.decisions.get(&self.store, &self.catalogue, bank)
+    }
+
+    /// The takeovers and recorded ends of a bank's runs.
+    pub fn lineage(&self, bank: &BankId) -> Answer<Lineage> {
+        let roster = self.catalogue.roster(bank).unwrap_or_else(|| Arc::new(Roster::new(self.me)));
+        Ok(Lineage { handovers: self.decisions.handovers(&self.store, bank)?, roster })
     }
 
     /// Reads the decisions of all banks, so that the next briefing does not have to. That briefing reports any error.

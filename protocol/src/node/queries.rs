@@ -4,16 +4,37 @@ use super::Node;
 use crate::{
     event::{EffectId, Event},
     membership::handshake,
-    model::{bank::BankId, identity::AuthorId, time::Time},
+    model::{
+        bank::BankId,
+        identity::{AuthorId, Keypair},
+        time::Time,
+    },
     query_event::{QueryEffect, QueryEvent},
     routing::{holder, subscription::Subscription},
-    wire::query::{Body, QueryMessage, Response},
+    wire::{
+        capabilities::Capabilities,
+        query::{Body, QueryMessage, Response},
+        run_log::RunKey,
+    },
 };
 
 impl Node {
     /// Whether the bank is open and this node is a query-only member of it.
     pub fn is_query_only(&self, bank: &BankId) -> bool {
         self.subscriptions.contains_key(bank)
+    }
+
+    /// Lets a bank's readers survey each other through this node, which signs its replies with `key`. Call it after
+    /// [`Node::set_capabilities`] and before the bank opens, and not for a public bank, which anyone could flood.
+    pub fn enable_surveys(&mut self, bank: BankId, key: Keypair) {
+        self.cx.capabilities = self.cx.capabilities | Capabilities::SURVEYS;
+        self.surveys.enable(bank, key);
+    }
+
+    /// The members that answer surveys and were offered a copy of a local run. `None` if the run is unknown, or they
+    /// were too many to remember.
+    pub fn run_holders(&self, bank: &BankId, run: &RunKey) -> Option<Vec<AuthorId>> {
+        self.publisher.holders(bank, run)
     }
 
     /// Like [`Node::handle`], for routed queries.
@@ -23,6 +44,7 @@ impl Node {
         match event {
             QueryEvent::Opened { bank, held } => {
                 self.subscriptions.entry(bank).or_insert_with(|| Subscription::new(cx, bank));
+                self.presence.remove(&bank);
                 self.open_bank(bank, held);
             }
             QueryEvent::Search { ask, bank, search, deadline } => self.router.start(cx, ask, bank, search, deadline),
@@ -36,6 +58,10 @@ impl Node {
                 }
             }
             QueryEvent::Updated { ticket } => self.resume_links(ticket),
+            QueryEvent::Survey { ask, bank, route, question, deadline } => {
+                self.surveys.start(cx, ask, bank, route, question, deadline)
+            }
+            QueryEvent::SurveyAnswered { ticket, payload } => self.surveys.answered(cx, ticket, payload),
         }
         self.handle(Event::Tick, now);
     }
@@ -58,6 +84,12 @@ impl Node {
         let QueryMessage { bank, request, body } = message;
         let Some(state) = self.banks.get_mut(&bank) else { return };
         match body {
+            Body::Presence(message) => {
+                if let Some(presence) = self.presence.get_mut(&bank) {
+                    presence.receive(cx, peer, message);
+                }
+            }
+            Body::Survey(message) => self.surveys.receive(cx, peer, bank, request, message),
             Body::Request(body) => {
                 holder::receive(cx, &mut state.replica, (peer, bank, request), body);
                 state.fetch_if_requested(cx);

@@ -7,6 +7,7 @@ use crate::{
     event::Effect,
     model::{bank::BankId, identity::AuthorId},
     outbox::Timer,
+    survey,
     wire::{
         message::Message,
         run_log::{MAX_RUN_STEP_BYTES, MAX_RUNS_OF_PEER, MAX_RUNS_TOLD, RunAbout, RunHead, RunKey, StepPiece},
@@ -64,6 +65,17 @@ impl Follower {
         })
     }
 
+    /// At the limit, stops following one of the peer's runs that is up to date. Its copy stays in storage.
+    fn make_room(&mut self, peer: AuthorId) {
+        if self.followed_of(peer).0 < MAX_RUNS_OF_PEER {
+            return;
+        }
+        let is_settled = |run: &FollowedRun| run.head.open && run.operation == Operation::Idle && !run.dirty;
+        if let Some((&key, _)) = self.followed.iter().find(|(key, run)| key.0 == peer && is_settled(run)) {
+            self.followed.remove(&key);
+        }
+    }
+
     pub(crate) fn receive_run(
         &mut self,
         cx: &mut Context,
@@ -74,6 +86,10 @@ impl Follower {
     ) {
         let key = (peer, bank, head.run);
         if !self.followed.contains_key(&key) {
+            // Such a peer repeats the metadata whenever it writes to one of too many runs.
+            if head.open && about.is_some() && survey::takes_part(cx, &bank, &peer) {
+                self.make_room(peer);
+            }
             let (open, ended) = self.followed_of(peer);
             // Following needs the metadata, which the next anti-entropy round will resend. A finished run always goes
             // to storage, which may have a copy to delete.

@@ -1,35 +1,72 @@
-//! Advertises this node's active runs to a bank's readers and serves their steps.
+//! Advertises this node's active runs to some of a bank's readers and serves their steps.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
+use super::placement;
 use crate::{
     context::Context,
     event::{Effect, EffectId},
     model::{
         bank::{Access, BankId},
         identity::AuthorId,
+        time::Time,
     },
     outbox::StorageRequest,
+    survey,
     wire::{
         message::{ITEMS_BUDGET_BYTES, Message},
         run_log::{MAX_RUNS_OF_PEER, MAX_RUNS_TOLD, RunAbout, RunHead, RunKey, StepPiece},
     },
 };
 
+/// The holders that are remembered for one run.
+const MAX_HOLDERS: usize = 32;
+/// A run is idle after this many anti-entropy intervals without a write.
+const IDLE_AFTER_ROUNDS: u64 = 4;
+/// Idle runs are advertised in one of this many rounds.
+const IDLE_EVERY_ROUNDS: u64 = 20;
+
 /// A local run advertised to peers.
 #[derive(Debug)]
 struct SharedRun {
     head: RunHead,
     about: RunAbout,
+    written: Time,
+    /// The members that answer surveys and may have a copy. Incomplete once it exceeds [`MAX_HOLDERS`].
+    holders: BTreeSet<AuthorId>,
+}
+
+impl SharedRun {
+    /// With the metadata, the peer can start a copy.
+    fn send(&mut self, cx: &mut Context, bank: BankId, peer: AuthorId, with_about: bool) {
+        if with_about && self.holders.len() <= MAX_HOLDERS && survey::takes_part(cx, &bank, &peer) {
+            self.holders.insert(peer);
+        }
+        let about = with_about.then(|| Box::new(self.about.clone()));
+        cx.out.send(peer, Message::Run { bank, head: self.head.clone(), about });
+    }
+}
+
+/// The advertisements for one bank on one connection.
+#[derive(Debug, Default)]
+struct Link {
+    /// The runs that ended since the last round. Their end is advertised once more in case it was lost.
+    ended: BTreeSet<RunKey>,
+    rounds: u64,
 }
 
 /// The local runs that peers may copy.
 #[derive(Debug, Default)]
 pub(crate) struct Publisher {
     shared: BTreeMap<(BankId, RunKey), SharedRun>,
-    /// Per peer and bank, the runs that ended since the last round. Their end is advertised once more in case it was
-    /// lost. A new connection has no entry and is sent all finished runs.
-    ended: BTreeMap<(AuthorId, BankId), BTreeSet<RunKey>>,
+    /// The neighbours that get each bank's active runs.
+    followers: BTreeMap<BankId, BTreeSet<AuthorId>>,
+    links: BTreeMap<(AuthorId, BankId), Link>,
+    /// More runs have been active at once than a peer follows, so it may have let any of them go.
+    was_crowded: bool,
 }
 
 impl Publisher {
@@ -47,51 +84,102 @@ impl Publisher {
         let is_new = !self.shared.contains_key(&key);
         if is_new && self.shared.len() >= MAX_RUNS_TOLD {
             let ended = self.shared.iter().filter(|(_, shared)| !shared.head.open);
-            match ended.min_by_key(|(_, shared)| shared.about.began_ms).map(|(key, _)| *key) {
-                Some(oldest) => self.shared.remove(&oldest),
-                None => return,
-            };
+            let oldest_ended = ended.min_by_key(|(_, shared)| shared.about.began_ms);
+            // An idle run keeps its copies, and returns with its next write.
+            let idlest = || self.shared.iter().min_by_key(|(_, shared)| (shared.written, shared.about.began_ms));
+            if let Some((&evicted, _)) = oldest_ended.or_else(idlest) {
+                self.shared.remove(&evicted);
+            }
         }
+        self.choose_followers(cx, bank);
+        let holders = self.shared.remove(&key).map(|shared| shared.holders).unwrap_or_default();
+        let mut run = SharedRun { head, about, written: cx.now, holders };
+        if run.head.open {
+            self.was_crowded |= self.shared.values().filter(|shared| shared.head.open).count() >= MAX_RUNS_OF_PEER;
+            for peer in self.followers.get(&bank).into_iter().flatten() {
+                let may_lack_it =
+                    (self.was_crowded || !run.holders.contains(peer)) && survey::takes_part(cx, &bank, peer);
+                run.send(cx, bank, *peer, is_new || may_lack_it);
+            }
+        } else {
+            self.publish_end(cx, bank, &mut run);
+        }
+        self.shared.insert(key, run);
+    }
+
+    /// Tells every neighbour, since any of them may have been a follower.
+    fn publish_end(&mut self, cx: &mut Context, bank: BankId, run: &mut SharedRun) {
         for peer in cx.peers.sharing(&bank) {
             if !cx.is_reader(&bank, &peer) {
                 continue;
             }
-            if let Some(again) = self.ended.get_mut(&(peer, bank)).filter(|_| !head.open)
-                && again.len() < MAX_RUNS_TOLD
+            if let Some(link) = self.links.get_mut(&(peer, bank))
+                && link.ended.len() < MAX_RUNS_TOLD
             {
-                again.insert(head.run);
+                link.ended.insert(run.head.run);
             }
-            let about = (is_new && head.open).then(|| about.clone());
-            cx.out.send(peer, Message::Run { bank, head: head.clone(), about: about.map(Box::new) });
+            run.send(cx, bank, peer, false);
         }
-        self.shared.insert(key, SharedRun { head, about });
     }
 
-    /// Advertises a bank's active runs, newest first, then the finished runs still due on this connection.
+    /// Brings a bank's followers up to date, and advertises the active runs to the new ones, which it returns.
+    fn choose_followers(&mut self, cx: &mut Context, bank: BankId) -> Vec<AuthorId> {
+        let followers = self.followers.entry(bank).or_default();
+        let chosen = placement::choose(cx, &bank, followers);
+        let added: Vec<AuthorId> = chosen.difference(followers).copied().collect();
+        *followers = chosen;
+        for peer in &added {
+            self.advertise_active(cx, bank, *peer, true);
+        }
+        added
+    }
+
+    /// Advertises a bank's active runs if the peer is a follower, then the finished runs still due on this connection.
     pub(crate) fn advertise(&mut self, cx: &mut Context, bank: BankId, peer: AuthorId) {
         if !cx.is_reader(&bank, &peer) {
             return;
         }
-        let again = self.ended.insert((peer, bank), BTreeSet::new());
-        let of_bank = (bank, RunKey([0; 16]))..=(bank, RunKey([255; 16]));
-        let (mut open, mut ended) = (Vec::new(), Vec::new());
-        for ((_, run), shared) in self.shared.range(of_bank) {
-            if shared.head.open {
-                open.push(shared);
-            } else if again.as_ref().is_none_or(|again| again.contains(run)) {
-                ended.push(shared);
+        let link = self.links.entry((peer, bank)).or_default();
+        let ended = std::mem::take(&mut link.ended);
+        let round = link.rounds;
+        link.rounds += 1;
+        if self.shared.is_empty() {
+            return;
+        }
+        let is_new_follower = self.choose_followers(cx, bank).contains(&peer);
+        if !is_new_follower && self.followers.get(&bank).is_some_and(|followers| followers.contains(&peer)) {
+            // In the first rounds, the peer may not know yet that this node is a writer.
+            let is_full_round = round < IDLE_AFTER_ROUNDS || round.is_multiple_of(IDLE_EVERY_ROUNDS);
+            let with_idle = is_full_round || !survey::takes_part(cx, &bank, &peer);
+            self.advertise_active(cx, bank, peer, with_idle);
+        }
+        for run in self.runs_of(bank) {
+            if !run.head.open && (round == 0 || ended.contains(&run.head.run)) {
+                run.send(cx, bank, peer, false);
             }
         }
-        open.sort_by_key(|shared| (u64::MAX - shared.about.began_ms, shared.head.run));
-        // A peer follows a limited number of runs. For the rest send only the head, in case it has a copy.
-        let is_wanted = |n: usize| n < MAX_RUNS_OF_PEER;
-        let open = open.into_iter().enumerate();
-        let open = open.map(|(n, shared)| (shared.head.clone(), is_wanted(n).then(|| shared.about.clone())));
-        // Deleting a copy needs no metadata.
-        let ended = ended.into_iter().map(|shared| (shared.head.clone(), None));
-        let messages: Vec<Message> =
-            open.chain(ended).map(|(head, about)| Message::Run { bank, head, about: about.map(Box::new) }).collect();
-        messages.into_iter().for_each(|message| cx.out.send(peer, message));
+    }
+
+    /// Advertises the most recently written runs first.
+    fn advertise_active(&mut self, cx: &mut Context, bank: BankId, peer: AuthorId, with_idle: bool) {
+        let mut open: Vec<&mut SharedRun> = self.runs_of(bank).filter(|run| run.head.open).collect();
+        open.sort_by_key(|run| (Reverse((run.written, run.about.began_ms)), run.head.run));
+        let idle_after_ms = cx.config.reconcile_every_ms.saturating_mul(IDLE_AFTER_ROUNDS);
+        for (rank, run) in open.into_iter().enumerate() {
+            if with_idle || cx.now - run.written < idle_after_ms {
+                // A peer follows a limited number of runs. For the rest send only the head, in case it has a copy.
+                run.send(cx, bank, peer, rank < MAX_RUNS_OF_PEER);
+            }
+        }
+    }
+
+    fn runs_of(&mut self, bank: BankId) -> impl Iterator<Item = &mut SharedRun> {
+        self.shared.range_mut((bank, RunKey([0; 16]))..=(bank, RunKey([255; 16]))).map(|(_, run)| run)
+    }
+
+    pub(crate) fn holders(&self, bank: &BankId, run: &RunKey) -> Option<Vec<AuthorId>> {
+        let holders = &self.shared.get(&(*bank, *run))?.holders;
+        (holders.len() <= MAX_HOLDERS).then(|| holders.iter().copied().collect())
     }
 
     pub(crate) fn receive_run_fetch(
@@ -120,7 +208,10 @@ impl Publisher {
     }
 
     pub(crate) fn disconnected(&mut self, peer: &AuthorId) {
-        self.ended.retain(|(other, _), _| other != peer);
+        self.links.retain(|(other, _), _| other != peer);
+        for followers in self.followers.values_mut() {
+            followers.remove(peer);
+        }
     }
 }
 

@@ -95,7 +95,8 @@ pub(crate) fn check_names(names: &[TaskName]) -> Result<(), DecodeError> {
     at_most("names", names.len(), MAX_ASKED_NAMES)
 }
 
-pub(crate) fn check_tasks(tasks: &[ToldTask]) -> Result<(), DecodeError> {
+/// Checks a listing against the limits of the wire format.
+pub fn check_tasks(tasks: &[ToldTask]) -> Result<(), DecodeError> {
     at_most("tasks", tasks.len(), MAX_TOLD_TASKS)?;
     at_most("runs", tasks.iter().map(|task| task.attempts.len()).sum(), MAX_TOLD_ATTEMPTS)?;
     tasks.iter().try_for_each(|task| {

@@ -27,6 +27,13 @@ impl Capabilities {
     /// Withholds and erases lesson bodies according to their [`Disclosure`](crate::Disclosure). It adds no message: peers
     /// use it to tell which members will not erase.
     pub const ERASURE: Self = Self(8);
+    /// Keeps only a few neighbours in each bank, and closes a connection on request if it can spare it. It needs
+    /// [`Config::introduces`](crate::Config::introduces) and presence.
+    pub const OVERLAY: Self = Self(16);
+    /// Answers and relays surveys. [`Node::enable_surveys`](crate::Node::enable_surveys) adds this.
+    pub const SURVEYS: Self = Self(32);
+    /// Publishes and relays presence entries. [`Node::enable_presence`](crate::Node::enable_presence) adds this.
+    pub const PRESENCE: Self = Self(64);
     /// The features that work with every driver.
     pub const SUPPORTED: Self = Self(Self::EXTENSIONS.0 | Self::MEMBERSHIP.0);
 

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::{
     limits::at_most,
     message::{MAX_FETCH, MAX_IDS, MAX_MESSAGE_BYTES, MAX_QUERY_BYTES, Member},
+    presence::PresenceMessage,
+    survey::SurveyMessage,
     validate::check_members,
 };
 use crate::model::{
@@ -155,6 +157,8 @@ pub(crate) enum Response {
 pub(crate) enum Body {
     Request(Request),
     Response(Response),
+    Presence(PresenceMessage),
+    Survey(SurveyMessage),
 }
 
 /// A request to a holder, or its response.
@@ -174,6 +178,8 @@ impl QueryMessage {
             Body::Request(Request::Roster { .. }) | Body::Response(Response::Roster(_)) => "roster",
             Body::Request(Request::Deliver { .. }) | Body::Response(Response::Deliver { .. }) => "deliver",
             Body::Request(Request::Refresh { .. }) | Body::Response(Response::Refresh { .. }) => "refresh",
+            Body::Presence(_) => "presence",
+            Body::Survey(_) => "survey",
         }
     }
 
@@ -209,6 +215,8 @@ impl QueryMessage {
                 check_members(&page.holders)
             }
             Body::Response(Response::Refresh { changed, .. }) => at_most("lessons", changed.len(), MAX_FETCH),
+            Body::Presence(message) => message.check(),
+            Body::Survey(message) => message.check(),
         }
     }
 }

@@ -94,7 +94,8 @@ pub struct StepPiece {
 }
 
 impl RunHead {
-    pub(crate) fn check(&self) -> Result<(), DecodeError> {
+    /// Checks the limits of the wire format.
+    pub fn check(&self) -> Result<(), DecodeError> {
         at_most("marks of a run", self.marks.len(), MAX_RUN_MARKS)?;
         at_most("lessons given to a run", self.given.len(), MAX_RUN_GIVEN)?;
         at_most("steps of a run", self.steps as usize, MAX_RUN_STEPS as usize)?;
@@ -103,7 +104,8 @@ impl RunHead {
 }
 
 impl RunAbout {
-    pub(crate) fn check(&self) -> Result<(), DecodeError> {
+    /// Checks the limits of the wire format.
+    pub fn check(&self) -> Result<(), DecodeError> {
         at_most("bytes of a task", self.task.len(), MAX_RUN_TASK_BYTES)?;
         at_most("tags", self.tags.len(), MAX_RUN_TAGS)?;
         let lines = [&self.name, &self.task_key, &self.domain, &self.agent].into_iter().chain(&self.tags);

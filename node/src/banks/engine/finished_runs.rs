@@ -112,7 +112,7 @@ fn read(store: &Store, digest: &RunDigest) -> Option<Run> {
 }
 
 /// Finished runs are served only to readers of a private bank.
-fn may_read_runs(store: &Store, catalogue: &Catalogue, bank: &BankId, peer: &AuthorId) -> bool {
+pub(super) fn may_read_runs(store: &Store, catalogue: &Catalogue, bank: &BankId, peer: &AuthorId) -> bool {
     let public = store.banks().iter().any(|info| info.id == *bank && info.is_public());
     !public && may_read(catalogue, bank, peer)
 }
@@ -124,7 +124,7 @@ fn key_suffixes(key: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Lists the runs of matching tasks for a peer.
-fn list_tasks(
+pub(super) fn list_tasks(
     (store, catalogue): (&Store, &Catalogue),
     known: &TaskNames,
     peer: &AuthorId,

@@ -3,14 +3,14 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use folklore_protocol::{
-    AuthorId, BankId, Event, Lesson, Record, Roster, RunDigest, Search, SearchOutcome, attempts::TaskName,
-    message::MAX_NEAR,
+    AuthorId, BankId, Event, Lesson, Record, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
+    attempts::TaskName, message::MAX_NEAR, run_log::RunKey,
 };
 use folklore_store::error::WriteError;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Answers, BankPeers, Clock, Observations, Snapshot, TaskAnswers, TaskNames};
+use super::{Answers, BankPeers, BankPresence, Clock, Observations, Snapshot, TaskAnswers, TaskNames};
 use crate::api::ApiError;
 
 pub(super) enum Command {
@@ -41,11 +41,22 @@ pub(super) enum Command {
         within_ms: u64,
         reply: oneshot::Sender<Option<Vec<u8>>>,
     },
+    Survey {
+        bank: BankId,
+        route: Option<Vec<AuthorId>>,
+        question: Vec<u8>,
+        within_ms: u64,
+        reply: oneshot::Sender<SurveyOutcome>,
+    },
+    RunHolders(BankId, RunKey, oneshot::Sender<Option<Vec<AuthorId>>>),
     BankPeers(BankId, oneshot::Sender<BankPeers>),
     RefusedBy(BankId, Arc<Roster>, oneshot::Sender<Option<String>>),
     CloseBank(BankId, oneshot::Sender<()>),
     DropPeer(AuthorId, oneshot::Sender<bool>),
     Observations(oneshot::Sender<Observations>),
+    Presence(BankId, oneshot::Sender<BankPresence>),
+    AnnounceStop(oneshot::Sender<bool>),
+    SaveMembers(oneshot::Sender<()>),
     Snapshot(oneshot::Sender<Snapshot>),
     SaveAddressBook(oneshot::Sender<Result<(), WriteError>>),
 }

@@ -13,6 +13,7 @@ mod health;
 pub(crate) mod local_bank;
 mod members;
 mod neighbours;
+mod presence;
 mod queries;
 mod refusal;
 mod replies;
@@ -20,12 +21,19 @@ mod requests;
 mod run_access;
 mod snapshot;
 mod storage;
+mod surveys;
 mod transport;
 
-use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    panic::AssertUnwindSafe,
+    sync::Arc,
+    time::Duration,
+};
 
 use folklore_protocol::{
     Admission, AuthorId, BankId, Capabilities, Config, Effect, Event, Incoming, Node, QueryEvent, RecordId, Ticket,
+    run_log::RunKey,
 };
 use folklore_store::{bank::Store, catalogue::Catalogue, replica::Replica, runs::log::RunId};
 use parking_lot::Mutex;
@@ -48,10 +56,14 @@ pub use handle::{EngineHandle, Stopped, published};
 use health::Observations;
 use neighbours::Neighbours;
 pub use neighbours::dht_key;
+use presence::MembersFiles;
+pub(crate) use presence::Identity;
+pub(crate) use replies::BankPresence;
 pub use replies::{Answers, BankPeers, TaskAnswers};
 use requests::Waiter;
 pub use snapshot::{BankView, DialView, PeerView, Snapshot};
 use storage::{complete_records, load, search};
+pub(crate) use surveys::decode_reply;
 pub use transport::split_address;
 
 /// Capacity of the command channel.
@@ -87,11 +99,22 @@ pub struct Parts {
 
 /// Starts the engine; the handle stops it when dropped.
 pub fn start(parts: Parts) -> EngineHandle {
+    start_as(parts, None)
+}
+
+/// Like [`start`]. With an identity, the node also takes part in the sub-protocols that need its signature.
+pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle {
     let clock = Clock::start();
     let (commands, receiver) = mpsc::channel(COMMAND_QUEUE);
     let (done, results) = mpsc::unbounded_channel();
+    let introduces = parts.config.introduces;
     let mut node = Node::new(parts.me, parts.config, parts.seed);
-    node.set_capabilities(Capabilities::SUPPORTED | Capabilities::QUERIES | Capabilities::ERASURE);
+    let mut capabilities = Capabilities::SUPPORTED | Capabilities::QUERIES | Capabilities::ERASURE;
+    // The overlay relies on signed presence. A relay sheds no connection, because any of them may carry circuits.
+    if identity.is_some() && introduces && parts.network.handle.reach().serving.is_none() {
+        capabilities = capabilities | Capabilities::OVERLAY;
+    }
+    node.set_capabilities(capabilities);
     let task_names = Arc::new(TaskNames::default());
     let engine = Engine {
         node,
@@ -108,10 +131,13 @@ pub fn start(parts: Parts) -> EngineHandle {
         book_written: Arc::default(),
         neighbours: Neighbours::new(parts.enough_peers),
         observed: Observations::default(),
+        identity,
+        members_files: MembersFiles::new(),
         metrics: parts.metrics,
         fetch_order: Arc::default(),
         task_names: Arc::clone(&task_names),
         transfers: Arc::default(),
+        restored_runs: BTreeSet::new(),
         sweeper: Sweeper::default(),
     };
     let recent_tasks = parts.shows_work.then(Arc::default);
@@ -138,11 +164,15 @@ struct Engine {
     book_written: Arc<Mutex<u64>>,
     neighbours: Neighbours,
     observed: Observations,
+    identity: Option<Identity>,
+    members_files: MembersFiles,
     metrics: Arc<Metrics>,
     fetch_order: Arc<FetchOrder>,
     task_names: Arc<TaskNames>,
     /// Finished runs that peers are fetching.
     transfers: Arc<RunTransfers>,
+    /// The shared runs that began before this engine started.
+    restored_runs: BTreeSet<RunKey>,
     sweeper: Sweeper,
 }
 
@@ -183,12 +213,13 @@ impl Engine {
             _ => self.open_stored_banks(),
         }
         for (bank, head, about) in self.store.told_runs() {
+            self.restored_runs.insert(head.run);
             self.handle(Event::RunShared { bank, head, about });
         }
         self.load_address_book();
         for address in dial {
             let (peer, address) = split_address(&address);
-            self.handle(Event::AddressLearned { peer, address, keep: true });
+            self.add_configured(peer, address);
         }
         let mut maintenance = Pacer::new(MAINTENANCE_INTERVAL);
         loop {
@@ -207,6 +238,7 @@ impl Engine {
                 () = tokio::time::sleep(wait) => self.handle(Event::Tick),
                 () = maintenance.next_round(max_sleep) => {
                     self.save_address_book(None);
+                    self.save_members(None);
                     self.prune_idle_peers();
                     self.transfers.evict_idle();
                     self.sweep();
@@ -254,11 +286,19 @@ impl Engine {
                 let (ask, deadline) = self.register(Waiter::Run(reply), within_ms);
                 self.handle(Event::FetchAttempt { ask, peer, bank, run, deadline });
             }
+            Command::Survey { bank, route, question, within_ms, reply } => {
+                let (ask, deadline) = self.register(Waiter::Survey(reply), within_ms);
+                self.handle_query(QueryEvent::Survey { ask, bank, route, question, deadline });
+            }
             // A reply fails only if the caller was cancelled.
+            Command::RunHolders(bank, run, reply) => _ = reply.send(self.run_holders(&bank, &run)),
             Command::Snapshot(reply) => _ = reply.send(self.snapshot()),
             Command::BankPeers(bank, reply) => _ = reply.send(self.bank_peers(&bank)),
             Command::RefusedBy(bank, roster, reply) => _ = reply.send(self.refused_by(&bank, &roster)),
             Command::Observations(reply) => _ = reply.send(self.observed.clone()),
+            Command::Presence(bank, reply) => _ = reply.send(self.presence(&bank)),
+            Command::AnnounceStop(reply) => self.announce_stop(reply),
+            Command::SaveMembers(reply) => self.save_members(Some(reply)),
             Command::DropPeer(peer, reply) => _ = reply.send(self.drop_peer(peer)),
             Command::CloseBank(bank, reply) => {
                 self.close_bank(bank);

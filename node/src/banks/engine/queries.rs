@@ -73,6 +73,14 @@ impl Engine {
                     let _ = reply.send(outcome);
                 }
             }
+            QueryEffect::AnswerSurvey { ticket, bank, peer, question } => {
+                self.answer_survey(ticket, bank, peer, question)
+            }
+            QueryEffect::Surveyed { ask, outcome } => {
+                if let Some(Waiter::Survey(reply)) = self.waiters.remove(&ask) {
+                    let _ = reply.send(outcome);
+                }
+            }
             _ => tracing::error!("the engine does not implement an effect of routed queries"),
         }
     }

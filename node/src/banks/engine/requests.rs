@@ -1,6 +1,8 @@
 //! Outgoing requests to peers, and the callers that await them.
 
-use folklore_protocol::{Answer, AuthorId, BankId, RunDigest, SearchOutcome, TaskAnswer, Time, attempts::TaskName};
+use folklore_protocol::{
+    Answer, AuthorId, BankId, RunDigest, SearchOutcome, SurveyOutcome, TaskAnswer, Time, attempts::TaskName,
+};
 use tokio::sync::oneshot;
 
 use super::{Answers, Command, Engine, EngineHandle, Stopped, TaskAnswers};
@@ -9,6 +11,7 @@ use super::{Answers, Command, Engine, EngineHandle, Stopped, TaskAnswers};
 pub(super) enum Waiter {
     Lessons(oneshot::Sender<Answers>),
     Search(oneshot::Sender<SearchOutcome>),
+    Survey(oneshot::Sender<SurveyOutcome>),
     Tasks(oneshot::Sender<TaskAnswers>),
     Run(oneshot::Sender<Option<Vec<u8>>>),
 }

@@ -108,7 +108,8 @@ impl Tool for ResumeRun {
         let resumed = target.backend.execute(api::ResumeRequest { run: self.run, task, k: 0 }).await?;
         let history = history(&resumed);
         let lesson = briefing(target, resumed.task, &resumed.run).await;
-        Ok(format!("Resumed as run {}. Next step: {}.\n{history}\n{lesson}", resumed.run, resumed.next))
+        let warning = resumed.note.map(|note| format!("Warning: {note}.\n")).unwrap_or_default();
+        Ok(format!("Resumed as run {}. Next step: {}.\n{warning}{history}\n{lesson}", resumed.run, resumed.next))
     }
 }
 

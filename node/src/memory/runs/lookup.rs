@@ -3,52 +3,31 @@
 use folklore_store::{
     redact::{Classes, redact},
     run::{self, Run},
-    runs::log::{RunError, RunInfo},
+    runs::log::RunInfo,
 };
 
 use crate::{
     api::{Answer, ApiError},
     banks::service::Banks,
-    privacy::sanitize::{brief, redacted},
+    privacy::sanitize::redacted,
 };
 
-/// Resolves a name to an open local run, else to the copy of a peer's run, else to an ended local run.
-pub(super) fn run_named(banks: &Banks, name: &str) -> Answer<RunInfo> {
-    let own = banks.view.run(&banks.store, name);
-    // An ended local run does not hide a peer's open run, unless that run branched from this node.
-    let is_candidate = |copy: &RunInfo| match &own {
-        Ok(own) => own.ended.is_some() && copy.branch.as_ref().is_none_or(|branch| branch.from != banks.me),
-        Err(error) => matches!(error, RunError::Unknown(_)),
-    };
-    match copies_named(banks, name).into_iter().filter(is_candidate).collect::<Vec<_>>() {
-        copies if copies.is_empty() => own.map_err(ApiError::from),
-        copies => only_one(copies, "with that name"),
-    }
+/// A task's text as an open run stores it.
+pub(super) fn stored_task(task: &str, shared: bool) -> String {
+    tidied(&redact(&tidied(task), redacted_classes(shared)).text)
 }
 
-/// The single open run of a task.
-pub(super) fn run_of_task(banks: &Banks, task: &str) -> Answer<RunInfo> {
-    let found = open_runs_of_task(banks, task);
-    if found.is_empty() {
-        return Err(ApiError::not_found(format!(
-            "no run of the task '{}' is under way here: 'folklore runs' lists those that are",
-            brief(task)
-        )));
-    }
-    only_one(found, "of this task")
+fn tidied(task: &str) -> String {
+    let mut run = Run { task: task.to_owned(), ..Run::default() };
+    run.tidy();
+    run.task
 }
 
 /// The open local runs of a task or, if there are none, the copies of peers' runs.
 pub(crate) fn open_runs_of_task(banks: &Banks, task: &str) -> Vec<RunInfo> {
-    let mut asked = Run { task: task.to_owned(), ..Run::default() };
-    asked.tidy();
-    let asked = asked.task;
+    let asked = tidied(task);
     // Compare in stored form: only unshared runs can differ in personal data alone.
-    let [of_shared, of_own] = [true, false].map(|shared| {
-        let mut stored = Run { task: redact(&asked, redacted_classes(shared)).text.into_owned(), ..Run::default() };
-        stored.tidy();
-        stored.task
-    });
+    let [of_shared, of_own] = [true, false].map(|shared| stored_task(task, shared));
     let key = run::one_line(task);
     // Also accept the redacted task, which is what lists show.
     let is_asked = |run: &RunInfo| match run.shared {

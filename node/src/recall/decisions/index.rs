@@ -1,5 +1,5 @@
-//! Finds the decisions and the reports among a bank's records. Each record is read once, and a bank that has not
-//! changed costs two comparisons.
+//! Finds the decisions, reports and run handovers among a bank's records. Each record is read once, and a bank that has
+//! not changed costs two comparisons.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{Decision, Decisions, has_decisions};
-use crate::{api::Answer, recall::reports::Reports};
+use crate::{api::Answer, banks::handovers::Handovers, recall::reports::Reports};
 
 /// Starts the name of the store setting with a bank's [`Checkpoint`].
 const SETTING_PREFIX: &str = "extensions-read:";
@@ -45,6 +45,10 @@ impl DecisionIndex {
         Ok(decisions)
     }
 
+    pub fn handovers(&self, store: &Store, bank: &BankId) -> Answer<Arc<Handovers>> {
+        Ok(current(&mut self.0.lock(), store, bank)?.handovers.clone())
+    }
+
     pub fn reports(&self, store: &Store, bank: &BankId) -> Answer<Arc<Reports>> {
         Ok(current(&mut self.0.lock(), store, bank)?.reports.clone())
     }
@@ -71,6 +75,7 @@ struct BankIndex {
     records: BTreeMap<RecordId, Record>,
     evaluated: Option<(Arc<Roster>, Arc<Decisions>)>,
     reports: Arc<Reports>,
+    handovers: Arc<Handovers>,
 }
 
 /// The progress of a [`BankIndex`]. It is only a cache.
@@ -126,6 +131,7 @@ impl BankIndex {
             return;
         }
         Arc::make_mut(&mut self.reports).add(record);
+        Arc::make_mut(&mut self.handovers).add(record);
         if Decision::of(record.claim()).is_some() && self.records.insert(record.id(), record.clone()).is_none() {
             self.evaluated = None;
         }
@@ -135,7 +141,7 @@ impl BankIndex {
     fn save(&mut self, store: &Store, bank: &BankId) {
         self.saved = self.read;
         let reports: BTreeSet<RecordId> = self.reports.records().collect();
-        let records = self.records.keys().copied().chain(reports).collect();
+        let records = self.records.keys().copied().chain(reports).chain(self.handovers.records()).collect();
         let checkpoint = Checkpoint { read: self.read as u64, last: self.last, records };
         if let Err(error) = store.set_setting(&setting(bank), &canonical::encode(&checkpoint)) {
             tracing::debug!(%error, "cannot save the index of a bank's decisions");

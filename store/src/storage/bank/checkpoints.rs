@@ -23,10 +23,11 @@ use crate::{
         error::{ReadError, WriteError},
         frame::{HEADER_BYTES, Key, Tree},
         runs::log::{
-            Branch, Checkpoint, Ended, Ending, Entry, Head, Lease, MAX_ENDED_KEPT, MAX_LOG_BYTES, MAX_OPEN_RUNS,
-            MAX_RUN_STEPS, MAX_STARTED, MAX_STEP_BYTES, Mark, NewRun, Recorded, RunError, RunId, RunInfo, StepDone,
-            Uncertain, check_name, mark_hash,
+            Branch, Checkpoint, Ended, Ending, Entry, Head, Lease, MAX_ENDED_KEPT, MAX_LOG_BYTES, MAX_RUN_STEPS,
+            MAX_STARTED, MAX_STEP_BYTES, Mark, NewRun, Recorded, RunError, RunId, RunInfo, StepDone, Uncertain,
+            mark_hash,
         },
+        runs::state::{check_stored_name, is_state, max_open},
     },
 };
 
@@ -106,6 +107,46 @@ impl Plan<'_> {
         }
     }
 
+    /// Writes a new run with lease `number`, and what it inherits from `held`.
+    fn begin_run(
+        &mut self,
+        new: NewRun,
+        number: u64,
+        held: Option<(AuthorId, &Checkpoint)>,
+        at_ms: u64,
+    ) -> Result<Lease, WriteError> {
+        let lease = Lease { name: new.name.clone(), number };
+        let head = Head {
+            id: new.id,
+            name: new.name,
+            bank: new.bank,
+            shared: new.shared,
+            task_key: new.task_key,
+            task: new.task,
+            domain: new.domain,
+            agent: new.agent,
+            tags: new.tags,
+            lease: number,
+            began_ms: at_ms,
+            leased_ms: at_ms,
+            branch: held.map(|(from, held)| Branch { from, steps: held.info.steps, state: held.info.state }),
+            ended: None,
+            copy: None,
+        };
+        self.log_head(None, head)?;
+        let Some((_, Checkpoint { info, steps, uncertain, .. })) = held else { return Ok(lease) };
+        for Recorded { n, state, at_ms, step } in steps.iter().cloned() {
+            self.log_add(Entry::Step { run: new.id, n, state, at_ms, step })?;
+        }
+        for Uncertain { n, at_ms, what } in uncertain.iter().cloned() {
+            self.log_add(Entry::Started { run: new.id, n, at_ms, what })?;
+        }
+        if !info.given.is_empty() {
+            self.log_add(Entry::Given { run: new.id, lessons: info.given.clone() })?;
+        }
+        Ok(lease)
+    }
+
     /// Ends a run and forgets the oldest ended ones beyond the limit.
     fn end_run(&mut self, ending: &Ending, at_ms: u64) -> Result<(), RunError> {
         let index = self.index;
@@ -154,8 +195,33 @@ impl Store {
         self.begin_from(new, Some((from, held)), at_ms)
     }
 
+    /// Like [`Store::begin_branch`], but takes the name and the next lease of the local run that has `new.name`. That
+    /// run is erased if it is open and `held` contains all of it. Otherwise it is renamed to `aside`.
+    pub fn replace_with_branch(
+        &self,
+        new: NewRun,
+        from: AuthorId,
+        held: &Checkpoint,
+        aside: &str,
+        at_ms: u64,
+    ) -> Result<Lease, RunError> {
+        check_stored_name(aside)?;
+        self.log_group(|plan, index| {
+            let old = index.logs.get(&new.name)?;
+            if old.head.ended.is_none() && old.is_contained_in(held) {
+                plan.let_go(old);
+            } else if let Ok(other) = index.logs.get(aside) {
+                let task = other.head.task_key.clone();
+                return Err(RunError::Taken { name: aside.to_owned(), task, hint: "end and drop that one first" });
+            } else {
+                plan.log_head(Some(old.slot), Head { name: aside.to_owned(), ..old.head.clone() })?;
+            }
+            Ok(plan.begin_run(new, old.head.lease.saturating_add(1), Some((from, held)), at_ms)?)
+        })
+    }
+
     fn begin_from(&self, new: NewRun, held: Option<(AuthorId, &Checkpoint)>, at_ms: u64) -> Result<Lease, RunError> {
-        check_name(&new.name)?;
+        check_stored_name(&new.name)?;
         self.log_group(|plan, index| {
             let logs = &index.logs;
             if let Ok(held) = logs.get(&new.name) {
@@ -171,43 +237,15 @@ impl Store {
                 let task = canonical::shorten(&redact(shown, Classes::ALL).text, SHOWN_TASK_BYTES);
                 return Err(RunError::Taken { name: new.name, task, hint });
             }
-            if logs.open().count() >= MAX_OPEN_RUNS {
-                let oldest = logs.open().min_by_key(|state| state.touched_ms);
+            let of_kind = || logs.open().filter(|state| is_state(&state.head.name) == is_state(&new.name));
+            if of_kind().count() >= max_open(&new.name) {
+                let oldest = of_kind().min_by_key(|state| state.touched_ms);
                 return Err(RunError::TooManyRuns(oldest.map(|s| s.head.name.clone()).unwrap_or_default()));
             }
             if index.bank(&new.bank).is_none_or(|bank| bank.info.is_none()) {
                 return Err(WriteError::UnknownBank(new.bank).into());
             }
-            let lease = Lease { name: new.name.clone(), number: 1 };
-            let head = Head {
-                id: new.id,
-                name: new.name,
-                bank: new.bank,
-                shared: new.shared,
-                task_key: new.task_key,
-                task: new.task,
-                domain: new.domain,
-                agent: new.agent,
-                tags: new.tags,
-                lease: 1,
-                began_ms: at_ms,
-                leased_ms: at_ms,
-                branch: held.map(|(from, held)| Branch { from, steps: held.info.steps, state: held.info.state }),
-                ended: None,
-                copy: None,
-            };
-            plan.log_head(None, head)?;
-            let Some((_, Checkpoint { info, steps, uncertain, .. })) = held else { return Ok(lease) };
-            for Recorded { n, state, at_ms, step } in steps.iter().cloned() {
-                plan.log_add(Entry::Step { run: new.id, n, state, at_ms, step })?;
-            }
-            for Uncertain { n, at_ms, what } in uncertain.iter().cloned() {
-                plan.log_add(Entry::Started { run: new.id, n, at_ms, what })?;
-            }
-            if !info.given.is_empty() {
-                plan.log_add(Entry::Given { run: new.id, lessons: info.given.clone() })?;
-            }
-            Ok(lease)
+            Ok(plan.begin_run(new, 1, held, at_ms)?)
         })
     }
 
@@ -409,6 +447,11 @@ impl Store {
             plan.end_run(ending, at_ms)?;
             Ok(plan.write(bank, keypair, at_ms, batch, settings)?)
         })
+    }
+
+    /// Durably ends a run and erases its steps, without keeping a finished run.
+    pub fn discard_run(&self, ending: &Ending, at_ms: u64) -> Result<(), RunError> {
+        self.log_group(|plan, _| plan.end_run(ending, at_ms))
     }
 
     /// Lists open local runs, then remote copies, then retained ended runs, each most recently updated first.

@@ -26,16 +26,78 @@ use crate::{
     storage::{
         error::WriteError,
         runs::log::{
-            Branch, Copied, Entry, Head, MAX_COPIED_BYTES, MAX_COPIED_BYTES_OF_PEER, MAX_COPIES, MAX_COPIES_OF_PEER,
-            MAX_DROPPED_COPIES, MAX_LOG_BYTES, MAX_STARTED, MAX_STEP_BYTES, Mark, RunError, RunId, StateHash,
-            check_name,
+            Branch, Checkpoint, Copied, Entry, Head, MAX_COPIED_BYTES, MAX_COPIED_BYTES_OF_PEER, MAX_COPIES,
+            MAX_COPIES_OF_PEER, MAX_DROPPED_COPIES, MAX_LOG_BYTES, MAX_STARTED, MAX_STEP_BYTES, Mark, Recorded,
+            RunError, RunId, RunInfo, StateHash, Uncertain,
         },
+        runs::state::{MAX_STATE_LOGS, check_stored_name, is_encoded, is_state},
     },
 };
 
 /// Whether the head's started marks need no cleaning or redaction.
 fn are_clean(head: &RunHead) -> bool {
     head.marks.iter().all(|mark| could_be_kept(&mark.action))
+}
+
+/// Whether an advertisement needs no cleaning or redaction.
+fn is_acceptable(head: &RunHead, about: Option<&RunAbout>) -> bool {
+    let mut texts = about.into_iter().flat_map(|about| {
+        [&about.name, &about.task_key, &about.task, &about.domain, &about.agent].into_iter().chain(&about.tags)
+    });
+    // The name must be valid, since a takeover resumes the run by name.
+    let named = about.is_none_or(|about| check_stored_name(&about.name).is_ok());
+    named && texts.all(|text| could_be_kept(text)) && are_clean(head)
+}
+
+/// `None` if a step is malformed or too long, or needs cleaning or redaction.
+fn decode_steps(steps: &[Vec<u8>], of_state: bool) -> Option<Vec<Step>> {
+    let decode = |bytes: &Vec<u8>| {
+        let step = canonical::decode::<Step, MAX_RUN_STEP_BYTES>(bytes).ok()?;
+        let texts = [&step.think, &step.action, &step.observation];
+        let fits = texts.iter().map(|text| text.len()).sum::<usize>() <= MAX_STEP_BYTES;
+        let is_clean = if of_state { is_encoded(&step) } else { texts.iter().all(|text| could_be_kept(text)) };
+        (fits && is_clean).then_some(step)
+    };
+    steps.iter().map(decode).collect()
+}
+
+impl Checkpoint {
+    /// Assembles a run that a peer has `listed` and then sent. `None` unless it passes the checks of a stored copy.
+    pub fn from_peer(listed: RunInfo, head: &RunHead, about: RunAbout, steps: &[Vec<u8>]) -> Option<Self> {
+        let bytes: u64 = steps.iter().map(|step| step.len() as u64).sum();
+        let fits = bytes <= MAX_LOG_BYTES + steps.len() as u64 * 64 && head.check().is_ok() && about.check().is_ok();
+        if !fits || !head.open || steps.len() != head.steps as usize || !is_acceptable(head, Some(&about)) {
+            return None;
+        }
+        let mut state = StateHash::root(&about.task_key, &about.task);
+        let mut recorded = Vec::new();
+        for (n, step) in (1..).zip(decode_steps(steps, is_state(&about.name))?) {
+            state = state.then(n, &step);
+            recorded.push(Recorded { n, state, at_ms: listed.touched_ms, step });
+        }
+        if state != StateHash(head.state) {
+            return None;
+        }
+        let announced = |mark: &RunMark| {
+            let what = Step { action: mark.action.clone(), ..Step::default() };
+            Uncertain { n: mark.n, at_ms: mark.at_ms, what }
+        };
+        let uncertain: Vec<Uncertain> = head.marks.iter().map(announced).collect();
+        let info = RunInfo {
+            name: about.name,
+            task_key: about.task_key,
+            task: about.task,
+            domain: about.domain,
+            agent: about.agent,
+            tags: about.tags,
+            steps: head.steps,
+            state,
+            uncertain: uncertain.len(),
+            given: head.given.clone(),
+            ..listed
+        };
+        Some(Self { info, steps: recorded, uncertain, beyond: Vec::new() })
+    }
 }
 
 /// Open marks for a copy with `count` steps: those the owner reports, plus earlier ones resolved only by steps not yet
@@ -96,8 +158,13 @@ impl Plan<'_> {
     }
 
     /// Evicts copies until `bytes` more from `peer` fit in `grows` or a new copy. Returns false if impossible.
-    fn make_room(&mut self, index: &Index, peer: AuthorId, grows: Option<RunId>, bytes: u64) -> bool {
-        let held = index.logs.copies().filter_map(|state| {
+    ///
+    /// State logs and other runs have separate quotas. `name` tells which one applies.
+    fn make_room(&mut self, index: &Index, peer: AuthorId, name: &str, grows: Option<RunId>, bytes: u64) -> bool {
+        let max_of_peer = if is_state(name) { MAX_STATE_LOGS } else { MAX_COPIES_OF_PEER };
+        let max_of_all = if is_state(name) { MAX_STATE_LOGS } else { MAX_COPIES };
+        let of_kind = index.logs.copies().filter(|state| is_state(&state.head.name) == is_state(name));
+        let held = of_kind.filter_map(|state| {
             let from = state.head.copy.as_ref()?.from;
             Some(EvictionCandidate { touched_ms: state.touched_ms, id: state.head.id, from, bytes: state.log_bytes() })
         });
@@ -115,9 +182,9 @@ impl Plan<'_> {
             let most = shares.values().fold((0, 0), |most, share| (share.0.max(most.0), share.1.max(most.1)));
             let (copies, copied) = share_of(&peer);
             let gives: &dyn Fn(&EvictionCandidate) -> bool =
-                if copies > MAX_COPIES_OF_PEER || copied > MAX_COPIED_BYTES_OF_PEER {
+                if copies > max_of_peer || copied > MAX_COPIED_BYTES_OF_PEER {
                     &|copy| copy.from == peer
-                } else if all.0 > MAX_COPIES {
+                } else if all.0 > max_of_all {
                     &|copy| share_of(&copy.from).0 == most.0
                 } else if all.1 > MAX_COPIED_BYTES {
                     &|copy| share_of(&copy.from).1 == most.1
@@ -135,17 +202,18 @@ impl Plan<'_> {
 }
 
 impl State {
-    /// The advertisement for a local run.
+    /// The advertisement for a local run, or the same description of a copy.
     fn told(&self) -> (BankId, RunHead, RunAbout) {
         let (head, info) = (&self.head, self.info());
         let mark =
             |mark: &super::run_logs::StartedRef| RunMark { n: mark.n, at_ms: mark.at_ms, action: mark.action.clone() };
+        let copied = self.marks().map(|mark| RunMark { n: mark.n, at_ms: mark.at_ms, action: mark.action.clone() });
         let told = RunHead {
             run: RunKey(head.id.0),
             open: head.ended.is_none(),
             steps: info.steps,
             state: info.state.0,
-            marks: self.started.iter().map(mark).collect(),
+            marks: self.started.iter().map(mark).chain(copied).collect(),
             given: info.given.iter().skip(info.given.len().saturating_sub(MAX_RUN_GIVEN)).copied().collect(),
         };
         let about = RunAbout {
@@ -167,16 +235,26 @@ impl Store {
     pub fn told_runs(&self) -> Vec<(BankId, RunHead, RunAbout)> {
         let index = self.index();
         let own = index.logs.runs.values().filter(|state| state.head.shared && state.head.copy.is_none());
-        let mut told: Vec<(BankId, RunHead, RunAbout)> = own.map(State::told).collect();
+        let mut own: Vec<&State> = own.collect();
         // Ended runs come first, so they are dropped first if not all can be advertised.
-        told.sort_by_key(|(_, head, about)| (head.open, about.began_ms));
-        told
+        own.sort_by_key(|state| (state.head.ended.is_none(), state.touched_ms));
+        own.into_iter().map(State::told).collect()
     }
 
     /// As [`Store::told_runs`], of one run; `None` if it is not shared.
     pub fn told_run(&self, name: &str) -> Option<(BankId, RunHead, RunAbout)> {
         let index = self.index();
         index.logs.get(name).ok().filter(|state| state.head.shared).map(State::told)
+    }
+
+    /// As [`Store::told_run`], of a local run or a copy. The head of a copy has the copy's id as its key.
+    pub fn shared_run(&self, id: &RunId) -> Option<(BankId, RunHead, RunAbout)> {
+        self.index().logs.runs.get(id).filter(|state| state.head.shared).map(State::told)
+    }
+
+    /// Whether the copy with this id is refused because of [`Store::drop_copy`].
+    pub fn has_dropped_copy(&self, id: &RunId) -> bool {
+        is_dropped(&self.index(), id)
     }
 
     /// Durably applies a peer's advertisement of its run and returns the number of steps stored. `None` if the run has
@@ -196,12 +274,7 @@ impl Store {
         if !is_told_whole && !self.index().logs.runs.contains_key(&id) {
             return Ok(None);
         }
-        let mut texts = about.into_iter().flat_map(|about| {
-            [&about.name, &about.task_key, &about.task, &about.domain, &about.agent].into_iter().chain(&about.tags)
-        });
-        // The name must be valid, since a takeover resumes the run by name.
-        let named = about.is_none_or(|about| check_name(&about.name).is_ok());
-        let good = named && texts.all(|text| could_be_kept(text)) && are_clean(head);
+        let good = is_acceptable(head, about);
         self.log_group(|plan, index| {
             let info = index.bank(&bank).and_then(|bank| bank.info.as_ref());
             let shared = info.is_some_and(|info| !info.is_public());
@@ -219,7 +292,7 @@ impl Store {
                 return Ok(Some(state.count()));
             }
             let Some(about) = about.filter(|_| wanted) else { return Ok(None) };
-            if !plan.make_room(index, from, None, 0) {
+            if !plan.make_room(index, from, &about.name, None, 0) {
                 return Ok(None);
             }
             let branch = about.branch.map(|(from, steps, state)| Branch { from, steps, state: StateHash(state) });
@@ -257,16 +330,9 @@ impl Store {
         steps: &[Vec<u8>],
         at_ms: u64,
     ) -> Result<Option<u32>, RunError> {
-        let parsed: Option<Vec<Step>> = steps
-            .iter()
-            .map(|bytes| {
-                let step = canonical::decode::<Step, MAX_RUN_STEP_BYTES>(bytes).ok()?;
-                let texts = [&step.think, &step.action, &step.observation];
-                let fits = texts.iter().map(|text| text.len()).sum::<usize>() <= MAX_STEP_BYTES;
-                (fits && texts.iter().all(|text| could_be_kept(text))).then_some(step)
-            })
-            .collect();
         let (id, clean) = (RunId::of_copy(&from, &head.run), are_clean(head));
+        let of_state = self.index().logs.runs.get(&id).is_some_and(|state| is_state(&state.head.name));
+        let parsed = decode_steps(steps, of_state);
         self.log_group(|plan, index| {
             let state = index.logs.runs.get(&id).filter(|state| state.head.bank == bank);
             let copy = state.and_then(|state| state.head.copy.as_ref()).filter(|copy| copy.from == from);
@@ -287,7 +353,10 @@ impl Store {
                 after = after.then(n, &step);
                 chain.push(Entry::Step { run: id, n, state: after, at_ms, step });
             }
-            if !good || (n == head.steps && after != told) || !plan.make_room(index, from, Some(id), bytes) {
+            if !good
+                || (n == head.steps && after != told)
+                || !plan.make_room(index, from, &state.head.name, Some(id), bytes)
+            {
                 plan.let_go(state);
                 return Ok(None);
             }
@@ -340,9 +409,21 @@ impl Store {
         offset: u32,
         budget: usize,
     ) -> Result<Vec<StepPiece>, RunError> {
+        let is_copy = self.index().logs.runs.get(id).is_some_and(|state| state.head.copy.is_some());
+        if is_copy { Ok(Vec::new()) } else { self.shared_step_pieces(bank, id, first, offset, budget) }
+    }
+
+    /// As [`Store::step_pieces`], of a local run or a copy.
+    pub fn shared_step_pieces(
+        &self,
+        bank: BankId,
+        id: &RunId,
+        first: u32,
+        offset: u32,
+        budget: usize,
+    ) -> Result<Vec<StepPiece>, RunError> {
         let slots = self.log_group(|_, index| {
-            let own = |state: &&State| state.head.shared && state.head.bank == bank && state.head.copy.is_none();
-            let state = index.logs.runs.get(id).filter(own);
+            let state = index.logs.runs.get(id).filter(|state| state.head.shared && state.head.bank == bank);
             let steps = state.map(|state| state.steps.as_slice()).unwrap_or_default();
             let from = (first as usize).saturating_sub(1);
             Ok(steps.iter().skip(from).take(MAX_PIECES).map(|step| step.slot).collect::<Vec<_>>())

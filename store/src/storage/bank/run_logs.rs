@@ -11,7 +11,9 @@ use crate::{
     run::Step,
     storage::{
         frame::{HEADER_BYTES, Key, Tree},
-        runs::log::{Entry, Head, Lease, Mark, RunError, RunId, RunInfo, StateHash, action_hash, mark_hash},
+        runs::log::{
+            Checkpoint, Entry, Head, Lease, Mark, RunError, RunId, RunInfo, StateHash, action_hash, mark_hash,
+        },
     },
 };
 
@@ -123,6 +125,18 @@ impl State {
         let own = same.min_by_key(|mark| (mark.n != n, mark.n, Reverse(mark.at_ms)));
         answered.extend(own.map(|mark| mark.slot));
         answered
+    }
+
+    /// Whether `other` has every step of this run, and has announced or completed each of its started actions.
+    pub(super) fn is_contained_in(&self, other: &Checkpoint) -> bool {
+        let Some((common, later)) = other.steps.split_at_checked(self.steps.len()) else { return false };
+        let is_known = |mark: &StartedRef| {
+            let mut steps = later.iter().map(|it| &it.step).chain(other.uncertain.iter().map(|it| &it.what));
+            steps.any(|step| canonical::shorten(&step.action, MAX_MARK_BYTES) == mark.action)
+        };
+        common.last().is_none_or(|step| step.state == self.state())
+            && self.stray.is_empty()
+            && self.started.iter().all(is_known)
     }
 
     /// All slots except the head's.
