@@ -305,6 +305,41 @@ fn the_users_own_rules_and_plugin_are_kept() {
     assert!(plugin.exists());
 }
 
+#[test]
+fn doctor_names_a_plugin_that_opencode_2_refuses() {
+    let node = Node::started("data");
+    let file = ".config/opencode/plugins/folklore.js";
+    run(&node, &["install", "opencode"]).ok();
+    assert!(!hook_check(&node, "opencode").1.contains("OpenCode 2"));
+    write(&node, file, read(&node, file).split_once("export default").unwrap().0);
+    assert!(hook_check(&node, "opencode").1.contains("OpenCode 2 refuses"));
+}
+
+#[test]
+fn an_export_of_opencode_2_teaches_its_fix() {
+    let node = Node::started("data");
+    let shell = |command: &str, exit: i32, output: &str| {
+        let content = json!([{"type": "text", "text": output}]);
+        let state = json!({"status": "completed", "input": {"command": command}, "content": content, "metadata": {"exit": exit}});
+        json!({"type": "assistant", "content": [{"type": "tool", "id": command, "name": "shell", "state": state}]})
+    };
+    let messages = [
+        json!({"type": "user", "text": "Back up the assets"}),
+        shell("cp assets backup", 1, "cp: -r not specified; omitting directory 'assets'"),
+        shell("cp -r assets backup", 0, "(no output)"),
+        json!({"type": "idle"}),
+    ];
+    let export = json!({"info": {"id": "ses_1", "projectID": "p"}, "messages": messages});
+    node.run(["import", write(&node, "session.json", export.to_string()).to_str().unwrap()]).ok();
+    assert!(node.run(["export"]).ok().stdout.contains("add `-r`"));
+}
+
+#[test]
+fn antigravity_is_refused_with_an_alternative() {
+    let refusal = run(&Node::unmade("data"), &["install", "antigravity"]).code(2);
+    assert!(refusal.stderr.contains("add `folklore mcp` to its MCP servers"), "{}", refusal.stderr);
+}
+
 /// The result and the detail of `doctor`'s check of one client.
 fn hook_check(node: &Node, client: &str) -> (bool, String) {
     let report = run(node, &["doctor", "--json"]).json();

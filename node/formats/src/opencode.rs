@@ -1,4 +1,6 @@
 //! The output of `opencode export`: `{info{id}, messages[{info{role, modelID}, parts[]}]}`, one unlabelled run.
+//!
+//! Version 2 writes `{info{id, projectID}, messages[{type, text | content[]}]}` with `opencode session export`.
 
 use super::{
     prelude::*,
@@ -12,12 +14,18 @@ pub(super) const FORMAT: Format = Format {
     shape: "{info, messages[{info{role}, parts[{type, tool, state}]}]} from 'opencode export', one run; no label",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(|fields| first_message(fields).is_some_and(|first| first["info"]["role"].is_string())),
+    detect: Detect::Fields(is_export),
     read: Read::Several(parse),
 };
 
 /// Openings of the error of a call that never ran.
 const REFUSALS: [&str; 3] = ["The user rejected", "The user has specified a rule", "Tool execution aborted"];
+
+fn is_export(fields: &Fields<'_>) -> bool {
+    let Some(first) = first_message(fields) else { return false };
+    let is_version_2 = first["type"].is_string() && fields.raw("info").is_some_and(|it| it.contains("\"projectID\""));
+    is_version_2 || first["info"]["role"].is_string()
+}
 
 fn first_message(fields: &Fields<'_>) -> Option<Value> {
     let messages: Vec<&RawValue> = decode(fields.raw("messages")?.as_bytes()).ok()?;
@@ -30,7 +38,14 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let mut chat = Chat::verbatim();
     let mut agent = "OpenCode";
     for message in list(&export["messages"]).iter().filter(|message| message["info"]["summary"] != true) {
-        agent = message["info"]["modelID"].as_str().unwrap_or(agent);
+        agent = message["info"]["modelID"].as_str().or(message["model"]["id"].as_str()).unwrap_or(agent);
+        // Only the messages of version 2 have a type, and only those of version 1 have parts.
+        match string(message, &["type"]) {
+            "user" if is_subagent => chat.delegated(string(message, &["text"])),
+            "user" => chat.user(&user_text(string(message, &["text"]))),
+            "assistant" => read_reply_v2(message, &mut chat),
+            _ => {}
+        }
         for part in list(&message["parts"]).iter().filter(|part| part["synthetic"] != true && part["ignored"] != true) {
             let text = string(part, &["text"]);
             match string(part, &["type"]) {
@@ -50,6 +65,41 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let key = format!("session {}{}", string(&export["info"], &["id"]), if is_subagent { SIDECHAIN } else { "" });
     parts.run(&key, coding_run(&key, agent.to_owned(), task, steps));
     Ok(())
+}
+
+fn read_reply_v2(message: &Value, chat: &mut Chat) {
+    for part in list(&message["content"]) {
+        match string(part, &["type"]) {
+            "text" => chat.say(string(part, &["text"])),
+            "reasoning" => chat.think(string(part, &["text"])),
+            "tool" => read_call_v2(part, chat),
+            _ => {}
+        }
+    }
+}
+
+fn read_call_v2(part: &Value, chat: &mut Chat) {
+    let id = string(part, &["id"]);
+    let state = &part["state"];
+    chat.call(id, string(part, &["name"]), &state["input"]);
+    let error = &state["error"];
+    let is_refusal = ["permission", "aborted"].iter().any(|kind| string(error, &["type"]).starts_with(kind));
+    match string(state, &["status"]) {
+        "completed" if part["name"] == "shell" => {
+            // Later parts are notes of the client and its plugins.
+            let output = string(&state["content"][0], &["text"]);
+            let process = &state["metadata"];
+            let result = if process["status"] == "running" {
+                json!({"output": "", "backgroundTaskId": process["shellID"]})
+            } else {
+                json!({"output": output, "exit_code": integer(&process["exit"]).unwrap_or(1)})
+            };
+            chat.result(id, "", &result, false);
+        }
+        "completed" => chat.result(id, "", &state["content"], false),
+        "error" if !is_refusal => chat.result(id, "", &error["message"], true),
+        _ => chat.refused(id),
+    }
 }
 
 pub(super) fn read_call(part: &Value, chat: &mut Chat) {

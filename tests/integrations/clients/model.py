@@ -132,7 +132,8 @@ class Model(ThreadingHTTPServer):
             # This may be a summary, and the script goes on after it only if it holds the marker.
             text = json.dumps(history(body))
             unfinished = [key for key, turns in self.scripts.items() if turns and key in text]
-            return f"<summary>Unfinished: {unfinished}</summary>", USUAL_TOKENS
+            # OpenCode 2 demands the heading.
+            return f"<summary>\n## Objective\nUnfinished: {unfinished}</summary>", USUAL_TOKENS
         self.requests[marker].append(json.dumps(body, ensure_ascii=False))
         turn = self.scripts[marker].pop(0)
         if isinstance(turn, Crowded):
@@ -146,7 +147,8 @@ def is_prompt(item: Json) -> bool:
 
 def asks_for_summary(items: list[Json]) -> bool:
     last = next((json.dumps(item) for item in reversed(items) if item.get("role") == "user"), "")
-    return any(sign in last for sign in ("Respond with TEXT ONLY", "CONTEXT CHECKPOINT", "<overview>"))
+    signs = ("Respond with TEXT ONLY", "CONTEXT CHECKPOINT", "<overview>", "You MUST summarize")
+    return any(sign in last for sign in signs)
 
 
 class Handler(BaseHTTPRequestHandler):

@@ -124,8 +124,9 @@ def notes(user: User) -> Checks:
     # A decision is never in the briefing, so only its phrase can bring it.
     decide = user.mcp("teach", {"content": DECISION, "when": ["quarterly ledger"], "decision": True})
     user.converse("Keep this in mind", decide, "Kept.")
-    user.write(user.project / "plan.txt", "Next comes the quarterly ledger.\n")
-    for place, command in (("output", "cat plan.txt"), ("command", "true quarterly ledger")):
+    # A phrase does not count in a file that is only viewed.
+    user.write(user.project / "plan.sh", "echo Next comes the quarterly ledger.\n")
+    for place, command in (("output", "sh plan.sh"), ("command", "true quarterly ledger")):
         requests = user.converse(f"Watch the {place}", user.shell(command), "Done.").requests
         yield f"phrase-in-{place}", [DECISION in request for request in requests] == [False, True]
     first = user.converse("Wait a moment", "Waiting.").requests
@@ -136,8 +137,8 @@ def notes(user: User) -> Checks:
 def tools(user: User) -> Checks:
     """The approved MCP tools run without a prompt, and `uninstall` takes everything back."""
     settings = {path: path.read_text() for path in user.home.rglob("*") if path.is_file()}
-    user.folklore("install", user.name, "--no-import")
-    user.folklore("uninstall", user.name)
+    user.folklore("install", user.client, "--no-import")
+    user.folklore("uninstall", user.client)
     yield "uninstall", all(path.read_text() == text for path, text in settings.items())
 
     user.install()
@@ -193,6 +194,25 @@ def plugin(user: User) -> Checks:
     yield "answered", LESSON in lessons(user)
     yield from take_note(user)
     yield "client-named", set(re.findall(r"hook:([\w-]+):", user.folklore("runs", "--all"))) == {user.name}
+
+
+def gateway(user: User) -> Checks:
+    """Codex without hooks, behind the gateway, which sees only its scripts."""
+    if not isinstance(user, Codex):
+        return
+    user.folklore("up", "--detach")
+    words = ["folklore", "gateway", "--upstream", user.model.url, "--listen=127.0.0.1:0", "--wait-ms=30000"]
+    with subprocess.Popen(words, env=user.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as proxy:
+        try:
+            assert proxy.stdout
+            config = user.home / ".codex/config.toml"
+            user.write(config, config.read_text().replace(user.model.url, proxy.stdout.readline().strip()))
+            both = "text(await Promise.all([tools.exec_command({cmd: 'ls'}), tools.exec_command({cmd: 'cc area.c'})]))"
+            first = user.converse("Compile area.c", ("exec", both), user.shell("cc area.c -lm"), "Compiled.")
+            yield "learned", first.output == "Compiled." and eventually(lambda: ADVICE in lessons(user))
+            yield "first-prompt", first_has(user.converse("Say hello", "Hello.").requests, ADVICE)
+        finally:
+            proxy.terminate()
 
 
 def eventually(condition: Callable[[], bool]) -> bool:

@@ -52,6 +52,11 @@ class User(ABC):
         self.make_project("app")
         self.configure()
 
+    @property
+    def client(self) -> str:
+        """The client's name in Folklore's commands."""
+        return self.name
+
     def make_project(self, name: str) -> Path:
         """The remote makes it the same project for every user, and is never contacted."""
         folder = self.root / name
@@ -96,7 +101,7 @@ class User(ABC):
         return Conversation(result.stdout.strip(), requests)
 
     def install(self, *flags: str) -> str:
-        report = self.folklore("install", self.name, "--no-import", *flags)
+        report = self.folklore("install", self.client, "--no-import", *flags)
         self.trust_hooks()
         return report
 
@@ -301,6 +306,26 @@ class OpenCode(User):
         return []
 
 
+class OpenCode2(OpenCode):
+    """Its first command starts a server, which runs the plugin and ends with the namespace."""
+
+    name, package = "opencode-2", "@opencode/cli@2.2.5"
+    program_glob = "@opencode/cli-linux-*[0-9]/bin/opencode"
+
+    @property
+    def client(self) -> str:
+        return "opencode"
+
+    def shell(self, command: str) -> Call:
+        return "shell", {"command": command}
+
+    def background(self, command: str) -> list[Turn]:
+        return [("shell", {"command": command, "background": True}), self.shell("sleep 4")]
+
+    def delegate(self, task: str) -> list[Turn]:
+        return [("subagent", {"description": "Help", "prompt": task, "agent": "general"})]
+
+
 class Copilot(User):
     name, package = "copilot", "@github/copilot@1.0.102"
     program, program_glob = "copilot", "@github/copilot-linux-*[0-9]/copilot"
@@ -332,4 +357,4 @@ class Copilot(User):
         return [*super().compact(), self.shell("sleep 2"), self.shell("sleep 3")]
 
 
-USERS: dict[str, type[User]] = {user.name: user for user in (ClaudeCode, Codex, Gemini, OpenCode, Copilot)}
+USERS: dict[str, type[User]] = {user.name: user for user in (ClaudeCode, Codex, Gemini, OpenCode, OpenCode2, Copilot)}

@@ -18,9 +18,9 @@ pub fn append(path: &Path, records: &[Value]) {
 }
 
 /// Returns `None` if a busy machine made the hook miss a reply.
-fn replay(client: &str) -> Option<Node> {
+fn replay(client: &str, fixture: &str) -> Option<Node> {
     let node = Node::started("node");
-    let recording = fs::read_to_string(workspace().join(format!("tests/fixtures/clients/{client}.jsonl"))).unwrap();
+    let recording = fs::read_to_string(workspace().join(format!("tests/fixtures/clients/{fixture}.jsonl"))).unwrap();
     let mut advised = 0;
     for line in recording.replace("$ROOT", node.scratch().to_str().unwrap()).lines() {
         let call: Value = serde_json::from_str(line).unwrap();
@@ -46,7 +46,11 @@ fn replay(client: &str) -> Option<Node> {
 }
 
 fn assert_replays(client: &str) {
-    let node = until("a replay without a late reply", PATIENCE * 4, || replay(client));
+    assert_replays_fixture(client, client);
+}
+
+fn assert_replays_fixture(client: &str, fixture: &str) {
+    let node = until("a replay without a late reply", PATIENCE * 4, || replay(client, fixture));
     let lessons = node.run(["export", "--bank", "hooks-local"]).ok().stdout;
     assert!(lessons.contains(ADVICE) && lessons.contains("add `-r`"), "{lessons}");
     assert!(!home_contains(&node, "always run the linter"), "another hook's stop reason was recorded");
@@ -70,6 +74,11 @@ fn gemini_is_answered_as_recorded() {
 #[test]
 fn opencode_is_answered_as_recorded() {
     assert_replays("opencode");
+}
+
+#[test]
+fn opencode_2_is_answered_as_recorded() {
+    assert_replays_fixture("opencode", "opencode-2");
 }
 
 #[test]
