@@ -1,6 +1,7 @@
-"""Daemons in three sites amend lessons during partitions and crashes, and must then give the same advice."""
+"""Daemons in three sites must give the same advice after partitions and crashes, and fail a LangGraph agent over."""
 
 import argparse
+import importlib.util
 import json
 import os
 import shutil
@@ -12,10 +13,10 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
-from ..fleet.clients import wait_until
 from ..fleet.network import Network
-from .audit import Audit, queries
-from .daemon import BANK, Daemon
+from .audit import Audit, Figure, queries
+from .daemon import BANK, Daemon, settle
+from .failover import fail_over_twice
 from .workload import Workload
 
 SITES = "abc"
@@ -23,10 +24,6 @@ RELEASED_ONE_IN = 5
 CRASHES_PER_ROUND = 3
 TIME_LIMIT_SECONDS = 1200
 TOOLS = ["ip", "nft", "sysctl"]
-
-
-def settle(what: str, nodes: list[Daemon]) -> None:
-    wait_until(what, lambda: len({node.root() for node in nodes}) == 1)
 
 
 def amend(workload: Workload, is_first_round: bool) -> None:
@@ -75,7 +72,7 @@ def audit_fleet(workload: Workload, nodes: list[Daemon], released: list[Daemon],
     return audit
 
 
-def run(options: argparse.Namespace, network: Network, scratch: Path) -> Audit:
+def run(options: argparse.Namespace, network: Network, scratch: Path) -> list[Figure]:
     for site in SITES:
         network.add_host(site)
     released_numbers = range(1, options.nodes, RELEASED_ONE_IN) if options.released else range(0)
@@ -93,6 +90,8 @@ def run(options: argparse.Namespace, network: Network, scratch: Path) -> Audit:
     for member in members:
         member.join(owner)
     settle(f"{len(nodes)} nodes have joined, {len(released)} of them released", nodes)
+    if options.only_failover:
+        return fail_over_twice(network, nodes, released)
 
     workload = Workload(owner, members, released, options.seed)
     workload.teach()
@@ -102,16 +101,21 @@ def run(options: argparse.Namespace, network: Network, scratch: Path) -> Audit:
     fresh.join(owner)
     nodes.append(fresh)
     settle("the owner and a fresh node have the same records as the others", nodes)
-    return audit_fleet(workload, nodes, released, scratch / "answers.jsonl")
+    audit = audit_fleet(workload, nodes, released, scratch / "answers.jsonl")
+    print(f"{len(audit.texts)} texts were taught", flush=True)
+    return audit.figures() + fail_over_twice(network, nodes, released)
 
 
 def parse_options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python3 -m tests.integrations.sites", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.integrations.sites", description=__doc__)
     parser.add_argument("program", type=Path)
     parser.add_argument("--nodes", type=int, default=30, help="at least 6 (default: 30)")
     parser.add_argument("--released", type=Path, help="a release from 0.1.0 on, which every fifth node runs")
     parser.add_argument("--seed", type=int, default=1, help="chooses the texts, their writers and the crashes")
+    parser.add_argument("--only-failover", action="store_true", help="skip the lessons")
     options = parser.parse_args()
+    if not importlib.util.find_spec("langgraph"):
+        parser.error("the agent needs LangGraph: use target/venv/bin/python, which `tests/run --setup` installs")
     if options.nodes < 2 * len(SITES):
         parser.error("each of the three sites needs two nodes")
     if os.geteuid() != 0 or not all(map(shutil.which, TOOLS)):
@@ -128,10 +132,10 @@ def main() -> None:
     scratch = Path(tempfile.mkdtemp(prefix="folklore-sites-"))
     print(f"homes, logs and answers.jsonl are in {scratch}, and are kept after a failure", flush=True)
     with ExitStack() as cleanup:
-        audit = run(options, Network(cleanup, scratch / "hosts"), scratch)
-    print(f"\n{len(audit.texts)} texts were taught, and the run took {time.monotonic() - began:.0f} s")
-    print(*audit.figures(), sep="\n")
-    if not all(figure.passed() for figure in audit.figures()):
+        figures = run(options, Network(cleanup, scratch / "hosts"), scratch)
+    print(f"\nthe run took {time.monotonic() - began:.0f} s")
+    print(*figures, sep="\n")
+    if not all(figure.passed() for figure in figures):
         sys.exit("failed")
     shutil.rmtree(scratch)
     print("passed")

@@ -8,7 +8,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
-from ..fleet.clients import PATIENCE_SECONDS, UNREACHABLE
+from ..fleet.clients import PATIENCE_SECONDS, UNREACHABLE, wait_until
 from ..fleet.network import Network
 
 BANK = "fleet"
@@ -75,5 +75,19 @@ class Daemon:
             ids += [lesson["id"] for lesson in page]
         return set(ids)
 
+    def thread_versions(self) -> dict[str, str]:
+        """The saved states that this node itself stores, by key."""
+        return {state["key"]: state["version"] for state in self.call("state/list", bank=BANK)["states"]}
+
     def _notice(self) -> Any:
         return json.loads((self.home / "daemon.json").read_text())
+
+
+def settle(what: str, nodes: list[Daemon]) -> None:
+    """Wait until the nodes have the same records. Each poll stops at the first difference."""
+
+    def agree() -> bool:
+        root = nodes[0].root()
+        return all(node.root() == root for node in nodes[1:])
+
+    wait_until(what, agree)
