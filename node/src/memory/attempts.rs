@@ -211,6 +211,9 @@ impl Attempts {
             Err(error @ RunError::Unknown(_)) if name != text || !is_id(text) => return Err(error.into()),
             Err(_) => return self.finder.by_id(text).map(|found| (found.run, found.bank.id, None)),
         };
+        if info.is_state() {
+            return Err(ApiError::bad_request(format!("'{name}' is an agent's saved state, which no model may read")));
+        }
         if let Some(ended) = info.ended {
             return Ok((self.finder.load(ended.digest)?.run, info.bank, None));
         }

@@ -213,7 +213,8 @@ impl Joining {
         }
         let mut open_runs = store.runs_here().into_iter().filter(|run| run.ended.is_none() && run.copy_of.is_none());
         if let Some(run) = open_runs.find(|run| run.bank == bank.id) {
-            return Err(ApiError::refused(format!("run '{}' is open in this bank: end it first", run.name)));
+            let remedy = if run.is_state() { "delete it with 'folklore runs drop'" } else { "end it" };
+            return Err(ApiError::refused(format!("run '{}' is open in this bank: {remedy} first", run.name)));
         }
         // First, because the next start would rejoin with a saved ticket.
         home.edit_tickets(lock, |ticket| (ticket.bank() != bank).then_some(ticket))?;

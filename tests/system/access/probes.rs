@@ -156,6 +156,9 @@ impl Fixture {
             "end" => vec![json!({"run": run, "outcome": "success"})],
             "resume" => vec![json!({"run": run}), json!({"task": "open", "k": 20})],
             "runs" => vec![json!({"all": true})],
+            "state/read" | "state/delete" => in_bank(&[json!({"key": "thread"})]),
+            "state/write" => in_bank(&[json!({"key": "thread", "data": "AAAA"})]),
+            "state/list" => in_bank(&[json!({})]),
             "runs/recent" => in_bank(&[json!({}), json!({"finished": true})]),
             "runs/show" => {
                 let listed = ok(self.node.door(), "runs", json!({"all": true}));

@@ -19,7 +19,7 @@ from ._history import History
 KEY_PREFIX = "langgraph-"
 # The daemon's limit.
 MAX_ENTRY_BYTES = 16 << 20
-MAX_CACHED_THREADS = 256
+MAX_CACHED_THREADS = 1024
 MAX_CACHED_BYTES = 64 << 20
 
 

@@ -46,6 +46,8 @@ use crate::api::{ApiError, MAX_INDUCED_ANSWER_BYTES, MAX_RECALL_QUERY_BYTES};
 pub const MAX_TEACH_BYTES: usize = 64 * 1024;
 /// Body limit of `step`. Fits [`MAX_STEP_BYTES`] with every character escaped.
 pub const MAX_STEP_BODY_BYTES: usize = 6 * MAX_STEP_BYTES + 4 * 1024;
+/// Body limit of `state/write`. Fits the largest entry in base64.
+const MAX_STATE_BODY_BYTES: usize = crate::api::MAX_STATE_ENTRY_BYTES / 3 * 4 + 4 * 1024;
 /// Body limit of `recall`. Fits the largest query, doubled by JSON escapes.
 const MAX_RECALL_BODY_BYTES: usize = 2 * MAX_RECALL_QUERY_BYTES;
 /// The body limit of `stats/scanned`, which names the sessions of each error.

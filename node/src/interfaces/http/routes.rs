@@ -16,7 +16,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{
-    MAX_ANSWER_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_SCANNED_BODY_BYTES, MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES,
+    MAX_ANSWER_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_SCANNED_BODY_BYTES, MAX_STATE_BODY_BYTES, MAX_STEP_BODY_BYTES,
+    MAX_TEACH_BYTES,
     body::{Reply, error_response, parse_json, reply, with_type},
     import, openapi,
     operation::{Call, Content, Input, Route, get, post, post_async, post_input, public, streamed},
@@ -95,6 +96,11 @@ fn runs() -> Vec<Route> {
         post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| {
             Retention { ingest: s.ingest.clone(), conversations: s.conversations.clone() }.configure(&q)
         }),
+        post("/v1/state/read", ReadSteps, "Read an agent's saved state", |s, q| s.states.read(&q)),
+        post("/v1/state/write", RecordRuns, "Add to an agent's saved state", |s, q| s.states.write(q))
+            .body_limit(MAX_STATE_BODY_BYTES),
+        post("/v1/state/delete", RecordRuns, "Delete an agent's saved state", |s, q| s.states.delete(&q)),
+        post("/v1/state/list", ReadSteps, "List the saved states on this node", |s, q| s.states.list(&q)),
         post_async("/v1/attempts", ReadBank, "List the runs of a task", |s, q| async move { s.attempts.list(q).await }),
         post_async(
             "/v1/refine",
@@ -270,8 +276,7 @@ fn administration() -> Vec<Route> {
         streamed("/metrics", InspectNode, export, Content::of::<String>(PROMETHEUS_TEXT), |s, call| {
             metrics(call, async move { s.call(false, s.blocking(|s| s.admin.metrics())).await }).boxed()
         }),
-        get("/v1/status", ReadBank, "Show the node's status", |s| s.admin.status().map(api::StatusResponse::from))
-            .watch_reads(false),
+        get("/v1/status", ReadBank, "Show the node's status", |s| s.admin.status_response()).watch_reads(false),
         post("/v1/doctor", ManageNode, "Run health checks", |s, q| s.admin.doctor(q, s.tokens.problems())),
         get("/v1/tokens", ManageNode, "List tokens", |s| Ok(api::TokenList { tokens: s.tokens.list() })),
         post("/v1/token/create", ManageNode, "Create a token", |s, q| s.tokens.create(s, q)),

@@ -29,9 +29,18 @@ pub(crate) fn to_detail(n: usize, step: &Step) -> api::StepDetail {
     api::StepDetail { n, think, action, observation, error }
 }
 
+/// Leaves out the steps of a state log. They are not redacted, so no page, prompt or tool result may have them.
+pub(super) fn without_state(mut checkpoint: Checkpoint) -> Checkpoint {
+    if checkpoint.info.is_state() {
+        checkpoint.steps.clear();
+        checkpoint.beyond.clear();
+    }
+    checkpoint
+}
+
 /// Converts a checkpoint to an unlabelled run, which may still contain personal data.
 pub(crate) fn to_run(checkpoint: Checkpoint) -> Run {
-    let Checkpoint { info, steps, .. } = checkpoint;
+    let Checkpoint { info, steps, .. } = without_state(checkpoint);
     let [a, b, c, d, ..] = info.id.0;
     Run {
         task_key: info.task_key,
