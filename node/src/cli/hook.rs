@@ -13,7 +13,8 @@ use clap::{Args, CommandFactory};
 use super::{Cli, Context};
 use crate::{
     api::{Answer, ApiError},
-    interfaces::hooks::{ClientError, FailureLog, client},
+    interfaces::hooks::{ClientError, FailureLog, Source, client},
+    sharing::mailbox::SandboxTeams,
     timing,
     workspace::coding_agents::Agent,
 };
@@ -21,6 +22,8 @@ use crate::{
 const STDIN_TIMEOUT: Duration = Duration::from_millis(1_200);
 /// The process ends after this time, even if the disk hangs.
 const DEADLINE: Duration = Duration::from_millis(1_700);
+/// The same in a sandbox, where a hook also waits for the mailbox. Clients end a hook after five seconds.
+const SANDBOX_DEADLINE: Duration = Duration::from_millis(4_700);
 
 #[derive(Debug, Args)]
 pub(super) struct HookArgs {
@@ -29,7 +32,7 @@ pub(super) struct HookArgs {
     /// Share lessons with this private bank and trust its members [default: a bank that is never shared]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
-    /// Use the options that 'install --project' saved in this git checkout, and do nothing without them
+    /// Use the options that 'install --project' or 'team join --ci' saved for this git checkout, and do nothing without them
     #[arg(long, conflicts_with = "bank")]
     checkout: bool,
 }
@@ -61,8 +64,17 @@ fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Cont
     }
     let home = context.data()?;
     let remote = context.remote()?;
-    let output = before(start + timing::limit(DEADLINE), "the disk", move || {
-        client::run(client, bank, &home, remote.as_ref(), &input, start)
+    let sandbox_teams = if remote.is_some() {
+        SandboxTeams::default()
+    } else {
+        let home = home.clone();
+        before(start + timing::limit(DEADLINE), "the disk", move || Ok(SandboxTeams::load(&home)))?
+    };
+    let limit = if sandbox_teams.is_empty() { DEADLINE } else { SANDBOX_DEADLINE };
+    let source = if checkout { Source::Repository } else { Source::Machine };
+    let options = client::Options { bank, remote, source, sandbox_teams };
+    let output = before(start + timing::limit(limit), "the disk", move || {
+        client::run(client, &options, &home, &input, start)
             .inspect_err(|error| FailureLog::new(&home, client).record(error))
     })?;
     let Some(output) = output else { return Ok(()) };

@@ -3,12 +3,14 @@
 mod bank;
 mod import;
 mod reflection;
+mod sandbox;
 
 use std::{io, path::PathBuf};
 
 use clap::Args;
 use serde::Serialize;
 
+pub(super) use self::sandbox::enable_committed_hooks;
 use super::{Context, EXIT_SKIPPED, reachability};
 use crate::{
     api::{Answer, ApiError},
@@ -21,6 +23,9 @@ use crate::{
     },
     workspace::coding_agents::Agent,
 };
+
+const NO_ANTIGRAVITY: &str = "Folklore has no hooks for Antigravity CLI, which replaces Gemini CLI for individual \
+                              accounts. To let it recall and teach, add `folklore mcp` to its MCP servers.";
 
 /// The settings files to edit.
 #[derive(Debug, Args)]
@@ -57,6 +62,9 @@ pub(super) struct InstallArgs {
     /// Do not offer reflection
     #[arg(long, conflicts_with = "reflect")]
     no_reflect: bool,
+    /// Write hooks to commit for cloud agents and CI jobs. They act only where 'team join --ci' has run
+    #[arg(long, conflicts_with_all = ["project", "bank", "import", "reflect"])]
+    ci: bool,
 }
 
 #[derive(Serialize)]
@@ -69,6 +77,14 @@ struct Edit {
 }
 
 impl Edit {
+    fn action(&self) -> &'static str {
+        match (self.changed, self.dry_run) {
+            (false, _) => "Already installed:",
+            (true, true) => "Would install",
+            (true, false) => "Installed",
+        }
+    }
+
     fn files(&self) -> String {
         match &self.mcp_settings {
             Some(other) if *other != self.settings => format!("{} and {other}", self.settings),
@@ -108,7 +124,7 @@ impl Target {
             edit_hooks(false)?;
             edit_mcp(false).map_err(|error| ApiError::failed(format!("only the hooks were updated: {error}")))?;
         }
-        let removed_duplicates = remove_duplicates(client, scope, !self.no_mcp, self.dry_run)?;
+        let removed_duplicates = remove_duplicates(client, scope, setup.is_some(), !self.no_mcp, self.dry_run)?;
         let mcp_path = Some(mcp_file(client, scope)?).filter(|_| !self.no_mcp);
         Ok(Edit {
             client: self.client.name(),
@@ -122,6 +138,9 @@ impl Target {
 
 pub(super) async fn install(args: InstallArgs, context: &mut Context) -> Answer<u8> {
     let target = &args.target;
+    if args.ci {
+        return sandbox::write_hooks(target, context);
+    }
     let data = locate("the home", std::path::absolute(context.data()?))?;
     let program = locate("this program", program_path())?;
     let remote = context.remote()?;
@@ -142,7 +161,7 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> Answer<
         )
     };
     let (url, ca_file) = (remote.map(ToString::to_string), remote.and_then(|it| it.ca_file()).map(Into::into));
-    let setup = Setup { data, url, ca_file, bank: bank.map(Into::into) };
+    let setup = Setup { data, url, ca_file, bank: bank.map(Into::into), ci: false };
     let edit = target.edit(scope, Some((&setup, (&command, &server))))?;
     let approved_tools: &[&str] = if target.no_mcp { &[] } else { &Agent::APPROVED_TOOLS };
     let (command, transcripts) = (command.to_string(), import::Report::default());
@@ -178,14 +197,14 @@ pub(super) fn connect(client: Agent, context: &Context) -> Answer<()> {
     let (hook, server) =
         (HookCommand::new(client, &program, &data, None, None)?, McpCommand::new(&program, &data, None, None)?);
     let target = Target { client, project: false, no_mcp: false, dry_run: false };
-    let setup = Setup { data, url: None, ca_file: None, bank: None };
+    let setup = Setup { data, url: None, ca_file: None, bank: None, ci: false };
     target.edit(Scope::choose(client, None), Some((&setup, (&hook, &server)))).map(drop)
 }
 
 pub(super) fn uninstall(target: &Target, context: &mut Context) -> Answer<u8> {
     let edit = target.edit(Scope::choose(target.client, target.project_dir()?.as_deref()), None)?;
     if let (false, Ok(dir)) = (target.dry_run, context.data()) {
-        FailureLog::new(&dir, target.client).clear();
+        FailureLog::new(&dir, target.client).reset();
     }
     let files = edit.files();
     context.show_own(&edit, |edit| match (edit.changed, edit.dry_run) {
@@ -205,6 +224,14 @@ pub(super) fn program_path() -> io::Result<PathBuf> {
 
 fn locate(what: &str, path: io::Result<PathBuf>) -> Answer<PathBuf> {
     path.map_err(|error| ApiError::failed(format!("cannot locate {what}: {error}")))
+}
+
+/// The usage error for a coding agent that users may expect among the clients.
+pub(super) fn unsupported_client(error: &clap::Error) -> Option<String> {
+    let argument = error.get(clap::error::ContextKind::InvalidArg)?.to_string();
+    let name = error.get(clap::error::ContextKind::InvalidValue)?.to_string().to_lowercase();
+    let is_antigravity = argument.contains("CLIENT") && (name.starts_with("antigravity") || name == "agy");
+    is_antigravity.then(|| format!("error: {NO_ANTIGRAVITY}"))
 }
 
 /// The setting that hands the token to an MCP server, for clients that filter a server's environment.
@@ -233,11 +260,7 @@ fn text(
     target: &Target,
     scope: Scope<'_>,
 ) -> String {
-    let action = match (edit.changed, edit.dry_run) {
-        (false, _) => "Already installed:",
-        (true, true) => "Would install",
-        (true, false) => "Installed",
-    };
+    let action = edit.action();
     let parts = if target.no_mcp { "hooks" } else { "hooks and the MCP server" };
     let mut lines = vec![
         format!("{action} {parts} in {}", edit.files()),
@@ -260,6 +283,9 @@ fn text(
         lines.extend(setting.map(|_| "Behind a proxy, pass HTTPS_PROXY in the same way.".to_owned()));
     }
     lines.extend(version_control_note(scope).map(String::from));
+    if target.client == Agent::Gemini && edit.changed {
+        lines.push(NO_ANTIGRAVITY.to_owned());
+    }
     if edit.changed && !edit.dry_run {
         lines.push(match target.client {
             Agent::Codex => "Next: start Codex and trust the hooks in /hooks. It skips them until then.".to_owned(),

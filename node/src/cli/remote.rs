@@ -8,7 +8,8 @@ use super::{Command, Context};
 use crate::{
     api::{Answer, ApiError},
     interfaces::{client::remote::Remote, install::Setup},
-    workspace::coding_agents::Agent,
+    sharing::mailbox::SandboxTeams,
+    workspace::{coding_agents::Agent, project::Project},
 };
 
 #[derive(Debug, Default, Args)]
@@ -52,9 +53,20 @@ impl Context {
     /// Selects the daemon that `install --project` saved for the checkout at `dir`, and with it `bank`. Returns false
     /// if the checkout is not set up.
     pub(super) fn enter_checkout(&mut self, agent: Agent, dir: Option<&Path>, bank: &mut Option<String>) -> bool {
-        let Some(setup) = Setup::find(agent, dir.unwrap_or(Path::new("."))) else { return false };
+        let dir = dir.unwrap_or(Path::new("."));
+        let Some(setup) = Setup::find(agent, dir).or_else(|| self.sandbox_setup(dir)) else { return false };
         let ca_file = setup.ca_file.map(Into::into).or(self.remote.ca_file.take());
         (self.data, self.remote, *bank) = (Some(setup.data), RemoteArgs { url: setup.url, ca_file }, setup.bank);
         true
+    }
+
+    /// A sandbox may get a fresh clone beside a cached home, which has joined the project's team with `--ci`.
+    fn sandbox_setup(&self, dir: &Path) -> Option<Setup> {
+        let data = self.data().ok()?;
+        let teams = SandboxTeams::load(&data);
+        if teams.is_empty() || teams.bank_of(&Project::of(dir)).is_none() {
+            return None;
+        }
+        Some(Setup::of_sandbox(data))
     }
 }

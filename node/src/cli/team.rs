@@ -3,6 +3,7 @@
 mod enter;
 mod moved;
 mod report;
+mod without_remote;
 
 use std::time::Duration;
 

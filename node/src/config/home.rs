@@ -7,6 +7,7 @@ mod directory;
 mod error;
 pub(crate) mod files;
 mod identity;
+pub(crate) mod mailboxes;
 mod manifest;
 mod notice;
 mod serving;

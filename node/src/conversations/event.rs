@@ -54,6 +54,9 @@ pub(crate) struct Event {
     /// The reply comes before the sync and before learning. The reply to a later event that is not urgent acknowledges this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) urgent: bool,
+    /// The agent may not write now, as in plan mode, so the reply does not ask it to teach or rate.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) read_only: bool,
     /// The names of all the agent's tools, if it has no shell. Its briefing then has no lesson about another tool.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) tools: Vec<String>,
@@ -184,6 +187,7 @@ impl Event {
             unawaited: false,
             inherited: false,
             urgent: false,
+            read_only: false,
             tools: Vec::new(),
             loaded: Vec::new(),
             outcome: None,
@@ -249,6 +253,7 @@ impl Event {
     pub(crate) fn without_workplace(&self) -> Self {
         let mut plain = self.clone();
         plain.files.clear();
+        plain.read_only = false;
         plain.origin.os = None;
         plain
     }

@@ -134,6 +134,9 @@ pub(super) struct Offer {
     /// The trigger phrase that brought it up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub phrase: Option<String>,
+    /// The event whose reply told the agent to disregard it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retracted_by: Option<String>,
 }
 
 impl Offer {
@@ -269,6 +272,9 @@ impl Context {
     /// Forgets what the reply to `event` carried.
     fn take_back(&mut self, event: &str) {
         self.offers.retain(|_, offer| offer.event != event);
+        for offer in self.offers.values_mut() {
+            offer.retracted_by.take_if(|by| by == event);
+        }
         self.briefed_by.take_if(|by| by == event);
         self.invitations.retain(|invitation| invitation.event != event);
         if let Some(request) = &mut self.request {

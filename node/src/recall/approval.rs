@@ -181,6 +181,8 @@ impl Approvals {
         claims.any(|(author, evidence)| author == self.library.me && is_users(&evidence))
             && !self.taught_by_agent.contains(&lesson.id())
             && self.has_one_user()
+            // Sandboxes from one disk image share a key, so the rule may be that of another sandbox's agent.
+            && !home::mailboxes::is_sandbox(&self.home)
     }
 
     /// Every holder of a token writes as this node, so on such a node no rule is known to be its user's.

@@ -213,7 +213,10 @@ impl Teams {
             location.checkout = Some(project::main_tree(&request.checkout));
         }
         if locations.is_empty() {
-            return Err(ApiError::bad_request("the checkout has no remote: add one with 'git remote add origin URL'"));
+            return Err(ApiError::bad_request(
+                "the checkout has no remote: add one with 'git remote add origin URL'. To join without one, the team \
+                 file needs the line origin = \"URL\"",
+            ));
         }
         Ok(Checkout { tags: project::tags(name, aliases), user, locations })
     }

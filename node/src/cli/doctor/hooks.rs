@@ -42,12 +42,23 @@ pub(crate) async fn check(dir: &Path) -> Vec<Check> {
         if !problems.is_empty() {
             checks.push(Check::new(name, false, problems.join("; ")));
         } else if let Some(hook) = hooks.first() {
-            let state =
-                distrust.or_else(|| missing_events(agent, &hooks)).unwrap_or_else(|| "no failure recorded".into());
+            let state = distrust
+                .or_else(|| missing_events(agent, &hooks))
+                .or_else(|| outdated_plugin(agent, &hooks))
+                .unwrap_or_else(|| activity(agent, hook, dir));
             checks.push(Check::new(name, true, format!("installed in {}, {state}", hook.settings.display())));
         }
     }
     checks
+}
+
+/// A hook that has never fired is no failure, because its client may not have run since the installation.
+fn activity(agent: Agent, hook: &InstalledHook, dir: &Path) -> String {
+    // Calls to a remote daemon leave no mark.
+    if hook.option("--url").is_some() || FailureLog::new(dir, agent).has_fired() {
+        return "no failure recorded".into();
+    }
+    "but never fired: if this stays after a new conversation, the client does not load that file".into()
 }
 
 /// An earlier release registered fewer events. Those hooks still work, so this is no failure.
@@ -57,6 +68,15 @@ fn missing_events(agent: Agent, hooks: &[InstalledHook]) -> Option<String> {
     missing.retain(|event| !hooks.iter().any(|hook| hook.events.contains(*event)));
     let remedy = format!("run 'folklore install {}' again", agent.name());
     (!missing.is_empty()).then(|| format!("no hook for {} in {settings}: {remedy}", missing.join(", ")))
+}
+
+/// OpenCode 1 still loads the plugin of an earlier release, so this is no failure.
+fn outdated_plugin(agent: Agent, hooks: &[InstalledHook]) -> Option<String> {
+    let is_outdated = |hook: &InstalledHook| {
+        std::fs::read_to_string(&hook.settings).is_ok_and(|source| !source.contains("export default"))
+    };
+    (agent == Agent::OpenCode && hooks.iter().any(is_outdated))
+        .then(|| "but OpenCode 2 refuses this older plugin: run 'folklore install opencode' again".to_owned())
 }
 
 fn distrust(agent: Agent, hooks: &[InstalledHook]) -> Option<String> {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 
-use super::{call, current_project, exit_code, moved, report};
+use super::{call, current_project, exit_code, moved, report, without_remote};
 use crate::{
     api::{Answer, ApiError, ErrorCode, GitEnvironment, TeamJoined, TeamRequest},
     cli::{
@@ -40,7 +40,8 @@ pub(in crate::cli) struct InitArgs {
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct JoinArgs {
-    /// For a CI job or a sandbox: ask nothing, share one vote as "ci", and push only what was learned or rated
+    /// For a CI job or a sandbox: ask nothing, enable the repository's hooks, sync when the agent starts and stops,
+    /// share one vote as "ci", and push only what was learned or rated
     #[arg(long)]
     ci: bool,
     /// Join nothing, and stop conversations from inviting you to this team
@@ -90,6 +91,8 @@ struct Report {
     team: TeamJoined,
     /// The coding agents whose hooks were installed.
     connected: Vec<&'static str>,
+    /// The coding agents whose committed hooks were enabled.
+    enabled: Vec<&'static str>,
     team_file: String,
 }
 
@@ -127,14 +130,19 @@ pub(super) async fn init(InitArgs { remote, new, member }: InitArgs, context: &m
 
 pub(super) async fn join(JoinArgs { ci, moved, member, .. }: JoinArgs, context: &mut Context) -> Answer<u8> {
     let project = checkout(context)?;
-    let Some(TeamFile { bank, remote }) = TeamFile::read(&project.root)? else {
+    let Some(file) = TeamFile::read(&project.root)? else {
         let remedy = "pull the latest commits, or start one with 'folklore team init'";
         return Err(ApiError::not_found(format!(
             "this checkout has no team, as it has no {}: {remedy}",
             TeamFile::NAME
         )));
     };
-    let request = TeamRequest { bank, remote, ci, moved, ..TeamRequest::default() };
+    let (project, remote) = if project.remote_url().is_some() {
+        (project, file.remote)
+    } else {
+        without_remote::locate(project, &file, &context.data()?)?
+    };
+    let request = TeamRequest { bank: file.bank, remote, ci, moved, ..TeamRequest::default() };
     enter(Entry::Join, &project, request, MemberArgs { yes: member.yes || ci, ..member }, context).await
 }
 
@@ -189,7 +197,15 @@ async fn enter(
     (request.new, request.take_over) = (false, false);
     if entry != Entry::Join {
         let bank = TeamFile::id_of(&team.mailbox.bank.bank).to_owned();
-        TeamFile { bank, remote: request.remote.clone() }.write(&project.root)?;
+        // A query may hold a token.
+        let origin = project.remote_url().filter(|url| remote::check_shared(url).is_ok() && !url.contains('?'));
+        TeamFile { bank, remote: request.remote.clone(), origin }.write(&project.root)?;
+    } else if request.ci || project.remote_url().is_none() {
+        // A job may have a read-only checkout, and needs this only if it loses its remote.
+        if let Err(error) = project.keep_names(&request.bank) {
+            context.out.note(&format!("folklore: warning: without a remote, this checkout gets no lessons: {error}"));
+        }
+        moved::observe_checkout(context);
     }
     if !team.unshared.is_empty() && (args.share_existing || !args.yes) {
         context.out.note(&preview(&team));
@@ -203,10 +219,26 @@ async fn enter(
             ApiError::new(error.code, format!("you are in the team, but {} is not connected: {error}", client.name()))
         })?;
     }
-    let (connected, team_file) = (clients.iter().map(|it| it.name()).collect(), TeamFile::NAME.into());
-    let report = Report { team, connected, team_file };
+    let enabled = if request.ci && !args.no_install { enable_committed_hooks(project, context) } else { Vec::new() };
+    let connected = clients.iter().map(|it| it.name()).collect();
+    let report = Report { team, connected, enabled, team_file: TeamFile::NAME.into() };
     context.show_own(&report, |report| text(report, entry))?;
+    if request.ci && !args.no_install && report.enabled.is_empty() && !context.out.is_json() {
+        context.out.note("A cloud agent may load only committed hooks: 'folklore install CLIENT --ci' writes them.");
+    }
     Ok(exit_code(&[report.team.mailbox], context))
+}
+
+/// Returns the names of their clients. After a failure, the hooks still find a home that is in its default place.
+fn enable_committed_hooks(project: &Project, context: &mut Context) -> Vec<&'static str> {
+    let clients = install::enable_committed_hooks(&project.root, context).unwrap_or_else(|error| {
+        context.out.note(&format!("folklore: warning: the repository's hooks may not find this home: {error}"));
+        Vec::new()
+    });
+    if !clients.is_empty() && folklore_os::process::find_program("folklore").is_none() {
+        context.out.note("folklore: warning: the repository's hooks do nothing until 'folklore' is on PATH");
+    }
+    clients.into_iter().map(Agent::name).collect()
 }
 
 /// A user who has connected one agent has chosen, so no other is added unasked.
@@ -263,7 +295,7 @@ fn preview(TeamJoined { mailbox, unshared, withheld, .. }: &TeamJoined) -> Strin
     text
 }
 
-fn text(Report { team, connected, team_file }: &Report, entry: Entry) -> String {
+fn text(Report { team, connected, enabled, team_file }: &Report, entry: Entry) -> String {
     let TeamJoined { mailbox, shared, unshared, withheld, started } = team;
     let me = mailbox.members.iter().find(|member| member.this_node);
     let name = me.map(|me| format!(" as {}", me.name)).unwrap_or_default();
@@ -293,6 +325,9 @@ fn text(Report { team, connected, team_file }: &Report, entry: Entry) -> String 
     if !withheld.is_empty() {
         let lessons = count(len(withheld), "lesson");
         lines.push(format!("Never shared: {lessons} from personal notes, excluded folders, forks or other projects."));
+    }
+    if !enabled.is_empty() {
+        lines.push(format!("Enabled the repository's hooks for {}.", enabled.join(", ")));
     }
     if !connected.is_empty() {
         let trust = if connected.contains(&Agent::Codex.name()) { " In Codex, trust the hooks in /hooks." } else { "" };

@@ -92,6 +92,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["hooks/findings.jsonl"], "ids of the lessons that were held, or that a model has judged"),
     copied(&["hooks/team-invitations"], "how often you were invited to each team"),
     copied(&["hooks/control.jsonl"], "the control group's counts").expires("the oldest rows, when full"),
+    copied(&["hooks/fired-*"], "marks that a client has called its hook").erased_by("`uninstall`"),
     copied(&["hooks/failure-*", "hooks/stopped"], "a hook's last failure, and the mark that `down` leaves")
         .expires("when they no longer hold"),
     copied(&["episodes/records"], "episodes")
@@ -111,6 +112,9 @@ pub(crate) const FILES: &[HomeFile] = &[
         .erased_by("`tidy --undo`")
         .expires("changes, after 20 more passes"),
     left_out(&["mailboxes"], "copies of the git mailboxes").erased_by("`forget --everywhere`, `bank leave`"),
+    left_out(&["members"], "the names, versions and last contacts of each bank's members")
+        .erased_by("`bank leave`")
+        .expires("a member, 30 days after its last contact"),
     left_out(&["lesson-cache"], "lessons of query-only banks").erased_by("`forget`").expires("the oldest, when full"),
     left_out(&["daemon.json", "door.token", "listening.notice"], "the running daemon's address, token and warning")
         .expires("at the next start"),

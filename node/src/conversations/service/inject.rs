@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use folklore_protocol::BankId;
 use folklore_store::sameness::identity;
 
 use super::{Conversations, invitation, notice, uses};
@@ -12,7 +13,7 @@ use crate::{
         session::{Entry, Offer, Session},
     },
     learning::episodes::trial::{ToolCall, Trial},
-    privacy::sanitize::INVITATION_START,
+    privacy::sanitize::{INVITATION_START, RETRACTION_START},
     recall::{Audience, BUDGET, Candidate, Seen, Selection, needs},
     scope::PATHS_TAG,
 };
@@ -38,13 +39,20 @@ impl Conversations {
             loaded: &event.loaded,
             ..self.audience(session)
         };
+        // A sandbox may have one prompt, which can come before its hooks start or its first fetch ends.
+        let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
+        let is_sandbox = !event.origin.unattended && team.is_some_and(|team| team.settings.ci);
         let task = match &event.kind {
             Kind::Prompt { text } | Kind::SubagentStart { text } => Some(text.as_str()),
             Kind::Compacted => Some(session.task.as_str()),
             // The client had no event for the start, or its reply was lost.
-            Kind::Tool { .. } => (event.subagent.is_some() || context.compacted).then_some(""),
+            Kind::Tool { .. } if event.subagent.is_some() || context.compacted => Some(""),
+            Kind::Tool { .. } => is_sandbox.then_some(session.task.as_str()),
             Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd => return Default::default(),
         };
+        if is_sandbox && let Some(bank) = audience.bank {
+            self.retract_removed(&mut draft, bank);
+        }
         if let Some(call) = call
             && !session.is_control()
         {
@@ -58,10 +66,12 @@ impl Conversations {
         } else if let Kind::Prompt { text } = &event.kind
             && !session.is_control()
         {
-            let late = self.brief_on_arrivals(&mut draft, &audience);
+            let late = self.brief_on_arrivals(&mut draft, &audience, "");
             audience.seen.extend(late.injected.iter().map(|it| (identity(&it.lesson), Seen::Injected)));
             let selection = self.episodes.selector(audience.clone()).for_later_prompt(text);
             self.give_unless_own(&mut draft, selection, None);
+        } else if is_sandbox && !session.is_control() {
+            self.brief_on_arrivals(&mut draft, &audience, task.unwrap_or_default());
         }
         if !session.is_control() {
             self.answer_paths(&mut draft, audience);
@@ -69,12 +79,21 @@ impl Conversations {
         if let (Kind::Prompt { text }, None) = (&event.kind, &event.subagent) {
             self.episodes.note_prompt(text);
         }
-        if let Some(note) = context.request(session.steps) {
+        if !event.read_only {
+            self.ask(&mut draft);
+        }
+        (draft.reply, draft.entries)
+    }
+
+    /// Adds the requests to teach and to rate that are due.
+    fn ask(&self, draft: &mut Draft<'_>) {
+        let Draft { session, event, .. } = *draft;
+        if let Some(note) = session.context(event.subagent.as_deref()).request(session.steps) {
             draft.say(note);
             draft.entries.push(Entry::RequestDelivered { event: event.id.clone() });
         }
         if self.settings.ask
-            && let Some(text) = invitation::due(session, event)
+            && let Some(text) = invitation::due(session, event, &draft.entries)
         {
             draft.say(&format!("{INVITATION_START} {text}"));
             draft.entries.push(Entry::Invited { event: event.id.clone() });
@@ -84,7 +103,29 @@ impl Conversations {
         {
             draft.say(&format!("{INVITATION_START} {text}"));
         }
-        (draft.reply, draft.entries)
+    }
+
+    /// Takes back the bank's lessons that the agent was given, and would no longer be given.
+    fn retract_removed(&self, draft: &mut Draft<'_>, bank: BankId) {
+        let Draft { session, event, .. } = *draft;
+        let mut ids = Vec::new();
+        for (identity, offer) in &session.context(event.subagent.as_deref()).offers {
+            if offer.bank != bank || !offer.was_injected() || offer.retracted_by.is_some() {
+                continue;
+            }
+            if !self.ingest.catalogue().assess(&bank, &offer.lesson).is_some_and(|it| it.injectable(false)) {
+                ids.push(format!("[{}]", short_id(&offer.lesson.to_string())));
+                let offer = Offer { retracted_by: Some(event.id.clone()), ..offer.clone() };
+                draft.entries.push(Entry::Offer { identity: identity.clone(), offer });
+            }
+        }
+        if !ids.is_empty() {
+            // Without their text, which may have been erased.
+            let ids = ids.join(", ");
+            draft
+                .say(&format!("{RETRACTION_START} Disregard {ids}, which the team has removed, replaced or disputed."));
+            draft.reply.notices.push(format!("Folklore took back {ids}"));
+        }
     }
 
     fn brief(&self, draft: &mut Draft<'_>, audience: Audience<'_>, task: &str) {
@@ -104,14 +145,14 @@ impl Conversations {
 
     /// Gives the team's lessons that belong in the briefing but arrived after it. That happens when the daemon has just
     /// started, and its first sync is still running.
-    fn brief_on_arrivals(&self, draft: &mut Draft<'_>, audience: &Audience<'_>) -> Selection {
+    fn brief_on_arrivals(&self, draft: &mut Draft<'_>, audience: &Audience<'_>, task: &str) -> Selection {
         let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
         let arrived = team.map(|team| team.arrived_since(TimeMs(draft.session.began_ms))).unwrap_or_default();
         if arrived.is_empty() {
             return Selection::default();
         }
         let newcomer = Audience { seen: BTreeMap::new(), ..audience.clone() };
-        let mut selection = self.episodes.selector(newcomer).for_task("", self.episodes.history());
+        let mut selection = self.episodes.selector(newcomer).for_task(task, self.episodes.history());
         let is_missed =
             |it: &Candidate| arrived.contains(&it.lesson.id()) && !audience.seen.contains_key(&identity(&it.lesson));
         selection.injected.retain(is_missed);
@@ -247,6 +288,7 @@ impl Draft<'_> {
             compacted: false,
             withheld: false,
             phrase: None,
+            retracted_by: None,
         }
     }
 

@@ -37,20 +37,25 @@ pub(super) fn report_request(
     }
     let is_reportable = |offer: &Offer| offer.was_injected() && !offer.compacted && library.takes_reports(&offer.bank);
     let brings_one = entries.iter().any(|entry| matches!(entry, Entry::Offer { offer, .. } if is_reportable(offer)));
-    (brings_one && !session.context(None).offers.values().any(is_reportable)).then_some(REPORT_REQUEST)
+    let context = session.context(None);
+    // An agent that was briefed in plan mode has not been asked for anything yet.
+    let was_postponed = context.briefed_by.is_some() && context.invitations.is_empty();
+    let is_due = if context.offers.values().any(is_reportable) { was_postponed } else { brings_one };
+    is_due.then_some(REPORT_REQUEST)
 }
 
-/// The invitation or the reminder, if the reply to `event` is to carry one.
+/// The invitation or the reminder, if the reply to `event`, which has `entries` so far, is to carry one.
 ///
 /// A subagent gets neither: it reports to the main agent, which sees the whole task.
-pub(super) fn due(session: &Session, event: &Event) -> Option<&'static str> {
+pub(super) fn due(session: &Session, event: &Event, entries: &[Entry]) -> Option<&'static str> {
     if session.origin.unattended || event.subagent.is_some() {
         return None;
     }
     let context = session.context(None);
+    let is_briefed = context.briefed_by.is_some() || entries.iter().any(|it| matches!(it, Entry::Briefed { .. }));
     match context.invitations.as_slice() {
         // Without a prompt, the conversation has not been briefed either.
-        [] if matches!(event.kind, Kind::Tool { .. }) && context.briefed_by.is_none() && !context.compacted => None,
+        [] if matches!(event.kind, Kind::Tool { .. }) && !is_briefed && !context.compacted => None,
         [] => Some(INVITATION),
         [earlier @ .., last] => {
             let pause = REMINDER_STEPS << earlier.len().min(16);
@@ -96,10 +101,10 @@ mod tests {
             for entry in entries {
                 session.apply(entry);
             }
-            assert_eq!(due(&session, &event), expected, "{case}");
+            assert_eq!(due(&session, &event, &[]), expected, "{case}");
         }
         let unattended = Session::new(Origin { unattended: true, ..Origin::default() }, 0, None);
-        assert_eq!(due(&unattended, &prompt()), None);
+        assert_eq!(due(&unattended, &prompt(), &[]), None);
     }
 
     #[test]
@@ -109,7 +114,7 @@ mod tests {
         let mut reminders = Vec::new();
         for step in 1..=500 {
             session.steps = step;
-            if due(&session, &call()) == Some(REMINDER) {
+            if due(&session, &call(), &[]) == Some(REMINDER) {
                 reminders.push(step);
                 session.apply(Entry::Invited { event: step.to_string() });
             }

@@ -25,6 +25,7 @@ fn offer(trial: Option<Trial>) -> Offer {
         step: 0,
         compacted: false,
         withheld: false,
+        retracted_by: None,
         phrase: None,
     }
 }

@@ -32,7 +32,7 @@ use visits::Place;
 
 /// A hook's input. Fields that no dialect reads, such as Cursor's `user_email`, go no further.
 pub(super) struct Input<'a> {
-    agent: Agent,
+    pub agent: Agent,
     json: &'a Value,
     event_name: &'a str,
     pub session: &'a str,
@@ -180,7 +180,26 @@ impl Input<'_> {
         ["Stop", "SubagentStop", "AfterAgent", "stop"].contains(&self.event_name)
     }
 
-    fn ends_session(&self) -> bool {
+    /// Whether a session begins or is resumed.
+    pub fn starts_session(&self) -> bool {
+        self.event_name.eq_ignore_ascii_case("SessionStart") && self.json["source"] != "compact"
+    }
+
+    pub fn stops_main_agent(&self) -> bool {
+        !self.takes_context() && self.event_name != "SubagentStop"
+    }
+
+    /// Whether the client is in plan mode, in which it refuses tools that write.
+    pub fn is_planning(&self) -> bool {
+        self.json["permission_mode"] == "plan"
+    }
+
+    /// The task that Copilot sends with the start of a session, or nothing.
+    pub fn initial_prompt(&self) -> &str {
+        self.text("initial_prompt").unwrap_or_default()
+    }
+
+    pub fn ends_session(&self) -> bool {
         self.event_name.eq_ignore_ascii_case("SessionEnd")
     }
 

@@ -12,8 +12,10 @@ use tokio::time::Instant;
 use super::{
     agent::{Input, Report},
     client_error::ClientError,
+    deferred::{Daemon, Deferred},
     delivery::{Delivery, Sender},
     failures::FailureLog,
+    sandbox::{Sandbox, Source, brief_copilot_at_start},
 };
 use crate::{
     api::json::strip_bom,
@@ -21,7 +23,7 @@ use crate::{
     interfaces::client::remote::Remote,
     recall::{CorrectWith, warn_of_lost_anchors},
     scope::Os,
-    sharing::mailbox::{Drift, Invitation, team_bank},
+    sharing::mailbox::{Drift, Invitation, SandboxTeams, team_bank},
     timing,
     workspace::{
         coding_agents::Agent,
@@ -40,29 +42,49 @@ const SEARCH_LIMIT: Duration = Duration::from_millis(300);
 pub(crate) const PROJECT_VARIABLES: [&str; 4] =
     ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR", "COPILOT_PROJECT_DIR"];
 
+/// What a hook's command and its home say about where events go.
+pub(crate) struct Options {
+    pub bank: Option<String>,
+    pub remote: Option<Remote>,
+    pub source: Source,
+    pub sandbox_teams: SandboxTeams,
+}
+
 /// Handles the event in `input` and returns the object to print, if any.
 pub(crate) fn run(
     agent: Agent,
-    bank: Option<String>,
+    options: &Options,
     home: &Path,
-    remote: Option<&Remote>,
     input: &[u8],
     start: std::time::Instant,
 ) -> Result<Option<Value>, ClientError> {
-    let deadline = Instant::from_std(start) + timing::wait(REPLY_TIMEOUT);
+    let start = Instant::from_std(start);
     let json = parse_json(input)?;
     if let Some(approval) = agent.approve(&json) {
         return Ok(Some(approval));
     }
     let Some(input) = agent.parse(&json)? else { return Ok(None) };
     let Some(project) = project(&input)? else { return Ok(None) };
-    let events = events(agent, bank.as_deref(), home, &input, &project)?;
+    let mut sandbox = None;
+    if let Some(bank) = options.sandbox_teams.bank_of(&project) {
+        let Some(entered) = Sandbox::enter(home, bank, &input, options.source, start) else { return Ok(None) };
+        sandbox = Some(entered);
+    }
+    let mut deferred = Deferred::new(Daemon { home, remote: options.remote.as_ref() }, sandbox.is_some());
+    let events = events(agent, options.bank.as_deref(), home, &input, &project, sandbox.is_some(), &mut deferred)?;
     if events.is_empty() {
         return Ok(None);
     }
-    let delivery = Delivery::new(Sender::Hook, home, remote)?;
-    let reply = reply_with_notices(&delivery, home, &project, events, deadline)?;
-    FailureLog::new(home, agent).clear();
+    let delivery = Delivery::new(Sender::Hook, home, options.remote.as_ref())?;
+    let deadline = sandbox.as_ref().map_or(start + deferred.spent + timing::wait(REPLY_TIMEOUT), Sandbox::deadline);
+    let reply = reply_with_notices(&delivery, home, &project, events, sandbox.as_ref(), deadline);
+    let reply = deferred.add_results(reply)?;
+    let log = FailureLog::new(home, agent);
+    log.clear();
+    // With a remote daemon, a successful call leaves nothing on this machine.
+    if delivery.is_local() {
+        log.mark_fired();
+    }
     Ok(input.output(&reply))
 }
 
@@ -73,9 +95,16 @@ fn events(
     home: &Path,
     input: &Input<'_>,
     project: &Project,
+    is_sandbox: bool,
+    deferred: &mut Deferred<'_>,
 ) -> Result<Vec<(Event, Project)>, ClientError> {
     let mut events = Vec::new();
-    for (report, place) in input.reports(home, project)? {
+    for (mut report, place) in input.reports(home, project)? {
+        let folder = input.folders.first().unwrap_or(&project.root);
+        let folder = folder.join(native(report.directory.as_deref().unwrap_or_default()));
+        if let Kind::Tool { action, observation } = &mut report.kind {
+            deferred.complete(action, observation, &folder, project);
+        }
         let origin = Origin {
             agent: agent.name().into(),
             session: input.session.into(),
@@ -96,10 +125,12 @@ fn events(
         event.replayed = !input.takes_context() && !matches!(event.kind, Kind::TurnEnd | Kind::SessionEnd);
         // The end of a turn waits for the disk, and so acknowledges the turn's steps.
         event.urgent = input.takes_context();
+        event.read_only = input.is_planning();
+        if is_sandbox {
+            brief_copilot_at_start(input, &mut event);
+        }
         if !event.replayed && !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
             event.loaded = notes::loaded_by(agent, project, input.folders.first());
-            let folder = input.folders.first().unwrap_or(&project.root);
-            let folder = folder.join(native(report.directory.as_deref().unwrap_or_default()));
             let action = if let Kind::Tool { action, .. } = &event.kind { action.as_str() } else { "" };
             event.files = touched::in_checkout(&place.project, &folder, action);
         }
@@ -115,20 +146,27 @@ fn reply_with_notices(
     home: &Path,
     project: &Project,
     events: Vec<(Event, Project)>,
+    sandbox: Option<&Sandbox>,
     deadline: Instant,
 ) -> Result<Reply, ClientError> {
     let is_start = events.iter().any(|(event, _)| event.kind == Kind::SessionStart);
     let has_prompt = events.iter().any(|(event, _)| matches!(event.kind, Kind::Prompt { .. }));
     let mut notices = Vec::new();
     if delivery.is_local()
-        && (is_start || has_prompt)
+        && (is_start || has_prompt || sandbox.is_some())
         && let Some(renamed) = ProjectHistory::new(home).observe(project)
     {
         notices.push(format!("Folklore: {renamed}"));
     }
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    if let Some(sandbox) = sandbox {
+        notices.extend(runtime.block_on(sandbox.fetch(delivery)));
+    }
     let reply = deliver_all(events, deadline, |event| runtime.block_on(delivery.deliver(event, deadline)));
+    if let Some(sandbox) = sandbox {
+        notices.extend(runtime.block_on(sandbox.push(delivery)));
+    }
     // Dropping the runtime would wait for a DNS lookup that has timed out.
     runtime.shutdown_background();
 

@@ -1,4 +1,6 @@
-//! The latest failure of each agent's hook. A hook always exits with 0, so `doctor` is where a user learns of it.
+//! The latest failure of each agent's hook, and whether it has ever fired.
+//!
+//! A hook always exits with 0, so `doctor` is where a user learns of these.
 
 use std::{
     fs, io,
@@ -27,11 +29,17 @@ pub(crate) struct Failure {
 }
 
 /// Best effort, and not synced: bookkeeping must not fail or delay a hook.
-pub(crate) struct FailureLog(PathBuf);
+pub(crate) struct FailureLog {
+    failure: PathBuf,
+    /// An empty file that the first successful call leaves.
+    fired: PathBuf,
+}
 
 impl FailureLog {
     pub fn new(home: &Path, agent: Agent) -> Self {
-        Self(home.join(HOOKS_DIR).join(format!("failure-{}.json", agent.name())))
+        let dir = home.join(HOOKS_DIR);
+        let name = agent.name();
+        Self { failure: dir.join(format!("failure-{name}.json")), fired: dir.join(format!("fired-{name}")) }
     }
 
     pub fn record(&self, error: &ClientError) {
@@ -45,12 +53,29 @@ impl FailureLog {
             },
             queued: matches!(error, ClientError::Queued(_)),
         };
-        let write = || -> io::Result<_> { files::stage(&self.0, &serde_json::to_vec(&failure)?)?.commit_unsynced() };
+        let write =
+            || -> io::Result<_> { files::stage(&self.failure, &serde_json::to_vec(&failure)?)?.commit_unsynced() };
         let _ = write();
     }
 
     pub fn clear(&self) {
-        let _ = fs::remove_file(&self.0);
+        let _ = fs::remove_file(&self.failure);
+    }
+
+    pub fn mark_fired(&self) {
+        if !self.fired.exists() {
+            let _ = files::stage(&self.fired, &[]).and_then(|file| file.commit_unsynced());
+        }
+    }
+
+    /// Forgets all calls, because the hook is uninstalled.
+    pub fn reset(&self) {
+        self.clear();
+        let _ = fs::remove_file(&self.fired);
+    }
+
+    pub fn has_fired(&self) -> bool {
+        self.fired.exists() || self.failure.exists()
     }
 
     /// The failure of the latest call, if it deserves the user's attention.
@@ -60,6 +85,6 @@ impl FailureLog {
     }
 
     fn read(&self) -> Option<Failure> {
-        serde_json::from_slice(&fs::read(&self.0).ok()?).ok()
+        serde_json::from_slice(&fs::read(&self.failure).ok()?).ok()
     }
 }

@@ -8,16 +8,20 @@ mod agent;
 mod cached_client;
 pub(crate) mod client;
 mod client_error;
+mod deferred;
 mod delivery;
 mod failures;
 mod older_daemon;
 mod outcome;
 mod queue;
 mod relay;
+mod sandbox;
 mod throttle;
 
 pub(crate) use client_error::ClientError;
+pub(crate) use deferred::{Call, Daemon};
 pub(crate) use failures::FailureLog;
 pub(crate) use relay::{Context, Relay};
+pub(crate) use sandbox::Source;
 
 use crate::config::private_files as files;

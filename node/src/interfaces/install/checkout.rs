@@ -12,9 +12,12 @@ use folklore_os::{dirs, private};
 use serde::{Deserialize, Serialize};
 
 use super::{InstallError, settings_file};
-use crate::workspace::{
-    coding_agents::Agent,
-    project::{common_git_dir, main_tree},
+use crate::{
+    sharing::mailbox::SandboxTeams,
+    workspace::{
+        coding_agents::Agent,
+        project::{common_git_dir, main_tree},
+    },
 };
 
 /// Marks a portable command.
@@ -27,9 +30,17 @@ pub(crate) struct Setup {
     pub url: Option<String>,
     pub ca_file: Option<PathBuf>,
     pub bank: Option<String>,
+    /// It is from `team join --ci`, and holds only where `data` is such a home: a container may share the checkout with
+    /// its host.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ci: bool,
 }
 
 impl Setup {
+    pub(crate) fn of_sandbox(data: PathBuf) -> Self {
+        Self { data, url: None, ca_file: None, bank: None, ci: true }
+    }
+
     /// That of the nearest folder at or above `dir`, within its repository. Starts no process.
     pub(crate) fn find(agent: Agent, dir: &Path) -> Option<Self> {
         let checkout = Checkout::of(dir)?;
@@ -37,7 +48,11 @@ impl Setup {
             let path = checkout.setup_file(agent, folder);
             // Another user must not choose where conversations go.
             path.metadata().ok().filter(private::is_own)?;
-            serde_json::from_str(&settings_file::read(&path).ok()?).ok()
+            let setup: Self = serde_json::from_str(&settings_file::read(&path).ok()?).ok()?;
+            if setup.ci && SandboxTeams::load(&setup.data).is_empty() {
+                return None;
+            }
+            Some(setup)
         })
     }
 }

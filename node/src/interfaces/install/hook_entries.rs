@@ -190,6 +190,12 @@ pub(crate) fn installed_hooks(agent: Agent) -> Vec<InstalledHook> {
     found.into_iter().filter_map(hook).collect()
 }
 
+/// Whether a project's own files have a portable command, enabled or not.
+pub(crate) fn has_portable_hooks(agent: Agent, project: &Path) -> bool {
+    let Ok(path) = hooks_file(agent, Scope::Shared(project)) else { return false };
+    handlers(&path, agent).unwrap_or_default().iter().any(|(_, words)| words.iter().any(|word| word == checkout::FLAG))
+}
+
 /// The event and the command of each Folklore handler in a file.
 fn handlers(path: &Path, agent: Agent) -> Option<Vec<(String, Vec<String>)>> {
     if agent == Agent::OpenCode {

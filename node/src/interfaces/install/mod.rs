@@ -24,7 +24,7 @@ use crate::{api::ApiError, workspace::coding_agents::Agent};
 use checkout::Checkout;
 pub(crate) use checkout::Setup;
 pub(crate) use codex_trust::untrusted_events;
-pub(crate) use hook_entries::{HookCommand, InstalledHook, installed_hooks};
+pub(crate) use hook_entries::{HookCommand, InstalledHook, has_portable_hooks, installed_hooks};
 pub(crate) use locations::{Scope, hooks_file, mcp_file};
 pub(crate) use mcp_entry::McpCommand;
 use settings_file::SettingsFile;
@@ -47,12 +47,15 @@ pub(crate) fn set_up_checkout(
 pub(crate) fn remove_duplicates(
     agent: Agent,
     scope: Scope<'_>,
+    is_installing: bool,
     with_mcp: bool,
     dry_run: bool,
 ) -> Result<bool, InstallError> {
     let Some(other) = scope.alternative(agent) else { return Ok(false) };
+    // Committed hooks are there for sandboxes, and stay idle beside a local installation.
+    let keeps_hooks = is_installing && matches!(other, Scope::Shared(dir) if has_portable_hooks(agent, dir));
     let tolerant = |result| if let Err(InstallError::Invalid { .. }) = result { Ok(false) } else { result };
-    let hooks_changed = tolerant(set_hooks(agent, other, None, dry_run))?;
+    let hooks_changed = !keeps_hooks && tolerant(set_hooks(agent, other, None, dry_run))?;
     Ok(with_mcp && tolerant(set_mcp_server(agent, other, None, dry_run))? || hooks_changed)
 }
 

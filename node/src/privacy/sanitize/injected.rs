@@ -7,13 +7,15 @@ const BLOCK_START: &str = "BEGIN FOLKLORE";
 pub(crate) const REQUEST_START: &str = "Folklore asks";
 /// The start of the one-line invitation to teach, and of its reminder.
 pub(crate) const INVITATION_START: &str = "Folklore invites:";
+/// The start of the line that takes back lessons which an agent was given.
+pub(crate) const RETRACTION_START: &str = "Folklore retracts:";
 /// End markers of the prompt block and the compact block, longest first.
 const BLOCK_ENDS: [&str; 2] = ["END FOLKLORE EVIDENCE", "END FOLKLORE"];
 
 /// Removes the lesson blocks that Folklore put into a prompt, so that they are not learned as the agent's own work.
 pub(crate) fn strip_injected(text: &mut String) {
     // A request quotes an error, which would make the success that it follows look like a failure.
-    for opening in [&format!("{REQUEST_START} (episode="), INVITATION_START] {
+    for opening in [&format!("{REQUEST_START} (episode="), INVITATION_START, RETRACTION_START] {
         while let Some(start) = text.find(opening) {
             let end = text[start..].find('\n').map_or(text.len(), |length| start + length);
             text.replace_range(start..end, "");

@@ -38,7 +38,7 @@ pub(crate) use self::{
     audit::{is_automatic, private_values_of},
     caller::GATEWAY_AGENT,
     conversation::{mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
-    injected::{INVITATION_START, REQUEST_START, strip_injected},
+    injected::{INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
     operator::{Operator, OperatorText},
     passages::redacted_passages,
     redactions::{Redactions, SUPPLIED_VALUE, redact_run, redacted},

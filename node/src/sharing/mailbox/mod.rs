@@ -16,6 +16,7 @@ mod drift;
 mod error;
 mod exchange;
 mod git;
+mod lesson_files;
 mod link;
 mod location;
 mod notices;
@@ -41,12 +42,12 @@ use tokio_util::sync::CancellationToken;
 use self::{contents::Contents, context::Context, git::config_value, schedule::PushLog};
 pub(crate) use self::{
     drift::Drift,
-    link::Link,
+    link::{Link, Report},
     location::{Location, PUBLIC_SLOT},
     notices::Invitation,
     page::PageState,
     reversals::Standoff,
-    settings::{Settings, team_bank},
+    settings::{SandboxTeams, Settings, team_bank},
     versions::Version,
 };
 use crate::{

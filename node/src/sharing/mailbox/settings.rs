@@ -6,12 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use super::location::Location;
 use crate::{
-    config::home::{Home, HomeError},
+    config::home::{Home, HomeError, mailboxes::MAILBOXES},
     privacy::readers::Readers,
     workspace::project::Project,
 };
-
-const FILE: &str = "mailboxes.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Settings {
@@ -34,11 +32,11 @@ pub(crate) struct Settings {
 
 impl Settings {
     pub fn load(home: &Home) -> Result<Vec<Self>, HomeError> {
-        Ok(home.read_json(FILE, "remove it, and run 'folklore team join' in each checkout")?.unwrap_or_default())
+        Ok(home.read_json(MAILBOXES, "remove it, and run 'folklore team join' in each checkout")?.unwrap_or_default())
     }
 
     pub(super) fn save(home: &Home, all: &[Self]) -> Result<(), HomeError> {
-        home.write_json(FILE, &all)
+        home.write_json(MAILBOXES, &all)
     }
 
     /// A team's members have names, and a community's do not.
@@ -66,4 +64,26 @@ pub(crate) fn team_bank(home: &Path, project: &Project) -> Option<String> {
         .into_iter()
         .find(|settings| settings.covers(&tags))
         .map(|settings| settings.bank)
+}
+
+/// The teams that a home has joined with `--ci`. For the daemon's clients.
+#[derive(Default)]
+pub(crate) struct SandboxTeams(Vec<Settings>);
+
+impl SandboxTeams {
+    /// Damaged settings count as none. The daemon reports them.
+    pub fn load(home: &Path) -> Self {
+        let mut teams = Settings::load(&Home::at(home)).unwrap_or_default();
+        teams.retain(|team| team.ci);
+        Self(teams)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The id of the bank that gets the project's lessons.
+    pub fn bank_of(&self, project: &Project) -> Option<String> {
+        self.0.iter().find(|team| team.covers(&project.tags())).map(|team| team.bank.clone())
+    }
 }

@@ -7,6 +7,7 @@ pub(crate) mod anchors;
 mod checkout;
 mod files;
 mod history;
+mod joined_names;
 mod opt_out;
 mod paths;
 pub(crate) mod remote;
@@ -46,7 +47,8 @@ const MAX_ALIASES: usize = 4;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Project {
-    /// `host/path` of the git remote; without one, the folder's name and a hash of its path.
+    /// `host/path` of the git remote; without one, the name that it joined its team under, or else the folder's name
+    /// and a hash of its path.
     pub name: String,
     /// Other names that its lessons may be stored under: a fork's own remote, and the remote as it is spelled here.
     pub aliases: Vec<String>,
@@ -64,6 +66,15 @@ impl Project {
         let mut parents = [folder, &real, &main_tree(root)].map(Path::to_owned).into_iter();
         let opted_out = parents.any(|start| start.ancestors().any(|dir| dir.join(OPT_OUT_FILE).exists()));
         Self { name: names.remove(0), aliases: names, opted_out, root: root.to_owned() }
+    }
+
+    /// The URL of `origin`, or else of the first remote, without credentials.
+    pub(crate) fn remote_url(&self) -> Option<String> {
+        let config = fs::read(common_git_dir(&self.root).join("config")).ok()?;
+        let config = String::from_utf8_lossy(&config);
+        let (_, url) =
+            remote::values(&config, "remote", "url").into_iter().min_by_key(|(name, _)| *name != "origin")?;
+        Some(remote::without_credentials(url))
     }
 
     /// The tag of this project's lessons.
@@ -125,7 +136,7 @@ fn names(root: &Path, local_clones: usize) -> Vec<String> {
     let (config, tree) = (String::from_utf8_lossy(&config), main_tree(root));
     let remotes = remote::values(&config, "remote", "url");
     let Some((_, origin)) = remotes.iter().min_by_key(|(name, _)| *name != "origin") else {
-        return vec![folder_name(&tree)];
+        return joined_names::read(root).unwrap_or_else(|| vec![folder_name(&tree)]);
     };
     let Some(own) = remote::resolve(origin, &config) else {
         let source = tree.join(native(origin.trim_start_matches("file://")));

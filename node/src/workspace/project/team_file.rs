@@ -25,6 +25,8 @@ pub(crate) struct TeamFile {
     pub bank: String,
     /// The URL of the mailbox, unless that is the project's own repository.
     pub remote: Option<String>,
+    /// The URL of the project's repository. Only a checkout without a remote uses it.
+    pub origin: Option<String>,
 }
 
 impl TeamFile {
@@ -59,6 +61,7 @@ impl TeamFile {
             return Err(invalid(&format!("bank must be {ID_CHARS} hex digits")));
         }
         file.remote.as_deref().map(remote::check_shared).transpose().map_err(invalid)?;
+        file.origin.as_deref().map(remote::check_shared).transpose().map_err(invalid)?;
         Ok(Some(file))
     }
 
@@ -69,6 +72,9 @@ impl TeamFile {
         );
         text += &format!("bank = {}\n", self.bank.to_toml_value());
         text.extend(self.remote.as_ref().map(|url| format!("remote = {}\n", url.to_toml_value())));
+        if let Some(url) = &self.origin {
+            text += &format!("# For checkouts without a remote:\norigin = {}\n", url.to_toml_value());
+        }
         let path = root.join(Self::NAME);
         let written = Replacement::shared(&path).and_then(|file| file.with(text.as_bytes())?.commit());
         written.map(drop).map_err(|error| ApiError::failed(format!("cannot write {}: {error}", path.display())))

@@ -1,0 +1,54 @@
+//! The hooks that a repository commits for its sandboxes: `install --ci` writes them, and `team join --ci` enables them.
+
+use std::path::Path;
+
+use clap::ValueEnum;
+
+use super::{Edit, Target, locate};
+use crate::{
+    api::{Answer, ApiError},
+    cli::Context,
+    interfaces::install::{HookCommand, Scope, Setup, has_portable_hooks, hooks_file, set_hooks, set_up_checkout},
+    workspace::{coding_agents::Agent, project::Project},
+};
+
+/// Registers no MCP server: on a laptop, the project's idle entry would replace the user's working one.
+pub(super) fn write_hooks(target: &Target, context: &mut Context) -> Answer<u8> {
+    let Target { client, dry_run, .. } = *target;
+    let project = Project::of(&locate("the current directory", std::env::current_dir())?);
+    if !project.root.join(".git").exists() {
+        return Err(ApiError::bad_request("this is not a git checkout: run the command in the project's folder"));
+    }
+    let scope = Scope::Shared(&project.root);
+    let changed = set_hooks(client, scope, Some(&HookCommand::portable(client)), dry_run)?;
+    let settings = hooks_file(client, scope)?.display().to_string();
+    let edit = Edit { client: client.name(), settings, mcp_settings: None, changed, dry_run };
+    context.show_own(&edit, |edit| {
+        format!(
+            "{} hooks for sandboxes in {}\n\
+             Next: commit that file, and add this line to the sandbox's set-up script:\n  folklore team join --ci\n\
+             On other machines, these hooks do nothing.",
+            edit.action(),
+            edit.settings
+        )
+    })
+}
+
+/// Points the checkout's committed hooks at the local home, and returns their clients. No tracked file changes.
+pub(in crate::cli) fn enable_committed_hooks(root: &Path, context: &Context) -> Answer<Vec<Agent>> {
+    let data = locate("the home", std::path::absolute(context.data()?))?;
+    let setup = Setup::of_sandbox(data);
+    let mut clients = Vec::new();
+    for &client in Agent::value_variants().iter().filter(|client| has_portable_hooks(**client, root)) {
+        // What `install --project` has saved stays. It may belong to the host of a container.
+        if let Some(chosen) = Setup::find(client, root).filter(|found| !found.ci) {
+            if chosen.data != setup.data {
+                continue;
+            }
+        } else {
+            set_up_checkout(client, Scope::Shared(root), Some(&setup), false)?;
+        }
+        clients.push(client);
+    }
+    Ok(clients)
+}
