@@ -7,6 +7,7 @@ mod agent;
 mod audit;
 mod collusion;
 mod compat;
+mod corrections;
 pub(crate) mod faults;
 mod governance;
 mod mailbox;
@@ -26,9 +27,10 @@ use crate::{
     fact::Fact,
     library::{Number, Numbers},
     link::{Burst, Link},
-    observe::{Class, Observed, Observer},
+    observe::{Class, Observed, Observer, Sample},
     scenario::{Arm, FaultKind, LinkSpec, Options, Scenario, Study},
     seeds::{self, Purpose},
+    trace::Trace,
     world::{Counters, World, WorldConfig, teaching},
 };
 use audit::Audit;
@@ -61,7 +63,7 @@ const MAX_DRAWS: usize = 64;
 /// Why a run tells nothing.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// There are no tasks to draw.
+    /// There are no tasks to draw, or an input file cannot be read.
     #[error(transparent)]
     Families(#[from] FamiliesError),
     /// The built-in embedder failed.
@@ -134,7 +136,7 @@ enum Call {
 /// Runs one seed of one arm, and reports its events to `observer`.
 ///
 /// # Errors
-/// When the tasks cannot be read, or recall fails.
+/// When the tasks or the contacts cannot be read, or recall fails.
 pub fn run_study(study: &Study, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<RunEnd, RunError> {
     let families = match &study.scenario.workload.tasks {
         Some(path) => Families::load(path)?,
@@ -195,6 +197,8 @@ struct Experiment<'a> {
     audit: Audit,
     decrees: Vec<Decree>,
     colluders: BTreeMap<usize, Colluder>,
+    /// When each replaced lesson was first corrected, on any node.
+    corrected_at_ms: BTreeMap<LessonId, u64>,
 }
 
 /// The world's nodes beyond the scenario's: for each fault that gives nodes other names, whose they are.
@@ -264,6 +268,19 @@ fn link_of(spec: &LinkSpec) -> Link {
     }
 }
 
+/// Gives the world the study's contact trace, if it has one.
+fn follow_trace(world: &mut World, study: &Study) -> Result<(), RunError> {
+    let Some(setup) = &study.options.contacts else { return Ok(()) };
+    // `RunError` is exhaustive, so a trace shares the variant for an unreadable file of tasks.
+    let trace = Trace::load(setup, study).map_err(|error| FamiliesError::Unread {
+        path: setup.file.display().to_string(),
+        error: std::io::Error::other(error),
+    })?;
+    let mobile = (0..world.len()).map(|n| !study.options.is_mailbox(n)).collect();
+    world.follow_contacts(mobile, trace.contacts);
+    Ok(())
+}
+
 /// The central server is an extra endpoint after all nodes. Partitions put it with the majority of its site.
 fn reaches_server(world: &World, node: usize) -> bool {
     !world.is_cut(node, world.len())
@@ -302,6 +319,12 @@ impl<'a> Experiment<'a> {
             ..WorldConfig::default()
         };
         let mut world = World::new(config);
+        if arm == Arm::Folklore {
+            if options.discovery {
+                world = world.with_discovery();
+            }
+            follow_trace(&mut world, study)?;
+        }
         let mailbox = options.mailbox.filter(|it| it.enabled && arm == Arm::Folklore);
         world.calls_after_writes = mailbox.is_some();
         let mut site_of = scenario.site_of_nodes();
@@ -343,6 +366,7 @@ impl<'a> Experiment<'a> {
             audit: Audit::default(),
             decrees: Vec::new(),
             colluders: BTreeMap::new(),
+            corrected_at_ms: BTreeMap::new(),
         })
     }
 
@@ -446,8 +470,11 @@ impl<'a> Experiment<'a> {
         Ok(())
     }
 
-    /// Tells a node whom its site's rules let it know at the start.
+    /// Tells a node whom its site's rules let it know at the start. In a contact trace, it knows nobody.
     fn introduce(&mut self, n: usize) {
+        if self.options.contacts.is_some() {
+            return;
+        }
         let mut known = acquaintances(self.scenario, self.seed, n, self.face(n));
         known.retain(|other| !self.options.is_mailbox(*other));
         known.into_iter().for_each(|other| self.world.introduce(n, other));
@@ -483,6 +510,7 @@ impl<'a> Experiment<'a> {
                 Call::Exchange { node, turn } => self.exchange(node, turn),
                 Call::Look => {
                     self.look();
+                    self.sample_wire();
                     let now = self.world.now_ms();
                     let over = now >= self.scenario.run.duration_ms && now >= self.scenario.quiet_from_ms();
                     if over && self.converged && self.teaching.is_empty() {
@@ -501,8 +529,17 @@ impl<'a> Experiment<'a> {
         self.memory.take_in(self.world.library())?;
         if self.shares() {
             self.look();
+            self.sample_wire();
         }
         self.finish()
+    }
+
+    fn sample_wire(&mut self) {
+        let now_ms = self.world.now_ms();
+        let Some(wire) = &mut self.world.wire else { return };
+        let total_bytes = wire.total_bytes(now_ms);
+        let running = (0..self.world.len()).filter(|n| self.world.is_up(*n)).count();
+        self.observer.sample(now_ms, Sample::Wire { total_bytes, running });
     }
 
     fn sync_caches(&mut self) {
@@ -629,6 +666,7 @@ impl<'a> Experiment<'a> {
             self.retractions[node].insert(number);
         }
         if entry.withdraws {
+            self.note_correction(at_ms, number);
             let before = self.memory.taught_before(self.world.library(), number);
             if let Some(record) = before.and_then(|before| self.memory.entry(before)?.observed) {
                 let node = self.face(node);

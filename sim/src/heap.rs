@@ -105,6 +105,11 @@ pub(crate) enum Happening {
         node: u32,
         life: u32,
     },
+    /// The contact with this index in the trace starts.
+    ContactStarts(u32),
+    /// The nodes of a contact look for each other.
+    Beacon(u32),
+    ContactEnds(u32),
     Call(u64),
 }
 
@@ -124,7 +129,9 @@ impl Happening {
             | Self::Write { node, .. }
             | Self::Wake { node, .. }
             | Self::Attack { node, .. } => Some(*node as usize),
-            Self::GoesOn { .. } | Self::Call(_) => None,
+            Self::GoesOn { .. } | Self::ContactStarts(_) | Self::Beacon(_) | Self::ContactEnds(_) | Self::Call(_) => {
+                None
+            }
         }
     }
 
@@ -145,6 +152,9 @@ impl Happening {
             Self::DialFails { from, to, .. } => at(13, *from, *to),
             Self::Accepted { to, slot, .. } => at(14, *to, *slot),
             Self::GoesOn { node } => at(15, *node, 0),
+            Self::ContactStarts(index) => at(16, *index, 0),
+            Self::Beacon(index) => at(17, *index, 0),
+            Self::ContactEnds(index) => at(18, *index, 0),
             Self::Call(number) => 11 | number << 8,
         }
     }

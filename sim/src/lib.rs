@@ -33,6 +33,7 @@ pub mod seeds;
 pub mod shrink;
 pub mod swarm;
 pub mod sweep;
+pub mod trace;
 pub mod world;
 
 pub use checks::{Checks, Violation};

@@ -1,12 +1,12 @@
 //! The link model: latency, jitter, random and burst loss, bandwidth, queues and partitions.
 //!
-//! No state is kept per node pair. Link properties are a matrix over sites, and a partition ([`Split`]) is a directed
-//! matrix over node groups. A [`Lane`] holds the state of one direction of a connection.
+//! Link properties are a matrix over sites, and a partition ([`Split`]) is a directed matrix over node groups, so
+//! neither keeps state per node pair. A [`Lane`] holds the state of one direction of a connection.
 //!
 //! As in TCP, blocked data and dials are retransmitted with exponential backoff ([`sent_again`], [`DIAL_AT_MS`]), so
 //! traffic resumes some time after a heal.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
@@ -21,6 +21,9 @@ pub(crate) const LONGEST_RTO_MS: u64 = 120_000;
 /// twice as long each time (RFC 6298, and what Linux does). After that the dial is given up before the next would be due
 /// ([`folklore_protocol::DIAL_TIMEOUT_MS`]).
 pub(crate) const DIAL_AT_MS: [u64; 4] = [0, 1_000, 3_000, 7_000];
+/// The same in current Linux, whose first timeouts do not grow (`tcp_syn_linear_timeouts`). Worlds without discovery
+/// use the older schedule, so that their results stay the same.
+pub(crate) const LINEAR_DIAL_AT_MS: [u64; 7] = [0, 1_000, 2_000, 3_000, 4_000, 5_000, 7_000];
 
 /// The first time, at or after `now_ms`, at which TCP retransmits a segment that it first sent at `first_ms`.
 pub(crate) fn sent_again(first_ms: u64, rto_ms: u64, now_ms: u64) -> u64 {
@@ -160,6 +163,10 @@ pub struct Links {
     /// What is cut and held now, by the number of the fault.
     splits: BTreeMap<u64, Split>,
     splits_ever: u64,
+    /// For each node, whether it follows a contact trace. Empty without a trace.
+    mobile: Vec<bool>,
+    /// The mobile nodes that are in contact now, as ascending pairs.
+    in_contact: BTreeSet<(usize, usize)>,
 }
 
 impl Links {
@@ -174,6 +181,10 @@ impl Links {
         (self.site_of, self.between) = (site_of, between);
     }
 
+    pub(crate) fn site_of(&self, node: usize) -> u16 {
+        self.site_of.get(node).copied().unwrap_or(0)
+    }
+
     /// The link from one node to another.
     pub fn get(&self, from: usize, to: usize) -> Link {
         if !self.by_pair.is_empty()
@@ -184,7 +195,7 @@ impl Links {
         if self.sites == 0 {
             return self.default;
         }
-        let site = |node: usize| usize::from(self.site_of.get(node).copied().unwrap_or(0));
+        let site = |node: usize| usize::from(self.site_of(node));
         self.between.get(site(from) * self.sites + site(to)).copied().unwrap_or(self.default)
     }
 
@@ -211,13 +222,38 @@ impl Links {
         self.splits.clear();
     }
 
+    /// Cuts the links among the nodes that are `mobile`, unless they are in contact.
+    pub(crate) fn require_contact(&mut self, mobile: Vec<bool>) {
+        self.mobile = mobile;
+    }
+
+    /// Starts or ends the contact of an ascending pair of nodes.
+    pub(crate) fn set_contact(&mut self, pair: (usize, usize), is_in_contact: bool) {
+        if is_in_contact {
+            self.in_contact.insert(pair);
+        } else {
+            self.in_contact.remove(&pair);
+        }
+    }
+
+    fn is_out_of_range(&self, a: usize, b: usize) -> bool {
+        let is_mobile = |node: usize| node < self.mobile.len() && self.mobile[node];
+        is_mobile(a) && is_mobile(b) && !self.in_contact.contains(&(a.min(b), a.max(b)))
+    }
+
     /// What passes from one node to another: the least that any partition lets through.
     pub fn passage(&self, from: usize, to: usize) -> Passage {
+        if self.is_out_of_range(from, to) {
+            return Passage::Cut;
+        }
         self.splits.values().map(|split| split.passage(from, to)).max().unwrap_or_default()
     }
 
     /// Whether a message, and the answer to it, pass now.
     pub fn is_open(&self, a: usize, b: usize) -> bool {
+        if self.is_out_of_range(a, b) {
+            return false;
+        }
         self.splits.is_empty() || (self.passage(a, b) == Passage::Open && self.passage(b, a) == Passage::Open)
     }
 

@@ -7,10 +7,12 @@ pub mod attempts;
 pub mod healing;
 pub mod histogram;
 pub mod holding;
+mod outdated;
 pub mod paths;
 pub mod stats;
 pub mod summary;
 pub mod traffic;
+mod wire;
 
 use std::collections::BTreeMap;
 
@@ -18,14 +20,16 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::figures;
 use crate::{
-    observe::{Observed, Observer},
+    observe::{Observed, Observer, Sample},
     scenario::{Arm, Scenario},
 };
 use attempts::Attempts;
 use healing::Healing;
 use holding::Holding;
+use outdated::Outdated;
 use paths::{Following, Paths};
 use traffic::Traffic;
+use wire::Wire;
 
 /// Most steps of a curve; a finer `step` is made coarser.
 pub const MAX_STEPS: u64 = 2_000;
@@ -120,6 +124,8 @@ pub struct Meter {
     holding: Holding,
     healing: Healing,
     traffic: Traffic,
+    wire: Wire,
+    outdated: Outdated,
     following: Following,
     faults: Vec<(u64, usize, bool)>,
     converged: bool,
@@ -142,6 +148,8 @@ impl Meter {
             holding: Holding::new(scenario, step_ms),
             healing: Healing::new(phases.heal_ms()),
             traffic: Traffic::default(),
+            wire: Wire::new(scenario),
+            outdated: Outdated::default(),
             following: Following::new(phases),
             faults: Vec::new(),
             converged: false,
@@ -177,6 +185,8 @@ impl Meter {
         self.advance(self.end_ms);
         let mut run = RunFigures { paths: self.following.paths, faults: self.faults, ..RunFigures::default() };
         self.attempts.report(&mut run);
+        self.outdated.report(&mut run);
+        self.wire.report(&mut run);
         // Where nothing travels between nodes there is nothing to say of how it does.
         if matches!(self.arm, Arm::Folklore | Arm::Isolated | Arm::Real) {
             self.holding.report(&mut run);
@@ -214,6 +224,14 @@ impl Observer for Meter {
                 let change = self.holding.see(at_ms, &what);
                 self.healing.see(at_ms, &what, change, &self.holding);
             }
+        }
+    }
+
+    fn sample(&mut self, at_ms: u64, sample: Sample) {
+        match sample {
+            Sample::Corrected => self.outdated.corrected(),
+            Sample::Advice { outdated_ms } => self.outdated.given(outdated_ms),
+            Sample::Wire { total_bytes, running } => self.wire.sample(at_ms, total_bytes, running),
         }
     }
 }

@@ -139,6 +139,26 @@ pub enum Observed {
     },
 }
 
+/// A measurement that only the simulator can take, because it sees all nodes at once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Sample {
+    /// A lesson got its first correction.
+    Corrected,
+    /// An agent was given a lesson.
+    Advice {
+        /// The time since any node replaced that lesson, or `None` if none has.
+        outdated_ms: Option<u64>,
+    },
+    /// The estimated traffic at the nodes' network interfaces.
+    Wire {
+        /// The bytes that all nodes have sent so far.
+        total_bytes: u64,
+        /// The number of nodes that are running.
+        running: usize,
+    },
+}
+
 /// What bytes on a link are for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Class {
@@ -181,6 +201,9 @@ pub enum LossCause {
 pub trait Observer {
     /// Something happened at this virtual time, milliseconds.
     fn see(&mut self, at_ms: u64, what: Observed);
+
+    /// Receives a measurement. The default ignores it.
+    fn sample(&mut self, _at_ms: u64, _sample: Sample) {}
 }
 
 /// Keeps everything: for tests and for looking at a short run.
@@ -190,7 +213,7 @@ impl Observer for Vec<(u64, Observed)> {
     }
 }
 
-/// Looks at nothing.
+/// An observer that ignores every event.
 impl Observer for () {
     fn see(&mut self, _: u64, _: Observed) {}
 }

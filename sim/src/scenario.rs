@@ -49,7 +49,9 @@ use crate::plant::Plant;
 
 pub use expect::{Bound, Expect};
 pub use fault::{Fault, FaultKind};
-pub use options::{Action, BankSetup, Behaviour, Collusion, MailboxSetup, Options, PolicyChange, Shift, Tactic};
+pub use options::{
+    Action, BankSetup, Behaviour, Collusion, ContactSetup, MailboxSetup, Options, PolicyChange, Shift, Tactic,
+};
 
 /// Longest time that a file can name, milliseconds: ten years.
 pub const MAX_DURATION_MS: u64 = 3_650 * 86_400_000;
@@ -298,7 +300,7 @@ impl Study {
         read::study(name, file, &root)
     }
 
-    /// Reads a file. A relative task file path is resolved against its directory.
+    /// Reads a file. Relative paths of tasks and contacts are resolved against its directory.
     pub fn load(path: &Path) -> Result<Self, ScenarioError> {
         let text = std::fs::read_to_string(path);
         let text = text.map_err(|error| ScenarioError::Unread { path: path.into(), error })?;
@@ -306,6 +308,11 @@ impl Study {
         let mut study = Self::parse(&name, &text)?;
         if let (Some(tasks), Some(directory)) = (&mut study.scenario.workload.tasks, path.parent()) {
             *tasks = directory.join(&tasks);
+        }
+        if let Some(contacts) = &mut study.options.contacts {
+            // The path is absolute so that the copy of the scenario in a report finds the trace too.
+            let file = path.with_file_name("").join(&contacts.file);
+            contacts.file = std::path::absolute(&file).unwrap_or(file);
         }
         Ok(study)
     }

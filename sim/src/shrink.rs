@@ -126,6 +126,10 @@ impl Shrinking<'_> {
 
     /// Leaves out sites, then nodes.
     fn nodes(&mut self) {
+        // A trace needs a node for each of its participants.
+        if self.best.options.contacts.is_some() {
+            return;
+        }
         for site in (0..self.best.scenario.sites.len()).rev() {
             if self.best.scenario.sites.len() > 1 {
                 let gone = self.best.scenario.nodes_of(site);

@@ -1,9 +1,12 @@
 //! A simulated cluster: its nodes, links and event queue, and the operations that tests apply to it.
 
+mod contacts;
+mod discovery;
 pub mod hostile;
 mod queries;
 mod step;
 mod transport;
+mod wire;
 
 use std::{
     cmp::Reverse,
@@ -29,6 +32,7 @@ use crate::{
     link::{Link, Links, Passage, Split},
     plant::{self, Plant, PolicyBug},
     seeds::{self, Purpose},
+    trace::Contact,
 };
 
 /// How far sequence numbers jump after a restore from backup, so that none is reused. `folklore_store::bank` does the
@@ -164,6 +168,12 @@ pub struct World {
     pub(crate) facts: Vec<Fact>,
     pub(crate) policy_bug: Option<PolicyBug>,
     pub(crate) queries: queries::QueryState,
+    /// See [`World::with_discovery`].
+    discovery: bool,
+    /// `None` without discovery, because only the daemon's transport is modelled in bytes.
+    pub(crate) wire: Option<wire::WireMeter>,
+    /// The contact trace, sorted by start. Empty if links are permanent.
+    contacts: Vec<Contact>,
 }
 
 /// A running digest of all events, for comparing runs.
@@ -238,6 +248,9 @@ impl World {
             facts: Vec::new(),
             policy_bug: None,
             queries: queries::QueryState::default(),
+            discovery: false,
+            wire: None,
+            contacts: Vec::new(),
             config,
         }
     }
@@ -372,6 +385,9 @@ impl World {
         self.enforce_roster(n, bank, None);
         let held = self.nodes[n].disk.ids(&self.library, &bank);
         self.nodes[n].node.set_capabilities(Capabilities::SUPPORTED | Capabilities::QUERIES);
+        if self.discovery {
+            discovery::configure_as_daemon(&mut self.nodes[n], n, bank);
+        }
         if self.queries.caches.contains_key(&n) {
             self.handle_query(n, QueryEvent::Opened { bank, held });
         } else {
@@ -384,7 +400,7 @@ impl World {
 
     /// Gives node `n` the address of node `to`, which it then redials indefinitely.
     pub fn introduce(&mut self, n: usize, to: usize) {
-        let (peer, address) = (Some(self.author(to)), format!("/sim/{to}"));
+        let (peer, address) = (Some(self.author(to)), self.address(to));
         self.handle(n, Event::AddressLearned { peer, address, keep: true });
     }
 
@@ -663,12 +679,7 @@ impl World {
 
     /// Starts node `n` again from its disk; it remembers its peers, except query-only members.
     pub fn restart(&mut self, n: usize) {
-        let kept = self.nodes[n]
-            .node
-            .peers()
-            .iter()
-            .filter(|(id, _)| self.number_of(id).is_none_or(|peer| !self.queries.caches.contains_key(&peer)));
-        let addresses: Vec<(AuthorId, Vec<String>)> = kept.map(|(id, p)| (*id, p.addresses.clone())).collect();
+        let addresses = self.saved_addresses(n);
         let now_ms = self.now_ms;
         let node = &mut self.nodes[n];
         if self.config.plant == Some(Plant::BringBackWithdrawn) {
@@ -676,7 +687,8 @@ impl World {
         }
         node.life += 1;
         let seed = seeds::key(self.config.seed, n as u64, Purpose::Protocol, u64::from(node.life));
-        node.node = Node::new(node.key.author(), self.config.protocol.clone(), seed);
+        let previous =
+            std::mem::replace(&mut node.node, Node::new(node.key.author(), self.config.protocol.clone(), seed));
         node.wake_at = None;
         node.settles = None;
         node.up = true;
@@ -686,11 +698,10 @@ impl World {
         self.tell(Fact::Up { at_ms: now_ms, node: n });
         for bank in self.nodes[n].disk.banks() {
             self.load_bank(n, bank);
+            self.restore_members(n, &bank, &previous);
         }
-        for (peer, addresses) in addresses {
-            for address in addresses {
-                self.handle(n, Event::AddressLearned { peer: Some(peer), address, keep: true });
-            }
+        for event in addresses {
+            self.handle(n, event);
         }
     }
 

@@ -166,7 +166,7 @@ impl Experiment<'_> {
             );
             !silent && !kind.is_hostile()
         };
-        let plain = self.scenario.faults.iter().all(|fault| plain(&fault.kind));
+        let plain = self.options.contacts.is_none() && self.scenario.faults.iter().all(|fault| plain(&fault.kind));
         let way = links().map(|link| link.latency_ms + link.jitter_ms).max().unwrap_or(0);
         (whole && plain && self.options.changes.is_empty()).then_some(2 * way + 500)
     }

@@ -1,7 +1,7 @@
 //! Simulated recall: tracks the lessons in each memory and ranks them with the production ranking code.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, btree_map},
     sync::{Arc, OnceLock},
 };
 
@@ -47,6 +47,16 @@ pub(super) struct Shown {
     pub(super) slot: u32,
 }
 
+/// A node's results since its records last changed. Tasks repeat, and ranking them is most of a long run's work.
+#[derive(Default)]
+struct Rankings {
+    held: Numbers,
+    /// The slots that were ranked.
+    bank: Vec<u32>,
+    /// The best injectable slots, by task and by how many were wanted.
+    by_task: BTreeMap<(String, usize), Vec<u32>>,
+}
+
 /// Every record of a run, as what agents can make of it.
 pub(super) struct Memory {
     owner: AuthorId,
@@ -58,6 +68,9 @@ pub(super) struct Memory {
     observed: u64,
     bank: BankSetup,
     views: BTreeMap<AuthorId, View>,
+    /// The view of a reader that has every record of the run.
+    global: View,
+    rankings: BTreeMap<AuthorId, Rankings>,
 }
 
 fn embedder() -> Arc<dyn Embedder> {
@@ -77,6 +90,8 @@ impl Memory {
             observed: 0,
             bank,
             views: BTreeMap::new(),
+            rankings: BTreeMap::new(),
+            global: View::new(owner, AuthorId([0; 32])),
         }
     }
 
@@ -157,6 +172,15 @@ impl Memory {
         view.visible().clone()
     }
 
+    /// Whether the records of all nodes together make a lesson a replaced one.
+    pub(super) fn is_replaced_anywhere(&mut self, library: &Library, lesson: &LessonId) -> bool {
+        if self.global.record_count() < self.entries.len() {
+            let all: Numbers = (0..self.entries.len() as Number).collect();
+            self.global.update(Index { library, slots: &self.slots, by_lesson: &self.by_lesson }, &all, &self.bank);
+        }
+        self.global.is_replaced(lesson)
+    }
+
     /// The current versions on a node with the key `me`, which has assessed its records in the order of their arrival.
     pub(super) fn versions(&mut self, library: &Library, held: &Numbers, me: AuthorId) -> Versions {
         let index = Index { library, slots: &self.slots, by_lesson: &self.by_lesson };
@@ -182,18 +206,30 @@ impl Memory {
             |number: &Number| held.contains(*number) && entries[*number as usize].taught && whole(*number);
         let teaching = |slot: u32| slots[slot as usize].records.iter().copied().find(is_teaching);
         let bank: Vec<u32> = (0..slots.len() as u32).filter(|slot| teaching(*slot).is_some()).collect();
-        let weight = |slot: u32| view.visible().get(&slot).map_or(0.0, |rating| rating.weight);
-        let candidates = if self.bank.public { CROWDED_CANDIDATES } else { CANDIDATES };
-        let ranked = self.ranker.rank(task, &bank, k.max(candidates), &weight, &|slot| slots[slot as usize].id.0);
-        let ranked = ranked.map_err(|error| RunError::Recall(error.to_string()))?;
-        let shown = ranked.iter().filter_map(|hit| match hit.source {
-            Source::Slot(slot) if view.visible().get(&slot)?.injectable => {
-                let about = self.about.get(&slots[slot as usize].id).copied();
-                Some(Shown { about, record: teaching(slot)?, slot })
+        let rankings = self.rankings.entry(me).or_default();
+        if !rankings.held.same_as(held) || rankings.bank != bank {
+            *rankings = Rankings { held: held.clone(), bank, by_task: BTreeMap::new() };
+        }
+        let best = match rankings.by_task.entry((task.to_owned(), k)) {
+            btree_map::Entry::Occupied(entry) => entry.into_mut(),
+            btree_map::Entry::Vacant(entry) => {
+                let weight = |slot: u32| view.visible().get(&slot).map_or(0.0, |rating| rating.weight);
+                let candidates = if self.bank.public { CROWDED_CANDIDATES } else { CANDIDATES };
+                let tie = |slot: u32| slots[slot as usize].id.0;
+                let ranked = self.ranker.rank(task, &rankings.bank, k.max(candidates), &weight, &tie);
+                let ranked = ranked.map_err(|error| RunError::Recall(error.to_string()))?;
+                let injectable = ranked.iter().filter_map(|hit| match hit.source {
+                    Source::Slot(slot) if view.visible().get(&slot)?.injectable => Some(slot),
+                    _ => None,
+                });
+                entry.insert(injectable.take(k).collect())
             }
-            _ => None,
+        };
+        let shown = best.iter().filter_map(|&slot| {
+            let about = self.about.get(&slots[slot as usize].id).copied();
+            Some(Shown { about, record: teaching(slot)?, slot })
         });
-        Ok(shown.take(k).collect())
+        Ok(shown.collect())
     }
 
     /// The records among `held` that refer to a lesson.

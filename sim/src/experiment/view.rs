@@ -84,6 +84,15 @@ impl View {
         &self.ratings
     }
 
+    pub fn record_count(&self) -> usize {
+        self.held.len()
+    }
+
+    /// Whether a lesson has a successor, even one that is no longer current itself.
+    pub fn is_replaced(&self, lesson: &LessonId) -> bool {
+        !self.history.current_versions(lesson, |_| true).is_empty()
+    }
+
     pub fn versions(&self, bank: &BankSetup) -> Versions {
         let is_current = |id: &LessonId| self.current.contains_key(id);
         let mut current: Vec<LessonId> = self.current.keys().copied().collect();
@@ -96,6 +105,9 @@ impl View {
 
     /// Reassesses the lessons affected by the difference between `held` and the previous call's records.
     pub fn update(&mut self, index: Index<'_>, held: &Numbers, bank: &BankSetup) {
+        if self.held.same_as(held) {
+            return;
+        }
         if self.held.iter().any(|number| !held.contains(number)) {
             *self = Self::new(self.owner, self.me);
         }

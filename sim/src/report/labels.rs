@@ -7,12 +7,20 @@ use crate::{
 };
 
 /// Titles of the metrics whose names do not read well with spaces for their punctuation.
-const TITLES: [(&str, &str); 21] = [
+const TITLES: [(&str, &str); 29] = [
     ("only_elsewhere.failure_rate", "failure rate on problems learned elsewhere"),
     ("only_elsewhere.attempts", "attempts at problems learned elsewhere"),
     ("recall_at_1", "right lesson ranked first"),
     ("recall_at_k", "right lesson shown"),
     ("unavailability", "attempts without memory"),
+    ("outdated.corrected", "lessons corrected"),
+    ("outdated.share", "outdated share of advice"),
+    ("outdated.p50_s", "median age of outdated advice"),
+    ("outdated.p95_s", "95th percentile age of outdated advice"),
+    ("outdated.max_s", "greatest age of outdated advice"),
+    ("wire.bytes", "bytes on the wire"),
+    ("wire.rate", "on the wire per node and second"),
+    ("wire.idle_rate", "on the wire per idle node and second"),
     ("staleness.mean_s", "mean replication delay"),
     ("staleness.p50_s", "median replication delay"),
     ("staleness.p95_s", "95th percentile replication delay"),

@@ -12,7 +12,7 @@ use crate::results::{StudyResults, Verdict};
 /// Lines of prose are wrapped at this many characters.
 const WIDTH: usize = 100;
 /// Figures that are shown where a run has them.
-const SHOWN: [&str; 22] = [
+const SHOWN: [&str; 28] = [
     "repeat_failure_rate",
     "repeat_failure_rate.before",
     "repeat_failure_rate.during",
@@ -22,6 +22,9 @@ const SHOWN: [&str; 22] = [
     "recall_at_1",
     "recall_at_1.after",
     "unavailability",
+    "outdated.share",
+    "outdated.p50_s",
+    "outdated.max_s",
     "staleness.p95_s",
     "converge.first_s",
     "converge.first_useful_s",
@@ -29,6 +32,9 @@ const SHOWN: [&str; 22] = [
     "converge.equal_s",
     "bytes_per_delivery",
     "duplicates_per_delivery",
+    "wire.rate",
+    "wire.rate.during",
+    "wire.idle_rate",
     "set.lost",
     "set.stale",
     "poison.accept_rate",

@@ -32,3 +32,8 @@ pub(super) const COLLUSION: Collusion = Collusion { keys: 1, votes: 1, tactic: T
 pub(super) const MAILBOX: MailboxSetup =
     MailboxSetup { host: 0, enabled: true, every_ms: 60_000, delay_ms: 2_000, plant: None };
 pub(super) const SHIFT_EVERY_MS: u64 = 86_400_000;
+
+/// Few contact traces let every node's last lessons reach all others.
+pub(super) fn expects_convergence(has_contacts: bool) -> bool {
+    !has_contacts
+}

@@ -1,5 +1,7 @@
 //! The settings of a scenario file that [`Scenario`](super::Scenario) has no fields for.
 
+use std::path::PathBuf;
+
 use crate::plant::{MailboxBug, PolicyBug};
 
 /// How the central server, the agents and the bank behave.
@@ -20,12 +22,26 @@ pub struct Options {
     pub mailbox: Option<MailboxSetup>,
     /// `[[shift]]`.
     pub shifts: Vec<Shift>,
+    /// Nodes find each other and choose their neighbours as daemons do. Otherwise they keep their initial peers.
+    pub discovery: bool,
+    /// `[contacts]`.
+    pub contacts: Option<ContactSetup>,
 }
 
 impl Options {
     pub(crate) fn is_mailbox(&self, node: usize) -> bool {
         self.mailbox.is_some_and(|mailbox| mailbox.host == node)
     }
+}
+
+/// A [contact trace](crate::trace) that decides when two nodes have a link.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ContactSetup {
+    /// The trace.
+    pub file: PathBuf,
+    /// How long the contact of a row with a single time lasts, in milliseconds. `None` assumes SocioPatterns' 20 s.
+    pub interval_ms: Option<u64>,
 }
 
 /// A git remote through which the nodes of the Folklore arm exchange records.

@@ -8,8 +8,8 @@ use folklore_protocol::bank::MAX_POLICY_KEYS;
 use toml::Value;
 
 use super::{
-    Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, Expect, LinkRules, LinkSpec, MAX_NODES, MailboxSetup,
-    Measure, Options, PolicyChange, Run, Scenario, Shift, Site, Study, Tactic, Workload,
+    Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, FaultKind, LinkRules, LinkSpec,
+    MAX_NODES, MailboxSetup, Measure, Options, PolicyChange, Run, Scenario, Shift, Site, Study, Tactic, Workload,
     defaults::{self, COLLUSION, MAILBOX, MEASURE, SITE, WORKLOAD},
     nodes,
     place::{Place, Result},
@@ -33,6 +33,7 @@ pub(super) fn study(name: &str, file: schema::File, root: &Place<'_>) -> Result<
         return Err(root.table_error("needs at least one [[site]]"));
     }
     let central_cache = run_table.central_cache.unwrap_or(false);
+    let discovery = run_table.discovery.unwrap_or(false);
     let sites = sites(file.site, &root.key("site"))?;
     let run = run(run_table, &root.key("run"), &sites)?;
     let scenario = Scenario {
@@ -42,7 +43,7 @@ pub(super) fn study(name: &str, file: schema::File, root: &Place<'_>) -> Result<
         faults: root.key("fault").each(&file.fault, |table, place| fault::read(table, place, &run, &sites))?,
         workload: workload(file.workload, &root.key("workload"), &run)?,
         measure: measure(file.measure, &root.key("measure"), &run)?,
-        expect: expect(file.expect, &root.key("expect"), &run, &sites)?,
+        expect: expect(file.expect, &root.key("expect"), &run, &sites, file.contacts.is_some())?,
         run,
         sites,
     };
@@ -54,6 +55,8 @@ pub(super) fn study(name: &str, file: schema::File, root: &Place<'_>) -> Result<
         collusion: file.collusion.map(|table| collusion(table, &root.key("collusion"))).transpose()?,
         mailbox: file.mailbox.map(|table| mailbox(table, &root.key("mailbox"), &scenario)).transpose()?,
         shifts: root.key("shift").each(file.shift, |table, place| shift(table, place, &scenario.sites))?,
+        discovery,
+        contacts: file.contacts.map(|table| contacts(table, &root.key("contacts"), &scenario)).transpose()?,
     };
     Ok(Study { scenario, options })
 }
@@ -252,6 +255,13 @@ fn shift(table: schema::Shift, place: &Place<'_>, sites: &[Site]) -> Result<Shif
     Ok(Shift { nodes, at_ms: table.at.0, for_ms, every_ms })
 }
 
+fn contacts(table: schema::Contacts, place: &Place<'_>, scenario: &Scenario) -> Result<ContactSetup> {
+    if scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Sybil { .. })) {
+        return Err(place.table_error("has no contacts for the extra nodes of a sybil fault; use [collusion] keys"));
+    }
+    Ok(ContactSetup { file: table.file, interval_ms: table.interval.map(|it| it.0) })
+}
+
 fn measure(table: schema::Measure, place: &Place<'_>, run: &Run) -> Result<Measure> {
     let expected = r#"a start and end time within the run, such as ["2h", "10h"]"#;
     let during = match table.during.as_deref() {
@@ -267,9 +277,9 @@ fn measure(table: schema::Measure, place: &Place<'_>, run: &Run) -> Result<Measu
     })
 }
 
-fn expect(table: schema::Expect, place: &Place<'_>, run: &Run, sites: &[Site]) -> Result<Expect> {
+fn expect(table: schema::Expect, place: &Place<'_>, run: &Run, sites: &[Site], has_contacts: bool) -> Result<Expect> {
     Ok(Expect {
-        convergence: table.convergence.unwrap_or(Expect::default().convergence),
+        convergence: table.convergence.unwrap_or(defaults::expects_convergence(has_contacts)),
         converge_within_ms: table.converge_within.map(|it| it.0),
         bounds: place.key("bound").each(table.bound, |table, place| bound(table, place, run, sites))?,
     })

@@ -39,6 +39,7 @@ pub(super) struct File {
     pub collusion: Option<Collusion>,
     pub mailbox: Option<Mailbox>,
     pub shift: Vec<Shift>,
+    pub contacts: Option<Contacts>,
     pub measure: Measure,
     pub expect: Expect,
 }
@@ -53,6 +54,7 @@ pub(super) struct Run {
     pub arms: Option<Vec<Name>>,
     pub central: Option<Name>,
     pub central_cache: Option<bool>,
+    pub discovery: Option<bool>,
     pub plant: Option<Plant>,
 }
 
@@ -203,6 +205,13 @@ pub(super) struct Shift {
     pub at: Duration,
     pub every: Option<PositiveDuration>,
     pub r#for: PositiveDuration,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Contacts {
+    pub file: PathBuf,
+    pub interval: Option<PositiveDuration>,
 }
 
 #[derive(Default, Deserialize)]

@@ -26,6 +26,7 @@ shipped![
     "sybil-keys",
     "third-hostile",
     "thousand-nodes",
+    "three-sites",
     "time-zones",
     "two-sites-overnight",
     "wrong-clocks",

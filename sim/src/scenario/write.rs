@@ -4,8 +4,8 @@ mod syntax;
 
 use self::syntax::{Table, duration, list, name, node_set, number, plain, quoted, share, signed_duration, site_name};
 use super::{
-    Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, Expect, Fault, FaultKind, LinkRules, LinkSpec,
-    MailboxSetup, Measure, Options, PolicyChange, Run, Shift, Site, Study, Tactic, Workload,
+    Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, Fault, FaultKind, LinkRules,
+    LinkSpec, MailboxSetup, Measure, Options, PolicyChange, Run, Shift, Site, Study, Tactic, Workload,
     defaults::{self, BETWEEN, COLLUSION, MAILBOX, MEASURE, SITE, WITHIN, WORKLOAD},
     nodes, units,
 };
@@ -25,8 +25,9 @@ pub(super) fn study(Study { scenario, options }: &Study) -> String {
     text.extend(options.collusion.map(|it| collusion(it).section("[collusion]")));
     text.extend(options.mailbox.map(|it| mailbox(it, sites).section("[mailbox]")));
     text.extend(options.shifts.iter().map(|it| shift(it, sites).section("[[shift]]")));
+    text.extend(options.contacts.iter().map(|it| contacts(it).section("[contacts]")));
     text += &measure(&scenario.measure).section_unless_empty("[measure]");
-    text += &expect(&scenario.expect).section_unless_empty("[expect]");
+    text += &expect(&scenario.expect, options.contacts.is_some()).section_unless_empty("[expect]");
     text.extend(scenario.expect.bounds.iter().map(|it| bound(it).section("[[expect.bound]]")));
     text
 }
@@ -40,6 +41,7 @@ fn run(run: &Run, options: &Options, sites: &[Site]) -> Table {
         .changed("arms", run.arms.as_slice(), &Arm::ALL, |arms| list(arms.iter().map(|arm| quoted(arm.name()))))
         .changed("central", run.central, 0, |site| site_name(site, sites))
         .changed("central_cache", options.central_cache, false, plain)
+        .changed("discovery", options.discovery, false, plain)
         .optional("plant", run.plant.map(|bug| plant(bug, sites).inline()))
 }
 
@@ -212,6 +214,11 @@ fn shift(shift: &Shift, sites: &[Site]) -> Table {
         .key("for", duration(shift.for_ms))
 }
 
+fn contacts(contacts: &ContactSetup) -> Table {
+    let table = Table::default().key("file", quoted(contacts.file.to_string_lossy()));
+    table.optional("interval", contacts.interval_ms.map(duration))
+}
+
 fn measure(measure: &Measure) -> Table {
     Table::default()
         .changed("step", measure.step_ms, MEASURE.step_ms, duration)
@@ -220,9 +227,9 @@ fn measure(measure: &Measure) -> Table {
         .changed("look_every", measure.look_every_ms, MEASURE.look_every_ms, duration)
 }
 
-fn expect(expect: &Expect) -> Table {
+fn expect(expect: &Expect, has_contacts: bool) -> Table {
     Table::default()
-        .changed("convergence", expect.convergence, Expect::default().convergence, plain)
+        .changed("convergence", expect.convergence, defaults::expects_convergence(has_contacts), plain)
         .optional("converge_within", expect.converge_within_ms.map(duration))
 }
 

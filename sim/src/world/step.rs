@@ -13,7 +13,7 @@ use crate::{
     link::Passage,
     observe::LossCause,
     plant,
-    world::World,
+    world::{World, discovery},
 };
 
 impl World {
@@ -95,6 +95,9 @@ impl World {
                     self.attack(node as usize);
                 }
             }
+            Happening::ContactStarts(index) => self.start_contact(index),
+            Happening::Beacon(index) => self.beacon(index),
+            Happening::ContactEnds(index) => self.end_contact(index),
             Happening::Call(number) => self.called = Some(number),
         }
     }
@@ -290,8 +293,9 @@ impl World {
         let read = |ticket, bank, reading| Happening::Read { node, life, ticket, reading: Box::new((bank, reading)) };
         match effect {
             Effect::Send { peer, message } => self.send(n, peer, message),
+            Effect::Dial { .. } if crate::plant::drops_dial(self.policy_bug, self.node(n)) => {}
             Effect::Dial { addresses, .. } => {
-                let to = addresses.iter().find_map(|a| a.strip_prefix("/sim/")?.parse::<usize>().ok());
+                let to = addresses.iter().find_map(|address| discovery::node_at(address));
                 if let Some(to) = to.filter(|to| *to < self.nodes.len()) {
                     self.knock((n, to), life, 0, self.now_ms);
                 }
@@ -364,6 +368,9 @@ impl World {
         *self.counters.messages.entry(kind).or_default() += 1;
         *self.counters.bytes.entry(kind).or_default() += bytes as u64;
         let at_ms = self.now_ms;
+        if let Some(wire) = &mut self.wire {
+            wire.message(at_ms, connection, (from, to), bytes);
+        }
         if self.config.tells_facts {
             self.tell(Fact::Sent { at_ms, from, to, kind, bytes, records });
         }

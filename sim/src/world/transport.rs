@@ -9,7 +9,7 @@ use crate::{
     connection::State,
     fact::Fact,
     heap::Happening,
-    link::{DIAL_AT_MS, Passage},
+    link::{DIAL_AT_MS, LINEAR_DIAL_AT_MS, Passage},
     observe::LossCause,
     world::World,
 };
@@ -50,6 +50,9 @@ impl World {
     /// starts one trip later, when its own stream is acknowledged.
     pub(crate) fn knock(&mut self, (from, to): (usize, usize), life: u32, again: u8, began_ms: u64) {
         let now_ms = self.now_ms;
+        if let Some(wire) = &mut self.wire {
+            wire.syn();
+        }
         let open = self.links.is_open(from, to);
         // A blocked dial counts as stopped traffic, although no message was sent.
         self.counters.stopped += u64::from(again == 0 && !open && self.nodes[to].up);
@@ -59,7 +62,8 @@ impl World {
         // The host of a killed process refuses the connection. A host without power does not answer.
         let refuses = !target.up && target.settles.is_some();
         if !open || !(target.up || refuses) {
-            match DIAL_AT_MS.get(usize::from(again) + 1) {
+            let schedule: &[u64] = if self.discovery { &LINEAR_DIAL_AT_MS } else { &DIAL_AT_MS };
+            match schedule.get(usize::from(again) + 1) {
                 Some(after_ms) => {
                     let (from, to, again) = (from as u32, to as u32, again + 1);
                     self.schedule_at(began_ms + after_ms, Happening::Knock { from, to, life, again, began_ms });
@@ -116,6 +120,9 @@ impl World {
         self.sequence += 1;
         let number = self.sequence;
         let slot = self.connections.open(from, to, number, round_ms, PING_INTERVAL_MS);
+        if let Some(wire) = &mut self.wire {
+            wire.opened(now_ms, number);
+        }
         let accepted_ms = now_ms + u64::from(later_ms);
         let ping_in_ms = self.first_ping_in_ms();
         if let Some(connection) = self.connections.get_mut(slot, number) {
@@ -125,7 +132,7 @@ impl World {
         }
         self.schedule_at(accepted_ms, Happening::Accepted { to: to as u32, slot, connection: number });
         self.tell(Fact::Connected { at_ms: now_ms, a: from, b: to });
-        self.handle(from, Event::Connected { peer: self.author(to), dialled: Some(format!("/sim/{to}")) });
+        self.report_session(from, to, true);
     }
 
     /// The delay before a new connection's first ping, normally zero. The initial connections count as up to one
@@ -148,10 +155,7 @@ impl World {
             return;
         }
         connection.rise(to, now_ms, ping_in_ms);
-        let peer = self.author(from);
-        self.handle(to, Event::Connected { peer, dialled: None });
-        // The nodes exchange their addresses (libp2p identify), so either can redial the other.
-        self.handle(to, Event::AddressLearned { peer: Some(peer), address: format!("/sim/{from}"), keep: false });
+        self.report_session(to, from, false);
     }
 
     /// Closes the end of a connection at node `n`, and notifies that node.
@@ -213,8 +217,11 @@ impl World {
 
     /// Removes a connection at both ends, and drops the messages held for it.
     fn shut(&mut self, slot: u32, number: u64) {
-        self.connections.close(slot);
         let at_ms = self.now_ms;
+        self.connections.close(slot);
+        if let Some(wire) = &mut self.wire {
+            wire.closed(at_ms, number);
+        }
         for waited in self.held.remove(&number).unwrap_or_default() {
             if let Happening::Deliver { from, to, .. } = waited {
                 self.counters.lost += 1;

@@ -2,7 +2,12 @@
 
 use std::path::Path;
 
-use folklore_sim::{ScenarioError, Study, scenario::shipped, swarm};
+use folklore_sim::{
+    ScenarioError, Study,
+    scenario::shipped,
+    swarm,
+    trace::{Trace, TraceError},
+};
 
 use crate::{Failure, args::PlantName};
 
@@ -10,7 +15,9 @@ use crate::{Failure, args::PlantName};
 pub(crate) fn study(name: &str) -> Result<Study, Failure> {
     let path = Path::new(name);
     if path.is_file() {
-        return Study::load(path).map_err(|error| said(name, &error));
+        let study = Study::load(path).map_err(|error| said(name, &error))?;
+        check_trace(&study)?;
+        return Ok(study);
     }
     match shipped::text(name) {
         Some(text) => Study::parse(name, text).map_err(|error| said(name, &error)),
@@ -19,6 +26,18 @@ pub(crate) fn study(name: &str) -> Result<Study, Failure> {
             shipped::ALL.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
         ))),
     }
+}
+
+/// Reads the study's contact trace before anything runs, and prints how it was understood.
+fn check_trace(study: &Study) -> Result<(), Failure> {
+    let Some(setup) = &study.options.contacts else { return Ok(()) };
+    let file = setup.file.display();
+    let trace = Trace::load(setup, study).map_err(|error| match error {
+        TraceError::Io(_) => Failure::NotFound(format!("{file}: {error}")),
+        _ => Failure::Usage(format!("{file}: {error}")),
+    })?;
+    eprintln!("{file}: {trace}");
+    Ok(())
 }
 
 /// The text of the scenario that [`study`] finds.
@@ -38,12 +57,13 @@ fn said(name: &str, error: &ScenarioError) -> Failure {
 
 /// As [`study`], or what the swarm draws from a seed; with a seed and a bug of its own.
 pub(crate) fn failing(name: &str, seed: Option<u64>, plant: Option<PlantName>) -> Result<Study, Failure> {
-    let mut study = match name.strip_prefix("swarm:").map(str::parse) {
-        Some(Ok(number)) => swarm::draw_study(number, None),
-        Some(Err(_)) => {
+    let mut study = match name.split_once(':').map(|(kind, number)| (kind, number.parse())) {
+        Some(("swarm", Ok(number))) => swarm::draw_study(number, None),
+        Some(("fleet", Ok(number))) => swarm::draw_fleet(number),
+        Some(("swarm" | "fleet", Err(_))) => {
             return Err(Failure::Usage(format!("invalid seed in {name}; expected a number, as in swarm:17")));
         }
-        None => study(name)?,
+        _ => study(name)?,
     };
     if let Some(plant) = plant {
         plant.inject(&mut study);

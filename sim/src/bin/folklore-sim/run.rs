@@ -149,7 +149,8 @@ fn program(args: &RunArgs, study: &Study) -> Result<PathBuf, Failure> {
     supported.central_cache = study.options.central_cache;
     if study.options != supported {
         return Err(Failure::Usage(
-            "--real: --follow, [agents], [bank], [mailbox], [[shift]], [[policy]] and [collusion] are only simulated"
+            "--real: --follow, [run] discovery, [contacts], [agents], [bank], [mailbox], [[shift]], [[policy]] and \
+             [collusion] are only simulated"
                 .into(),
         ));
     }

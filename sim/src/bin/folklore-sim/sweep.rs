@@ -43,12 +43,16 @@ pub(crate) fn sweep(args: &RunArgs, sweep: &Sweep) -> Result<(), Failure> {
 
 /// Validates every value before the first one runs.
 fn studies<'a>(args: &RunArgs, sweep: &'a Sweep) -> Result<Vec<(&'a str, Study)>, Failure> {
-    let (original, text) = (find::study(&args.scenario)?.scenario, find::text(&args.scenario)?);
-    let varied = sweep.studies(&original.name, &text).map_err(|error| Failure::Usage(format!("--sweep {error}")))?;
+    let (original, text) = (find::study(&args.scenario)?, find::text(&args.scenario)?);
+    let varied =
+        sweep.studies(&original.scenario.name, &text).map_err(|error| Failure::Usage(format!("--sweep {error}")))?;
     let mut studies: Vec<(&str, Study)> = Vec::new();
     for (value, mut study) in varied {
-        // This path is already resolved against the file's directory.
-        study.scenario.workload.tasks.clone_from(&original.workload.tasks);
+        // These paths are already resolved against the file's directory.
+        study.scenario.workload.tasks.clone_from(&original.scenario.workload.tasks);
+        if let (Some(contacts), Some(resolved)) = (&mut study.options.contacts, &original.options.contacts) {
+            contacts.file.clone_from(&resolved.file);
+        }
         let study = overridden(study, args)?;
         if let Some((earlier, _)) = studies.iter().find(|(_, known)| *known == study) {
             return Err(Failure::Usage(format!(

@@ -1,0 +1,147 @@
+//! Contact traces: the forms that are read, the errors, and how records follow the contacts.
+
+use std::fs;
+
+use folklore_sim::{Arm, Observed, Study, experiment, trace::Trace};
+use tempfile::TempDir;
+
+use crate::cli;
+
+const SCENARIO: &str = r#"
+run = { duration = "12m", settle = "0s", seeds = 1 }
+site = [{ name = "a", nodes = 3 }]
+workload = { task_every = "30s" }
+contacts = { file = "trace" }
+"#;
+const SAMPLES: &str = "140\t9\t10\tMED\tADM\n160\t10\t9\tADM\tMED\n500\t10\t11\tADM\tNUR\n";
+/// Node 1 meets node 0 in minutes 0 and 4, and node 2 in minute 8.
+const RELAY: &str = "i j start end\n0 1 0 60\n0 1 240 300\n1 2 480 540\n";
+
+fn study(scenario: &str, trace: impl AsRef<[u8]>) -> (TempDir, Study) {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("trace"), trace).unwrap();
+    let path = cli::written(directory.path(), "ward.toml", scenario);
+    (directory, Study::load(path.as_ref()).unwrap())
+}
+
+fn read(trace: impl AsRef<[u8]>) -> Result<Trace, String> {
+    let (_directory, study) = study(SCENARIO, trace);
+    Trace::load(study.options.contacts.as_ref().unwrap(), &study).map_err(|error| error.to_string())
+}
+
+struct Delivery {
+    minute: u64,
+    pair: (usize, usize),
+    hops: u32,
+}
+
+fn deliveries(study: &Study) -> Vec<Delivery> {
+    let mut events = Vec::new();
+    let end = experiment::run_study(study, Arm::Folklore, 1, &mut events).unwrap();
+    assert_eq!(end.violations, []);
+    let delivery = |(at_ms, event): (u64, Observed)| match event {
+        Observed::Stored { node, from: Some(from), hops, .. } => {
+            Some(Delivery { minute: at_ms / 60_000, pair: (node.min(from), node.max(from)), hops })
+        }
+        _ => None,
+    };
+    events.into_iter().filter_map(delivery).collect()
+}
+
+#[test]
+fn every_form_gives_the_same_contacts() {
+    let expected = read(SAMPLES).unwrap();
+    assert_eq!(expected.to_string(), "3 participants, 2 contacts in 6m20s");
+    for form in [
+        "1385982020 9 10\r\n1385982040  9 10\r\n\r\n1385982380 10 11",
+        "# Each line is t i j\n500 11 10\n140 9 10\n160 9 10\n160 9 10\n",
+        "\u{feff},contact_time,day,id1,id2\n0,0,1,9,10\n1,20,1,9,10\n2,360,1,10,11\n",
+        "t\ti\tj\tDateTime\n0\tANN\tBOB\t1/6/2019 07:50\n20\tANN\tBOB\t1/6/2019 07:50\n360\tBOB\tEVE\t1/6/2019 07:56\n",
+        "Ward 3;;\n\"Source\";\"Target\";\"Time\"\n9;10;140\n;;\n9;10;160\n10;11;500\n",
+        "# source, target, time\n9,10,140\n9,10.0,160\n10,11,500\n",
+        "9,10,140\n9,10,160\n10,11,500\n",
+        "% sym positive\n9 10 1\t140\n9 10 1\t160\n10 11 1\t500\n",
+        "t i j duration\n7 9 10 40\n367 10 11 20\n",
+        "0.10 CONN 9 10 up\n40.10 CONN 10 9 down\n360.10 CONN 10 11 up\n380.10 CONN 10 11 down\n",
+        "0 C M1 p9 p10 50\n0,5 CONN p9 p10 UP bt\n5 CONN p9 p10 up wifi\n9 CONN p9 p10 down bt\n\
+         40,5 CONN p9 p10 down wifi\n380,5 CONN p10 p11 down\n360,5 CONN p10 p11 up\n",
+    ] {
+        assert_eq!(read(form).as_ref(), Ok(&expected), "{form}");
+    }
+    let utf16: Vec<u8> = format!("\u{feff}{SAMPLES}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(read(utf16), Ok(expected));
+}
+
+#[test]
+fn an_invalid_trace_is_refused_with_its_cause() {
+    for (trace, cause) in [
+        ("", "no contacts found"),
+        ("\u{1f}\u{8}\0\0", "compressed or binary"),
+        ("20 1 2\n40 2\n", "line 2: expected an id in column 3, found nothing"),
+        ("20 1 2\nNaN 2 3\n", "line 2: expected a time in seconds"),
+        ("t;i;j\n1,400;2;3\n", "line 2: expected a time in seconds"),
+        ("1385982020000 1 2\n", "line 1: expected a time in seconds"),
+        ("when who whom\n20 1 2\n", "line 1: expected a time in seconds and two ids, or a header"),
+        ("20 1 2\n#N/A 2 3\n", "line 2: expected a time in seconds"),
+        ("13 1 2\n14 1 2\n", "line 2: this pair has rows only 1s apart"),
+        ("3 1 17\n1 2 5\n", "cannot tell which column has the times"),
+        ("i j start end\n1 2 9 5\n", "line 2: the contact ends before it starts"),
+        ("1 CONN 1 2 \u{1b}[2J\n", r#"line 1: expected up or down in column 5, found "\u{1b}[2J""#),
+        ("1 CONN 1 2 up\n2 CON 1 2 down\n", "line 2: expected CONN in column 2"),
+        ("20 1 2\n", "the trace has 2 participants, but the sites have 3 nodes"),
+    ] {
+        let error = read(trace).unwrap_err();
+        assert!(error.contains(cause), "{trace}: {error}");
+    }
+}
+
+#[test]
+fn records_travel_only_during_contacts_and_are_carried_between_them() {
+    for discovery in [false, true] {
+        let (_directory, mut study) = study(SCENARIO, RELAY);
+        study.options.discovery = discovery;
+        let deliveries = deliveries(&study);
+        for Delivery { minute, pair, .. } in &deliveries {
+            assert!(matches!((minute, pair), (0 | 4, (0, 1)) | (8, (1, 2))), "{pair:?} in minute {minute}");
+        }
+        assert!(deliveries.iter().any(|delivery| delivery.minute == 4));
+        assert!(deliveries.iter().any(|delivery| delivery.hops == 2));
+    }
+}
+
+#[test]
+fn a_lasting_contact_reconnects_after_faults() {
+    let faults = r#"
+        fault = [
+            { kind = "crash", at = "1m", for = "1m", nodes = "a/1" },
+            { kind = "isolate", at = "4m", for = "3m", nodes = "a/1" },
+        ]
+    "#;
+    let (_directory, study) = study(&format!("{SCENARIO}{faults}"), "0 CONN 0 1 up\n0 CONN 1 2 up\n");
+    let minutes: Vec<u64> = deliveries(&study).iter().map(|delivery| delivery.minute).collect();
+    assert_eq!([1, 2, 5, 7].map(|minute| minutes.contains(&minute)), [false, true, false, true]);
+}
+
+#[test]
+fn a_scenario_with_contacts_is_written_as_it_was_read() {
+    for expect in ["", "expect.convergence = true"] {
+        let (_directory, study) = study(&format!("{SCENARIO}{expect}"), SAMPLES);
+        assert_eq!(study.scenario.expect.convergence, !expect.is_empty());
+        assert_eq!(Study::parse("ward", &study.to_toml()).unwrap(), study);
+    }
+}
+
+#[test]
+fn the_command_finds_the_trace_beside_the_scenario() {
+    let (directory, _) = study(SCENARIO, SAMPLES);
+    let path = directory.path().join("ward.toml");
+    let command = ["run", path.to_str().unwrap(), "--arm", "folklore", "--sweep", "contacts.interval=20s,40s"];
+    let (code, _, stderr) = cli::run(&command);
+    assert_eq!(code, 0, "{stderr}");
+    assert!(stderr.contains("3 participants, 2 contacts"), "{stderr}");
+
+    fs::write(directory.path().join("trace"), "20 1\n").unwrap();
+    let (code, _, stderr) = cli::run(&command);
+    assert_eq!(code, 2, "{stderr}");
+    assert!(stderr.contains("trace: line 1: expected an id"), "{stderr}");
+}
