@@ -105,3 +105,57 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: "a cannot use its model service. Run 'folklore jobs' there." }
       - { alertname: FolkloreModelUnavailable, eval_time: 20m, exp_alerts: [] }
+
+  - interval: 1m
+    input_series:
+      - { series: 'folklore_bank_split_seconds{instance="a", bank="team"}', values: 10+60x19 0+0x5 }
+      - { series: 'folklore_bank_connected_peers{instance="a", bank="team"}', values: 6+0x25 }
+      - { series: 'folklore_bank_split_seconds{instance="b", bank="team"}', values: 10+60x19 0+0x5 }
+      - { series: 'folklore_bank_connected_peers{instance="b", bank="team"}', values: 6+0x25 }
+      - { series: 'folklore_bank_split_seconds{instance="a", bank="whole"}', values: 0+0x25 }
+      - { series: 'folklore_bank_connected_peers{instance="a", bank="whole"}', values: 6+0x25 }
+      - { series: 'folklore_bank_members{instance="a", bank="large", state="missing"}', values: 1+0x19 0+0x5 }
+      - { series: 'folklore_bank_state{instance="a", bank="lost", state="cut-off"}', values: 1+0x25 }
+      - { series: 'folklore_bank_state{instance="a", bank="lost", state="alone"}', values: 0+0x25 }
+      - { series: 'folklore_bank_connected_peers{instance="a", bank="lost"}', values: 0+0x25 }
+      - { series: 'folklore_bank_known_peers{instance="a", bank="lost"}', values: 90+0x25 }
+    alert_rule_test:
+      - { alertname: FolkloreBankSplit, eval_time: 1m, exp_alerts: [] }
+      - alertname: FolkloreBankSplit
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, bank: team }
+            exp_annotations:
+              summary: "Bank team is split. 'folklore peers' on any member lists those that it cannot reach."
+      - { alertname: FolkloreBankSplit, eval_time: 20m, exp_alerts: [] }
+      - alertname: FolklorePeersMissing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, bank: large }
+            exp_annotations: { summary: "a misses some peers of bank large. Run 'folklore peers' there." }
+      - { alertname: FolklorePeersMissing, eval_time: 20m, exp_alerts: [] }
+      - alertname: FolkloreBankCutOff
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, bank: lost }
+            exp_annotations: { summary: "a has no peer in bank lost. Run 'folklore doctor' there." }
+
+  # Sleeping laptops, finished jobs and a team that syncs through git raise no alert.
+  - interval: 1m
+    input_series:
+      - { series: 'folklore_bank_connected_peers{instance="a", bank="laptops"}', values: 6+0x25 }
+      - { series: 'folklore_bank_known_peers{instance="a", bank="laptops"}', values: 12+0x25 }
+      - { series: 'folklore_bank_state{instance="a", bank="laptops", state="in-sync"}', values: 1+0x25 }
+      - { series: 'folklore_bank_members{instance="a", bank="laptops", state="away"}', values: 6+0x25 }
+      - { series: 'folklore_bank_connected_peers{instance="a", bank="jobs"}', values: 0+0x25 }
+      - { series: 'folklore_bank_known_peers{instance="a", bank="jobs"}', values: 12+0x25 }
+      - { series: 'folklore_bank_state{instance="a", bank="jobs", state="alone"}', values: 1+0x25 }
+      - { series: 'folklore_bank_members{instance="a", bank="jobs", state="stopped"}', values: 6+0x25 }
+      - { series: 'folklore_bank_connected_peers{instance="a", bank="git"}', values: 0+0x25 }
+      - { series: 'folklore_bank_known_peers{instance="a", bank="git"}', values: 12+0x25 }
+      - { series: 'folklore_bank_state{instance="a", bank="git", state="in-sync"}', values: 1+0x25 }
+      - { series: 'folklore_bank_members{instance="a", bank="git", state="mailbox"}', values: 6+0x25 }
+    alert_rule_test:
+      - { alertname: FolkloreBankCutOff, eval_time: 20m, exp_alerts: [] }
+      - { alertname: FolkloreBankSplit, eval_time: 20m, exp_alerts: [] }
+      - { alertname: FolklorePeersMissing, eval_time: 20m, exp_alerts: [] }

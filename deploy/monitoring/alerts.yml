@@ -8,16 +8,30 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped. Check the process and the token."
 
+      # A node is not cut off if its git mailbox works, or if it expects no member to be online.
       - alert: FolkloreBankCutOff
-        expr: folklore_bank_connected_peers == 0 and folklore_bank_known_peers > 0
+        expr: >
+          folklore_bank_connected_peers == 0 and folklore_bank_known_peers > 0
+          unless ignoring (state) folklore_bank_state{state=~"alone|in-sync|syncing"} == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has no peer in bank {{ $labels.bank }}. Run 'folklore doctor' there."
 
-      # Catches a split with several nodes on each side. Members of a large bank connect only to some of the others.
+      # Every node on each side reports a split, so this gives one alert per bank.
+      - alert: FolkloreBankSplit
+        expr: count by (bank) (folklore_bank_split_seconds > 0 and folklore_bank_connected_peers > 0)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Bank {{ $labels.bank }} is split. 'folklore peers' on any member lists those that it cannot reach."
+
+      # An always-on member vanished alone. The second part is for nodes of earlier releases, which form a full mesh.
       - alert: FolklorePeersMissing
-        expr: (folklore_bank_connected_peers > 0) < (folklore_bank_known_peers <= 16)
+        expr: >
+          sum without (state) (folklore_bank_members{state="missing"}) > 0
+          or ((folklore_bank_connected_peers > 0) < (folklore_bank_known_peers <= 16)
+          unless ignoring (state) folklore_bank_members)
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -54,6 +54,8 @@ fn one_bank_that_is_cut_off_is_reported_while_another_is_in_sync() {
 fn a_node_that_does_not_listen_is_healthy_and_is_missed_until_dropped() {
     let (host, mut node) = (Node::started("host"), Node::new("node"));
     node.up_args.push("--no-listen".into());
+    // By default, a node on a laptop is never missed.
+    node.env.push(("FOLKLORE_NODE_ALWAYS_ON".into(), "true".into()));
     node.up();
     let (bank, id) = (join(&host, &node), node.id());
     node.run(["doctor"]).ok();

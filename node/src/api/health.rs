@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::RouteKind;
+use super::{RouteKind, TimeMs};
 
 /// Response of `health`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -20,13 +20,13 @@ pub(crate) struct NetworkHealth {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum BankState {
-    /// No other replica is known.
+    /// No other replica is known, or expected to be online.
     Alone,
     /// A connected replica, or else the mailbox, recently had nothing that this node lacks.
     InSync,
     /// Records are being compared or fetched.
     Syncing,
-    /// Replicas are connected, but no sync has completed for five minutes.
+    /// Replicas are connected, but no sync has completed for five minutes, or the bank is split.
     Behind,
     /// No known replica is connected, and no mailbox works.
     CutOff,
@@ -34,6 +34,19 @@ pub(crate) enum BankState {
     Refused,
     /// This node only sends queries, and a replica is connected.
     QueryOnly,
+}
+
+impl BankState {
+    /// Each state with its name in JSON.
+    pub const ALL: [(Self, &str); 7] = [
+        (Self::Alone, "alone"),
+        (Self::InSync, "in-sync"),
+        (Self::Syncing, "syncing"),
+        (Self::Behind, "behind"),
+        (Self::CutOff, "cut-off"),
+        (Self::Refused, "refused"),
+        (Self::QueryOnly, "query-only"),
+    ];
 }
 
 /// One bank as this node sees it. The counts leave out query-only peers.
@@ -45,9 +58,9 @@ pub(crate) struct BankHealth {
     pub name: String,
     /// A summary of the other fields.
     pub state: BankState,
-    /// Current members with which this node has shared the bank, also before a restart.
+    /// Current members that this node has reached, directly or through others, also before a restart.
     pub known_peers: u64,
-    /// Those that are connected.
+    /// Those that are connected. In a large bank, only a few are.
     pub connected_peers: u64,
     /// Those that are in sync.
     pub in_sync_peers: u64,
@@ -59,6 +72,117 @@ pub(crate) struct BankHealth {
     pub problem: Option<String>,
     /// The peers, ordered by id.
     pub peers: Vec<PeerHealth>,
+    /// The other full members, including those that use only the git mailbox. The most urgent state comes first.
+    #[serde(default)]
+    pub members: Vec<MemberHealth>,
+    /// The earliest last contact of a member that is cut off. Null if none is.
+    pub split_since: Option<TimeMs>,
+}
+
+impl BankHealth {
+    /// Whether this node reaches some members, and others are cut off.
+    pub fn is_split(&self) -> bool {
+        self.state == BankState::Behind && self.split_since.is_some()
+    }
+
+    pub fn count(&self, state: MemberState) -> u64 {
+        self.members.iter().filter(|member| member.state == state).count() as u64
+    }
+
+    /// `9 of 29 other members reachable (6 directly), 18 cut off, 2 stopped`.
+    pub fn census(&self) -> String {
+        let connected = self.count(MemberState::Connected);
+        let reachable = connected + self.count(MemberState::Reachable);
+        let mut text = format!("{reachable} of {} other members reachable", self.members.len());
+        if connected < reachable {
+            text += &format!(" ({connected} directly)");
+        }
+        for (state, _) in MemberState::ALL {
+            if !state.is_reachable() && self.count(state) > 0 {
+                text += &format!(", {} {}", self.count(state), state.in_words());
+            }
+        }
+        text
+    }
+}
+
+/// Whether and how this node reaches a member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum MemberState {
+    /// It vanished together with others, as in a partition.
+    CutOff,
+    /// It should be always on, and vanished alone.
+    Missing,
+    /// It is a neighbour of this node.
+    Connected,
+    /// A path leads to it through other members.
+    Reachable,
+    /// It syncs through the git mailbox.
+    Mailbox,
+    /// It is offline, which is normal for a laptop or a job.
+    Away,
+    /// It announced that it was stopping.
+    Stopped,
+}
+
+impl MemberState {
+    /// Each state with its name in JSON.
+    pub const ALL: [(Self, &str); 7] = [
+        (Self::CutOff, "cut-off"),
+        (Self::Missing, "missing"),
+        (Self::Connected, "connected"),
+        (Self::Reachable, "reachable"),
+        (Self::Mailbox, "mailbox"),
+        (Self::Away, "away"),
+        (Self::Stopped, "stopped"),
+    ];
+
+    pub fn is_reachable(self) -> bool {
+        matches!(self, Self::Connected | Self::Reachable)
+    }
+
+    pub fn in_words(self) -> &'static str {
+        match self {
+            Self::CutOff => "cut off",
+            Self::Missing => "missing",
+            Self::Connected => "connected",
+            Self::Reachable => "reachable",
+            Self::Mailbox => "through git",
+            Self::Away => "away",
+            Self::Stopped => "stopped",
+        }
+    }
+}
+
+/// Another full member of a bank.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct MemberHealth {
+    /// Node id.
+    pub id: String,
+    /// The name under which it enrolled or was invited, or else `host`.
+    pub name: Option<String>,
+    /// The name that it gives its machine. Null in a public bank.
+    pub host: Option<String>,
+    /// The version of its program. Null in a public bank, and for releases that do not announce it.
+    pub version: Option<String>,
+    /// Whether and how it is reached.
+    pub state: MemberState,
+    /// Whether it expects to stay online, if it says.
+    pub always_on: Option<bool>,
+    /// When a path last led to it, by this node's clock. For `mailbox`, this may be its latest check-in, by its clock.
+    pub last_contact: Option<TimeMs>,
+}
+
+impl MemberHealth {
+    /// `name@host`, or what is known of that, or else the id.
+    pub fn label(&self) -> String {
+        match (&self.name, &self.host) {
+            (Some(name), Some(host)) if name != host => format!("{name}@{host}"),
+            (Some(name), _) => name.clone(),
+            (None, _) => self.id.clone(),
+        }
+    }
 }
 
 /// One peer of a bank.
@@ -73,7 +197,7 @@ pub(crate) struct PeerHealth {
     /// Whether it only sends queries.
     pub query_only: bool,
     /// Seconds since this node last had all of the peer's records, or else since it opened the bank. Up to 40 is
-    /// normal. Null if either node is query-only.
+    /// normal. Null if either node is query-only, or if the peer is reached through others.
     pub lag_seconds: Option<u64>,
     /// The connection's route.
     pub route: Option<RouteKind>,

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{AuthorId, BankId, Event, Status, Time};
+use folklore_protocol::{AuthorId, BankId, DIAL_TIMEOUT_MS, Event, Status, Time};
 use folklore_store::catalogue::Catalogue;
 
 use super::{
@@ -129,7 +129,7 @@ impl Peers {
             let mut now = self.engine.snapshot().await?;
             now.peers.retain(|peer| only.is_some() || !self.is_former_member(&peer.id, &peer.banks));
             now.peers.retain(|peer| only.is_some() || !peer.banks.is_empty() || !query_only.contains(&peer.id));
-            let answer = sync_progress(&before, &now, only, began);
+            let answer = sync_progress(&before, &now, only, began, self.engine.clock.now() - began);
             if answer.complete || Instant::now() >= deadline {
                 self.finish_erasures(deadline).await;
                 return Ok(answer);
@@ -185,7 +185,13 @@ pub(crate) fn route_info(route: &Route) -> (api::RouteKind, Option<api::CircuitI
 }
 
 /// For each peer: whether it was reached, and whether this node has everything the peer had at `began`.
-fn sync_progress(before: &Snapshot, now: &Snapshot, only: Option<AuthorId>, began: Time) -> api::SyncResponse {
+fn sync_progress(
+    before: &Snapshot,
+    now: &Snapshot,
+    only: Option<AuthorId>,
+    began: Time,
+    waited_ms: u64,
+) -> api::SyncResponse {
     let ours: BTreeSet<BankId> = now.banks.keys().copied().collect();
     let (mut peers, mut unreachable) = (Vec::new(), Vec::new());
     for peer in now.peers.iter().filter(|p| only.is_none_or(|o| o == p.id)) {
@@ -202,8 +208,9 @@ fn sync_progress(before: &Snapshot, now: &Snapshot, only: Option<AuthorId>, bega
         // In a large bank some member is always offline. Wait for an unreachable peer only if the user named it or
         // there is no other.
         let failed_before = earlier.map_or(0, |p| p.failures);
-        let list =
-            if peer.connected || peer.named || peer.failures <= failed_before { &mut peers } else { &mut unreachable };
+        // During a split some member is always being probed, so only the first round of dials is awaited.
+        let may_answer = peer.failures <= failed_before && waited_ms <= DIAL_TIMEOUT_MS;
+        let list = if peer.connected || peer.named || may_answer { &mut peers } else { &mut unreachable };
         list.push(api::SyncedPeer {
             id: peer.id.to_string(),
             reached: peer.connected,

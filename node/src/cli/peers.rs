@@ -1,12 +1,20 @@
-//! `folklore peers`: list known peers and pending dials, or forget a peer.
+//! `folklore peers`: list each bank's members and this node's connections, or forget a peer.
 
 use clap::{Args, Subcommand};
+use serde::Serialize;
+use serde_json::Value;
 
 use super::{
     Context,
-    words::{bytes, count, table, when},
+    words::{bytes, count, indent, short_hash, table, when},
 };
-use crate::api::{Answer, DialInfo, DropPeer, PeerInfo, PeersResponse, RouteKind, TimeMs};
+use crate::{
+    api::{
+        Answer, BankHealth, DialInfo, DropPeer, MemberHealth, MemberState, NetworkHealth, PeerInfo, PeersResponse,
+        RouteKind, TimeMs,
+    },
+    interfaces::client::typed,
+};
 
 #[derive(Debug, Args)]
 pub(super) struct PeersArgs {
@@ -24,15 +32,67 @@ enum PeersCommand {
 }
 
 pub(super) async fn run(args: PeersArgs, context: &mut Context) -> Answer<u8> {
-    let Some(PeersCommand::Drop { peer }) = args.command else { return context.get("peers", text).await };
+    let Some(PeersCommand::Drop { peer }) = args.command else { return list(context).await };
     context.post("peers/drop", &DropPeer { peer }, |dropped: &DropPeer| format!("dropped {}", dropped.peer)).await
 }
 
-fn text(response: &PeersResponse) -> String {
-    if response.peers.is_empty() && response.dialing.is_empty() {
+#[derive(Serialize)]
+struct Report<'a> {
+    #[serde(flatten)]
+    peers: Value,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    banks: &'a [BankHealth],
+}
+
+async fn list(context: &mut Context) -> Answer<u8> {
+    let client = context.client()?;
+    let answer = client.get("peers").await?;
+    // The daemons of the first releases have no such route.
+    let health = client.get("health").await.and_then(|answer| typed::<NetworkHealth>(&answer));
+    let mut banks = health.map(|health| health.banks).unwrap_or_default();
+    banks.retain(|bank| bank.members.iter().any(|member| member.last_contact.is_some()));
+    let response = typed(&answer)?;
+    context.show_own(&Report { peers: typed(&answer)?, banks: &banks }, |_| text(response, &banks))
+}
+
+fn text(PeersResponse { mut peers, dialing }: PeersResponse, banks: &[BankHealth]) -> String {
+    if peers.is_empty() && dialing.is_empty() && banks.is_empty() {
         return "no peers: 'folklore bank invite' at another node prints a ticket to join".to_owned();
     }
-    listing(&response.peers, &response.dialing)
+    if banks.is_empty() {
+        return listing(&peers, &dialing);
+    }
+    peers.retain(|peer| peer.connected || peer.barred_until.is_some() || needs_explaining(peer, banks));
+    let mut sections: Vec<String> = banks.iter().map(members).collect();
+    if !peers.is_empty() || !dialing.is_empty() {
+        sections.push(format!("connections\n{}", indent(&listing(&peers, &dialing), "  ")));
+    }
+    sections.join("\n\n")
+}
+
+/// Whether the row of a disconnected peer adds anything to the list of members.
+fn needs_explaining(peer: &PeerInfo, banks: &[BankHealth]) -> bool {
+    match banks.iter().flat_map(|bank| &bank.members).find(|member| member.id == peer.id) {
+        Some(member) if member.state == MemberState::Reachable => false,
+        Some(_) => peer.last_error.is_some(),
+        None => true,
+    }
+}
+
+fn members(bank: &BankHealth) -> String {
+    let row = |member: &MemberHealth| {
+        vec![
+            if member.name.is_some() { member.label() } else { "-".to_owned() },
+            member.state.in_words().to_owned(),
+            member.version.clone().unwrap_or_else(|| "unknown".to_owned()),
+            if member.state.is_reachable() { "now".to_owned() } else { when(member.last_contact) },
+            member.id.clone(),
+        ]
+    };
+    let header = ["member", "state", "version", "last contact", "node"].map(str::to_owned).to_vec();
+    let rows = table([header].into_iter().chain(bank.members.iter().map(row)));
+    let split = bank.split_since.map(|since| format!(" is split since {since}")).unwrap_or_default();
+    format!("bank {} ({}){split}: {}\n{}", bank.name, short_hash(&bank.id), bank.census(), indent(&rows, "  "))
 }
 
 /// One row per peer, then one line per pending dial. Also used by `status`.
@@ -63,7 +123,8 @@ fn state(peer: &PeerInfo) -> String {
         return format!("banned until {until} for a protocol violation");
     }
     if !peer.connected {
-        return "away".to_owned();
+        // A node connects to only a few members, so the others are not away unless a dial failed.
+        return if peer.failed_attempts > 0 { "away" } else { "not connected" }.to_owned();
     }
     match peer.route {
         None => "connected".to_owned(),

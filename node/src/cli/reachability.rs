@@ -5,7 +5,7 @@ use folklore_protocol::AuthorId;
 
 use super::Context;
 use crate::{
-    api::{Answer, BankState, NetworkHealth, PeersResponse, ticket::Ticket},
+    api::{Answer, BankHealth, BankState, NetworkHealth, PeersResponse, ticket::Ticket},
     config::home::Home,
     interfaces::client::{Client, typed},
     memory::advice::{REMEDY, limitation},
@@ -56,7 +56,7 @@ pub(super) async fn warn_about_join(client: &Client, target: &str, context: &mut
 
 /// Warns if the bank whose id starts with `id` is cut off. Without a daemon, judges its saved ticket.
 pub(super) async fn warn_about_bank(id: &str, context: &mut Context) {
-    if !warn_if_cut_off(id, context).await
+    if !warn_about_health(|bank| bank.state == BankState::CutOff && bank.id.starts_with(id), context).await
         && let Ok(tickets) = context.data().and_then(|dir| Ok(Home::open(&dir)?.tickets()?))
         && let Some(ticket) = tickets.iter().rfind(|ticket| ticket.bank().id.to_string().starts_with(id))
     {
@@ -64,11 +64,11 @@ pub(super) async fn warn_about_bank(id: &str, context: &mut Context) {
     }
 }
 
-/// Warns about each bank that is cut off and whose id starts with `id`. Returns whether the daemon answered.
-pub(super) async fn warn_if_cut_off(id: &str, context: &mut Context) -> bool {
+/// Shows the problem of each bank that `is_relevant` selects. Returns whether the daemon answered.
+pub(super) async fn warn_about_health(is_relevant: impl Fn(&BankHealth) -> bool, context: &mut Context) -> bool {
     let health = async { typed::<NetworkHealth>(&context.client()?.get("health").await?) };
     let Ok(health) = health.await else { return false };
-    for bank in health.banks.iter().filter(|bank| bank.state == BankState::CutOff && bank.id.starts_with(id)) {
+    for bank in health.banks.iter().filter(|bank| is_relevant(bank)) {
         warn(context, &format!("bank '{}' is {}.", brief(&bank.name), bank.problem.as_deref().unwrap_or("cut off")));
     }
     true

@@ -10,7 +10,9 @@ use super::{
     words::{count, table},
 };
 use crate::{
-    api::{Answer, ErrorCode, MailboxStatus, PeersResponse, SyncRequest, SyncResponse, SyncedPeer},
+    api::{
+        Answer, BankHealth, BankState, ErrorCode, MailboxStatus, PeersResponse, SyncRequest, SyncResponse, SyncedPeer,
+    },
     interfaces::client,
 };
 
@@ -58,8 +60,10 @@ pub(super) async fn run(args: SyncArgs, context: &mut Context) -> Answer<u8> {
         for refusal in super::bank::refusals(&context.client()?).await.unwrap_or_default() {
             context.out.note(&format!("folklore: {refusal}"));
         }
-        super::reachability::warn_if_cut_off("", context).await;
     }
+    // A sync with all neighbours completes on each side of a split.
+    let is_relevant = |bank: &BankHealth| bank.is_split() || (bank.state == BankState::CutOff && !response.complete);
+    super::reachability::warn_about_health(is_relevant, context).await;
     Ok(if args.wait && !is_complete { ErrorCode::Failed.exit_code() } else { 0 })
 }
 

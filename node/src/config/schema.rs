@@ -7,7 +7,7 @@ use super::{
     induction::Tuning,
     settings::{
         BankSettings, EmbedderKeys, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings,
-        ServeSettings, TokenSettings,
+        NodeSettings, ServeSettings, TokenSettings,
     },
 };
 
@@ -17,6 +17,7 @@ pub(super) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
         Table::of::<BankSettings>("bank"),
         Table::of::<LogSettings>("log"),
         Table::of::<NetworkSettings>("network"),
+        Table::of::<NodeSettings>("node"),
         Table::of::<ServeSettings>("serve"),
         Table::of::<TokenSettings>("tokens.*"),
         Table::of::<EmbedderKeys>("embedder"),

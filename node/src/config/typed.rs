@@ -12,8 +12,8 @@ use clap::ArgMatches;
 use super::{
     induction::{InductionError, InductionSettings},
     settings::{
-        BankSettings, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings, ServeSettings,
-        TokenSettings, UpOptions,
+        BankSettings, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings, NodeSettings,
+        ServeSettings, TokenSettings, UpOptions,
     },
     sources::{Section, ShownSetting, Sources},
 };
@@ -27,6 +27,7 @@ pub(crate) struct Config {
     pub log: LogSettings,
     pub mailbox: MailboxSettings,
     pub mcp: McpSettings,
+    pub node: NodeSettings,
     pub tokens: BTreeMap<String, TokenSettings>,
     pub network: Section<NetworkSettings>,
     pub serve: Section<ServeSettings>,
@@ -73,6 +74,7 @@ impl Config {
             log: sources.plain("log")?,
             mailbox: sources.plain("mailbox")?,
             mcp: sources.plain("mcp")?,
+            node: sources.plain("node")?,
             tokens: sources.plain("tokens")?,
             network: sources.section("network", NetworkSettings::checked)?,
             serve: sources.section("serve", |serve: ServeSettings| Ok::<_, Infallible>(serve.relative_to(home)))?,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{Access, AuthorId, BankId, Capabilities, Event, Node, QueryEvent};
+use folklore_protocol::{Access, AuthorId, BankId, Capabilities, Contact, Event, Node, QueryEvent};
 use serde::{Deserialize, Serialize};
 
 use super::{BankPeers, Command, Engine, EngineHandle, Stopped};
@@ -30,6 +30,14 @@ enum PeerKind {
 }
 
 impl PeerKind {
+    fn of_holder(capabilities: Capabilities) -> Self {
+        match (capabilities.contains(Capabilities::MEMBERSHIP), capabilities.contains(Capabilities::ERASURE)) {
+            (false, _) => Self::Outdated,
+            (true, false) => Self::Full,
+            (true, true) => Self::FullErasing,
+        }
+    }
+
     fn is_query_only(self) -> bool {
         matches!(self, Self::QueryOnly | Self::QueryOnlyErasing)
     }
@@ -56,14 +64,21 @@ impl SeenPeers {
             seen.extend(node.locked_out_by(bank).into_iter().map(|id| ((*bank, id), PeerKind::Refusing)));
         }
         for (id, peer) in peers.iter() {
-            let lacks = |capability| peer.capabilities().is_some_and(|it| !it.contains(capability));
-            let (holder, querying) = match (lacks(Capabilities::MEMBERSHIP), lacks(Capabilities::ERASURE)) {
-                (true, _) => (PeerKind::Outdated, PeerKind::QueryOnly),
-                (false, true) => (PeerKind::Full, PeerKind::QueryOnly),
-                (false, false) => (PeerKind::FullErasing, PeerKind::QueryOnlyErasing),
-            };
+            let holder = peer.capabilities().map_or(PeerKind::FullErasing, PeerKind::of_holder);
+            let querying =
+                if holder == PeerKind::FullErasing { PeerKind::QueryOnlyErasing } else { PeerKind::QueryOnly };
             seen.extend(peer.held_banks().map(|bank| ((*bank, *id), holder)));
             seen.extend(peer.queried_banks().iter().map(|bank| ((*bank, *id), querying)));
+        }
+        // Most members of a large bank never become neighbours.
+        for bank in &open {
+            for member in node.members(bank) {
+                let kind = PeerKind::of_holder(member.capabilities);
+                let known = seen.entry((*bank, member.id)).or_insert(kind);
+                if member.contact == Contact::Indirect {
+                    *known = kind;
+                }
+            }
         }
         let mut sizes: BTreeMap<BankId, usize> = BTreeMap::new();
         seen.keys().for_each(|(bank, _)| *sizes.entry(*bank).or_default() += 1);
@@ -94,6 +109,7 @@ impl EngineHandle {
         let known = self.request(|reply| Command::DropPeer(peer, reply)).await?;
         // A failed write is logged, and at worst the peer is dialled again after a restart.
         let _ = self.request(Command::SaveAddressBook).await?;
+        self.request(Command::SaveMembers).await?;
         Ok(known)
     }
 
@@ -121,12 +137,17 @@ impl Engine {
             Event::BankOpened { bank, held } if self.catalogue.query_only(&bank).is_some() => {
                 self.handle_query(QueryEvent::Opened { bank, held });
             }
+            Event::BankOpened { bank, held } => {
+                self.enable_presence(bank);
+                self.handle(Event::BankOpened { bank, held });
+            }
             event => self.handle(event),
         }
     }
 
     fn apply_roster(&mut self, bank: BankId) {
         let Some(roster) = self.catalogue.roster(&bank) else { return };
+        self.enable_surveys(bank);
         self.node.set_roster(bank, roster, self.clock.now());
         self.handle(Event::RunReaders { bank, readers: Access::Anyone });
         self.drop_forbidden_copies();
@@ -140,6 +161,7 @@ impl Engine {
     }
 
     pub(super) fn drop_peer(&mut self, peer: AuthorId) -> bool {
+        self.book.seen = self.book.seen.updated(&self.node);
         let was_seen = self.book.seen.0.extract_if(.., |(_, id, _)| *id == peer).count() > 0;
         let known = was_seen || self.node.peers().get(&peer).is_some();
         self.node.drop_peer(peer, self.clock.now());

@@ -40,6 +40,20 @@ section! {
 }
 
 section! {
+    /// How this node [appears to the members](../guides/monitoring.md#members) of its private banks.
+    #[derive(Deserialize)]
+    #[serde(default)]
+    pub(crate) struct NodeSettings {
+        /// The machine's name, cut to 64 bytes. The default is the host name, or none if `always_on` is false.
+        pub name: Option<String>,
+        /// If true, members report this node whenever it vanishes. If false, they never do. The default is true with
+        /// `serve.address`, and otherwise false with a battery, on macOS and Windows, and if a coding agent started the
+        /// daemon. Any other node is reported only as part of a split.
+        pub always_on: Option<bool>,
+    }
+}
+
+section! {
     /// The daemon logs to stderr. A background daemon logs to `daemon.log` in the home.
     #[derive(Deserialize)]
     #[serde(default)]

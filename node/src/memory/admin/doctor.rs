@@ -7,10 +7,10 @@ use folklore_store::{bank::BankInfo, index::dense::SpaceOnDisk, runs::log::MAX_O
 use super::{
     Admin,
     advice::{REMEDY, limitation},
-    recovery, secrets,
+    fleet, recovery, secrets,
 };
 use crate::{
-    api::{self, Answer, BankState, Check, NatKind},
+    api::{self, Answer, BankState, Check, MemberState, NatKind},
     banks::engine::Snapshot,
     config::settings::RAISED_BY,
     embedding::EmbedderSettings,
@@ -54,6 +54,7 @@ impl Admin {
         let health = self.health_at(snapshot)?;
         checks.push(check_peers(snapshot, &health));
         checks.extend(health.banks.iter().filter_map(check_replication));
+        checks.extend(health.banks.iter().filter_map(check_members));
         for link in self.mailboxes.all() {
             let Some(bank) = link.bank() else { continue };
             checks.extend(match Upgrades::of(&self.banks, &link, &bank) {
@@ -139,7 +140,7 @@ impl Admin {
 
     fn check_open_runs(&self) -> Option<Check> {
         let mut open = self.banks.store.runs_here();
-        open.retain(|run| run.ended.is_none() && run.copy_of.is_none());
+        open.retain(|run| run.ended.is_none() && run.copy_of.is_none() && !run.is_state());
         let idlest = open.iter().min_by_key(|run| run.touched_ms).filter(|_| open.len() >= MAX_OPEN_RUNS)?;
         let detail = format!(
             "{MAX_OPEN_RUNS} runs are open, the limit, so 'folklore begin' is refused: end abandoned ones ('folklore \
@@ -269,17 +270,20 @@ fn check_peers(snapshot: &Snapshot, health: &api::NetworkHealth) -> Check {
     let detail = match (known, connected) {
         (0, _) => "no address of a peer is known: 'folklore bank invite' and 'folklore bank join' connect nodes".into(),
         (_, 0) => format!("none of {known} known peers is connected; dialling continues"),
-        _ => format!("{connected} of {known} known peers connected"),
+        _ => format!("{connected} connected, {known} in the address book"),
     };
     // Former members and query-only visitors are not missed.
     let is_isolated = |bank: &api::BankHealth| matches!(bank.state, BankState::CutOff | BankState::Refused);
-    let needs_peers = snapshot.peers.iter().any(|peer| peer.named) || health.banks.iter().any(is_isolated);
+    let alone = health.banks.iter().filter(|bank| bank.state == BankState::Alone);
+    let excused: Vec<&String> = alone.flat_map(|bank| &bank.members).map(|member| &member.id).collect();
+    let needs_peers = snapshot.peers.iter().any(|peer| peer.named && !excused.contains(&&peer.id.to_string()))
+        || health.banks.iter().any(is_isolated);
     Check::new("peers", known == 0 || connected > 0 || !needs_peers, detail)
 }
 
 /// Reported only for a bank that is shared.
 fn check_replication(bank: &api::BankHealth) -> Option<Check> {
-    let peers = format!("{} of {} peers connected", bank.connected_peers, bank.known_peers);
+    let peers = format!("{} connected", bank.connected_peers);
     let detail = match (&bank.problem, bank.state) {
         (Some(problem), _) => problem.clone(),
         (None, BankState::Alone) => return None,
@@ -294,9 +298,28 @@ fn check_replication(bank: &api::BankHealth) -> Option<Check> {
     Some(Check::new(format!("sync {} ({:.8})", brief(&bank.name), bank.id), bank.problem.is_none(), detail))
 }
 
+/// Fails only for a split. One missing server is no fault of this node, and has its own alert.
+fn check_members(bank: &api::BankHealth) -> Option<Check> {
+    if bank.members.is_empty() || bank.state == BankState::QueryOnly {
+        return None;
+    }
+    let mut detail = bank.census();
+    if bank.count(MemberState::Missing) > 0 {
+        detail += &format!("; warning: no contact with {}", fleet::names(&bank.members, MemberState::Missing));
+    }
+    let mut versions: BTreeMap<&str, usize> = BTreeMap::new();
+    for member in &bank.members {
+        *versions.entry(member.version.as_deref().unwrap_or("unknown")).or_default() += 1;
+    }
+    let versions: Vec<_> = versions.iter().map(|(version, count)| format!("{version} on {count}")).collect();
+    detail += &format!("; version {}", versions.join(", "));
+    Some(Check::new(format!("members {} ({:.8})", brief(&bank.name), bank.id), !bank.is_split(), detail))
+}
+
 fn check_duplicate(id: &str, me: &str) -> Check {
     let finding = if id == me {
-        "a peer keeps closing this node's sessions. Unless the link is faulty, a clone of this home is running".into()
+        "this node keeps being displaced at its peers. Unless the link is faulty, a clone of this home is running"
+            .into()
     } else {
         format!("two running nodes use the identity {id} and keep displacing each other, so a home was cloned")
     };

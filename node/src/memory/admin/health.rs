@@ -2,21 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{AuthorId, Time};
+use folklore_protocol::{AuthorId, Availability, Contact, Time};
 
 use super::{
     Admin,
     advice::{REMEDY, why_cut_off},
+    fleet::{self, Fleet},
 };
 use crate::{
-    api::{Answer, BankHealth, BankState, NetworkHealth, PeerHealth, TimeMs},
+    api::{Answer, BankHealth, BankState, MemberHealth, MemberState, NetworkHealth, PeerHealth, TimeMs},
     banks::{
         blocking::wait,
         engine::{Snapshot, local_bank::is_local},
         members::Members,
         peers::route_info,
     },
-    sharing::mailbox::Link,
+    sharing::mailbox::Report,
 };
 
 /// Two rounds of anti-entropy, with their jitter.
@@ -32,26 +33,38 @@ impl Admin {
         let observed = wait(self.peers.engine.observations())?;
         let (now, tickets) = (self.peers.engine.clock.now(), self.banks.home.tickets()?);
         let mut banks = Vec::new();
+        let mut duplicates = BTreeSet::new();
         for bank in self.banks.all().into_iter().filter(|bank| !is_local(bank)) {
             let opened = observed.opened_at(&bank.id).unwrap_or(now);
             let is_dialled =
                 bank.is_public() || tickets.iter().any(|it| it.bank() == bank && !it.addresses().is_empty());
             let members = Members::at(&self.banks, bank, snapshot)?;
-            let peers = self.peer_health(&members, &expected_peers(&members, is_dialled), snapshot, opened);
-            let missing = snapshot.banks.get(&members.bank.id).map_or(0, |view| view.missing as u64);
-            let mut health = summarize(&members, peers, missing, snapshot);
-            self.mailboxes.of_bank(&members.bank.id).inspect(|link| count_mailbox(&mut health, link));
+            let presence = &wait(self.peers.engine.presence(members.bank.id))?;
+            if presence.has_clone {
+                duplicates.insert(self.banks.me);
+            }
+            let mailbox = self.mailboxes.of_bank(&members.bank.id).map(|link| link.report());
+            let fleet =
+                Fleet { members: &members, presence, mailbox: mailbox.as_ref(), snapshot, me: self.banks.me, now };
+            let expected = expected_peers(&fleet, is_dialled);
+            let peers = self.peer_health(&fleet, &expected, opened);
+            // A node that joined a bank relies on its members. They in turn come to its founder and to its servers.
+            let needs_peer = is_dialled && presence.own_profile.availability() != Availability::AlwaysOn;
+            let mut health = summarize(&fleet, peers, fleet.list(&expected), needs_peer);
+            if let Some(report) = mailbox {
+                count_mailbox(&mut health, report);
+            }
             banks.push(health);
         }
         // A stranger must not be able to raise an alarm.
         let members = snapshot.peers.iter().filter(|peer| !peer.banks.is_empty());
-        let duplicates: BTreeSet<_> =
-            members.filter_map(|peer| observed.duplicate(peer.id, self.banks.me, now)).collect();
+        duplicates.extend(members.filter_map(|peer| observed.duplicate(peer.id, self.banks.me, now)));
         let duplicate_identities = duplicates.iter().map(ToString::to_string).collect();
         Ok(NetworkHealth { node: self.banks.me.to_string(), banks, duplicate_identities })
     }
 
-    fn peer_health(&self, members: &Members, ids: &[AuthorId], snapshot: &Snapshot, opened: Time) -> Vec<PeerHealth> {
+    fn peer_health(&self, fleet: &Fleet<'_>, ids: &[AuthorId], opened: Time) -> Vec<PeerHealth> {
+        let Fleet { members, snapshot, .. } = fleet;
         let (bank, now, routes) = (&members.bank.id, self.peers.engine.clock.now(), self.network.routes());
         let health = |id: &AuthorId| {
             let view = snapshot.peers.binary_search_by_key(id, |peer| peer.id).ok().map(|at| &snapshot.peers[at]);
@@ -59,12 +72,13 @@ impl Admin {
             let connected = view.is_some_and(|peer| peer.greeted && (query_only || peer.banks.contains(bank)));
             let synced = view.and_then(|peer| peer.complete_as_of.get(bank).copied());
             let lag = (now - synced.unwrap_or(opened)) / 1000;
+            let is_indirect = !connected && fleet.find(id).is_some_and(|it| it.contact == Contact::Indirect);
             PeerHealth {
                 id: id.to_string(),
                 connected,
                 in_sync: connected && synced.is_some() && lag <= IN_SYNC_SECONDS,
                 query_only,
-                lag_seconds: (!query_only && !members.is_query_only()).then_some(lag),
+                lag_seconds: (!query_only && !is_indirect && !members.is_query_only()).then_some(lag),
                 route: routes.get(&id.0).filter(|_| connected).map(|route| route_info(route).0),
             }
         };
@@ -75,11 +89,10 @@ impl Admin {
 }
 
 /// While no peer is connected, a bank with a mailbox is as healthy as that. Sleeping laptops are no fault.
-fn count_mailbox(health: &mut BankHealth, link: &Link) {
+fn count_mailbox(health: &mut BankHealth, report: Report) {
     if health.connected_peers > 0 {
         return;
     }
-    let report = link.report();
     health.lag_seconds = report.fetched.map(|time| TimeMs::now().0.saturating_sub(time.0) / 1000);
     health.state = match (&report.problem, report.fetched) {
         (Some(_), _) => BankState::CutOff,
@@ -89,14 +102,21 @@ fn count_mailbox(health: &mut BankHealth, link: &Link) {
     health.problem = report.problem.map(|problem| format!("cut off: {problem}"));
 }
 
-/// The current members that this node has met. Until it meets one, a joining node expects the owner.
-fn expected_peers(Members { roster, peers, .. }: &Members, is_dialled: bool) -> Vec<AuthorId> {
-    let current = peers.sharing.iter().map(|key| roster.role(key).current_key);
+/// The current members that this node has reached. Until it meets one, a joining node expects the owner.
+fn expected_peers(fleet: &Fleet<'_>, is_dialled: bool) -> Vec<AuthorId> {
+    let Members { roster, peers, .. } = fleet.members;
+    // Presence forgets members that have long been gone. A query-only node has none.
+    let known = peers.sharing.iter().filter(|key| fleet.presence.members.is_empty() || fleet.find(key).is_some());
+    let current = known.map(|key| roster.role(key).current_key);
     let met: BTreeSet<_> = current.filter(|key| roster.may_read(key) && !roster.role(key).left).collect();
     if met.is_empty() && is_dialled { vec![roster.owner()] } else { met.into_iter().collect() }
 }
 
-fn summarize(members: &Members, peers: Vec<PeerHealth>, missing_records: u64, snapshot: &Snapshot) -> BankHealth {
+fn summarize(fleet: &Fleet<'_>, peers: Vec<PeerHealth>, others: Vec<MemberHealth>, needs_peer: bool) -> BankHealth {
+    let Fleet { members, snapshot, .. } = fleet;
+    let missing_records = snapshot.banks.get(&members.bank.id).map_or(0, |view| view.missing as u64);
+    let split_since = fleet::split_since(&others);
+    let is_excused = |member: &MemberHealth| member.state == MemberState::Stopped || member.always_on == Some(false);
     let count = |test: fn(&PeerHealth) -> bool| peers.iter().filter(|it| !it.query_only && test(it)).count() as u64;
     let (known_peers, connected_peers) = (count(|_| true), count(|peer| peer.connected));
     let in_sync_peers = count(|peer| peer.in_sync);
@@ -104,6 +124,7 @@ fn summarize(members: &Members, peers: Vec<PeerHealth>, missing_records: u64, sn
     let (state, problem) = match (members.refusal(), lag_seconds) {
         (Some(refusal), _) if connected_peers == 0 => (BankState::Refused, Some(refusal)),
         _ if known_peers == 0 => (BankState::Alone, None),
+        _ if connected_peers == 0 && !needs_peer && others.iter().all(is_excused) => (BankState::Alone, None),
         _ if connected_peers == 0 => {
             let absent = snapshot.peers.iter().filter(|view| peers.iter().any(|it| it.id == view.id.to_string()));
             let cause = why_cut_off(&absent.flat_map(|view| &view.addresses).collect::<Vec<_>>());
@@ -112,6 +133,9 @@ fn summarize(members: &Members, peers: Vec<PeerHealth>, missing_records: u64, sn
                  'folklore peers' shows each error, and 'folklore peers drop ID' forgets a peer that is gone for good"
             );
             (BankState::CutOff, Some(problem))
+        }
+        _ if split_since.is_some() => {
+            (BankState::Behind, split_since.map(|since| fleet::describe_split(&others, since)))
         }
         (_, None) => (BankState::QueryOnly, None),
         (_, Some(lag)) if lag > BEHIND_SECONDS => {
@@ -133,8 +157,10 @@ fn summarize(members: &Members, peers: Vec<PeerHealth>, missing_records: u64, sn
         connected_peers,
         in_sync_peers,
         missing_records,
-        lag_seconds,
+        lag_seconds: lag_seconds.filter(|_| state != BankState::Alone),
         problem,
         peers,
+        members: others,
+        split_since,
     }
 }

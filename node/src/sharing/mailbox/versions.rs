@@ -34,7 +34,7 @@ impl Version {
         Self::Named(std::array::from_fn(|_| numbers.next().unwrap_or_default()))
     }
 
-    fn of(check_in: &CheckIn, is_team: bool) -> Self {
+    pub(super) fn of(check_in: &CheckIn, is_team: bool) -> Self {
         match &check_in.version {
             Some(text) => Self::parse(text),
             None if is_team && check_in.projects.is_empty() => Self::SingleOwner,

@@ -9,7 +9,10 @@ use prometheus_client::{
     metrics::{MetricType, gauge::ConstGauge},
 };
 
-use crate::api::BankHealth;
+use crate::api::{BankHealth, BankState, MemberState, TimeMs};
+
+/// The members per bank that get a series. Those in trouble come first.
+const MAX_MEMBER_SERIES: usize = 128;
 
 #[derive(Debug, Default)]
 pub(crate) struct HealthSample {
@@ -28,12 +31,15 @@ pub(crate) struct BankSample {
 
 type Reading = fn(&BankSample) -> Option<u64>;
 
-const BANK_GAUGES: [(&str, &str, Reading); 5] = [
+const BANK_GAUGES: [(&str, &str, Reading); 6] = [
     ("folklore_bank_lessons", "Lessons stored", |bank| Some(bank.lessons)),
     ("folklore_bank_known_peers", "Other replicas known", |bank| Some(bank.health.known_peers)),
     ("folklore_bank_connected_peers", "Other replicas connected", |bank| Some(bank.health.connected_peers)),
     ("folklore_bank_in_sync_peers", "Other replicas recently synced with", |bank| Some(bank.health.in_sync_peers)),
     ("folklore_bank_lag_seconds", "Time since the last complete sync with any replica", |bank| bank.health.lag_seconds),
+    ("folklore_bank_split_seconds", "Time since members were cut off, or 0", |bank| {
+        Some(bank.health.split_since.map_or(0, seconds_since))
+    }),
 ];
 
 /// Encodes the latest sample, if there is one.
@@ -49,7 +55,8 @@ impl HealthGauges {
 impl Collector for HealthGauges {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let Some(sample) = &*self.0.lock() else { return Ok(()) };
-        let gauge = |value: u64| ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX));
+        encode_states(&mut encoder, &sample.banks)?;
+        encode_members(&mut encoder, &sample.banks)?;
         for (name, help, read) in BANK_GAUGES {
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
             for (label, value) in sample.banks.iter().filter_map(|bank| Some((bank.label.as_str(), read(bank)?))) {
@@ -65,4 +72,50 @@ impl Collector for HealthGauges {
         }
         Ok(())
     }
+}
+
+fn encode_states(encoder: &mut DescriptorEncoder<'_>, banks: &[BankSample]) -> fmt::Result {
+    let mut family =
+        encoder.encode_descriptor("folklore_bank_state", "1 for the current state", None, MetricType::Gauge)?;
+    for bank in banks {
+        for (state, name) in BankState::ALL {
+            let labels = [("bank", bank.label.as_str()), ("state", name)];
+            gauge(u64::from(bank.health.state == state)).encode(family.encode_family(&labels)?)?;
+        }
+    }
+    let mut family = encoder.encode_descriptor("folklore_bank_members", "Other members", None, MetricType::Gauge)?;
+    for bank in banks {
+        for (state, name) in MemberState::ALL {
+            let labels = [("bank", bank.label.as_str()), ("state", name)];
+            gauge(bank.health.count(state)).encode(family.encode_family(&labels)?)?;
+        }
+    }
+    Ok(())
+}
+
+fn encode_members(encoder: &mut DescriptorEncoder<'_>, banks: &[BankSample]) -> fmt::Result {
+    let help = "Time since the last contact with a member, or 0 while it is reachable";
+    let mut family = encoder.encode_descriptor("folklore_member_absent_seconds", help, None, MetricType::Gauge)?;
+    for bank in banks {
+        for member in bank.health.members.iter().take(MAX_MEMBER_SERIES) {
+            let Some(last_contact) = member.last_contact else { continue };
+            let labels = [
+                ("bank", bank.label.clone()),
+                ("member", member.id.clone()),
+                ("name", member.label()),
+                ("version", member.version.as_deref().unwrap_or("unknown").to_owned()),
+            ];
+            let seconds = if member.state.is_reachable() { 0 } else { seconds_since(last_contact) };
+            gauge(seconds).encode(family.encode_family(&labels)?)?;
+        }
+    }
+    Ok(())
+}
+
+fn seconds_since(time: TimeMs) -> u64 {
+    TimeMs::now().0.saturating_sub(time.0) / 1000
+}
+
+fn gauge(value: u64) -> ConstGauge<i64> {
+    ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX))
 }
