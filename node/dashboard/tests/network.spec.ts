@@ -60,3 +60,26 @@ test("a team that syncs through git shows its members and its project's briefing
   await expect(shown).toContainText("-lm");
   expect(await shown.textContent()).toBe(await daemon.converse("Rename a button", [], { project }));
 });
+
+test("a split names the members that are cut off, with their versions, until it heals", async ({
+  ui,
+  daemon,
+  startDaemon,
+}) => {
+  const [near, east, west] = await Promise.all([startDaemon(), startDaemon(), startDaemon()]);
+  await Promise.all([east, west].map((it) => it.configure('[node]\nname = "<b>rack</b>"\nalways_on = true')));
+  for (const [name, member] of Object.entries({ near, east, west })) daemon.invite(member, name);
+  await open(ui, "Network");
+  const home = card(ui, "Bank home");
+  const row = home.getByRole("row", { name: "west" });
+  await expect(row).toContainText(/<b>rack<\/b>.*\d+\.\d+\.\d+in sync/);
+  for (const member of [east, west]) {
+    await expect.poll(() => member.cli("peers")).toContain("3 of 3 other members reachable\n");
+  }
+
+  await Promise.all([east.stop("SIGKILL"), west.stop("SIGKILL")]);
+  await expect(home).toContainText("This node cannot reach 2 of 3 other members.");
+  await expect(row).toContainText("cut off");
+  await Promise.all([east.start(), west.start()]);
+  await expect(home.locator(".bad")).toHaveCount(0);
+});

@@ -5,6 +5,7 @@ import type { Bank } from "./types";
 interface NodeInfo {
   /** This node's id. */
   node: string;
+  version?: string;
   banks: Bank[];
   /** The bank that the user selected, if not all. */
   bank?: string;

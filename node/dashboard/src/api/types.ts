@@ -252,12 +252,25 @@ export interface Peer {
   route: string | null;
 }
 
+export type MemberState = "cut-off" | "missing" | "connected" | "reachable" | "mailbox" | "away" | "stopped";
+
+export interface Presence {
+  id: string;
+  name: string | null;
+  host: string | null;
+  version: string | null;
+  state: MemberState;
+  last_contact: string | null;
+}
+
 export interface BankHealth {
   id: string;
   state: string;
   missing_records: number;
   problem: string | null;
   peers: Peer[];
+  members: Presence[];
+  split_since: string | null;
 }
 
 export interface Member {

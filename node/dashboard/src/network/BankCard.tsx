@@ -5,8 +5,10 @@ import { plural, sentence } from "../format";
 import { Badge } from "../ui/Badge";
 import { Card } from "../ui/Card";
 import { Loaded } from "../ui/Loaded";
+import { FleetSummary } from "./FleetSummary";
 import { MemberTable } from "./MemberTable";
-import { PeerGraph } from "./PeerGraph";
+import { MAX_DRAWN, PeerGraph } from "./PeerGraph";
+import { SplitNotice } from "./SplitNotice";
 import { Unshared } from "./Unshared";
 
 interface Props {
@@ -20,14 +22,20 @@ interface Props {
 export function BankCard({ bank, health, mailbox, hasTeam = false }: Props) {
   const query = useQuery("bank/members", { bank: bank.id });
   const peers = health?.peers ?? [];
+  const members = health?.members ?? [];
+  const splitSince = health?.state === "refused" ? null : health?.split_since;
+  const isSplit = health?.state === "behind" && Boolean(splitSince);
+  const isLarge = peers.length > MAX_DRAWN;
+  const isAlone = health?.state === "cut-off" || (health?.state === "alone" && members.length > 0);
   // Without a mailbox, this only means that every peer is offline, as laptops are at night.
-  const isWaiting = health?.state === "cut-off" && !mailbox;
+  const isWaiting = isAlone && !mailbox && !splitSince;
+  const problem = isWaiting || isSplit ? null : health?.problem;
   const summary = (
     <p class="meta">
       <span>{bank.public ? "public" : "private"}</span>
       <span>{plural(bank.lessons, "lesson")}</span>
       {!!health?.missing_records && <span>{plural(health.missing_records, "record")} to fetch</span>}
-      {health && <Badge state={isWaiting ? "waiting" : health.state} />}
+      {health && <Badge state={isWaiting ? "waiting" : isSplit ? "split" : health.state} />}
     </p>
   );
   return (
@@ -35,16 +43,19 @@ export function BankCard({ bank, health, mailbox, hasTeam = false }: Props) {
       <Loaded query={query}>
         {(list) => (
           <>
+            {splitSince && <SplitNotice since={splitSince} members={members} />}
             {isWaiting && (
               <div class="notice">
                 No other member is connected now. Agents keep their lessons, and new ones sync when a member is back.
-                <details>
-                  <summary>If they are online</summary>
-                  {sentence(health.problem?.replace(/^cut off: /, "") ?? "")}
-                </details>
+                {health.problem && (
+                  <details>
+                    <summary>If they are online</summary>
+                    {sentence(health.problem.replace(/^cut off: /, ""))}
+                  </details>
+                )}
               </div>
             )}
-            {[(isWaiting ? null : health?.problem) ?? list.refusal, ...list.warnings].map(
+            {[problem ?? list.refusal, ...list.warnings].map(
               (text) =>
                 text && (
                   <p key={text} class="notice warn">
@@ -52,10 +63,11 @@ export function BankCard({ bank, health, mailbox, hasTeam = false }: Props) {
                   </p>
                 ),
             )}
+            {isLarge && <FleetSummary members={members} />}
             {peers.length > 0 || list.members.length > 1 ? (
               <div class="network">
-                {peers.length > 0 && <PeerGraph peers={peers} list={list} />}
-                <MemberTable list={list} peers={peers} mailbox={mailbox} />
+                {peers.length > 0 && !isLarge && <PeerGraph peers={peers} members={members} list={list} />}
+                <MemberTable list={list} health={health} mailbox={mailbox} />
               </div>
             ) : (
               <Unshared bank={bank} mailbox={mailbox} hasTeam={hasTeam} />

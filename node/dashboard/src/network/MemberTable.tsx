@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
-import type { Mailbox, Member, MemberList, Peer } from "../api/types";
+import { useNode } from "../api/node";
+import type { BankHealth, Mailbox, Member, MemberList, Peer, Presence } from "../api/types";
 import { duration, number, shortNode } from "../format";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
@@ -12,12 +13,13 @@ function role({ status, curator, may_write }: Member): string {
   return may_write ? status : "reader";
 }
 
-export function MemberTable({ list, peers, mailbox }: { list: MemberList; peers: Peer[]; mailbox?: Mailbox }) {
+export function MemberTable({ list, health, mailbox }: { list: MemberList; health?: BankHealth; mailbox?: Mailbox }) {
   const [offset, setOffset] = useState(0);
   const members = new Map(list.members.map((member) => [member.node, member]));
-  const links = new Map(peers.map((peer) => [peer.id, peer]));
+  const links = new Map(health?.peers.map((peer) => [peer.id, peer]));
+  const presences = new Map(health?.members.map((member) => [member.id, member]));
   const own = list.members.filter((member) => member.this_node).map((member) => member.node);
-  const ids = [...new Set([...own, ...links.keys(), ...members.keys()])];
+  const ids = [...new Set([...own, ...presences.keys(), ...links.keys(), ...members.keys()])];
   const heard = (id: string) => mailbox?.members.find(({ nodes }) => nodes.includes(id))?.last_heard;
   return (
     <div class="stack">
@@ -25,14 +27,21 @@ export function MemberTable({ list, peers, mailbox }: { list: MemberList; peers:
         <table>
           <thead>
             <tr>
-              {["Member", "Link", "Synced", "Role", "Records"].map((name) => (
+              {["Member", "Version", "Link", "Last contact", "Role", "Records"].map((name) => (
                 <th key={name}>{name}</th>
               ))}
             </tr>
           </thead>
           <tbody>
             {ids.slice(offset, offset + PAGE).map((id) => (
-              <Row key={id} id={id} member={members.get(id)} peer={links.get(id)} heard={heard(id)} />
+              <Row
+                key={id}
+                id={id}
+                member={members.get(id)}
+                peer={links.get(id)}
+                presence={presences.get(id)}
+                heard={heard(id)}
+              />
             ))}
           </tbody>
         </table>
@@ -42,28 +51,49 @@ export function MemberTable({ list, peers, mailbox }: { list: MemberList; peers:
   );
 }
 
+function linkDetail(peer?: Peer, presence?: Presence): string {
+  if (presence?.state === "stopped") return "stopped cleanly";
+  if (presence?.state === "reachable") return "through other members";
+  return peer?.route === "direct" ? "" : (peer?.route ?? "");
+}
+
+function LastContact({ peer, presence }: { peer?: Peer; presence?: Presence }) {
+  if (peer?.in_sync && peer.lag_seconds !== null) return <>{duration(peer.lag_seconds)} ago</>;
+  const time = presence?.last_contact;
+  if (!time) return <>–</>;
+  // "Just now" would make a lost member look more recent than a connected one.
+  const isLost = presence.state === "cut-off" || presence.state === "missing";
+  return isLost ? <time dateTime={time}>{new Date(time).toLocaleString()}</time> : <Ago time={time} />;
+}
+
 interface RowProps {
   id: string;
   member?: Member;
   peer?: Peer;
+  presence?: Presence;
   /** The time of the member's latest record or check-in in the team's git remote. */
   heard?: string | null;
 }
 
-function Row({ id, member, peer, heard }: RowProps) {
-  const viaGit = !peer?.connected && !member?.this_node && heard;
-  const lag = peer && peer.lag_seconds !== null ? duration(peer.lag_seconds) : null;
+function Row({ id, member, peer, presence, heard }: RowProps) {
+  const ownVersion = useNode().version;
+  const isOwn = member?.this_node ?? false;
+  const name = member?.name ?? presence?.name;
+  const node = isOwn ? "you" : shortNode(id);
+  const host = presence?.host !== name && presence?.host;
+  const viaGit = presence ? presence.state === "mailbox" : !peer && !isOwn && Boolean(heard);
   return (
     <tr>
       <td title={id}>
-        {member?.name ?? (member?.this_node ? "you" : shortNode(id))}
-        {member?.name && <span class="meta">{member.this_node ? "you" : shortNode(id)}</span>}
+        {name ?? node}
+        {name && <span class="meta">{host ? `${host} · ${node}` : node}</span>}
       </td>
+      <td>{isOwn ? ownVersion : (presence?.version ?? "–")}</td>
       <td>
-        {viaGit ? <Badge state="through git" /> : peer ? <Badge state={linkState(peer)} /> : "–"}
-        {peer?.route !== "direct" && <span class="meta">{peer?.route}</span>}
+        {viaGit ? <Badge state="through git" /> : peer ? <Badge state={linkState(peer, presence)} /> : "–"}
+        <span class="meta">{linkDetail(peer, presence)}</span>
       </td>
-      <td>{viaGit ? <Ago time={viaGit} /> : lag ? `${peer?.connected ? "" : "at least "}${lag} ago` : "–"}</td>
+      <td>{viaGit && heard ? <Ago time={heard} /> : <LastContact peer={peer} presence={presence} />}</td>
       <td>{member ? role(member) : "–"}</td>
       <td>{number(member?.records ?? 0)}</td>
     </tr>

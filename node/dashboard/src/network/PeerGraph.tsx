@@ -1,19 +1,19 @@
-import type { MemberList, Peer } from "../api/types";
+import type { MemberList, Peer, Presence } from "../api/types";
 import { duration, plural } from "../format";
 import { tone } from "../ui/Badge";
-import { linkState, memberName } from "./peers";
+import { label, linkState } from "./peers";
 
-const MAX_DRAWN = 48;
 /** More labels would overlap. */
-const MAX_LABELLED = 8;
+export const MAX_DRAWN = 8;
 const MAX_LABEL_CHARS = 15;
 
-/** This node's links, as a star. A node does not know the links between its peers. */
-export function PeerGraph({ peers, list }: { peers: Peer[]; list: MemberList }) {
-  const drawn = peers.toSorted((a, b) => a.id.localeCompare(b.id)).slice(0, MAX_DRAWN);
+/** This node's links, as a star. */
+export function PeerGraph({ peers, members, list }: { peers: Peer[]; members: Presence[]; list: MemberList }) {
+  const drawn = peers.toSorted((a, b) => a.id.localeCompare(b.id));
   const summary = `${peers.filter((peer) => peer.connected).length} of ${plural(peers.length, "peer")} connected`;
-  const label = ({ id }: Peer) => {
-    const name = memberName(list, id);
+  const presence = (id: string) => members.find((member) => member.id === id);
+  const shortLabel = ({ id }: Peer) => {
+    const name = label(presence(id) ?? { id, name: list.members.find((member) => member.node === id)?.name });
     return name.length > MAX_LABEL_CHARS ? `${name.slice(0, MAX_LABEL_CHARS - 1)}…` : name;
   };
   return (
@@ -24,7 +24,8 @@ export function PeerGraph({ peers, list }: { peers: Peer[]; list: MemberList }) 
             key={peer.id}
             peer={peer}
             angle={(2 * Math.PI * index) / drawn.length - Math.PI / 6}
-            label={drawn.length <= MAX_LABELLED ? label(peer) : undefined}
+            name={shortLabel(peer)}
+            state={linkState(peer, presence(peer.id))}
           />
         ))}
         <g class="info">
@@ -32,33 +33,30 @@ export function PeerGraph({ peers, list }: { peers: Peer[]; list: MemberList }) 
           <text y="4">this node</text>
         </g>
       </svg>
-      <figcaption class="meta">
-        {summary}
-        {peers.length > MAX_DRAWN && `, ${MAX_DRAWN} drawn`}
-      </figcaption>
+      <figcaption class="meta">{summary}</figcaption>
     </figure>
   );
 }
 
-function Link({ peer, angle, label }: { peer: Peer; angle: number; label?: string }) {
+function Link({ peer, angle, name, state }: { peer: Peer; angle: number; name: string; state: string }) {
   const [x, y] = [135 * Math.cos(angle), 80 * Math.sin(angle)];
   const labelY = y < 0 ? y - 34 : y + 28;
-  const lag = !peer.connected ? "offline" : peer.lag_seconds === null ? "" : `lag ${duration(peer.lag_seconds)}`;
+  const lag = !peer.connected
+    ? state.replace("-", " ")
+    : peer.lag_seconds === null
+      ? ""
+      : `lag ${duration(peer.lag_seconds)}`;
   return (
-    <g class={tone(linkState(peer))}>
-      <title>{`${peer.id}: ${linkState(peer)}`}</title>
+    <g class={tone(state)}>
+      <title>{`${peer.id}: ${state}`}</title>
       <line x2={x} y2={y} stroke-dasharray={peer.connected ? undefined : "4 5"} />
-      <circle cx={x} cy={y} r={label ? 11 : 5} />
-      {label && (
-        <>
-          <text class="name" x={x} y={labelY}>
-            {label}
-          </text>
-          <text x={x} y={labelY + 15}>
-            {lag}
-          </text>
-        </>
-      )}
+      <circle cx={x} cy={y} r="11" />
+      <text class="name" x={x} y={labelY}>
+        {name}
+      </text>
+      <text x={x} y={labelY + 15}>
+        {lag}
+      </text>
     </g>
   );
 }

@@ -16,7 +16,7 @@ export function Layout() {
   const banks = (status.data?.banks ?? []).toSorted((a, b) => +b.default - +a.default || a.name.localeCompare(b.name));
   const bank = banks.find(({ id }) => id === selected)?.id;
   return (
-    <NodeContext.Provider value={{ node: status.data?.node ?? "", banks, bank }}>
+    <NodeContext.Provider value={{ node: status.data?.node ?? "", version: status.data?.version, banks, bank }}>
       <header class="masthead">
         <button class="skip" onClick={() => document.querySelector("h1")?.focus()}>
           Skip to content

@@ -1,8 +1,8 @@
 const TONES = {
-  good: ["trusted", "success", "helped", "endorsed", "in-sync"],
+  good: ["trusted", "success", "helped", "endorsed", "in-sync", "reachable"],
   info: ["active", "running", "syncing", "taught", "query-only", "pinned"],
-  warn: ["disputed", "partial", "held", "behind", "quarantined"],
-  bad: ["withdrawn", "failure", "failed", "hurt", "cut-off", "refused"],
+  warn: ["disputed", "partial", "held", "behind", "quarantined", "missing"],
+  bad: ["withdrawn", "failure", "failed", "hurt", "cut-off", "refused", "split"],
 };
 
 /** The CSS class for a state of a lesson, run, job, bank or peer. */
