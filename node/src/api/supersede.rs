@@ -200,6 +200,9 @@ pub struct SupersedeResponse {
     /// After a rule, the ids of the bank's rules that the briefing has no room for. The new one may be among them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) rules_left_out: Vec<String>,
+    /// In a sandbox that cannot push to its team, the file in the working tree that has the lesson. It must be committed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) file: Option<String>,
 }
 
 /// A known lesson that resembles a new one.
@@ -233,6 +236,7 @@ impl SupersedeResponse {
             unstored_phrases: Vec::new(),
             redacted_passages: Vec::new(),
             rules_left_out: Vec::new(),
+            file: None,
         }
     }
 

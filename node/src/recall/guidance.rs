@@ -22,6 +22,12 @@ pub(crate) fn teach_guidance(response: &SupersedeResponse, options: &OptionNames
     if response.personal {
         lines.push("Personal: it stays on this node, and changes nothing for other members.".to_owned());
     }
+    if let Some(file) = &response.file {
+        lines.push(format!(
+            "It could not be pushed to the team. Commit {file} with your changes: the team gets it once that is \
+             merged. Git's history will keep its text."
+        ));
+    }
     if let Some(scope) = &response.scope {
         lines.push(format!("Scope: {scope}."));
     }

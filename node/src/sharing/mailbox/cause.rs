@@ -63,7 +63,9 @@ const OFFLINE: [&str; 11] = [
 ];
 const NO_PASSWORD: [&str; 3] = ["could not read username", "could not read password", "unable to get password"];
 /// Words in the refusals of hosts.
-const COMMITTER: [&str; 3] = ["committer", "author", "email"];
+const COMMITTER: [&str; 9] =
+    ["committer", "committers", "author", "authors", "authored", "email", "emails", "e-mail", "e-mails"];
+const FOREIGN_COMMIT: [&str; 3] = ["own commits", "committed by", "commits for"];
 const NO_WRITE_ACCESS: [&str; 5] = ["permission", "write access", "read-only", "read only", "not allowed to push"];
 
 impl Cause {
@@ -77,7 +79,7 @@ impl Cause {
         let mut words = reason.split([' ', '\'']).map(|word| word.trim_matches(|it: char| !it.is_alphanumeric()));
         if let Some(cause) = Self::of_connection(&reason, credentials) {
             cause
-        } else if words.any(|word| COMMITTER.contains(&word)) {
+        } else if words.any(|word| COMMITTER.contains(&word)) || mentions(&reason, &FOREIGN_COMMIT) {
             Self::UnknownCommitter
         } else if mentions(&reason, &NO_WRITE_ACCESS) {
             Self::NoWriteAccess
@@ -174,6 +176,8 @@ mod tests {
             ("ERROR: Permission to acme/shop.git denied to north.", Cause::NoWriteAccess),
             ("Unauthorized: this deploy key is read only", Cause::NoWriteAccess),
             ("Committer's address is not permitted", Cause::UnknownCommitter),
+            ("push only your own commits", Cause::UnknownCommitter),
+            ("not allowed to push 1a2b: it was committed by Folklore", Cause::UnknownCommitter),
             ("Host key verification failed.", Cause::UnknownHostKey),
         ] {
             assert_eq!(Cause::of_push(reason, Credentials::default()), cause, "{reason}");

@@ -79,6 +79,8 @@ pub(super) struct Contents {
     pub tickets: Vec<Ticket>,
     /// The refs that the host has not let this node consolidate.
     pub unmergeable: HashSet<String>,
+    /// The records of the lesson files on the default branch of the same repository.
+    pub merged: Vec<RecordId>,
     pub reversals: Reversals,
     pub page_writes: RefCell<PageWrites>,
 }
@@ -220,6 +222,11 @@ impl Contents {
             }
         }
         standoff
+    }
+
+    /// The erased lessons whose text is still there.
+    pub fn erased_texts(&self) -> impl Iterator<Item = &LessonId> {
+        self.batches.values().flat_map(|batch| &batch.erased_texts)
     }
 
     fn texts(&self) -> HashSet<LessonId> {

@@ -1,6 +1,6 @@
 //! Why a sync with a mailbox failed, in words that name the remedy.
 
-use std::io;
+use std::{io, path::PathBuf};
 
 use super::cause::Cause;
 use crate::{api::ApiError, learning::ingest::IngestError};
@@ -28,6 +28,15 @@ pub(crate) enum MailboxError {
          allow force pushes to {name}"
     )]
     NotRewritten { url: String, name: String, reason: String },
+    /// A CI job's sync has failed, and its lessons are in the working tree.
+    #[error(
+        "{failure}. The undelivered lessons are in {}: commit that folder, and the team gets them once it is merged",
+        .folder.display()
+    )]
+    InFiles { failure: String, folder: PathBuf },
+    /// The same, with the reason why they are not.
+    #[error("{0}. {1}")]
+    WithoutFiles(Box<MailboxError>, String),
     #[error("other nodes keep pushing to the mailbox first; this node tries again shortly")]
     Contended,
     #[error("the mailbox exceeds 200,000 files or 512 MiB: use an always-on member for a bank of this size")]
@@ -36,6 +45,19 @@ pub(crate) enum MailboxError {
     Cache(String),
     #[error("{0}")]
     Node(#[from] ApiError),
+}
+
+impl MailboxError {
+    /// The message without its claim that lessons stay on this node.
+    pub(super) fn cause_and_remedy(&self) -> String {
+        match self {
+            Self::Unreachable { url, reason, cause } => {
+                format!("cannot read the mailbox at {url} ({reason}). {}", cause.remedy(url))
+            }
+            Self::Refused { url, reason, cause } => format!("{url} refused the push ({reason}). {}", cause.remedy(url)),
+            other => other.to_string(),
+        }
+    }
 }
 
 impl From<IngestError> for MailboxError {

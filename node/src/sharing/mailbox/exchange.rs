@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use folklore_protocol::AuthorId;
+use folklore_protocol::{AuthorId, RecordId};
 
 use super::{
     batch::{self, Files, Received},
@@ -109,6 +109,11 @@ impl Exchange<'_> {
         versions::other_versions(&self.contents.check_ins, &roster, ingest.author(), settings.is_team())
     }
 
+    pub fn versions(&self) -> BTreeMap<AuthorId, Version> {
+        let is_team = self.publisher.settings.is_team();
+        self.contents.check_ins.iter().map(|(node, check_in)| (*node, Version::of(check_in, is_team))).collect()
+    }
+
     fn review_reversals(&mut self) {
         let suspects = self.other_versions().into_keys().collect();
         self.contents.reversals.review(suspects, TimeMs::now());
@@ -142,7 +147,13 @@ impl Exchange<'_> {
                     Err(MailboxError::Refused { .. }) if !self.publisher.relays() => return Ok(SyncOutcome::Complete),
                     result => result?,
                 },
-                Change::Clean(name) => self.clean(name)?,
+                Change::Clean(name) => match self.clean(name) {
+                    Err(error @ MailboxError::NotRewritten { .. }) if self.may_leave_uncleaned() => {
+                        self.progress.warnings.push(Warning::NotRewritten(error.to_string()));
+                        return Ok(SyncOutcome::Complete);
+                    }
+                    result => result?,
+                },
                 Change::Consolidate(name) => self.consolidate(name)?,
             };
             if !accepted {
@@ -192,13 +203,22 @@ impl Exchange<'_> {
         }
     }
 
+    /// Once a push is due, it takes all that the mailbox lacks, since new records may depend on merged ones.
+    fn outgoing_records(&self) -> Result<Vec<RecordId>> {
+        let due = self.publisher.undelivered(&self.publisher.delivered(self.contents))?;
+        if due.is_empty() || !self.publisher.settings.ci {
+            return Ok(due);
+        }
+        self.publisher.undelivered(&self.contents.delivered())
+    }
+
     /// The files of the next push, and the number of records in them.
     fn outgoing(&self) -> Result<(Files, u64)> {
         let Publisher { ingest, bank, .. } = self.publisher;
         let mut files = Files::new();
         let mut records = 0;
         let mut size = 0;
-        for ids in self.publisher.undelivered(&self.contents.delivered())?.chunks(bundle::BATCH) {
+        for ids in self.outgoing_records()?.chunks(bundle::BATCH) {
             let mut bytes = Vec::new();
             bundle::write_records(ingest, &bank.id, ids, &mut bytes)?;
             records += ids.len() as u64;
@@ -264,6 +284,11 @@ impl Exchange<'_> {
         self.repository.prune(true)?;
         let Failure { reason, cause } = refusal.unwrap_or(Failure { reason: String::new(), cause: Cause::RefusedRef });
         Err(MailboxError::Refused { url: self.repository.url(), reason, cause })
+    }
+
+    /// A CI job cannot change the host's rules, so it fails only for an erasure of its own.
+    fn may_leave_uncleaned(&self) -> bool {
+        self.publisher.settings.ci && !self.contents.erased_texts().any(|lesson| self.publisher.has_erased(lesson))
     }
 
     fn ref_to_clean(&self) -> Option<String> {

@@ -1,5 +1,6 @@
 //! The link between one bank and its mailbox: when it syncs, and how that last went.
 
+mod delivery;
 mod status_files;
 mod sync;
 
@@ -17,6 +18,9 @@ use self::status_files::StatusFiles;
 use super::{
     contents::{Contents, Delivered},
     context::Context,
+    error::Result,
+    git::Git,
+    lesson_files::MergedFiles,
     notices::Stranded,
     reversals::Standoff,
     schedule::{Schedule, between},
@@ -47,6 +51,8 @@ pub(crate) struct Report {
     /// The latest first.
     pub warnings: Vec<Warning>,
     pub check_ins: BTreeMap<AuthorId, TimeMs>,
+    /// The version in each check-in.
+    pub versions: BTreeMap<AuthorId, Version>,
     /// The active members whose version differs from this node's.
     pub other_versions: BTreeMap<AuthorId, Version>,
     pub standoff: Standoff,
@@ -68,6 +74,9 @@ pub(crate) struct Link {
     arrivals: Mutex<HashMap<LessonId, TimeMs>>,
     /// The hook event whose reply had the last notice about undelivered lessons.
     notified_event: Mutex<String>,
+    merged_files: Mutex<MergedFiles>,
+    /// Held while the lesson files in the working tree are updated.
+    writing_files: Mutex<()>,
 }
 
 impl Link {
@@ -91,6 +100,8 @@ impl Link {
             schedule: Mutex::new(Schedule::new(interval, idle_interval, TimeMs::now())),
             arrivals: Mutex::default(),
             notified_event: Mutex::default(),
+            merged_files: Mutex::default(),
+            writing_files: Mutex::default(),
         }
     }
 
@@ -108,6 +119,10 @@ impl Link {
         if !environment.0.is_empty() {
             *self.environment.lock() = environment.clone();
         }
+    }
+
+    fn git(&self) -> Result<Git> {
+        self.context.git(&self.environment.lock(), self.settings.ci)
     }
 
     /// Never waits for a sync.

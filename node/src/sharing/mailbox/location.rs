@@ -21,6 +21,12 @@ pub(crate) struct Location {
     pub checkout: Option<PathBuf>,
 }
 
+/// A remote of a checkout.
+pub(super) struct Remote {
+    pub name: String,
+    pub holds_mailbox: bool,
+}
+
 impl Location {
     pub fn slot_of(bank: &BankInfo) -> String {
         if bank.is_public() { PUBLIC_SLOT.into() } else { TeamFile::id_of(&bank.id.to_string()).into() }
@@ -33,6 +39,19 @@ impl Location {
         let at =
             |(_, url)| Self { url: stored_form(checkout, url), slot: slot.into(), checkout: Some(checkout.into()) };
         remotes.into_iter().map(at).collect()
+    }
+
+    /// A checkout's remotes, `origin` first. Of several URLs, the first counts, from which git fetches.
+    pub(super) fn compare_remotes(&self, checkout: &Path, config: &Config) -> Vec<Remote> {
+        let mut compared: Vec<Remote> = Vec::new();
+        for (name, url) in remotes(config) {
+            let holds_mailbox = self.is_at(url) || stored_form(checkout, url) == self.url;
+            if compared.iter().all(|remote| remote.name != name) {
+                compared.push(Remote { name: name.into(), holds_mailbox });
+            }
+        }
+        compared.sort_by_key(|remote| remote.name != "origin");
+        compared
     }
 
     /// The name of the folder in the home that holds the mailbox's copy.

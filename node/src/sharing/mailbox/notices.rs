@@ -61,6 +61,7 @@ impl Stranded {
                 Cause::Unknown => DAY,
                 _ => Duration::ZERO,
             },
+            MailboxError::WithoutFiles(failure, _) => return Self::new(since, failure),
             _ => DAY,
         };
         Self { since, patience }

@@ -38,6 +38,15 @@ impl Publisher<'_> {
         roster.may_write(&me) && (!self.bank.is_public() || roster.role(&me).curator)
     }
 
+    /// What this node need not push. A CI job may be unable to, and leaves the merged lesson files to the members.
+    pub fn delivered(&self, contents: &Contents) -> Delivered {
+        let mut delivered = contents.delivered();
+        if self.settings.ci {
+            delivered.extend(contents.merged.iter().map(|id| (*id, None)));
+        }
+        delivered
+    }
+
     /// The records to push, oldest first, or none if they are not worth a push.
     ///
     /// A CI job does not push for its own enrolment alone. A follower of a public bank, who seldom may push, does not
@@ -77,6 +86,12 @@ impl Publisher<'_> {
             }
         }
         Ok(records)
+    }
+
+    /// Whether this node has asked for a lesson to be erased everywhere.
+    pub fn has_erased(&self, lesson: &LessonId) -> bool {
+        let records = self.ingest.catalogue().claims(&self.bank.id, lesson).unwrap_or_default();
+        records.iter().any(|record| record.author() == self.ingest.author() && record.claim().is_erasure())
     }
 
     /// Whether this node owns the bank, or has checked in, which takes a push.

@@ -191,14 +191,7 @@ impl Repository {
     pub fn read(&self, files: &[&Blob]) -> Result<Vec<Vec<u8>>> {
         let ids: String = files.iter().flat_map(|file| [&file.id, "\n"]).collect();
         let output = self.local(&["cat-file", "--buffer", "--batch=%(objectname)"], ids.as_bytes())?;
-        let mut rest = output.as_slice();
-        let mut next = |file: &&Blob| {
-            let after_id = rest.strip_prefix(file.id.as_bytes())?.strip_prefix(b"\n")?;
-            let (contents, after) = after_id.split_at_checked(usize::try_from(file.bytes).ok()?)?;
-            rest = after.get(1..)?;
-            Some(contents.to_vec())
-        };
-        files.iter().map(&mut next).collect::<Option<_>>().ok_or_else(|| discard(&self.dir, "a file is missing".into()))
+        split_blobs(&output, files).ok_or_else(|| discard(&self.dir, "a file is missing".into()))
     }
 
     /// Moves the remote's ref `name` to a new commit, if it is still at `expected`.
@@ -277,6 +270,18 @@ fn configure(mut git: Git, location: &Location, checkout: &Config, user: Config)
         checkout_uses_ssh: location.is_on_ssh_host(checkout),
     };
     (git.configured(settings).keeping_credentials(), credentials)
+}
+
+/// Parses the output of `git cat-file --batch=%(objectname)`. `None` if it lacks one of the `files`.
+pub(super) fn split_blobs(output: &[u8], files: &[&Blob]) -> Option<Vec<Vec<u8>>> {
+    let mut rest = output;
+    let mut next = |file: &&Blob| {
+        let after_id = rest.strip_prefix(file.id.as_bytes())?.strip_prefix(b"\n")?;
+        let (contents, after) = after_id.split_at_checked(usize::try_from(file.bytes).ok()?)?;
+        rest = after.get(1..)?;
+        Some(contents.to_vec())
+    };
+    files.iter().map(&mut next).collect()
 }
 
 /// Parses the output of `git ls-tree -r -l`, and applies the limits on a mailbox's size.

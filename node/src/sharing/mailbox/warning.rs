@@ -16,6 +16,12 @@ pub(crate) enum Warning {
     NewerFiles,
     #[error("the mailbox keeps erased or damaged lessons until one of the bank's curators syncs")]
     AwaitsCurator,
+    /// The host has refused a CI job's force push.
+    #[error("{0}")]
+    NotRewritten(String),
+    /// A problem with a merged lesson file. It is cleared once the file is in order.
+    #[error("{0}")]
+    LessonFile(String),
     /// A problem with a public bank's page. It is cleared once the page is in order.
     #[error("{0}")]
     Page(String),

@@ -32,7 +32,7 @@ const NO_CONTRIBUTION: &str = "it is not a folklore bundle, nor a contribution f
 
 /// Signed records that have this text form.
 pub(crate) trait Armored: Sized {
-    /// Checks the signatures, and that the bundle holds nothing that [`Self::readable`] would leave out.
+    /// Checks that the bundle holds nothing that [`Self::readable`] would leave out.
     fn from_bundle(bundle: Vec<u8>) -> io::Result<Self>;
 
     fn bundle(&self) -> &[u8];

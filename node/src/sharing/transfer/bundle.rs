@@ -71,7 +71,7 @@ pub(crate) fn parse_batch(bank: &BankId, bytes: &[u8]) -> io::Result<Vec<Incomin
 }
 
 /// Like [`parse_batch`], for a bundle of any bank.
-pub(super) fn parse_small(bytes: &[u8]) -> io::Result<(BankId, Vec<Incoming>)> {
+pub(crate) fn parse_small(bytes: &[u8]) -> io::Result<(BankId, Vec<Incoming>)> {
     let mut reader = Reader::new(Entries::of_bytes(Kind::Bundle, bytes)?)?;
     let items: Vec<_> = std::iter::from_fn(|| reader.read().transpose()).take(BATCH + 1).collect::<Result<_, _>>()?;
     if items.len() > BATCH {

@@ -51,7 +51,7 @@ pub(crate) fn is_newer_version(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|cause| cause.is::<NewerVersion>())
 }
 
-pub(super) fn invalid(reason: impl Into<String>) -> io::Error {
+pub(crate) fn invalid(reason: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason.into())
 }
 

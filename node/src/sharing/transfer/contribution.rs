@@ -2,7 +2,7 @@
 
 use std::io;
 
-use folklore_protocol::{Claim, Lesson, LessonId, Record};
+use folklore_protocol::{Claim, Lesson, LessonId, Record, record::RecordFields};
 
 use super::{
     armor::{self, Armored},
@@ -76,7 +76,7 @@ impl Armored for SignedContribution {
 
     fn readable(&self) -> String {
         match &self.subject {
-            Subject::Lesson(lesson) => readable_lesson(&self.record, lesson),
+            Subject::Lesson(lesson) => readable_lesson(self.record.fields(), lesson),
             Subject::Dispute { lesson, reason } => armor::labelled(&[
                 ("dispute:", &lesson.to_string()),
                 ("reason:", reason),
@@ -87,10 +87,10 @@ impl Armored for SignedContribution {
 }
 
 /// All text of a lesson, and of the record that teaches it.
-pub(crate) fn readable_lesson(record: &Record, lesson: &Lesson) -> String {
+pub(crate) fn readable_lesson(record: &RecordFields, lesson: &Lesson) -> String {
     let lesson = lesson.fields();
     let mut source = Vec::new();
-    if let Claim::Taught { evidence, .. } = record.claim() {
+    if let Claim::Taught { evidence, .. } = &record.claim {
         source.extend([&evidence.induced_by, &evidence.judged_by, &evidence.agent].map(String::as_str));
         source.retain(|name| !name.is_empty());
     }
@@ -104,6 +104,6 @@ pub(crate) fn readable_lesson(record: &Record, lesson: &Lesson) -> String {
         ("kind:", lesson.kind.as_str()),
         ("tags:", &lesson.tags.join(", ")),
         ("source:", &source.join(", ")),
-        ("author:", &record.author().to_string()),
+        ("author:", &record.author.to_string()),
     ])
 }

@@ -13,6 +13,7 @@ use crate::{
         contents::Contents,
         error::{MailboxError, Result},
         exchange::{Exchange, Progress},
+        lesson_files::checkouts,
         location::Location,
         notices::Stranded,
         page::{self, PageState},
@@ -25,6 +26,8 @@ use crate::{
 
 const LOAD_POLL: Duration = Duration::from_millis(50);
 const MAX_WARNINGS: usize = 4;
+/// Leaves room for the warnings about the mailbox itself.
+const MAX_FILE_WARNINGS: usize = 2;
 
 impl Link {
     /// Syncs now. The [report](Self::report) has the result.
@@ -54,16 +57,25 @@ impl Link {
 
     fn sync_at(&self, pace: Pace) {
         self.schedule.lock().begin();
+        if self.settings.ci {
+            self.write_files_if_stuck();
+        }
         let mut guard = self.pause();
         let Some(contents) = guard.as_mut() else { return };
         let _span = tracing::info_span!("mailbox", url = self.settings.location.url).entered();
         let mut progress = Progress::default();
         let mut attempt = || self.with_exchange(contents, &mut progress, pace, |exchange| self.run_steps(exchange));
-        let result = match attempt() {
+        let mut result = match attempt() {
             // The damaged copy has been deleted, so a second attempt fetches a new one.
             Err(MailboxError::Cache(_)) => attempt(),
             result => result,
         };
+        if self.settings.ci {
+            result = result.map_err(|error| self.fall_back_to_files(error));
+            if result.is_ok() {
+                self.remove_delivered_files();
+            }
+        }
         self.record_result(contents, progress, result);
     }
 
@@ -115,6 +127,10 @@ impl Link {
         let publisher = exchange.publisher;
         let Publisher { ingest, bank, settings } = publisher;
         exchange.fetch()?;
+        // Only after a fetch does this node know which of the merged lessons have been removed since.
+        if settings.is_team() {
+            self.admit_merged_files(exchange)?;
+        }
         self.update_report(exchange);
         publisher.enrol()?;
         let names = ProjectNames { history: &self.context.history, ingest, bank, settings };
@@ -136,6 +152,18 @@ impl Link {
             }
         }
         Ok(outcome)
+    }
+
+    fn admit_merged_files(&self, exchange: &mut Exchange<'_>) -> Result<()> {
+        let Exchange { contents, progress, publisher, .. } = exchange;
+        let checkouts = checkouts(&self.settings, &self.context.history);
+        let mut files = self.merged_files.lock();
+        let problems = files.update(&checkouts, &self.git()?, *publisher, &mut progress.received);
+        contents.merged = files.records().collect();
+        let is_solved = |warning: &Warning| matches!(warning, Warning::LessonFile(it) if !problems.contains(it));
+        self.report.lock().warnings.retain(|warning| !is_solved(warning));
+        progress.warnings.extend(problems.into_iter().take(MAX_FILE_WARNINGS).map(Warning::LessonFile));
+        Ok(())
     }
 
     /// Pushes, or finds that this node only follows its team.
@@ -219,7 +247,7 @@ impl Link {
     fn update_report(&self, exchange: &Exchange<'_>) {
         let Exchange { contents, progress, publisher, .. } = exchange;
         self.note_arrivals(&progress.received.lessons);
-        let delivered = Arc::new(contents.delivered());
+        let delivered = Arc::new(publisher.delivered(contents));
         let standoff = contents.standoff(publisher.ingest, &publisher.bank.id);
         let other_versions = exchange.other_versions();
         let mut report = self.report.lock();
@@ -227,12 +255,13 @@ impl Link {
         report.other_versions = other_versions;
         report.fetched = progress.fetched.or(report.fetched);
         report.check_ins = contents.check_ins.iter().map(|(node, check_in)| (*node, check_in.time)).collect();
+        report.versions = exchange.versions();
         report.refs = contents.tips.keys().cloned().collect();
         report.refused = contents.declined_records();
         report.delivered = Some(delivered);
     }
 
-    fn publisher<'a>(&'a self, bank: &'a BankInfo) -> Publisher<'a> {
+    pub(super) fn publisher<'a>(&'a self, bank: &'a BankInfo) -> Publisher<'a> {
         Publisher { ingest: &self.context.ingest, bank, settings: &self.settings }
     }
 
