@@ -12,6 +12,7 @@ mod begin;
 mod bundle;
 mod config;
 mod cure;
+mod deferral;
 mod demo;
 mod doctor;
 mod down;
@@ -429,7 +430,11 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: up::BoxedLaunch, contex
         ) {
             team::observe_checkout(context);
         }
-        dispatch(cli.command, cli.global.verbose, launch, context)
+        let deferral = deferral::Deferral::of(&cli.command, &args);
+        match (dispatch(cli.command, cli.global.verbose, launch, context), deferral) {
+            (Err(error), Some(deferral)) => Err(deferral.explain(error, context)),
+            (result, _) => result,
+        }
     });
     let code = result.unwrap_or_else(|error| report(&error, context));
     match context.out.finish() {
@@ -530,7 +535,7 @@ fn report(error: &ApiError, context: &mut Context) -> u8 {
 
 /// Prints help and version to stdout, and usage errors to stderr.
 fn usage(error: &clap::Error, args: &[OsString], context: &mut Context) -> u8 {
-    let text = error.render().to_string();
+    let text = install::unsupported_client(error).unwrap_or_else(|| error.render().to_string());
     if !error.use_stderr() {
         context.out.text(&text);
         return 0;

@@ -96,10 +96,18 @@ pub(super) struct TeachArgs {
 }
 
 impl TeachArgs {
+    pub(super) fn reads_stdin(&self) -> bool {
+        self.text.is_empty()
+    }
+
     /// Whether a known lesson is named, which then decides the bank.
     fn names_lesson(&self) -> bool {
         !self.supersedes.is_empty() || self.same_as.is_some()
     }
+}
+
+pub(super) fn is_agents_shell() -> bool {
+    AGENT_VARIABLES.iter().any(|name| std::env::var_os(name).is_some())
 }
 
 pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
@@ -108,7 +116,7 @@ pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
         super::team::warn_of_drift(context);
     }
     let mut text = args.text.join(" ");
-    if args.text.is_empty() {
+    if args.reads_stdin() {
         if args.episode.is_none() && prompt::is_interactive(context) {
             context.out.note("Reading a lesson in JSON from stdin. To teach a rule, run: folklore teach \"TEXT\"");
         }
@@ -187,7 +195,7 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
         "tags": tags,
     });
     let mut lesson = request(&rule.to_string(), args)?;
-    if AGENT_VARIABLES.iter().any(|name| std::env::var_os(name).is_some()) {
+    if is_agents_shell() {
         lesson.entry("evidence").or_insert(json!({"agent": SHELL_AGENT}));
     }
     let scope = named.as_ref().map_or("any project".to_owned(), |project| format!("project {}", project.name));

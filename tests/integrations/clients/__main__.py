@@ -9,9 +9,10 @@ import tempfile
 from pathlib import Path
 
 from . import scenarios
+from .sandboxed import sandboxed
 from .users import REPOSITORY, USERS, User
 
-SCENARIOS = ("hooks", "notes", "tools", "project", "transcripts", "plugin", "two-sites")
+SCENARIOS = ("hooks", "notes", "tools", "project", "transcripts", "plugin", "gateway", "sandboxed", "two-sites")
 RECORDINGS = REPOSITORY / "tests/fixtures/clients"
 
 # Only loopback, an empty environment and no system-wide client settings. Every process ends with the namespace.
@@ -74,6 +75,8 @@ def run_scenario(args: argparse.Namespace, client: str, scenario: str) -> bool:
     label = client
     if scenario == "two-sites":
         label, checks = f"{client} to {partner(client)}", scenarios.two_sites(user(client), user(partner(client)))
+    elif scenario == "sandboxed":
+        checks = sandboxed(user(client))
     elif scenario == "hooks":
         checks = scenarios.hooks(user(client), RECORDINGS if args.record else None)
     else:
