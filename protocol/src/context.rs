@@ -57,6 +57,11 @@ impl Context {
         }
     }
 
+    /// Whether the node bounds its neighbours. Without introductions it could not replace them.
+    pub(crate) fn has_overlay(&self) -> bool {
+        self.config.introduces && self.capabilities.contains(Capabilities::OVERLAY)
+    }
+
     /// Whether `peer` may receive the bank's runs and introductions.
     pub(crate) fn is_reader(&self, bank: &BankId, peer: &AuthorId) -> bool {
         self.readers.get(bank).is_some_and(|readers| readers.allows(peer)) && self.has_access(bank, peer)

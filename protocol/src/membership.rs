@@ -12,6 +12,7 @@ use crate::{
     event::Effect,
     model::{bank::BankId, identity::AuthorId},
     outbox::Timer,
+    peers::Link,
     replica::Replica,
 };
 
@@ -28,7 +29,9 @@ impl Membership {
             Some(peer) if peer == cx.me => {}
             Some(peer) => {
                 cx.peers.learn(peer, address.clone(), keep, cx.now);
-                if !keep {
+                if keep {
+                    cx.peers.suggest(&peer);
+                } else {
                     self.introductions.confirm_address(cx, peer, address);
                 }
             }
@@ -56,6 +59,11 @@ impl Membership {
         }
         let connection = cx.out.next_number();
         cx.peers.connected_to(peer, dialled.clone(), connection);
+        if let Some(entry) = cx.peers.get_mut(&peer) {
+            // A member whose handshake is pending still counts towards its banks.
+            let introduced_in = std::mem::take(&mut entry.link.introduced_in);
+            entry.link = Link { opened: cx.now, is_outbound: dialled.is_some(), introduced_in, ..Link::default() };
+        }
         if let Some(address) = dialled {
             self.introductions.confirm_address(cx, peer, address);
         }

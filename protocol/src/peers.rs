@@ -4,8 +4,12 @@
 //! local bank are *candidates*. They are dialled only while fewer than [`WANTED_NEIGHBOURS`] peers are connected, least
 //! represented [`AddressGroup`] first, and at most [`NEIGHBOURS_PER_GROUP`] per group. An eclipse attack therefore
 //! needs hosts in many networks (Heilman et al., USENIX Security 2015).
+//!
+//! A node with [`Capabilities::OVERLAY`] shares this state, but its overlay chooses the peers to dial.
 
 mod address;
+mod link;
+mod site;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +17,10 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 
 pub use self::address::{AddressGroup, Reach};
+pub(crate) use self::{
+    link::{Ending, Link},
+    site::Site,
+};
 
 use crate::{
     config::{
@@ -51,7 +59,7 @@ pub(crate) struct DialState {
     /// Failed dials since the last connection.
     failures: u32,
     /// Start time of the dial in flight.
-    in_flight: Option<Time>,
+    pub(crate) in_flight: Option<Time>,
     /// Earliest time of the next dial.
     pub(crate) due: Option<Time>,
 }
@@ -59,7 +67,7 @@ pub(crate) struct DialState {
 impl DialState {
     /// The time of the next dial. A dial in flight expires, because its outcome may never be reported: a dial to a DNS
     /// name can yield a connection that reports only the resolved address.
-    fn next(&self) -> Option<Time> {
+    pub(crate) fn next(&self) -> Option<Time> {
         match self.in_flight {
             Some(since) => Some(since + DIAL_GIVEN_UP_MS),
             None => self.due,
@@ -67,11 +75,16 @@ impl DialState {
     }
 
     /// Whether a dial is in flight and has not expired.
-    fn is_in_flight(&self, now: Time) -> bool {
+    pub(crate) fn is_in_flight(&self, now: Time) -> bool {
         self.in_flight.is_some_and(|since| now < since + DIAL_GIVEN_UP_MS)
     }
 
-    fn begin(&mut self, now: Time) {
+    pub(crate) fn forget_failures(&mut self) {
+        self.failures = 0;
+        self.backoff_exponent = 0;
+    }
+
+    pub(crate) fn begin(&mut self, now: Time) {
         self.in_flight = Some(now);
         self.due = None;
     }
@@ -122,8 +135,11 @@ pub struct Peer {
     pub(crate) queries_drained_at: Time,
     /// Redial indefinitely: the peer is named or shares a bank.
     pub(crate) keep: bool,
-    /// Added by the user, a ticket or the configuration, and so exempt from neighbour limits.
+    /// Added by the user, a ticket or the configuration.
     pub(crate) named: bool,
+    /// The user asked for this very connection, so the overlay never sheds it.
+    pub(crate) pinned: bool,
+    pub(crate) link: Link,
     /// Addresses that this node dialled successfully or that the peer advertised itself, newest first. Only these are
     /// used in introductions. Empty if introductions are off.
     own_addresses: Vec<String>,
@@ -187,7 +203,11 @@ impl Peer {
     }
 
     pub(crate) fn routes_queries(&self) -> bool {
-        self.capabilities.is_some_and(|it| it.contains(Capabilities::QUERIES))
+        self.supports(Capabilities::QUERIES)
+    }
+
+    pub(crate) fn supports(&self, capability: Capabilities) -> bool {
+        self.capabilities.is_some_and(|it| it.contains(capability))
     }
 
     /// Whether records of the bank may be fetched from the peer.
@@ -245,12 +265,12 @@ impl Peer {
 
     /// Whether dialling is deferred until a neighbour slot is free.
     pub fn waits_for_place(&self) -> bool {
-        self.waits && !self.connected
+        (self.waits || self.link.is_standby) && !self.connected
     }
 
     /// The time of the next dial, if one is scheduled.
     pub fn next_dial(&self) -> Option<Time> {
-        if self.connected || self.addresses.is_empty() { None } else { self.dialling.next() }
+        if self.connected || self.addresses.is_empty() || self.link.is_standby { None } else { self.dialling.next() }
     }
 
     /// Failed dials since the last connection.
@@ -263,8 +283,14 @@ impl Peer {
         self.barred_until
     }
 
+    /// The site of the peer's best address. Loopback counts only if there is no other.
+    pub(crate) fn site(&self) -> Site {
+        let best = self.addresses.iter().min_by_key(|address| Reach::of(address) == Reach::Machine);
+        best.map(|address| Site::of(address)).unwrap_or_default()
+    }
+
     /// The group of the peer's best address.
-    fn group(&self) -> Option<AddressGroup> {
+    pub(crate) fn group(&self) -> Option<AddressGroup> {
         self.addresses.first().and_then(|address| AddressGroup::of(address))
     }
 }
@@ -275,6 +301,8 @@ pub struct Peers {
     /// Boxed, because B-tree nodes reserve space for unused values.
     by_id: BTreeMap<AuthorId, Box<Peer>>,
     unnamed: BTreeMap<String, DialState>,
+    /// Something that affects the choice of neighbours has changed.
+    changed: bool,
 }
 
 impl Peers {
@@ -290,6 +318,36 @@ impl Peers {
     /// Every peer, ascending.
     pub fn iter(&self) -> impl Iterator<Item = (&AuthorId, &Peer)> {
         self.by_id.iter().map(|(id, peer)| (id, peer.as_ref()))
+    }
+
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&AuthorId, &mut Peer)> {
+        self.by_id.iter_mut().map(|(id, peer)| (id, peer.as_mut()))
+    }
+
+    pub(crate) fn take_changed(&mut self) -> bool {
+        std::mem::take(&mut self.changed)
+    }
+
+    pub(crate) fn pin(&mut self, id: &AuthorId) {
+        self.changed = true;
+        if let Some(peer) = self.get_mut(id) {
+            peer.pinned = true;
+        }
+    }
+
+    /// Notes that a ticket or discovery named the peer, without saying for which bank.
+    pub(crate) fn suggest(&mut self, id: &AuthorId) {
+        if let Some(peer) = self.get_mut(id).filter(|peer| !peer.connected) {
+            peer.link.may_have_other_banks = true;
+        }
+    }
+
+    /// Notes that earlier handshakes did not cover a new bank, which named peers are the likeliest to hold.
+    pub(crate) fn bank_opened(&mut self) {
+        self.changed = true;
+        for peer in self.by_id.values_mut().filter(|peer| peer.named && !peer.connected) {
+            peer.link.may_have_other_banks = true;
+        }
     }
 
     /// Connected peers that share `bank`, ascending.
@@ -353,11 +411,13 @@ impl Peers {
     /// Records a completed handshake. The peer will be redialled if it is named or shares a bank. Returns false if it
     /// was dialled only because of an introduction and shares no bank.
     pub(crate) fn greeted(&mut self, id: &AuthorId) -> bool {
+        self.changed = true;
         let Some(peer) = self.by_id.get_mut(id) else { return true };
         peer.version_mismatches = 0;
         let shares = !peer.banks.is_empty() || !peer.served.is_empty();
         peer.keep = shares || peer.named || (peer.keep && peer.awaits_credentials);
         peer.introduced_by = None;
+        peer.link.introduced_in.clear();
         let was_tried = std::mem::take(&mut peer.dialled_unverified);
         peer.keep || !was_tried
     }
@@ -375,6 +435,7 @@ impl Peers {
 
     /// Adds an address and returns whether it is new. `keep` marks the peer as named.
     pub(crate) fn learn(&mut self, id: AuthorId, address: String, keep: bool, now: Time) -> bool {
+        self.changed = true;
         if address.len() > MAX_ADDRESS_BYTES {
             return false;
         }
@@ -406,6 +467,7 @@ impl Peers {
 
     /// Records a new connection. `dialled` is the remote address if the connection is outbound.
     pub(crate) fn connected_to(&mut self, id: AuthorId, dialled: Option<String>, connection: u64) {
+        self.changed = true;
         self.make_room();
         let peer = self.by_id.entry(id).or_default();
         peer.connected = true;
@@ -425,6 +487,7 @@ impl Peers {
             if self.unnamed.remove(&address).is_some() {
                 peer.keep = true;
                 peer.named = true;
+                peer.pinned = true;
             }
             peer.addresses.retain(|a| *a != address);
             peer.addresses.insert(0, address);
@@ -434,6 +497,7 @@ impl Peers {
 
     /// Records a disconnect and schedules the redial.
     pub(crate) fn disconnected(&mut self, id: &AuthorId, config: &Config, rng: &mut ChaCha8Rng, now: Time) {
+        self.changed = true;
         let Some(peer) = self.by_id.get_mut(id) else { return };
         peer.connected = false;
         peer.greeted = false;
@@ -445,6 +509,7 @@ impl Peers {
     }
 
     pub(crate) fn dial_failed(&mut self, target: &DialTarget, config: &Config, rng: &mut ChaCha8Rng, now: Time) {
+        self.changed = true;
         let dialling = match target {
             DialTarget::Peer(id) => match self.by_id.get_mut(id) {
                 Some(peer) if !peer.connected => &mut peer.dialling,
@@ -496,10 +561,12 @@ impl Peers {
 
     /// Skips the backoff for `only`, or for every peer that is being redialled.
     pub(crate) fn dial_soon(&mut self, only: Option<&AuthorId>, now: Time) {
+        self.changed = true;
         for (id, peer) in &mut self.by_id {
             let named = only == Some(id);
             // An explicit request makes the peer a named one.
             peer.named |= named;
+            peer.pinned |= named;
             if peer.barred_until.is_some_and(|until| now < until) {
                 continue;
             }
@@ -533,8 +600,15 @@ impl Peers {
         if !candidates.is_empty() {
             out.extend(self.choose(candidates, now));
         }
+        out.extend(self.due_unnamed(now));
+        out
+    }
+
+    /// Like [`Self::due`], for the addresses whose peer is not known yet.
+    pub(crate) fn due_unnamed(&mut self, now: Time) -> Vec<(DialTarget, Vec<String>)> {
+        let mut out = Vec::new();
         for (address, dialling) in &mut self.unnamed {
-            if is_due(dialling) {
+            if dialling.next().is_some_and(|due| due <= now) {
                 dialling.begin(now);
                 out.push((DialTarget::Address(address.clone()), vec![address.clone()]));
             }

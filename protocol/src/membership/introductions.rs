@@ -86,7 +86,11 @@ impl Introductions {
                 if !cx.is_reader(&bank, &peer) {
                     continue;
                 }
-                let list = lists.entry(reach).or_insert_with(|| reachable(cx, &members, reach));
+                let list = if cx.has_overlay() {
+                    &reachable(cx, &sample_for(cx, &members, &peer), reach)
+                } else {
+                    &*lists.entry(reach).or_insert_with(|| reachable(cx, &members, reach))
+                };
                 let others = list.iter().filter(|member| member.author != peer).take(MAX_MEMBERS);
                 let mut unsent: Vec<Member> = others.cloned().collect();
                 self.retain_unsent(&peer, &bank, &mut unsent);
@@ -97,6 +101,18 @@ impl Introductions {
             }
         }
     }
+}
+
+/// Reorders ranked members so that a message has the newest neighbours and a sample of the rest that depends on the
+/// recipient. If every newcomer got the members that joined just before it, the overlay would become a chain.
+fn sample_for(cx: &Context, ranked: &[AuthorId], recipient: &AuthorId) -> Vec<AuthorId> {
+    let connected = ranked.iter().take_while(|id| cx.peers.get(id).is_some_and(|peer| peer.greeted)).count();
+    let mut members = ranked.to_vec();
+    members[connected.min(MAX_MEMBERS / 2)..].sort_by_cached_key(|id| {
+        let is_absent = cx.peers.get(id).is_none_or(|peer| peer.link.is_cut_off);
+        (is_absent, *blake3::keyed_hash(&recipient.0, &id.0).as_bytes())
+    });
+    members
 }
 
 /// The holders of `bank` to name to a query-only member.
@@ -135,7 +151,7 @@ fn ranked_members(cx: &Context, bank: &BankId) -> Vec<AuthorId> {
 }
 
 /// Adds introduced members to the address book.
-pub(crate) fn receive_members(cx: &mut Context, peer: AuthorId, members: Vec<Member>) {
+pub(crate) fn receive_members(cx: &mut Context, peer: AuthorId, bank: BankId, members: Vec<Member>) {
     let Some(reach) = cx.peers.get(&peer).map(|state| state.reach).filter(|_| cx.config.introduces) else {
         return;
     };
@@ -150,6 +166,9 @@ pub(crate) fn receive_members(cx: &mut Context, peer: AuthorId, members: Vec<Mem
         let addresses: Vec<String> = addresses.into_iter().filter(|address| Reach::of(address) >= reach).collect();
         if !addresses.is_empty() {
             has_room &= cx.peers.add_introduced(peer, author, addresses, cx.now);
+        }
+        if let Some(entry) = cx.peers.get_mut(&author).filter(|entry| !entry.link.introduced_in.contains(&bank)) {
+            entry.link.introduced_in.push(bank);
         }
     }
 }

@@ -39,6 +39,9 @@ impl Node {
                 self.repeat_handshake(peer);
             }
         }
+        if let Some(presence) = self.presence.get_mut(&bank) {
+            presence.roster_changed(&mut self.cx);
+        }
         let me = self.cx.me;
         if previous.is_none_or(|previous| previous.credentials(&me) != roster.credentials(&me)) {
             self.locked_out_by(&bank).into_iter().for_each(|peer| credentials::present(&mut self.cx, peer, bank));
@@ -56,6 +59,7 @@ impl Node {
     pub fn close_bank(&mut self, bank: BankId, now: Time) {
         self.cx.now = now;
         self.subscriptions.remove(&bank);
+        self.presence.remove(&bank);
         if self.banks.remove(&bank).is_some() {
             for peer in self.cx.peers.iter().map(|(peer, _)| *peer).collect::<Vec<_>>() {
                 self.stop_sharing(bank, peer);
@@ -73,6 +77,10 @@ impl Node {
             self.cx.out.emit(Effect::Disconnect { peer, reason: "dropped by the user" });
         }
         self.cx.peers.forget(&peer);
+        for presence in self.presence.values_mut() {
+            presence.poll(&mut self.cx);
+            presence.table.drop_member(&peer);
+        }
     }
 
     /// The last check on every outgoing message. It catches replies to requests made before the peer lost access.
@@ -90,6 +98,7 @@ impl Node {
     pub(super) fn open_bank(&mut self, bank: BankId, held: Vec<RecordId>) {
         let replica = &mut self.banks.entry(bank).or_insert_with(|| Box::new(Replication::new(bank))).replica;
         replica.load(held);
+        self.cx.peers.bank_opened();
         let query_only = self.subscriptions.contains_key(&bank);
         if std::mem::replace(&mut replica.query_only, query_only) != query_only {
             self.cx.peers.reset_bank(&bank);

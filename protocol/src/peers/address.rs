@@ -74,7 +74,7 @@ impl Reach {
 }
 
 /// The IP address at the beginning of a multiaddress.
-fn host_ip(address: &str) -> Option<IpAddr> {
+pub(super) fn host_ip(address: &str) -> Option<IpAddr> {
     let mut parts = address.strip_prefix('/')?.split('/');
     match (parts.next()?, parts.next()?) {
         ("ip4", ip) => Some(IpAddr::V4(ip.parse().ok()?)),

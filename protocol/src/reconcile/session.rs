@@ -33,8 +33,16 @@ impl Reconciler {
         // A resumed fetch postpones the session for as long as it makes progress.
         if before.is_none_or(|before| before == received) {
             self.resuming.remove(&peer);
-            self.start_session(cx, replica, peer);
+            if !self.was_just_compared(cx, &peer) {
+                self.start_session(cx, replica, peer);
+            }
         }
+    }
+
+    /// Whether the peer's own round makes this one redundant. The window is the shortest pause between two rounds.
+    fn was_just_compared(&self, cx: &Context, peer: &AuthorId) -> bool {
+        let compared = cx.peers.get(peer).and_then(|entry| entry.complete_as_of.get(&self.bank));
+        cx.has_overlay() && compared.is_some_and(|at| cx.now - *at < cx.config.reconcile_every_ms / 4 * 3)
     }
 
     /// Sets the timer for the next anti-entropy round.

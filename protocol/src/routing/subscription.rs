@@ -79,7 +79,7 @@ impl Subscription {
             self.shed(cx);
         } else if self.links.len() < WANTED_HOLDERS && !self.spares.is_empty() && cx.now >= self.recruit_at {
             let (by, member) = self.spares.swap_remove(cx.rng.next_u32() as usize % self.spares.len());
-            introductions::receive_members(cx, by, vec![member]);
+            introductions::receive_members(cx, by, self.bank, vec![member]);
             self.recruit_at = cx.now + RECRUIT_EVERY_MS;
             cx.out.set_timer(self.recruit_at, Timer::Poll);
         }

@@ -12,6 +12,10 @@ use crate::{
     stats::metrics::Direction,
 };
 
+/// With this many named peers, those that mDNS finds are only candidates. Otherwise every node of a large network would
+/// dial each newcomer, and redial each one that has left.
+const MAX_NAMED_LAN_PEERS: usize = 7;
+
 impl Engine {
     pub(super) fn network_event(&mut self, event: NetworkEvent) {
         match event {
@@ -47,8 +51,10 @@ impl Engine {
                     self.handle(Event::Malformed { peer, error });
                 }
             }
-            NetworkEvent::Discovered { peer, addresses } => self.add_addresses(AuthorId(peer), addresses, true),
-            NetworkEvent::Found { peer, addresses } => {
+            NetworkEvent::Discovered { peer, addresses } if self.may_name_lan_peer() => {
+                self.add_addresses(AuthorId(peer), addresses, true);
+            }
+            NetworkEvent::Discovered { peer, addresses } | NetworkEvent::Found { peer, addresses } => {
                 for address in addresses {
                     self.handle(Event::PeerFound { peer: AuthorId(peer), address });
                 }
@@ -62,6 +68,18 @@ impl Engine {
             }
             NetworkEvent::Listening { address } => tracing::info!(address, "listening"),
             NetworkEvent::ListenFailed { address, error } => tracing::error!(address, error, "cannot listen"),
+        }
+    }
+
+    fn may_name_lan_peer(&self) -> bool {
+        self.node.peers().iter().filter(|(_, peer)| peer.is_named()).count() < MAX_NAMED_LAN_PEERS
+    }
+
+    /// Adds an address from the command line or the configuration, whose connection is never shed.
+    pub(super) fn add_configured(&mut self, peer: Option<AuthorId>, address: String) {
+        self.handle(Event::AddressLearned { peer, address, keep: true });
+        if let Some(peer) = peer {
+            self.node.pin_peer(&peer);
         }
     }
 
@@ -105,8 +123,7 @@ impl Engine {
         };
         if let (network::DialError::AlreadyConnected(peer), DialTarget::Address(address)) = (error, &target) {
             // The address belongs to a connected peer; add it to that peer's addresses.
-            let (peer, address) = (Some(AuthorId(*peer)), address.clone());
-            self.handle(Event::AddressLearned { peer, address, keep: true });
+            self.add_configured(Some(AuthorId(*peer)), address.clone());
             self.handle(Event::DialFailed { target, own: true });
             return;
         }
