@@ -16,10 +16,14 @@ pub(crate) struct StatusResponse {
     /// The commit that the daemon was built from. Null if it is unknown.
     #[serde(default)]
     pub commit: Option<String>,
+    /// Peer traffic with encryption, keep-alives and an estimate of packet headers, whereas `traffic` counts only
+    /// messages. Null for a token that is limited to one bank.
+    #[serde(default)]
+    pub wire_traffic: Option<super::Traffic>,
 }
 
 impl From<Status> for StatusResponse {
     fn from(status: Status) -> Self {
-        Self { status, commit: Build::current().commit }
+        Self { status, commit: Build::current().commit, wire_traffic: None }
     }
 }

@@ -5,7 +5,7 @@ use super::{
     reachability::warn_of_listening,
     words::{bytes, count, fields, indent, short_node, table, with_lines},
 };
-use crate::api::{Answer, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo};
+use crate::api::{Answer, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo, Traffic};
 
 pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     let code = context.get("status", text).await?;
@@ -13,7 +13,7 @@ pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     Ok(code)
 }
 
-pub(super) fn text(StatusResponse { status: s, commit }: &StatusResponse) -> String {
+pub(super) fn text(StatusResponse { status: s, commit, wire_traffic }: &StatusResponse) -> String {
     let commit = commit.as_ref().map(|commit| format!("commit {commit}, ")).unwrap_or_default();
     let listening = if s.listening.is_empty() { "nowhere".to_owned() } else { s.listening.join("\n") };
     let about = fields(&[
@@ -31,7 +31,7 @@ pub(super) fn text(StatusResponse { status: s, commit }: &StatusResponse) -> Str
         ("service", &s.embedding.as_ref().map(embedding).unwrap_or_default()),
         ("jobs", &format!("{} waiting, {} failed", s.jobs.waiting, s.jobs.failed)),
         ("model", &s.induction.as_ref().map(induction).unwrap_or_default()),
-        ("traffic", &format!("{} in, {} out", bytes(s.traffic.bytes_in), bytes(s.traffic.bytes_out))),
+        ("traffic", &traffic(s.traffic, *wire_traffic)),
         ("secrets", &format!("rule set {}", s.redaction.rules_version)),
         ("database", &storage(&s.storage)),
         ("recovery", &s.recovery.as_ref().map(|lines| lines.join("\n")).unwrap_or_default()),
@@ -41,6 +41,14 @@ pub(super) fn text(StatusResponse { status: s, commit }: &StatusResponse) -> Str
     let section = |rows: &str| indent(if rows.is_empty() { "none" } else { rows }, "  ");
     let peers = peers::listing(&s.peers, &s.network.dialing);
     format!("{about}\nbanks\n{}\npeers\n{}", section(&banks), section(&peers))
+}
+
+fn traffic(messages: Traffic, wire: Option<Traffic>) -> String {
+    let both_ways = |it: Traffic| format!("{} in, {} out", bytes(it.bytes_in), bytes(it.bytes_out));
+    match wire {
+        Some(wire) => format!("{} (messages alone: {})", both_ways(wire), both_ways(messages)),
+        None => both_ways(messages),
+    }
 }
 
 /// Formats the status of the embedding service.

@@ -2,6 +2,7 @@
 
 pub(crate) mod advice;
 mod doctor;
+mod fleet;
 mod health;
 mod recovery;
 mod secrets;
@@ -40,6 +41,15 @@ pub(crate) struct Admin {
 impl Admin {
     fn snapshot(&self) -> Answer<Snapshot> {
         Ok(wait(self.banks.engine.snapshot())?)
+    }
+
+    pub fn status_response(&self) -> Answer<api::StatusResponse> {
+        let mut response = api::StatusResponse::from(self.status()?);
+        if self.banks.view.bank.is_none() {
+            let count = self.network.wire_count();
+            response.wire_traffic = Some(api::Traffic { bytes_in: count.bytes_in, bytes_out: count.bytes_out });
+        }
+        Ok(response)
     }
 
     pub fn status(&self) -> Answer<api::Status> {
@@ -143,13 +153,15 @@ impl Admin {
     pub fn metrics(&self) -> Answer<String> {
         let snapshot = &self.snapshot()?;
         self.metrics.health.set(self.health_sample(snapshot)?);
-        let mut peers = BTreeMap::from([("connected", 0), ("away", 0), ("barred", 0)]);
+        let mut peers = BTreeMap::from([("connected", 0), ("standby", 0), ("away", 0), ("barred", 0)]);
         for peer in &snapshot.peers {
             let barred = peer.barred_until.is_some_and(|until| until.0 > self.peers.engine.clock.now().0);
             let state = if peer.connected {
                 "connected"
             } else if barred {
                 "barred"
+            } else if peer.waits_for_place {
+                "standby"
             } else {
                 "away"
             };
@@ -178,6 +190,9 @@ impl Admin {
         if others != (0, 0) {
             banks.push(("(others)".to_owned(), others.0, others.1));
         }
+        let wire = self.network.wire_count();
+        self.metrics.set_wire_bytes(metrics::Direction::In, wire.bytes_in);
+        self.metrics.set_wire_bytes(metrics::Direction::Out, wire.bytes_out);
         let total = self.network.counters().total;
         let limits = self.network.limit_hits();
         let (traffic, induction) = ((total.bytes_in, total.bytes_out), self.induction.meter());

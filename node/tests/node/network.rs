@@ -248,6 +248,7 @@ async fn metrics_move_with_what_happens_and_want_the_token() {
         "folklore_store_commits_total{kind=\"peers\"}",
         "folklore_records{bank=\"home-",
         "folklore_frame_bytes_total{direction=\"in\"}",
+        "folklore_wire_bytes_total{direction=\"in\"}",
         "folklore_recall_seconds_count{kind=\"local\"}",
         "folklore_recall_seconds_count{kind=\"network\"}",
         "libp2p_swarm_connections_established_total",

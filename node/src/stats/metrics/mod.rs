@@ -83,6 +83,7 @@ pub struct Metrics {
     messages: Family<MessageLabels, Counter>,
     message_bytes: Family<MessageLabels, Counter>,
     reconcile_bytes: Family<DirectionLabel, Counter>,
+    wire_bytes: Family<DirectionLabel, Counter>,
     reconcile_round_trips: Counter,
     sessions: Counter,
     sessions_ended: Family<Kind, Counter>,
@@ -143,6 +144,7 @@ impl Metrics {
             messages: Family::default(),
             message_bytes: Family::default(),
             reconcile_bytes: Family::default(),
+            wire_bytes: Family::default(),
             reconcile_round_trips: Counter::default(),
             sessions: Counter::default(),
             sessions_ended: Family::default(),
@@ -161,6 +163,8 @@ impl Metrics {
         ours.register("reconcile_bytes", "Bytes spent on set reconciliation", m.reconcile_bytes.clone());
         let text = "Responses to this node's reconciliation requests";
         ours.register("reconcile_round_trips", text, m.reconcile_round_trips.clone());
+        let text = "Bytes exchanged with peers, including encryption, keep-alives and estimated packet headers";
+        ours.register("wire_bytes", text, m.wire_bytes.clone());
         ours.register("sessions", "Peer sessions established", m.sessions.clone());
         ours.register("sessions_ended", "Peer sessions ended, by reason", m.sessions_ended.clone());
         ours.register("dials_failed", "Failed dials", m.dials_failed.clone());
@@ -190,6 +194,11 @@ impl Metrics {
         let mut out = String::new();
         text::encode(&mut out, &self.registry)?;
         Ok(out)
+    }
+
+    pub(crate) fn set_wire_bytes(&self, direction: Direction, total: u64) {
+        let counter = self.wire_bytes.get_or_create(&DirectionLabel { direction: direction.label() });
+        counter.inner().fetch_max(total, std::sync::atomic::Ordering::Relaxed);
     }
 
     pub(crate) fn frame(&self, direction: Direction, kind: &'static str, bytes: usize) {
