@@ -21,7 +21,10 @@ use libp2p::{
         handler::{ConnectionEvent, DialUpgradeError, FullyNegotiatedInbound, FullyNegotiatedOutbound},
     },
 };
-use tokio::time::{Instant, sleep};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
 
 use super::connection::Activity;
 
@@ -193,7 +196,10 @@ async fn answer(mut stream: Stream) -> io::Result<Stream> {
 }
 
 async fn ping_when_silent(stream: Stream, activity: Activity, interval: Duration) -> Progress {
-    activity.silence(interval).await;
+    // Yamux may send a probe whenever the connection's task wakes, so outdated deadlines must wake another task.
+    let mut waiting = JoinSet::new();
+    waiting.spawn(async move { activity.silence(interval).await });
+    waiting.join_next().await;
     send_ping(stream).await
 }
 

@@ -5,6 +5,7 @@ mod exchange;
 mod finding;
 mod hostile;
 mod links;
+mod pings;
 mod relays;
 mod stopping;
 
