@@ -1,7 +1,7 @@
 //! Injected bugs that prove the checks can fail. They sit between a node and its network or disk, outside production
 //! code.
 
-use folklore_protocol::{Claim, Message, message::SketchAnswer};
+use folklore_protocol::{Claim, Message, Node, message::SketchAnswer};
 
 /// A bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl Plant {
     }
 }
 
-/// A bug in the enforcement of a bank's policy.
+/// A bug in how nodes treat a bank's policy, history or members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PolicyBug {
@@ -54,13 +54,16 @@ pub enum PolicyBug {
     CheckOnArrival,
     /// Of rival corrections, a node keeps only the one that reached it last.
     LatestByArrival,
+    /// A node with five neighbours dials nobody, not even the members that it cannot reach.
+    NeverProbe,
 }
 
 impl PolicyBug {
-    pub(crate) const NAMES: [(&str, Self); 3] = [
+    pub(crate) const NAMES: [(&str, Self); 4] = [
         ("serve-removed", Self::ServeRemoved),
         ("check-on-arrival", Self::CheckOnArrival),
         ("latest-by-arrival", Self::LatestByArrival),
+        ("never-probe", Self::NeverProbe),
     ];
 }
 
@@ -76,6 +79,11 @@ pub enum MailboxBug {
 
 impl MailboxBug {
     pub(crate) const NAMES: [(&str, Self); 2] = [("lose-push", Self::LosePush), ("skip-batch", Self::SkipBatch)];
+}
+
+/// Whether [`PolicyBug::NeverProbe`] drops the node's dial.
+pub(crate) fn drops_dial(bug: Option<PolicyBug>, node: &Node) -> bool {
+    bug == Some(PolicyBug::NeverProbe) && node.peers().connected().len() >= 5
 }
 
 /// Whether a message answers a request.

@@ -13,6 +13,10 @@ use crate::{
 
 /// Least and most nodes of a cluster.
 const NODES: (u64, u64) = (2, 7);
+/// Least and most nodes of a fleet, which is too large for a full mesh.
+const FLEET_NODES: (u64, u64) = (9, 32);
+/// Time for the nodes of a fleet to meet, milliseconds.
+const MEETING_MS: u64 = 60_000;
 /// Least and most faults of a schedule.
 const FAULTS: (u64, u64) = (1, 5);
 /// How long agents work, milliseconds. Long enough for a few reconciles on the timer, short enough for hundreds of seeds.
@@ -56,10 +60,14 @@ impl Draw {
 
 /// The scenario of a seed.
 pub fn draw(seed: u64, plant: Option<Plant>) -> Scenario {
+    draw_sized(seed, plant, NODES)
+}
+
+fn draw_sized(seed: u64, plant: Option<Plant>, (least, most): (u64, u64)) -> Scenario {
     let mut bytes = *b"folklore swarm, seed            ";
     bytes[24..].copy_from_slice(&seed.to_le_bytes());
     let mut draw = Draw(ChaCha8Rng::from_seed(bytes));
-    let nodes = draw.from(NODES.0, NODES.1) as usize;
+    let nodes = draw.from(least, most) as usize;
     let sites = draw.from(1, 3.min(nodes as u64)) as usize;
     let mut file = String::from("[run]\nduration = \"10m\"\n");
     for site in 0..sites {
@@ -98,7 +106,7 @@ pub fn draw_study(seed: u64, plant: Option<Plant>) -> Study {
         return study;
     }
     let (nodes, options) = (study.scenario.nodes(), &mut study.options);
-    // A full mesh, because a removed node relays nothing and simulated nodes do not introduce each other.
+    // A full mesh, because a removed node relays nothing and these nodes do not introduce each other.
     for site in &mut study.scenario.sites {
         (site.known, site.gateways, site.uplinks) = (nodes, nodes, nodes);
     }
@@ -108,6 +116,40 @@ pub fn draw_study(seed: u64, plant: Option<Plant>) -> Study {
     options.agents.amend_ppm = 200_000;
     options.changes = (0..draw.from(1, 5)).map(|_| policy_change(&mut draw, nodes)).collect();
     options.changes.sort_by_key(|change| change.at_ms);
+    study
+}
+
+/// A larger scenario, whose nodes discover each other and bound their neighbours. Besides the faults of [`draw`], it has
+/// a partition that lasts until both sides have refilled their slots. Some seeds also restart many nodes at once, or
+/// remove a member.
+pub fn draw_fleet(seed: u64) -> Study {
+    let mut study = Study::from(draw_sized(seed, None, FLEET_NODES));
+    let mut draw = Draw(seeds::stream(seed, WORLD, Purpose::Faults));
+    let Study { scenario, options, .. } = &mut study;
+    let nodes = scenario.nodes();
+    scenario.name = format!("fleet-{seed}");
+    options.discovery = true;
+
+    let boundary = draw.from(nodes as u64 / 3, nodes as u64 * 2 / 3) as usize;
+    let groups = vec![(0..boundary).collect(), (boundary..nodes).collect()];
+    let at_ms = draw.from(0, FAULTS_OVER_MS / 2);
+    scenario.faults.push(Fault {
+        at_ms,
+        for_ms: Some(FAULTS_OVER_MS - at_ms),
+        kind: FaultKind::DropPartition { groups },
+    });
+    if draw.one_in(2) {
+        let kind = FaultKind::Crash { nodes: draw.some(nodes, nodes) };
+        scenario.faults.push(Fault { kind, ..fault(&mut draw, nodes) });
+    }
+    scenario.faults.sort_by_key(|fault| fault.at_ms);
+    // A node that has met nobody else is rightly stranded when its only peer is removed.
+    if scenario.faults.iter().all(|fault| fault.at_ms >= MEETING_MS) {
+        let removed = vec![draw.from(1, nodes as u64 - 1) as usize];
+        let at_ms = draw.from(MEETING_MS, FAULTS_OVER_MS);
+        options.bank.invited = (0..nodes).collect();
+        options.changes.push(PolicyChange { at_ms, action: Action::Remove, nodes: removed });
+    }
     study
 }
 

@@ -117,6 +117,9 @@ pub(crate) struct SwarmArgs {
     /// The first seed.
     #[arg(long, default_value_t = 1)]
     pub first: u64,
+    /// Draw fleets of 9 to 32 nodes that choose their own neighbours, instead of small clusters.
+    #[arg(long)]
+    pub fleets: bool,
     /// Inject a known bug to test the checks.
     #[arg(long)]
     pub plant: Option<PlantName>,
@@ -214,6 +217,7 @@ pub(crate) enum PlantName {
     ServeRemoved,
     CheckOnArrival,
     LatestByArrival,
+    NeverProbe,
 }
 
 impl PlantName {
@@ -234,6 +238,7 @@ impl PlantName {
             Self::ServeRemoved => *policy_bug = Some(PolicyBug::ServeRemoved),
             Self::CheckOnArrival => *policy_bug = Some(PolicyBug::CheckOnArrival),
             Self::LatestByArrival => *policy_bug = Some(PolicyBug::LatestByArrival),
+            Self::NeverProbe => *policy_bug = Some(PolicyBug::NeverProbe),
         }
     }
 }

@@ -10,11 +10,7 @@ use folklore_sim::{
     swarm::{self, Found},
 };
 
-use crate::{
-    Failure,
-    args::{PlantName, SwarmArgs},
-    find, run, say,
-};
+use crate::{Failure, args::SwarmArgs, find, run, say};
 
 pub(crate) fn swarm(args: &SwarmArgs) -> Result<(), Failure> {
     let stop = Arc::new(AtomicBool::new(false));
@@ -24,8 +20,9 @@ pub(crate) fn swarm(args: &SwarmArgs) -> Result<(), Failure> {
     let last = args.first.checked_add(args.seeds).ok_or_else(|| Failure::Usage("--first is too large".into()))?;
     let bar = run::bar(args.seeds);
     let plant = args.plant;
+    let fleets = args.fleets;
     let receiver = runner::in_parallel(args.first..last, find::threads(args.threads), &stop, move |seed| {
-        let mut study = swarm::draw_study(seed, None);
+        let mut study = if fleets { swarm::draw_fleet(seed) } else { swarm::draw_study(seed, None) };
         if let Some(plant) = plant {
             plant.inject(&mut study);
         }
@@ -35,7 +32,7 @@ pub(crate) fn swarm(args: &SwarmArgs) -> Result<(), Failure> {
     for (seed, one) in receiver {
         bar.inc(1);
         if one.failed() {
-            bar.suspend(|| eprintln!("{}", line(seed, &one, args.plant)));
+            bar.suspend(|| eprintln!("{}", line(seed, &one, args)));
         }
         found.insert(seed, one);
     }
@@ -43,7 +40,7 @@ pub(crate) fn swarm(args: &SwarmArgs) -> Result<(), Failure> {
     let failed: Vec<(&u64, &Found)> = found.iter().filter(|(_, one)| one.failed()).collect();
     if args.json {
         let list = failed.iter().map(|(seed, one)| {
-            serde_json::json!({"seed": seed, "checks": one.names(), "violations": one.violations, "replay": again("replay", **seed, args.plant)})
+            serde_json::json!({"seed": seed, "checks": one.names(), "violations": one.violations, "replay": again("replay", **seed, args)})
         });
         let list = serde_json::Value::from_iter(list);
         say(&format!("{}\n", serde_json::json!({"seeds": found.len(), "failed": list})));
@@ -54,16 +51,17 @@ pub(crate) fn swarm(args: &SwarmArgs) -> Result<(), Failure> {
 }
 
 /// The one line by which a failure is seen again.
-fn line(seed: u64, found: &Found, plant: Option<PlantName>) -> String {
+fn line(seed: u64, found: &Found, args: &SwarmArgs) -> String {
     let first = found.violations.first().map_or("", String::as_str);
     format!(
         "seed {seed} failed: {first}\n  again: {}\n  small: {}",
-        again("replay", seed, plant),
-        again("shrink", seed, plant)
+        again("replay", seed, args),
+        again("shrink", seed, args)
     )
 }
 
-fn again(verb: &str, seed: u64, plant: Option<PlantName>) -> String {
-    let plant = plant.map_or_else(String::new, |plant| format!(" --plant {}", plant.name()));
-    format!("folklore-sim {verb} swarm:{seed}{plant}")
+fn again(verb: &str, seed: u64, args: &SwarmArgs) -> String {
+    let kind = if args.fleets { "fleet" } else { "swarm" };
+    let plant = args.plant.map_or_else(String::new, |plant| format!(" --plant {}", plant.name()));
+    format!("folklore-sim {verb} {kind}:{seed}{plant}")
 }
