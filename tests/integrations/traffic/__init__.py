@@ -1,0 +1,1 @@
+"""The traffic and heal times of a fleet of real daemons."""
