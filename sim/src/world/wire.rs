@@ -25,8 +25,6 @@ const PING_BYTES: u64 = 2 * write_bytes(PING_PAYLOAD_BYTES);
 const RTT_PROBE_EVERY_MS: u64 = 10_000;
 /// A probe and its echo from each end. Three of these frames share a packet with other data.
 const RTT_PROBE_BYTES: u64 = 4 * (YAMUX_HEADER_BYTES + NOISE_OVERHEAD_BYTES) + PACKET_HEADER_BYTES;
-/// The same without other data: three packets and two acknowledgements.
-const LONE_RTT_PROBE_BYTES: u64 = RTT_PROBE_BYTES + 4 * PACKET_HEADER_BYTES;
 const IDENTIFY_EVERY_MS: u64 = 3_600_000;
 /// Both ends' libp2p identify messages and their streams, in a packet capture of two daemons.
 const IDENTIFY_BYTES: u64 = 1_700;
@@ -49,8 +47,6 @@ struct End {
     written: u64,
     /// When it was last sent a message, a ping or an echo.
     heard_at_ms: u64,
-    /// When it next checks whether a ping is due.
-    timer_ms: u64,
 }
 
 /// The traffic of one connection, in both directions.
@@ -64,13 +60,13 @@ struct Flow {
 
 impl Flow {
     fn new(now_ms: u64) -> Self {
-        let end = End { wrote_at_ms: now_ms, written: 0, heard_at_ms: now_ms, timer_ms: now_ms + PING_INTERVAL_MS };
+        let end = End { wrote_at_ms: now_ms, written: 0, heard_at_ms: now_ms };
         Self { ends: [end; 2], opened_at_ms: now_ms, probed_at_ms: now_ms, bytes: CONNECTION_BYTES }
     }
 
     fn message(&mut self, now_ms: u64, side: usize, bytes: u64) {
         self.keep_alive(now_ms);
-        self.probe(now_ms, RTT_PROBE_BYTES);
+        self.probe(now_ms);
         self.ends[1 - side].heard_at_ms = now_ms;
         let sender = &mut self.ends[side];
         if sender.wrote_at_ms < now_ms {
@@ -83,27 +79,20 @@ impl Flow {
     /// Counts the pings until now. An end pings after an interval of silence, and one exchange serves both ends.
     fn keep_alive(&mut self, now_ms: u64) {
         loop {
-            let side = usize::from(self.ends[1].timer_ms < self.ends[0].timer_ms);
-            let End { timer_ms, heard_at_ms, .. } = self.ends[side];
-            if timer_ms > now_ms {
+            let due_ms = self.ends[0].heard_at_ms.min(self.ends[1].heard_at_ms) + PING_INTERVAL_MS;
+            if due_ms > now_ms {
                 return;
             }
-            if timer_ms < heard_at_ms + PING_INTERVAL_MS {
-                // The timer was set before the last message. No ping is due, but it wakes Yamux.
-                self.probe(timer_ms, LONE_RTT_PROBE_BYTES);
-            } else {
-                self.bytes += PING_BYTES;
-                self.probe(timer_ms, RTT_PROBE_BYTES);
-                self.ends.iter_mut().for_each(|end| end.heard_at_ms = timer_ms);
-            }
-            self.ends[side].timer_ms = self.ends[side].heard_at_ms + PING_INTERVAL_MS;
+            self.bytes += PING_BYTES;
+            self.probe(due_ms);
+            self.ends.iter_mut().for_each(|end| end.heard_at_ms = due_ms);
         }
     }
 
-    fn probe(&mut self, at_ms: u64, bytes: u64) {
+    fn probe(&mut self, at_ms: u64) {
         if at_ms >= self.probed_at_ms + RTT_PROBE_EVERY_MS {
             self.probed_at_ms = at_ms;
-            self.bytes += bytes;
+            self.bytes += RTT_PROBE_BYTES;
         }
     }
 
