@@ -56,7 +56,7 @@ pub(crate) enum Timer {
     Steps { peer: AuthorId, bank: BankId, run: RunKey, request: u64 },
     StepsRetry { peer: AuthorId, bank: BankId, run: RunKey },
     Attempt { request: u64 },
-    // Only wakes the node: routing checks its own deadlines after every event.
+    // Only wakes the node: routing and presence check their own deadlines after every event.
     Poll,
 }
 

@@ -4,6 +4,7 @@
 mod compression;
 mod error;
 mod peering;
+mod profile;
 mod provision;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
@@ -142,7 +143,12 @@ impl Node {
         let peering = peering::start(home, &options, &key, &store, &metrics).await?;
         let (network, watch, catalogue) = (peering.handle.clone(), store.watch(), Arc::new(catalogue));
         let embedding = embedder.map(|embedder| Arc::new(start_embedding(embedder, home, &lock, &store, &catalogue)));
-        let engine = engine::start(engine::Parts {
+        let identity = engine::Identity {
+            key: key.clone(),
+            profile: profile::of(&home.config()),
+            members_dir: home.dir().join("members"),
+        };
+        let parts = engine::Parts {
             me,
             seed,
             store: store.clone(),
@@ -153,7 +159,8 @@ impl Node {
             enough_peers: options.limits.max_peers / 2,
             metrics: metrics.clone(),
             shows_work: options.fetch_near,
-        });
+        };
+        let engine = engine::start_as(parts, Some(identity));
         let memory = Memory::new(memory::Parts {
             home: home.clone(),
             lock: lock.clone(),
@@ -172,7 +179,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 9] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 10] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
@@ -188,6 +195,7 @@ impl Node {
             (spawn(conversations.clone().maintain(stop.clone())), "hook maintenance failed"),
             (spawn(memory.mailboxes().clone().maintain(stop.clone())), "syncing with git remotes failed"),
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
+            (spawn(memory.services().states.clone().maintain(stop.clone())), "erasing replaced state failed"),
             (spawn(usage.maintain(memory.home().clone(), stop.clone())), "saving the usage statistics failed"),
             (
                 spawn_blocking(move || catalogue.judge_again(|| !until.is_cancelled())),
@@ -219,6 +227,7 @@ impl Node {
             tracing::warn!(%error, "cannot save the address book");
         }
         memory.alone().await;
+        memory.services().banks.engine.announce_stop().await;
         network.shutdown().await;
         memory.ingest().usage().clone().flush(memory.home().clone()).await;
         if spawn_blocking(move || catalogue.close()).await.is_err() {
@@ -243,7 +252,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 9],
+    tasks: [Task; 10],
     stop: CancellationToken,
 }
 

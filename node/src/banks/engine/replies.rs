@@ -1,6 +1,6 @@
 //! What the engine answers to a request.
 
-use folklore_protocol::{Answer, AuthorId, TaskAnswer};
+use folklore_protocol::{Answer, AuthorId, MemberPresence, Profile, TaskAnswer};
 
 /// The result of a recall query to peers.
 #[derive(Debug, Clone, Default)]
@@ -34,4 +34,14 @@ pub struct BankPeers {
     pub cannot_erase: Vec<AuthorId>,
     /// Connected peers that do not accept this node as a reader.
     pub locked_out_by: Vec<AuthorId>,
+}
+
+/// The presence of one bank's members.
+#[derive(Debug)]
+pub(crate) struct BankPresence {
+    /// Ascending by id.
+    pub members: Vec<MemberPresence>,
+    pub own_profile: Profile,
+    /// Another running node uses this node's key.
+    pub has_clone: bool,
 }
