@@ -29,8 +29,9 @@ pub(super) fn calls(script: &str) -> Option<Vec<ScriptCall<'_>>> {
     while let Some(next) = scanner.peek() {
         match scanner.word() {
             "" if QUOTES.contains(&next) => {
+                let literal = scanner.quoted()?;
                 // A template can hide a call.
-                if scanner.quoted()?.contains("await tools.") {
+                if literal.contains("await tools.") {
                     return None;
                 }
             }

@@ -201,7 +201,6 @@ async fn runs_are_told_to_the_readers_of_a_bank_and_copied_of_those_whom_it_did_
     // An own run of that name that has ended does not stand in the way of the other node's, which is under way.
     let own = daemon.post("begin", &json!({"task": "Count the rats", "name": "theirs-5"})).await["run"].clone();
     daemon.post("end", &json!({"run": own, "outcome": "unknown"})).await;
-    daemon.post("runs/drop", &json!({"run": copy[0]["id"]})).await;
     late.say(&word(bank, 5));
     until("the fifth run is copied", async || copies(&daemon).await.iter().any(|run| run["name"] == "theirs-5")).await;
     let taken = resume(&json!("theirs-5")).await;
