@@ -177,7 +177,6 @@ struct Engine {
 }
 
 /// What a blocking task reports to the engine.
-#[expect(clippy::large_enum_variant, reason = "most results are events, which a box would each allocate")]
 enum TaskResult {
     Event(Event),
     Query(QueryEvent),
