@@ -212,6 +212,18 @@ def test_checkout_without_a_remote_follows_its_team_file(server, box):
     assert "HTTPS or SSH" in box.folklore("team", "join", "--ci", code=2)
 
 
+def test_a_team_file_cannot_claim_another_project_for_its_mailbox(box):
+    origin = box.git("remote", "get-url", "origin").strip()
+    box.folklore("team", "join", "--ci")
+    joined = box.mailbox()["bank"]
+    box.git("init", str(box.home / "archive"))
+    box.folder = box.home / "archive"
+    (box.folder / TEAM_FILE).write_text(f'bank = "{"0" * 32}"\norigin = "{origin}"\nremote = "{origin}-other"\n')
+    for flag in ("--yes", "--ci"):
+        assert "git remote add" in box.folklore("team", "join", flag, code=5)
+    assert box.mailbox()["bank"] == joined
+
+
 def test_late_fetch_delivers_and_retracts_once(owner, box, rule, monkeypatch):
     box.folklore("team", "join", "--ci")
     box.stop()

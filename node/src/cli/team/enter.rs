@@ -140,7 +140,7 @@ pub(super) async fn join(JoinArgs { ci, moved, member, .. }: JoinArgs, context: 
     let (project, remote) = if project.remote_url().is_some() {
         (project, file.remote)
     } else {
-        without_remote::locate(project, &file, &context.data()?)?
+        without_remote::locate(project, &file, &context.data()?, ci)?
     };
     let request = TeamRequest { bank: file.bank, remote, ci, moved, ..TeamRequest::default() };
     enter(Entry::Join, &project, request, MemberArgs { yes: member.yes || ci, ..member }, context).await
