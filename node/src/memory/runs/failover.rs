@@ -6,7 +6,10 @@ mod search;
 use std::sync::Arc;
 
 use folklore_protocol::{AuthorId, BankId, Event, attempts::TaskName, run_log::RunKey};
-use folklore_store::runs::log::{Checkpoint, Lease, MAX_OPEN_RUNS, MAX_RUN_NAME_BYTES, NewRun, RunId, RunInfo};
+use folklore_store::runs::{
+    log::{Checkpoint, Lease, MAX_OPEN_RUNS, MAX_RUN_NAME_BYTES, NewRun, RunId, RunInfo},
+    state::STATE_PREFIX,
+};
 use parking_lot::Mutex;
 
 pub(super) use self::search::{Found, Search, State, Wanted};
@@ -24,6 +27,11 @@ use crate::{
 
 /// The digits of a run's id that are appended to a name which is taken.
 const SUFFIX_DIGITS: usize = 8;
+
+/// The name under which the records know the state log with this key.
+pub(super) fn recorded_name(key: &str) -> TaskName {
+    TaskName::of(&format!("{STATE_PREFIX}{key}"))
+}
 
 pub(crate) struct Failover {
     pub(in crate::memory) ingest: Ingest,
@@ -106,7 +114,9 @@ impl Failover {
         // The record comes first: after a crash, no branch may exist of which the other nodes will never hear.
         let id = super::run_id()?;
         let earlier = lineage.branch(found.current).and_then(|branch| branch.takeover);
-        let first_name = earlier.map_or_else(|| TaskName::of(&name), |takeover| takeover.name);
+        // A state log can be found before the record that registers it has arrived.
+        let own_name = if checkpoint.info.is_state() { recorded_name(&task_key) } else { TaskName::of(&name) };
+        let first_name = earlier.map_or(own_name, |takeover| takeover.name);
         let takeover = Takeover { parent: found.current, steps, name: first_name };
         self.publish(&bank, Handover::TookOver(RunKey(id.0), takeover))?;
 

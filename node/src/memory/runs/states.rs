@@ -236,8 +236,9 @@ impl States {
         let Some(found) = &log.found else { return self.replace_unshared(checkpoint, share) };
         if log.info.copy_of.is_some() {
             self.check_room()?;
-        } else {
-            // Frequent snapshots must not pile up branches between two sweeps.
+        } else if self.is_written_here(&log.info)? {
+            // Frequent snapshots must not pile up branches between two sweeps. But after a crash in a snapshot, the
+            // replaced branch is the only copy.
             self.erase_replaced(log.info.bank, &log.info.task_key)?;
         }
         Ok(self.failover.continue_from(found, checkpoint)?.0)

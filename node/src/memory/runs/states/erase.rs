@@ -11,6 +11,7 @@ use super::{States, entries, is_deleted, lease_of, lock};
 use crate::{
     activity::Pacer,
     api::{self, Answer, Empty},
+    banks::handovers::branch_id,
     memory::runs::failover::{Found, State, Wanted},
 };
 
@@ -93,7 +94,8 @@ impl States {
     /// A replaced branch stays as a fallback until two nodes have its successor.
     fn sweep(&self, stop: &CancellationToken) -> Answer<()> {
         let is_safe = |found: &Found| match found.state {
-            State::Resumable => found.holders() > 1,
+            // After a crash in a snapshot, the best copy is still that of the replaced branch.
+            State::Resumable => found.holders() > 1 && branch_id(&self.banks.me, &found.info) == found.current,
             State::Unreachable(_) => false,
             State::Ended(..) => true,
         };

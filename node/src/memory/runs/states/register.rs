@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{BankId, Outcome, attempts::TaskName, run_log::RunKey};
-use folklore_store::runs::{log::RunId, state::STATE_PREFIX};
+use folklore_protocol::{BankId, Outcome, run_log::RunKey};
+use folklore_store::runs::log::RunId;
 
 use super::States;
 use crate::{
     api::Answer,
     banks::handovers::{End, Handover, RecordedBranch, Takeover},
-    memory::runs::run_id,
+    memory::runs::{failover::recorded_name, run_id},
 };
 
 impl States {
@@ -38,8 +38,4 @@ impl States {
         self.ingest.claim(&bank, vec![takeover.to_claim(), end.to_claim()])?;
         Ok(())
     }
-}
-
-fn recorded_name(key: &str) -> TaskName {
-    TaskName::of(&format!("{STATE_PREFIX}{key}"))
 }
