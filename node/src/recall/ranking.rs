@@ -27,7 +27,9 @@ use crate::{
 const MAX_RANKINGS: usize = 256;
 /// The best lessons of a section among which a briefing looks for those that it may give.
 const MAX_EXAMINED: usize = 512;
-/// How long a briefing ranks lessons itself before it leaves the rest to a background task.
+/// A briefing ranks up to this many changed lessons however long that takes, so that it does not depend on the load.
+const ALWAYS_RANKED: usize = 2_048;
+/// How long a briefing ranks a larger number itself before it leaves the rest to a background task.
 const FOREGROUND_WORK: Duration = Duration::from_millis(20);
 /// How long that task holds a ranking's lock.
 const BACKGROUND_SLICE: Duration = Duration::from_micros(500);
@@ -55,7 +57,10 @@ impl Rankings {
         let shared = self.get(bank, tag);
         let mut ranking = shared.lock();
         let time = if ranking.has_worker { BACKGROUND_SLICE } else { timing::wait(FOREGROUND_WORK) };
-        let progress = ranking.find_changes(library).and_then(|()| ranking.work_until(library, Instant::now() + time));
+        let progress = ranking.find_changes(library).and_then(|()| {
+            let is_large = ranking.has_worker || ranking.stale_count() > ALWAYS_RANKED;
+            ranking.work_until(library, is_large.then(|| Instant::now() + time))
+        });
         if should_go_on(progress) && !ranking.has_worker {
             ranking.has_worker = true;
             let library = library.clone();
@@ -83,7 +88,7 @@ impl Rankings {
 fn finish(ranking: &Weak<Mutex<Ranking>>, library: &Library) {
     while let Some(shared) = ranking.upgrade() {
         let mut ranking = shared.lock();
-        ranking.has_worker = should_go_on(ranking.work_until(library, Instant::now() + BACKGROUND_SLICE));
+        ranking.has_worker = should_go_on(ranking.work_until(library, Some(Instant::now() + BACKGROUND_SLICE)));
         if !ranking.has_worker {
             return;
         }

@@ -179,3 +179,26 @@ fn a_node_that_overlooks_corrections_fails_each_check() {
     let failed = Trial::new(0).run(|record| record.contains("superseded by") || record.contains("supersedes:"));
     assert_eq!(failed, BTreeSet::from([VERSIONS_DIFFER, CONFLICTS_DIFFER, REPLACED_IS_GIVEN, LOST_SILENTLY]));
 }
+
+#[test]
+fn a_briefing_is_the_same_with_and_without_the_texts_of_replaced_lessons() {
+    let [ann, bob] = team(["ann", "bob"]);
+    let teach = |member: &Member, topic, content: &str, replaced: &[String]| {
+        text(&member.teach(&phrase(topic), content, json!({"project": project(0), "supersedes": replaced}))["id"])
+    };
+    teach(&ann, 0, "Generate the tariffs before the build.", &[]);
+    let mut replaced = Vec::new();
+    for rows in [100, 200, 300] {
+        replaced = vec![teach(&ann, 1, &format!("Send at most {rows} rows in one batch."), &replaced)];
+    }
+    teach(&bob, 2, "The mail stub listens on port 2525.", &[]);
+    teach(&bob, 3, "Snapshots need the fonts from the assets folder.", &[]);
+    teach(&bob, 4, "Migrations run in alphabetical order.", &[]);
+    ann.receive(&bob.records());
+    bob.receive(&ann.records());
+
+    let request = json!({"project": project(0), "query": "Add a page"});
+    let briefing = ann.call("context", &request);
+    assert_eq!(briefing["lessons"].as_array().unwrap().len(), 5);
+    assert_eq!(briefing["lessons"], bob.call("context", &request)["lessons"]);
+}

@@ -76,8 +76,12 @@ impl Ranking {
         Ok(())
     }
 
-    /// Ranks stale lessons until `deadline`. Returns whether any are left.
-    pub fn work_until(&mut self, library: &Library, deadline: Instant) -> Answer<bool> {
+    pub fn stale_count(&self) -> usize {
+        self.stale.len()
+    }
+
+    /// Ranks stale lessons until `deadline`, if there is one. Returns whether any are left.
+    pub fn work_until(&mut self, library: &Library, deadline: Option<Instant>) -> Answer<bool> {
         while let Some(&(_, id)) = self.stale.last() {
             let reads = library.store.watch_reads();
             let entry = self.entry(library, id);
@@ -86,7 +90,7 @@ impl Ranking {
             let entry = entry.inspect_err(|error| tracing::warn!(%error, lesson = %id, "cannot rank a lesson"));
             self.order.set(id, entry.unwrap_or_default());
             self.stale.pop_last();
-            if Instant::now() >= deadline {
+            if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 break;
             }
         }
@@ -138,15 +142,17 @@ impl Ranking {
         Ok(())
     }
 
-    /// `None` for a lesson that is no candidate. A replaced one keeps its place, which its correction inherits.
+    /// `None` for a lesson that is no candidate. A replaced one that helped keeps its place for its correction.
     fn entry(&self, library: &Library, id: LessonId) -> Answer<Option<Entry>> {
         let catalogue = &library.catalogue;
         let Some(assessment) = catalogue.assess(&self.bank, &id) else { return Ok(None) };
-        if assessment.state == State::Withdrawn && assessment.basis != Basis::Replaced {
+        let reports = library.reports_on(&self.bank, id)?;
+        // Not every node has the text of a replaced lesson, so it must not use up one of its author's turns.
+        let has_heir = assessment.basis == Basis::Replaced && reports.helped > 0;
+        if assessment.state == State::Withdrawn && !has_heir {
             return Ok(None);
         }
         let Some(lesson) = catalogue.lesson(&id)? else { return Ok(None) };
-        let reports = library.reports_on(&self.bank, id)?;
         let Some(section) = Section::of(&lesson, reports) else { return Ok(None) };
         let teaching = match catalogue.teaching(&id, Some(&self.bank)) {
             Some(record) => Some(record),
