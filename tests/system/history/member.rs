@@ -24,7 +24,7 @@ impl Record {
 
 pub struct Member {
     pub node: Node,
-    bank: String,
+    pub bank: String,
 }
 
 /// An owner and invited members, who all know of each other.

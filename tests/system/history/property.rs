@@ -197,7 +197,7 @@ fn a_briefing_is_the_same_with_and_without_the_texts_of_replaced_lessons() {
     ann.receive(&bob.records());
     bob.receive(&ann.records());
 
-    let request = json!({"project": project(0), "query": "Add a page"});
+    let request = json!({"bank": ann.bank, "project": project(0), "query": "Add a page"});
     let briefing = ann.call("context", &request);
     assert_eq!(briefing["lessons"].as_array().unwrap().len(), 5);
     assert_eq!(briefing["lessons"], bob.call("context", &request)["lessons"]);
