@@ -95,7 +95,8 @@ def test_a_second_init_notices_the_first(server, machine):
     first.start_team()
     refs = server.refs(REPOSITORY)
     said = second.folklore("team", "init", "--yes", code=1)
-    assert (first.folder / TEAM_FILE).read_text().splitlines()[-1] in said
+    [bank_line] = [line for line in (first.folder / TEAM_FILE).read_text().splitlines() if line.startswith("bank = ")]
+    assert bank_line in said
     assert server.refs(REPOSITORY) == refs
     assert not (second.folder / TEAM_FILE).exists()
 
