@@ -14,23 +14,35 @@ use std::{
 /// `FOLKLORE_PROGRAM` names another one, for instance a release build.
 pub fn program() -> &'static Path {
     static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
-    PROGRAM.get_or_init(|| {
-        if let Some(named) = env::var_os("FOLKLORE_PROGRAM") {
-            return PathBuf::from(named);
-        }
-        // target/<profile>/deps/<test>-<hash>
-        let test = env::current_exe().expect("a test knows its own path");
-        let profile_dir = test.ancestors().nth(2).expect("a test lies in target/<profile>/deps").to_owned();
-        let program = profile_dir.join("folklore").with_extension(env::consts::EXE_EXTENSION);
-        if !is_fresh(&program) {
-            build(&profile_dir);
-            // Cargo leaves the old time if it had nothing to do, and the next test would build again.
-            let touched = fs::File::options().append(true).open(&program);
-            let _ = touched.and_then(|file| file.set_modified(SystemTime::now()));
-        }
-        assert!(program.is_file(), "there is no {} after building it", program.display());
-        program
+    PROGRAM.get_or_init(|| match env::var_os("FOLKLORE_PROGRAM") {
+        Some(named) => PathBuf::from(named),
+        None => built("folklore-node", "folklore"),
     })
+}
+
+/// The `folklore-sim` program, which lies beside [`program`] and is built in the same cases.
+pub fn simulator() -> PathBuf {
+    if env::var_os("FOLKLORE_PROGRAM").is_some() {
+        program().with_file_name("folklore-sim").with_extension(env::consts::EXE_EXTENSION)
+    } else {
+        built("folklore-sim", "folklore-sim")
+    }
+}
+
+/// An up-to-date executable of a package, in this test's profile.
+fn built(package: &str, name: &str) -> PathBuf {
+    // target/<profile>/deps/<test>-<hash>
+    let test = env::current_exe().expect("a test knows its own path");
+    let profile_dir = test.ancestors().nth(2).expect("a test lies in target/<profile>/deps").to_owned();
+    let program = profile_dir.join(name).with_extension(env::consts::EXE_EXTENSION);
+    if !is_fresh(&program) {
+        build(&profile_dir, package, name);
+        // Cargo leaves the old time if it had nothing to do, and the next test would build again.
+        let touched = fs::File::options().append(true).open(&program);
+        let _ = touched.and_then(|file| file.set_modified(SystemTime::now()));
+    }
+    assert!(program.is_file(), "there is no {} after building it", program.display());
+    program
 }
 
 /// The root of the workspace.
@@ -61,14 +73,14 @@ fn is_fresh(program: &Path) -> bool {
     ours && sources.iter().cloned().chain(manifests).all(|path| older(&path))
 }
 
-fn build(profile_dir: &Path) {
+fn build(profile_dir: &Path, package: &str, executable: &str) {
     let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let profile = match profile_dir.file_name().and_then(|name| name.to_str()) {
         Some("debug") | None => "dev",
         Some(other) => other,
     };
     let target = profile_dir.parent().expect("target/<profile> has a parent");
-    eprintln!("building the folklore program ({profile})");
+    eprintln!("building the {executable} program ({profile})");
     // What cargo tells a test of its package is no business of another cargo: build scripts that watch these variables would run
     // again, here and at the next build, and half of the dependencies with them.
     let told = |name: &std::ffi::OsString| {
@@ -81,10 +93,10 @@ fn build(profile_dir: &Path) {
     });
     let built = build
         .current_dir(workspace())
-        .args(["build", "--quiet", "-p", "folklore-node", "--bin", "folklore", "--profile", profile])
+        .args(["build", "--quiet", "-p", package, "--bin", executable, "--profile", profile])
         .arg("--target-dir")
         .arg(target)
         .status()
         .expect("cargo can be started");
-    assert!(built.success(), "the folklore program does not build");
+    assert!(built.success(), "the {executable} program does not build");
 }

@@ -14,15 +14,16 @@ use std::{
 use folklore_tests::{
     command::{bare, finish},
     files::{copy, symlink},
-    program::{program, workspace},
+    program::{program, simulator, workspace},
 };
 
 /// Stands before the output of each command.
 const MARK: &str = "--- next command ---";
 
-/// Stops the daemons that a failed session leaves in its temporary homes.
+/// Stops the background jobs of a failed session, and the daemons in its temporary homes.
 const STOP_DAEMONS: &str = r#"
-trap 'for home in "$TMPDIR"/../{home,teammate}/.local/share/folklore "$TMPDIR"/*; do
+trap 'kill $(jobs -p) 2> /dev/null && wait
+for home in "$TMPDIR"/../{home,teammate}/.local/share/folklore "$TMPDIR"/*; do
     folklore --data "$home" down > /dev/null 2>&1 || true
 done' EXIT
 "#;
@@ -161,11 +162,16 @@ fn documented_commands_print_what_the_pages_show() {
 /// Runs one page's commands with a temporary `HOME` and compares their output.
 fn run_session(steps: &[Step]) {
     let dir = tempfile::Builder::new().prefix("folklore-readme-").tempdir().expect("a temporary directory");
-    for made in ["bin", "home", "tmp", "node/data"] {
+    for made in ["bin", "home", "tmp", "docs", "node/data"] {
         fs::create_dir_all(dir.path().join(made)).expect("a directory");
     }
     symlink(program(), dir.path().join("bin/folklore")).expect("a link");
-    copy(&workspace().join("node/data/demo"), &dir.path().join("node/data/demo"));
+    if steps.iter().any(|step| step.command.starts_with("folklore-sim")) {
+        symlink(simulator(), dir.path().join("bin/folklore-sim")).expect("a link");
+    }
+    for samples in ["node/data/demo", "docs/examples"] {
+        copy(&workspace().join(samples), &dir.path().join(samples));
+    }
     let mut script = STOP_DAEMONS.to_owned();
     if steps.iter().any(|step| step.command.starts_with("folklore team")) {
         script.push_str(CHECKOUT);
