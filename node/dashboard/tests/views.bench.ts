@@ -1,4 +1,4 @@
-// Times each view, from a page load until its data is painted. See docs/guides/dashboard.md.
+// Times each view, from a page load until its data is painted. See CONTRIBUTING.md.
 
 import { expect, type Page } from "@playwright/test";
 import type { Routes } from "../src/api/types";
