@@ -191,6 +191,8 @@ pub(crate) enum ArchiveError {
 /// What is wrong with the content of a label table.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TableError {
+    #[error("its correction has {bytes} bytes, the limit is {limit}")]
+    LongCorrection { bytes: usize, limit: usize },
     #[error("it is empty")]
     Empty,
     #[error("it is a workbook, an archive or other binary data; save it as CSV")]

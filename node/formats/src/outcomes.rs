@@ -24,6 +24,8 @@ use walkdir::WalkDir;
 
 /// Bytes of a label table. A row is about 100 bytes; this is for half a million of them.
 pub const MAX_TABLE_BYTES: u64 = 64 * 1024 * 1024;
+/// Bytes of a correction, which says what would have been right in a run.
+pub const MAX_CORRECTION_BYTES: usize = 16 * 1024;
 
 /// Why a label table cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -119,7 +121,7 @@ impl Outcomes {
         let rows = self.labels.iter().flat_map(|(id, rows)| rows.iter().map(move |row| (id, row)));
         rows.map(|(id, (agent, label))| {
             let reward = label.reward_milli.map_or(json!(label.status), |milli| json!(f64::from(milli) / 1000.0));
-            json!({"id": id, "agent": agent, "reward": reward, "reason": label.reason})
+            json!({"id": id, "agent": agent, "reward": reward, "reason": label.reason, "correction": label.correction})
         })
         .collect()
     }
@@ -150,12 +152,7 @@ impl Outcomes {
     /// Gives a run the table's label for its session id or task key, and says whether there is one. The table overrides
     /// what the file says, because the user named it.
     pub fn label(&self, run: &mut Run) -> bool {
-        let find =
-            |id: &str| self.labels.get(id).or_else(|| self.labels.get(self.folded.get(&id.to_lowercase())?.as_ref()?));
-        // A session's verdict says nothing about the tasks that it gave to subagents.
-        let session = if run.source.contains(session::SIDECHAIN) { None } else { session::session_id(run) };
-        let Some(rows) = session.and_then(find).or_else(|| find(&run.task_key)) else { return false };
-        let Some(label) = agent::row_for(rows, &run.agent) else { return false };
+        let Some(label) = self.label_of(run) else { return false };
         let old = std::mem::take(&mut run.outcome);
         run.outcome = RunOutcome {
             status: label.status,
@@ -166,6 +163,20 @@ impl Outcomes {
         };
         run.tidy();
         true
+    }
+
+    /// What would have been right in a run, if its row says so.
+    #[must_use]
+    pub fn correction(&self, run: &Run) -> Option<&str> {
+        self.label_of(run)?.correction.as_deref()
+    }
+
+    fn label_of(&self, run: &Run) -> Option<&Label> {
+        let find =
+            |id: &str| self.labels.get(id).or_else(|| self.labels.get(self.folded.get(&id.to_lowercase())?.as_ref()?));
+        // A session's verdict says nothing about the tasks that it gave to subagents.
+        let session = if run.source.contains(session::SIDECHAIN) { None } else { session::session_id(run) };
+        agent::row_for(session.and_then(find).or_else(|| find(&run.task_key))?, &run.agent)
     }
 
     fn add_file(&mut self, rows: Result<Vec<Row>, TableError>, file: &str) -> Result<(), OutcomesError> {
@@ -181,6 +192,7 @@ impl Outcomes {
                 return Err(TableError::Conflict(id));
             }
             known.reason = known.reason.take().or(label.reason);
+            known.correction = known.correction.take().or(label.correction);
         }
         Ok(())
     }

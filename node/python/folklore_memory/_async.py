@@ -51,6 +51,14 @@ class AsyncRun:
         self.sync.outcome = outcome
 
     @property
+    def correction(self) -> str:
+        return self.sync.correction
+
+    @correction.setter
+    def correction(self, correction: str) -> None:
+        self.sync.correction = correction
+
+    @property
     def result(self) -> RunResult | None:
         return self.sync.result
 
@@ -117,6 +125,7 @@ class AsyncMemory:
         )
 
     run = _managed(Memory.run)
+    correct = _threaded(Memory.correct)
     context = _threaded(Memory.context)
     retrieve = _threaded(Memory.retrieve)
     recall = _threaded(Memory.recall)

@@ -14,7 +14,7 @@ from typing import Literal
 from ._daemon import Endpoint, LocalDaemon, default_home
 from ._errors import ConflictError, NotFoundError, RefusedError
 from ._proxy import proxy_for
-from ._run import Run
+from ._run import Run, end_run
 from ._run_lock import RunLock, RunLocks
 from ._selection import select
 from ._text import MAX_TASK_BYTES, clip
@@ -26,8 +26,10 @@ from ._types import (
     Json,
     Kind,
     Lesson,
+    Outcome,
     Reported,
     Rival,
+    RunResult,
     Standing,
     Superseded,
     Taught,
@@ -124,6 +126,12 @@ class Memory:
             run.context = run.recall(task) if recall else Context()
             on_error.pop_all()
         return run
+
+    def correct(self, run: str, correction: str, *, outcome: Outcome = "failure") -> RunResult:
+        """Say what would have been right in an ended run, given by its name or by `RunResult.digest`."""
+        if not correction.strip():
+            raise ValueError("the correction is empty: say what would have been right")
+        return end_run(self._transport, {"run": run, "outcome": outcome}, correction)
 
     def context(self, query: str, *, error: bool = False, exclude: Sequence[str] = ()) -> Context:
         """The block to put into a prompt for a task or, with `error`, for a failed command's output."""

@@ -3,7 +3,7 @@
 import logging
 import threading
 from collections.abc import Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from types import TracebackType
 
 from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError
@@ -14,6 +14,15 @@ from ._transport import Transport
 from ._types import Context, Json, LessonRequest, Outcome, RunResult, Step, Verdict, decode
 
 logger = logging.getLogger("folklore_memory")
+
+
+def end_run(transport: Transport, request: Json, correction: str) -> RunResult:
+    """Send a run's end. Warn if no model will read its correction."""
+    ended = transport.call("end", request | {"correction": correction} if correction else request)
+    if correction and not ended["queued"]:
+        for skipped in ended["no_lesson"]:
+            logger.warning("run %s: %s", ended["name"], skipped["reason"])
+    return decode(RunResult, ended)
 
 
 class Run:
@@ -44,6 +53,8 @@ class Run:
         self.lessons: list[str] = []
         """Ids of all lessons given since the run began or resumed."""
         self.outcome: Outcome = "unknown"
+        self.correction = ""
+        """What would have been right, in at most 16 KiB. It is sent when the run ends."""
         self.result: RunResult | None = None
         """Set once the run has ended."""
         self._transport = transport
@@ -116,13 +127,24 @@ class Run:
             self._flush()
             return str(self._post("refine", round=round, lessons=0)["prompt"])
 
-    def end(self, outcome: Outcome | None = None, *, reason: str = "", judged_by: str | None = None) -> RunResult:
-        """Finish the run and learn from it. Repeating the call with the same outcome changes nothing."""
+    def end(
+        self, outcome: Outcome | None = None, *, reason: str = "", judged_by: str | None = None, correction: str = ""
+    ) -> RunResult:
+        """Finish the run and learn from it. Repeating the call with the same outcome changes nothing.
+
+        A `correction` says what would have been right. It also works after the run has ended, and may then change
+        the outcome.
+        """
         with self._mutex:
             self._flush()
             explanation = clip(reason, MAX_TASK_BYTES) or None
-            ended = self._post("end", outcome=outcome or self.outcome, reason=explanation, judged_by=judged_by)
-            self.result = self.result or decode(RunResult, ended)
+            correction = correction.strip() or self.correction.strip()
+            # The daemon forgets the names of old runs.
+            run = self.result.digest if self.result and correction else self._handle
+            request = {"run": run, "outcome": outcome or self.outcome, "reason": explanation, "judged_by": judged_by}
+            ended = end_run(self._transport, request, correction)
+            self.result = replace(self.result or ended, outcome=ended.outcome)
+            self.correction = correction
             self.outcome = self.result.outcome
             self._file_lock.remove()
             return self.result

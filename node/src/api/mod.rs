@@ -13,6 +13,7 @@ mod banks;
 mod briefing;
 mod compat;
 mod context;
+mod correction;
 mod cure;
 mod dashboard;
 mod episodes;
@@ -53,6 +54,7 @@ pub(crate) use briefing::*;
 #[allow(deprecated, reason = "keeps the released path")]
 pub use compat::{ForgetRequest, MemoryApi, RecallResponse};
 pub use context::{ContextRequest, ContextResponse, OtherBanks};
+pub(crate) use correction::*;
 pub(crate) use cure::*;
 pub(crate) use dashboard::*;
 pub(crate) use episodes::*;

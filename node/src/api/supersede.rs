@@ -116,7 +116,10 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
 }
 
 /// Removes an optional field from a request.
-fn take_field<T: DeserializeOwned + Default>(fields: &mut Map<String, Value>, name: &str) -> serde_json::Result<T> {
+pub(super) fn take_field<T: DeserializeOwned + Default>(
+    fields: &mut Map<String, Value>,
+    name: &str,
+) -> serde_json::Result<T> {
     let Some(value) = fields.remove(name) else { return Ok(T::default()) };
     serde_json::from_value(value).map_err(|error| Error::custom(format!("{name}: {error}")))
 }

@@ -8,7 +8,7 @@ use super::{
     input::one_of,
     words::{count, in_bank, len, removed, replaced, with_lines},
 };
-use crate::api::{Answer, EndRequest, EndResponse, InBank};
+use crate::api::{Answer, CorrectedEndRequest, EndRequest, EndResponse, InBank, NO_AUTHOR};
 
 const OUTCOMES: [Outcome; 4] = [Outcome::Success, Outcome::Failure, Outcome::Partial, Outcome::Unknown];
 
@@ -25,19 +25,22 @@ pub(super) struct EndArgs {
     /// The judge's explanation of the outcome
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
+    /// What would have been right, for the model to learn from; RUN may then be the name or digest of an ended run
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    correction: Option<String>,
     /// Name of the judge
     #[arg(long, value_name = "NAME")]
     judged_by: Option<String>,
 }
 
 pub(super) async fn run(args: EndArgs, context: &mut Context) -> Answer<u8> {
-    let EndArgs { run, outcome, reward_milli, reason, judged_by } = args;
-    let request = EndRequest { run, outcome, reward_milli, reason, judged_by };
-    context.post("end", &request, shown).await
+    let EndArgs { run, outcome, reward_milli, reason, correction, judged_by } = args;
+    let end = EndRequest { run, outcome, reward_milli, reason, judged_by };
+    context.post("end", &CorrectedEndRequest { end, correction }, shown).await
 }
 
 fn shown(InBank { response: ended, bank }: &InBank<EndResponse>) -> String {
-    if ended.known {
+    if ended.known && !ended.no_lesson.iter().any(|none| none.reason == NO_AUTHOR) {
         return format!("{} had ended so before ({}, {} steps)", ended.name, ended.outcome, ended.steps);
     }
     let lessons = count(len(&ended.lessons), "lesson");

@@ -16,6 +16,9 @@ pub(crate) struct Ending {
     pub answer: Option<String>,
     /// The model that judges the run and writes its lessons. Needs the token in `daemon.json`.
     pub judge: Option<Judge>,
+    /// What would have been right, in at most 16 KiB. The conversation may have ended before.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub correction: Option<String>,
 }
 
 /// A model, named as for `induce`.
@@ -33,4 +36,10 @@ pub(crate) struct Judge {
 pub(crate) struct Ended {
     /// The id of the finished run, if one was stored.
     pub run: Option<String>,
+    /// The number of model jobs queued for the correction: 0 if the conversation had it before.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub queued: Option<u64>,
+    /// Why no model will read the correction.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }

@@ -377,6 +377,7 @@ impl Reader<'_> {
 
     fn add_run(&mut self, mut run: Run, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
         let from_table = self.count_label(&run);
+        let correction = self.read.outcomes.and_then(|table| table.correction(&run));
         if self.options.private {
             run.source = Run::recorded(&run.source, false);
         }
@@ -386,8 +387,16 @@ impl Reader<'_> {
             run.tags.splice(0..0, missing);
             run.tidy();
         }
-        if let Some(conversations) = &mut self.conversations {
-            conversations.add(&run);
+        match (&mut self.conversations, correction) {
+            (Some(conversations), Some(correction)) => {
+                bulk.note_corrected(&conversations.add_corrected(&run, correction))
+            }
+            (Some(conversations), None) => conversations.add(&run),
+            (None, Some(_)) => {
+                let reason = "only a model can read a correction: import again with --induce";
+                self.notes.add(api::NoteKind::PassedOver, reason, &brief(&redacted(&run.task_key)));
+            }
+            (None, None) => {}
         }
         bulk.add_run(run, from_table)
     }

@@ -5,6 +5,7 @@
 
 mod choice;
 mod convert;
+mod correction;
 mod failover;
 mod lookup;
 mod states;
@@ -194,13 +195,18 @@ impl Runs {
     }
 
     pub fn end(&self, request: api::EndRequest) -> Answer<api::InBank<api::EndResponse>> {
+        self.end_with(&request, false)
+    }
+
+    /// No model job is queued for a run that `is_corrected`, because its correction gets one.
+    fn end_with(&self, request: &api::EndRequest, is_corrected: bool) -> Answer<api::InBank<api::EndResponse>> {
         let label = self.banks.of_run(&request.run).ok().as_ref().map(Into::into);
         let lease = self.banks.lease(&request.run)?;
         let checkpoint = self.banks.store.checkpoint(&lease.name)?;
         let (bank, task_key) = (checkpoint.info.bank, checkpoint.info.task_key.clone());
         let mut response = match checkpoint.info.ended {
             Some(_) => repeated_end(&checkpoint.info, &lease, request.outcome)?,
-            None => self.end_open_run(checkpoint, lease.clone(), &request)?,
+            None => self.end_open_run(checkpoint, lease.clone(), request, is_corrected)?,
         };
         // Also on a repeated request: the node may have stopped between these commits.
         if let Ok(ended) = self.banks.store.run_info(&lease.name) {
@@ -221,20 +227,23 @@ impl Runs {
         checkpoint: Checkpoint,
         lease: Lease,
         request: &api::EndRequest,
+        is_corrected: bool,
     ) -> Answer<api::EndResponse> {
         let (bank, state) = (checkpoint.info.bank, checkpoint.info.state);
         let began_ms = checkpoint.info.began_ms;
         let (run, redactions) = finished(checkpoint, request);
         let ending = Ending { lease, state, outcome: request.outcome, digest: run_in_bank(&bank, &run.digest()) };
-        let mut report = self.ingest.end_run(&bank, &run, &ending)?;
+        let mut report = self.ingest.end_run(&bank, &run, &ending, is_corrected)?;
         // The run has ended, so a full queue is reported and is no error.
-        let reflections = self
-            .reflections
-            .queue_ended_run(&self.ingest, bank, &ending.lease.name, began_ms, &run)
-            .unwrap_or_else(|error| {
-                report.no_lesson.push(api::NoLesson { run: run.source.clone(), reason: error.message });
-                0
-            });
+        let queued = if is_corrected {
+            Ok(0)
+        } else {
+            self.reflections.queue_ended_run(&self.ingest, bank, &ending.lease.name, began_ms, &run)
+        };
+        let reflections = queued.unwrap_or_else(|error| {
+            report.no_lesson.push(api::NoLesson { run: run.source.clone(), reason: error.message });
+            0
+        });
         self.deliveries.announce(&ending.lease.name)?;
         self.deliveries.forget(&ending.lease.name);
         Ok(api::EndResponse {

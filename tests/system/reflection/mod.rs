@@ -2,6 +2,7 @@
 
 mod answers;
 mod conversations;
+mod corrections;
 mod imports;
 #[cfg(unix)]
 mod install;

@@ -1,5 +1,6 @@
 //! One row of a label table: its columns and the spellings of a verdict.
 
+use super::MAX_CORRECTION_BYTES;
 use crate::{
     error::TableError,
     json::same_name,
@@ -31,11 +32,12 @@ pub(crate) struct Label {
     pub status: RunStatus,
     pub reward_milli: Option<i32>,
     pub reason: Option<String>,
+    pub correction: Option<String>,
 }
 
 impl Label {
     pub(super) fn new(status: RunStatus) -> Self {
-        Self { status, reward_milli: None, reason: None }
+        Self { status, reward_milli: None, reason: None, correction: None }
     }
 
     /// Parses a Boolean, a reward or a word. `None` for a missing value.
@@ -86,8 +88,18 @@ impl Row {
         let text = |names| columns(row, names).find_map(|(_, value)| self::id(value));
         let reasons = [failing_tests_reason(failing_tests(row)), text(&["reason", "explanation"])];
         let reason = reasons.into_iter().flatten().reduce(|tests, reason| format!("{tests}\n{reason}"));
+        // A grader may give the right calls as JSON.
+        let correction = columns(row, &["correction"]).find_map(|(_, value)| match value {
+            Value::Null | Value::String(_) => self::id(value),
+            _ => Some(value.to_string()),
+        });
+        if let Some(text) = &correction
+            && text.len() > MAX_CORRECTION_BYTES
+        {
+            return Err(TableError::LongCorrection { bytes: text.len(), limit: MAX_CORRECTION_BYTES }.at(&id));
+        }
         let agent = text(&["model", "agent"]).unwrap_or_default();
-        Ok(label.map(|label| Self { id, agent, label: Label { reason, ..label } }))
+        Ok(label.map(|label| Self { id, agent, label: Label { reason, correction, ..label } }))
     }
 }
 

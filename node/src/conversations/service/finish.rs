@@ -7,7 +7,7 @@ use super::{Conversations, logged, record::without_user};
 use crate::{
     api::{Answer, ApiError},
     conversations::event::{Event, Kind},
-    learning::induction::Plan,
+    learning::{induction::Plan, reflections::Conversation},
 };
 
 /// A conversation that has ended.
@@ -16,13 +16,21 @@ pub(crate) struct Finished {
     pub bank: BankId,
     /// Its recent steps and its outcome.
     pub run: Run,
+    /// What the model reads with the correction, if there is one.
+    pub corrected: Option<Conversation>,
 }
 
 impl Conversations {
     /// Handles a `session-end` event. `None` if nothing of the conversation was recorded.
     ///
-    /// A `judge` reflects on the conversation in place of the configured model.
-    pub(crate) fn finish(&self, mut event: Event, judge: Option<&Plan>) -> Answer<Option<Finished>> {
+    /// A `judge` reflects on the conversation in place of the configured model. If it `is_corrected`, the caller
+    /// queues the reflection.
+    pub(crate) fn finish(
+        &self,
+        mut event: Event,
+        judge: Option<&Plan>,
+        is_corrected: bool,
+    ) -> Answer<Option<Finished>> {
         if event.kind != Kind::SessionEnd {
             return Err(ApiError::bad_request("the event must be a session-end"));
         }
@@ -30,7 +38,11 @@ impl Conversations {
         event.redact();
         event.urgent = false;
         let conversation = event.origin.run_id();
-        if let Some(plan) = judge {
+        let mut corrected = None;
+        if is_corrected {
+            self.replay(Some(&event))?;
+            corrected = self.take_for_correction(&conversation, &event)?;
+        } else if let Some(plan) = judge {
             self.replay(Some(&event))?;
             logged("queue a reflection", self.reflect_with(plan, &conversation, Some(&event)));
         }
@@ -51,7 +63,7 @@ impl Conversations {
             // Attempts at one task share a key, and identical ones get different digests.
             run.task_key = Run::key_from_task(&run.task);
             run.attempt = conversation.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok());
-            Ok(Some(Finished { bank, run }))
+            Ok(Some(Finished { bank, run, corrected }))
         })
     }
 }

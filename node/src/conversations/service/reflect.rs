@@ -64,6 +64,21 @@ impl Conversations {
         self.reflections.queue(plan, bank, vec![conversation]).map(drop)
     }
 
+    /// The whole conversation, even if it has ended. It gets no ordinary reflection after this call.
+    pub(super) fn take_for_correction(&self, id: &str, end: &Event) -> Answer<Option<Conversation>> {
+        let found = self.journals.with(id, |journal| {
+            if !journal.exists() {
+                return Ok(None);
+            }
+            self.to_reflect_on(id, journal.session(), Some(end)).map(Some)
+        })?;
+        if let Some(conversation) = &found {
+            self.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
+            self.reflections.skip(conversation)?;
+        }
+        Ok(found)
+    }
+
     fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> Answer<Conversation> {
         let reported = end.and_then(|event| event.outcome).or(session.outcome);
         // The prompts may be about any of its projects.
@@ -86,6 +101,7 @@ impl Conversations {
             instructions: session.instructions.clone(),
             import_stamp_ms: None,
             unreported: unreported(session),
+            correction: None,
         };
         let transcript = session.transcript(end.map_or(&[], |event| &event.said));
         // A session that is resumed after its journal was deleted counts its steps from the start.

@@ -10,6 +10,7 @@ use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use futures::{StreamExt, stream};
 
 use super::{error::GatewayError, traffic::Unread};
+use crate::api::checked_correction;
 
 /// A longer request is not read, whether it has this length before or after decompression.
 const MAX_READ_BYTES: usize = 32 * 1024 * 1024;
@@ -32,6 +33,27 @@ pub(super) async fn receive(body: Body) -> Result<Received, GatewayError> {
         }
     }
     Ok(Received::Whole(bytes.into()))
+}
+
+/// The correction in the body of `POST /folklore/end`. A body that does not mention one is ignored.
+pub(super) async fn correction(body: Body) -> Result<Option<String>, GatewayError> {
+    #[derive(serde::Deserialize)]
+    struct Fields {
+        correction: Option<String>,
+    }
+    let invalid =
+        || GatewayError::Correction(r#"the body must be {"correction": "TEXT"}, with at most 16 KiB of text"#.into());
+    let Received::Whole(bytes) = receive(body).await? else { return Err(invalid()) };
+    match serde_json::from_slice::<Fields>(&bytes) {
+        Ok(fields) => checked_correction(fields.correction).map_err(|error| GatewayError::Correction(error.message)),
+        Err(_) if String::from_utf8_lossy(&bytes).contains("correction") => Err(invalid()),
+        Err(_) => {
+            if !bytes.is_empty() {
+                tracing::warn!("ignoring the body of /folklore/end: {}", invalid());
+            }
+            Ok(None)
+        }
+    }
 }
 
 pub(super) fn decompress(headers: &HeaderMap, bytes: &Bytes) -> Result<Bytes, Unread> {

@@ -129,7 +129,10 @@ impl Conversation {
     pub fn conclude(&mut self, outcome: Option<Outcome>) -> (Batch, Conclusion) {
         self.is_ended = true;
         self.has_outcome = outcome.is_some();
-        (self.channel.batch(), Conclusion { outcome, answer: self.answer.clone(), model: Some(self.model.clone()) })
+        (
+            self.channel.batch(),
+            Conclusion { outcome, answer: self.answer.clone(), correction: None, model: Some(self.model.clone()) },
+        )
     }
 
     /// Whether the daemon has recorded the conversation, and has had no end event for it.

@@ -14,7 +14,10 @@ use super::{
     table::Table,
     tracker::{RECEIPT_WAIT, Tracker},
 };
-use crate::conversations::receipts::{FoundReceipt, Receipt};
+use crate::conversations::{
+    Ended,
+    receipts::{FoundReceipt, Receipt},
+};
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.
 const MAX_BYTES: usize = 128 * 1024 * 1024;
@@ -23,7 +26,11 @@ const PATIENCE: u32 = 60;
 
 impl Tracker {
     /// Ends the conversations of a named run. Each receiver tells whether the daemon has stored its end.
-    pub async fn end_run(&self, labels: &Labels) -> Result<Vec<oneshot::Receiver<bool>>, NoAnswer> {
+    pub async fn end_run(
+        &self,
+        labels: &Labels,
+        correction: Option<&str>,
+    ) -> Result<Vec<oneshot::Receiver<Option<Ended>>>, NoAnswer> {
         let latest = self.receipts.find(vec![Keys(labels).run()], Instant::now() + RECEIPT_WAIT).await;
         let mut table = self.table.lock();
         if let Ok(Some(FoundReceipt { receipt, .. })) = &latest {
@@ -37,15 +44,21 @@ impl Tracker {
         if named.is_empty() {
             return latest.map(|_| Vec::new());
         }
-        Ok(named.into_iter().map(|conversation| self.end(conversation, labels.outcome)).collect())
+        Ok(named.into_iter().map(|conversation| self.end(conversation, labels.outcome, correction)).collect())
     }
 
     /// Ends a conversation at the caller's request.
-    pub fn end(&self, conversation: &mut Conversation, outcome: Option<Outcome>) -> oneshot::Receiver<bool> {
+    pub fn end(
+        &self,
+        conversation: &mut Conversation,
+        outcome: Option<Outcome>,
+        correction: Option<&str>,
+    ) -> oneshot::Receiver<Option<Ended>> {
         // Other gateways that have seen the conversation must not end it again.
         let key = conversation.key();
         self.receipts.save(vec![key], Receipt { number: u64::MAX, ..Receipt::default() });
-        let (batch, conclusion) = conversation.conclude(outcome);
+        let (batch, mut conclusion) = conversation.conclude(outcome);
+        conclusion.correction = correction.map(String::from);
         self.recorder.end(batch, conclusion, async { false })
     }
 

@@ -19,6 +19,8 @@ pub(super) enum GatewayError {
     Header(&'static str, &'static str),
     #[error("name the run in the Folklore-Run header")]
     NoRun,
+    #[error("{0}")]
+    Correction(String),
     #[error("no request had the run '{0}'")]
     UnknownRun(String),
     #[error("the daemon has not stored the end of the run: see the gateway's log, and try again")]
@@ -54,7 +56,9 @@ impl IntoResponse for GatewayError {
             Self::NoToken | Self::InvalidToken => StatusCode::UNAUTHORIZED,
             Self::Websocket => StatusCode::UPGRADE_REQUIRED,
             Self::TokenUnchecked | Self::NotRecorded | Self::AdditionsUnknown => StatusCode::SERVICE_UNAVAILABLE,
-            Self::Header(..) | Self::NoRun | Self::Path | Self::IncompleteBody => StatusCode::BAD_REQUEST,
+            Self::Header(..) | Self::NoRun | Self::Correction(_) | Self::Path | Self::IncompleteBody => {
+                StatusCode::BAD_REQUEST
+            }
             Self::UnknownRun(_) | Self::UnknownRoute => StatusCode::NOT_FOUND,
             Self::Upstream(..) | Self::IncompleteResponse => StatusCode::BAD_GATEWAY,
             Self::Signed(status, _) => status,

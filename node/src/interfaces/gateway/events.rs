@@ -36,6 +36,7 @@ pub(super) struct Batch {
 pub(super) struct Conclusion {
     pub outcome: Option<Outcome>,
     pub answer: Option<String>,
+    pub correction: Option<String>,
     /// The provider and the model that may judge the run.
     pub model: Option<(String, String)>,
 }

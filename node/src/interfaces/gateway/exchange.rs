@@ -156,7 +156,7 @@ impl Exchange {
                 conversation.note_stored(id, Some(reply));
             }
             if outcome.is_some() {
-                self.tracker.end(conversation, outcome);
+                self.tracker.end(conversation, outcome, None);
             }
         });
         Some(saving)
@@ -167,7 +167,7 @@ impl Exchange {
         self.update(|conversation| {
             conversation.note_stored(id, None);
             if self.labels.outcome.is_some() {
-                self.tracker.end(conversation, self.labels.outcome);
+                self.tracker.end(conversation, self.labels.outcome, None);
             }
         });
         let mut keys = vec![Keys(&self.labels).stored(id)];

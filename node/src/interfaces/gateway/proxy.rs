@@ -128,7 +128,7 @@ impl Gateway {
         }
         // A client's base URL may end in `/v1`.
         match path.strip_prefix("/v1").unwrap_or(&path).strip_prefix("/folklore/") {
-            Some("end") if head.method == Method::POST => return self.end(&labels).await,
+            Some("end") if head.method == Method::POST => return self.end(&labels, body).await,
             Some(_) => return Err(GatewayError::UnknownRoute),
             None => {}
         }
@@ -311,16 +311,25 @@ impl Gateway {
         self.has_author()
     }
 
-    async fn end(&self, labels: &Labels) -> Result<Response, GatewayError> {
+    async fn end(&self, labels: &Labels, body: Body) -> Result<Response, GatewayError> {
         let run = labels.run.as_ref().ok_or(GatewayError::NoRun)?;
-        let endings = self.tracker.end_run(labels).await.map_err(|_| GatewayError::NotRecorded)?;
+        let correction = body::correction(body).await?;
+        let endings =
+            self.tracker.end_run(labels, correction.as_deref()).await.map_err(|_| GatewayError::NotRecorded)?;
         let ended = futures::future::join_all(endings).await;
         if ended.is_empty() {
             return Err(GatewayError::UnknownRun(run.clone()));
         }
-        if !ended.iter().all(|is_stored| matches!(is_stored, Ok(true))) {
-            return Err(GatewayError::NotRecorded);
+        let stored: Option<Vec<_>> = ended.into_iter().map(|reply| reply.ok().flatten()).collect();
+        let stored = stored.ok_or(GatewayError::NotRecorded)?;
+        let mut reply = json!({"run": run, "conversations": stored.len()});
+        if correction.is_some() {
+            reply["queued"] = json!(stored.iter().filter_map(|ended| ended.queued).sum::<u64>());
         }
-        Ok(Json(json!({"run": run, "conversations": ended.len()})).into_response())
+        if let Some(warning) = stored.iter().find_map(|ended| ended.warning.as_ref()) {
+            tracing::warn!("{warning}");
+            reply["warning"] = json!(warning);
+        }
+        Ok(Json(reply).into_response())
     }
 }

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     api::TimeMs,
-    conversations::{Ending, Event, Judge, Kind, receipts::Scope},
+    conversations::{Ended, Ending, Event, Judge, Kind, receipts::Scope},
     interfaces::hooks::{Context, Relay},
 };
 
@@ -136,20 +136,20 @@ impl Recorder {
     pub fn end(
         self: &Arc<Self>,
         mut batch: Batch,
-        Conclusion { outcome, answer, model }: Conclusion,
+        Conclusion { outcome, answer, correction, model }: Conclusion,
         has_moved_on: impl Future<Output = bool> + Send + 'static,
-    ) -> oneshot::Receiver<bool> {
+    ) -> oneshot::Receiver<Option<Ended>> {
         let judge =
             self.settings.induce_url.clone().zip(model).map(|(url, (provider, model))| Judge { provider, url, model });
         let mut event = Event::relayed("end".into(), batch.origin.clone(), Kind::SessionEnd);
         event.outcome = outcome;
-        let ending = Ending { event, answer, judge };
+        let ending = Ending { event, answer, judge, correction };
         let (sender, receiver) = oneshot::channel();
         let this = self.clone();
         self.tasks.spawn(async move {
             this.send(&mut batch).await;
             let _slot = this.endings.acquire().await;
-            let _ = sender.send(!has_moved_on.await && this.relay.end(ending).await);
+            let _ = sender.send(if has_moved_on.await { None } else { this.relay.end(ending).await });
             drop(batch);
         });
         receiver

@@ -24,7 +24,7 @@ use super::{
 use crate::{
     api::{Answer, ErrorCode},
     conversations::{
-        Ending, Event, Reply,
+        Ended, Ending, Event, Reply,
         receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
     },
     interfaces::client::{CallError, remote::Remote},
@@ -118,12 +118,15 @@ impl Relay {
         result.inspect_err(|error| self.warn(error)).ok()
     }
 
-    /// Returns whether the daemon has stored the end.
-    pub async fn end(&self, mut ending: Ending) -> bool {
+    /// `None` if the daemon has not stored the end.
+    pub async fn end(&self, mut ending: Ending) -> Option<Ended> {
         let began = Instant::now();
         loop {
             if let Some(client) = self.delivery.client() {
-                let Err(error) = client.try_post::<IgnoredAny>("hook/end", &ending).await else { return true };
+                let error = match client.try_post("hook/end", &ending).await {
+                    Ok(ended) => return Some(ended),
+                    Err(error) => error,
+                };
                 if older_daemon::is_unknown_format(&error)
                     && let Some(plain) = older_daemon::without_newest_fields(&ending.event)
                 {
@@ -134,12 +137,12 @@ impl Relay {
                 let error = self.delivery.handle_error(&client, error);
                 if is_final && error.code != ErrorCode::Unavailable {
                     tracing::warn!("cannot end a run: {error}");
-                    return false;
+                    return None;
                 }
             }
             if began.elapsed() > END_PATIENCE {
                 self.warn(&"cannot end a run: the daemon does not answer");
-                return false;
+                return None;
             }
             sleep(RETRY_INTERVAL).await;
         }

@@ -87,7 +87,7 @@ fn runs() -> Vec<Route> {
         post_input::<api::BeginRequest, _, _>("/v1/begin", RecordRuns, "Begin a run", begin)
             .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run."),
         post("/v1/step", RecordRuns, "Record a step", |s, q| s.runs.step(q)).body_limit(MAX_STEP_BODY_BYTES),
-        post("/v1/end", RecordRuns, "End a run and learn from it", |s, q| s.runs.end(q)),
+        post("/v1/end", RecordRuns, "End a run and learn from it", |s, q| s.runs.end_corrected(q)),
         post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| s.runs.resume(&q)),
         post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
         post("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {

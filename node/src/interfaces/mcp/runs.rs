@@ -158,6 +158,8 @@ pub(super) struct EndRun {
     outcome: Outcome,
     /// Evidence for the outcome
     reason: Option<String>,
+    /// The right answer
+    correction: Option<String>,
     /// Also return a prompt for more lessons
     #[serde(default)]
     reflect: bool,
@@ -168,10 +170,13 @@ impl Tool for EndRun {
     const IF_NOT_FOUND: &str = USE_A_HANDLE;
 
     async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
-        let Self { run, outcome, reason, reflect } = self;
-        let request = api::EndRequest { run, outcome, reward_milli: None, reason, judged_by: Some("self".into()) };
-        let ended = target.backend.execute(request).await?;
-        let summary = format!("Ended run {}. {}", ended.name, learned(&ended.lessons));
+        let Self { run, outcome, reason, correction, reflect } = self;
+        let end = api::EndRequest { run, outcome, reward_milli: None, reason, judged_by: Some("self".into()) };
+        let ended = target.backend.execute(api::CorrectedEndRequest { end, correction }).await?;
+        let mut summary = format!("Ended run {}. {}", ended.name, learned(&ended.lessons));
+        if ended.no_lesson.iter().any(|none| none.reason == api::NO_AUTHOR) {
+            summary += " No model is configured to read the correction; use teach instead.";
+        }
         Ok(match (reflect, outcome) {
             (false, _) => summary,
             (true, Outcome::Unknown) => format!("{summary} Reflection needs a known outcome; use teach instead."),

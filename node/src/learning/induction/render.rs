@@ -119,14 +119,14 @@ fn head(run: &Run, number: usize, limit: usize) -> String {
     }
     let _ = write!(out, "task:\n{}", quoted(&run.task, limit.min(TASK_BYTES)));
     if let Some(reason) = &outcome.reason {
-        let _ = write!(out, "what the judge said:\n{}", quoted(reason, limit.min(1_024)));
+        let _ = write!(out, "what the judge said:\n{}", quoted(reason, limit));
     }
     for (what, texts) in [
         ("moves that the judge expected", outcome.expected.as_deref().unwrap_or_default()),
         ("words that the judge missed in the answer", &outcome.missing_answers[..]),
     ] {
         if !texts.is_empty() {
-            let _ = write!(out, "{what}:\n{}", quoted(&texts.join("\n"), limit.min(2_048)));
+            let _ = write!(out, "{what}:\n{}", quoted(&texts.join("\n"), limit));
         }
     }
     out

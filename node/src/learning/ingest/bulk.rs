@@ -180,6 +180,11 @@ impl<'a> Bulk<'a> {
         rejected
     }
 
+    /// Says that the model reads the run with this digest together with its correction, and in no other job.
+    pub fn note_corrected(&mut self, run: &RunDigest) {
+        self.pipeline.corrected.insert(run_in_bank(&self.bank, run));
+    }
+
     /// Adds a tidy run. A label `from_table` replaces any earlier one; other labels replace only a model's verdict.
     pub fn add_run(&mut self, mut run: Run, from_table: bool) -> Result<(), Rejected> {
         self.offered += 1;

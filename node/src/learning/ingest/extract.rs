@@ -74,7 +74,7 @@ impl Backend {
 }
 
 /// Whether a lesson is a recovery or a user's correction. Its evidence is in the steps, whatever the run's outcome.
-pub(super) fn is_label_free(lesson: &LessonDraft) -> bool {
+pub(crate) fn is_label_free(lesson: &LessonDraft) -> bool {
     lesson.tags.has(RECOVERY) || lesson.tags.has(CORRECTION)
 }
 

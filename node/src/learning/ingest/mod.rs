@@ -23,13 +23,13 @@ pub(crate) mod unattended;
 pub(crate) mod upload;
 mod writer;
 
-use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId};
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, Outcome, RunDigest};
 use folklore_store::{
     bank::Batch,
     jobs::{JobId, Settings},
     learn::Draft,
     run::{MAX_STEP_TEXT_BYTES, Run, Step},
-    runs::log::Ending,
+    runs::{RunRow, log::Ending},
 };
 
 use self::error::Result;
@@ -37,12 +37,12 @@ pub(crate) use self::{
     bulk::{Bulk, MAX_REPORTED},
     dry_run::prompt_view,
     error::IngestError,
-    extract::Backend,
+    extract::{Backend, is_label_free},
     import_history::{Entry, ImportHistory, ImportLog, Reflected},
     personal::SharedRule,
     pipeline::{Pipeline, Report},
     prepare::Rejected,
-    relabel::{OUTDATED, UNDONE},
+    relabel::{CORRECTED, OUTDATED, UNDONE},
     transcripts::is_continued,
     writer::Ingest,
 };
@@ -202,8 +202,11 @@ impl Ingest {
 
     /// Closes a run's log and commits the sanitized run with its lessons. Neither a changed policy nor a full job
     /// queue prevents the run from ending.
-    pub fn end_run(&self, bank: &BankId, run: &Run, ending: &Ending) -> Result<Report> {
+    pub fn end_run(&self, bank: &BankId, run: &Run, ending: &Ending, is_corrected: bool) -> Result<Report> {
         let mut pipeline = self.pipeline(*bank);
+        if is_corrected {
+            pipeline.corrected.insert(ending.digest);
+        }
         let row = archive::row(bank, ending.digest, run);
         if let Err(error) = self.check_may_write(bank) {
             pipeline.add_row(row);
@@ -216,6 +219,19 @@ impl Ingest {
         }
         pipeline.commit(Settings::new(), Some(ending))?;
         Ok(pipeline.report)
+    }
+
+    /// Gives the run that is stored under `digest` the label of `run`, and retracts what rested on the old one.
+    pub fn relabel(&self, bank: &BankId, digest: RunDigest, run: &Run) -> Result<()> {
+        let old = self.store.run_outcome(&digest).unwrap_or(Outcome::Unknown);
+        let row = RunRow { over: old, ..archive::row(bank, digest, run) };
+        if old != Outcome::Unknown && old != row.outcome {
+            let change = relabel::Relabel { run: run.digest(), task: row.task_key.clone(), old, new: row.outcome };
+            self.claim(bank, relabel::Provenance::load(self, bank)?.retract(&self.store, &change))?;
+        }
+        let mut pipeline = self.pipeline(*bank);
+        pipeline.add_row(row);
+        pipeline.finish().map(drop)
     }
 
     /// Contrasts a task's stored runs after one of them ended, or queues that for the model. Idempotent.

@@ -96,6 +96,8 @@ pub(crate) struct Pipeline<'a> {
     reserved: Option<Queued>,
     /// Locked from deduplication to commit, so concurrent runs cannot each create the same recovery lesson.
     sightings: Option<sightings::Update<'a>>,
+    /// The runs that need no model job here, because their corrections get one.
+    pub(super) corrected: BTreeSet<RunDigest>,
     pub(super) dry: Option<DryRun>,
     /// Present in an import.
     pub(super) log: Option<&'a ImportLog<'a>>,
@@ -117,6 +119,7 @@ impl<'a> Pipeline<'a> {
             jobs: Vec::new(),
             reserved: None,
             sightings: None,
+            corrected: BTreeSet::new(),
             dry: None,
             log: None,
             report: Report::default(),
@@ -143,6 +146,9 @@ impl<'a> Pipeline<'a> {
                 }
                 Backend::Model(plan) => {
                     self.extract_label_free(run, None);
+                    if self.corrected.contains(&row.digest) {
+                        continue;
+                    }
                     let jobs = jobs_for_run(plan, self.bank, row.digest, run);
                     if !jobs.is_empty() {
                         jobs.into_iter().for_each(|work| self.add_job(work, &[run]));

@@ -11,6 +11,7 @@ use crate::banks::archive;
 // These prefixes are stored in signed records and distinguish a retraction from a person's withdrawal. Never edit them.
 const RETRACTED_SINGLE: &str = "Its run was held to be a ";
 const RETRACTED_CONTRAST: &str = "One of its runs was held to be a ";
+pub(crate) const CORRECTED: &str = "Its run was corrected later.";
 pub(crate) const UNDONE: &str = "Its import was undone.";
 pub(crate) const OUTDATED: &str = "The note that it was imported from no longer says so.";
 
@@ -110,7 +111,7 @@ pub(super) fn was_retracted(ingest: &Ingest, bank: &BankId, lesson: &LessonId) -
 }
 
 fn is_retraction(reason: &str) -> bool {
-    [RETRACTED_SINGLE, RETRACTED_CONTRAST, UNDONE, OUTDATED].iter().any(|prefix| reason.starts_with(prefix))
+    [RETRACTED_SINGLE, RETRACTED_CONTRAST, CORRECTED, UNDONE, OUTDATED].iter().any(|prefix| reason.starts_with(prefix))
 }
 
 /// Whether a lesson is withdrawn only because imports were undone, here or by other members.

@@ -43,7 +43,7 @@ impl Reflections {
     /// What a job reflects on. `None` for an episode that is gone or was answered meanwhile.
     pub fn load(&self, subject: &Subject) -> Answer<Option<Reflection>> {
         let digest = match subject {
-            Subject::Digest(id) => Some(self.read(id)?),
+            Subject::Digest(id) => Some(self.with_earlier_lessons(self.read(id)?)?),
             Subject::Episode(id) => self.open_episode(id)?.map(digest_of_episode),
         };
         Ok(digest.map(|digest| self.prepare(digest)))
@@ -77,6 +77,8 @@ impl Reflections {
 
     /// Returns the lessons that were written.
     fn apply(&self, digest: &Digest, output: &ReflectionOutput) -> Answer<Vec<LessonId>> {
+        // Retract first, or a new lesson could be merged into one that goes.
+        self.retract_earlier_lessons(&digest.source, &output.operations)?;
         let mut written = Vec::new();
         for operation in &output.operations {
             match operation {
@@ -110,7 +112,7 @@ impl Reflections {
     /// Whether the conversation has confirmed a lesson before, or is the one that it was learned from.
     fn has_counted(&self, source: &Source, id: &LessonId) -> bool {
         let ledger = Ledger::new(self.ingest.store());
-        if ledger.get(&counted(source, id)) != 0 {
+        if ledger.get(&counted(source, id)) != 0 || source.earlier_lessons().contains(id) {
             return true;
         }
         // The agent and the rules do not say which conversation they taught in.
@@ -175,6 +177,7 @@ impl Reflections {
         let is_new = taught.new
             || self.first_taught(&source.bank, &id).is_some_and(|it| it.is_own && it.at_ms >= output.answered_ms);
         if is_new {
+            entries.push((ledger::written(&source.bank, &source.session, &digest.transcript.task, &id), 1));
             entries.push((ledger::dated(&source.bank, &id), source.ended_ms));
             if let Some(stamp_ms) = source.import_stamp_ms {
                 self.import_history().note(stamp_ms, &Reflected::Lesson { id, replaced })?;
@@ -210,18 +213,17 @@ fn counted(source: &Source, lesson: &LessonId) -> ledger::Key {
 }
 
 fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &str) -> ProjectLesson {
-    let evidence = Evidence {
-        judged_by: "a reflection on the conversation".into(),
-        agent: source.agent.clone(),
-        attempts: 1,
-        ..Evidence::told(author)
-    };
+    let judged_by =
+        if source.correction.is_some() { "a correction of the run" } else { "a reflection on the conversation" };
+    let evidence =
+        Evidence { judged_by: judged_by.into(), agent: source.agent.clone(), attempts: 1, ..Evidence::told(author) };
     let mut lesson = ProjectLesson::new(source.bank, source.projects.clone(), &note.text, evidence);
     if note.kind == NoteKind::Pitfall {
         lesson.fields.kind = LessonKind::Pitfall;
     }
-    // Strategies and pitfalls compete for the briefing. What the user said about one subject comes with that subject.
+    // Strategies and pitfalls compete for the briefing. What a user or a grader said about one subject comes with it.
     let is_about_one_subject = match note.kind {
+        _ if source.correction.is_some() => !note.always,
         NoteKind::Decision => !note.always,
         NoteKind::Convention => !note.always && !note.when.is_empty(),
         NoteKind::Strategy | NoteKind::Pitfall => false,
@@ -245,6 +247,14 @@ fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &
     } else {
         Supplied::of(&transcript.task, &transcript.steps)
     };
+    if let Some(correction) = &source.correction {
+        lesson.supplied.read_correction(
+            &source.agent,
+            &transcript.task,
+            &transcript.steps,
+            &correction.texts().join("\n"),
+        );
+    }
     lesson
 }
 
@@ -286,6 +296,7 @@ fn digest_of_episode(episode: Episode) -> Digest {
         instructions: String::new(),
         import_stamp_ms: None,
         unreported: Vec::new(),
+        correction: None,
     };
     Digest { source, transcript: Transcript { steps: episode.steps, ..Transcript::default() } }
 }

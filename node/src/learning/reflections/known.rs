@@ -47,6 +47,7 @@ impl Reflections {
                 }
             }
         };
+        show(self.among(source, source.earlier_lessons().iter().copied()), MAX_GIVEN);
         show(self.nearest(&digest), MAX_NEAREST);
         show(self.given(source), MAX_GIVEN);
         show(self.most_confirmed(source), MAX_CONFIRMED);
@@ -74,7 +75,9 @@ impl Reflections {
     fn nearest(&self, digest: &Digest) -> Vec<Candidate> {
         let Source { bank, projects, .. } = &digest.source;
         let mut ranked = Vec::new();
-        for query in digest.transcript.queries().iter().take(MAX_QUERIES) {
+        let correction = digest.source.correction.iter().map(|correction| &correction.text);
+        let queries = digest.transcript.queries();
+        for query in correction.chain(&queries).take(MAX_QUERIES) {
             let query = folklore_protocol::canonical::shorten(query, MAX_QUERY_BYTES);
             ranked.extend(self.episodes.closest(bank, projects, &query, NEAREST_PER_QUERY).into_iter().enumerate());
         }
@@ -83,9 +86,12 @@ impl Reflections {
     }
 
     fn given(&self, source: &Source) -> Vec<Candidate> {
+        self.among(source, source.unreported.iter().copied().filter(|id| self.awaits_report(source, id)))
+    }
+
+    fn among(&self, source: &Source, ids: impl Iterator<Item = LessonId>) -> Vec<Candidate> {
         let audience =
             Audience { projects: source.projects.clone(), ..Audience::new(Some(source.bank), OtherBanks::None) };
-        let ids = source.unreported.iter().copied().filter(|id| self.awaits_report(source, id));
         self.episodes.selector(audience).among(ids).injected
     }
 
@@ -107,6 +113,9 @@ impl Reflections {
     }
 
     fn replaceable(&self, source: &Source, Candidate { lesson, standing, bank }: &Candidate) -> Replaceable {
+        if source.earlier_lessons().contains(&lesson.id()) {
+            return Replaceable::Yes;
+        }
         let shares_project = lesson.tags.projects().any(|project| source.projects.contains(project));
         let has_same_scope = shares_project || (!lesson.tags.has_project() && source.projects.is_empty());
         // An undo could not take back what an import did to another member's lesson.
@@ -117,7 +126,12 @@ impl Reflections {
         if self.is_newer(bank, &lesson.id(), source) {
             return Replaceable::Newer;
         }
-        let is_users = lesson.tags.is_users_word() || !standing.evidence.iter().all(is_automatic);
+        let is_by_person = !standing.evidence.iter().all(is_automatic);
+        // A correction outranks what a model wrote, but not a person's lesson or standing rule.
+        if source.correction.is_some() && !is_by_person && !lesson.tags.has(CORRECTION) {
+            return Replaceable::Yes;
+        }
+        let is_users = lesson.tags.is_users_word() || is_by_person;
         // A control conversation was given no lesson, so it cannot show that one is wrong.
         match (is_users || source.is_control, source.is_unattended) {
             (false, _) => Replaceable::Yes,

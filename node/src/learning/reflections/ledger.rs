@@ -30,6 +30,16 @@ pub(super) fn counted(bank: &BankId, session: &str, lesson: &LessonId) -> Key {
     key(&format!("counted {bank} {session} {lesson}"))
 }
 
+/// Set if a reflection on a session's task wrote a lesson.
+pub(super) fn written(bank: &BankId, session: &str, task: &str, lesson: &LessonId) -> Key {
+    key(&format!("written {bank} {session} {lesson} {task}"))
+}
+
+/// Set once a transcript was queued with a correction.
+pub(super) fn corrected(bank: &BankId, transcript: &str, correction: &str) -> Key {
+    key(&format!("corrected {bank} {transcript} {correction}"))
+}
+
 /// Set once a reflection has reported on a lesson that a session was given.
 pub(super) fn reported(bank: &BankId, session: &str, lesson: &LessonId) -> Key {
     key(&format!("reported {bank} {session} {lesson}"))

@@ -4,6 +4,7 @@
 //! outside the store, where no peer can reach. The prompt is in [`super::induction::reflection`]. All calls block.
 
 mod commit;
+mod corrections;
 mod known;
 mod ledger;
 mod runs;
@@ -96,9 +97,7 @@ impl Reflections {
             ledger.set(&key, conversation.steps.max(1) as u64);
             for digest in digests {
                 let id = digest_id(plan, &conversation.identity, &digest);
-                let path = self.path(&id);
-                files::replace(&path, &files::at(&path, || Ok(serde_json::to_vec(&digest)?))?)?;
-                jobs.push(plan.work(bank, Ask::Lessons, Vec::new()).to_bytes_about(&Subject::Digest(id)));
+                jobs.push(self.save_digest(plan, id, &digest)?);
             }
         }
         let count = jobs.len() as u64;
@@ -106,6 +105,13 @@ impl Reflections {
             self.queue_jobs(bank, jobs, ledger.into_settings())?;
         }
         Ok(count)
+    }
+
+    /// Writes a digest's file, and returns the job that reads it.
+    fn save_digest(&self, plan: &Plan, id: String, digest: &Digest) -> Answer<Vec<u8>> {
+        let path = self.path(&id);
+        files::replace(&path, &files::at(&path, || Ok(serde_json::to_vec(digest)?))?)?;
+        Ok(plan.work(digest.source.bank, Ask::Lessons, Vec::new()).to_bytes_about(&Subject::Digest(id)))
     }
 
     /// The digests that [`Self::queue`] would queue.
@@ -215,6 +221,10 @@ impl Reflections {
 /// A trivial remainder stays uncovered, and is part of the digest if the conversation goes on.
 fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &Conversation) -> Vec<Digest> {
     let Digest { source, transcript } = &conversation.digest;
+    if let Some(correction) = &source.correction {
+        let is_new = ledger.get(&ledger::corrected(&source.bank, &conversation.identity, &correction.text)) == 0;
+        return if is_new { vec![conversation.digest.clone()] } else { Vec::new() };
+    }
     let covered = ledger.get(&ledger::covered(&source.bank, &conversation.identity)) as usize;
     let is_followed =
         source.import_stamp_ms.is_some() && ledger.get(&ledger::followed(&source.bank, &source.session)) != 0;

@@ -45,23 +45,27 @@ impl Conversation {
     /// `induction` is the model that gets the prompts for labelled runs. They read the whole run too, so a further
     /// call pays only for a run that has a project to keep lessons for.
     pub fn of_run(bank: BankId, run: &Run, induction: Option<&Plan>, ended_ms: u64) -> Option<Self> {
-        let projects: Vec<String> = run.tags.projects().cloned().collect();
         let is_induced = induction.is_some_and(|plan| plan.judge || run.outcome.status != RunStatus::Unknown);
         let is_excluded = run.tags.has(PRIVATE_TAG);
-        if trace::is_trace(run) || is_excluded || is_induced && projects.is_empty() {
+        if trace::is_trace(run) || is_excluded || is_induced && !run.tags.has_project() {
             return None;
         }
+        Some(Self::of_any_run(bank, run, ended_ms))
+    }
+
+    /// Like [`Self::of_run`], for a run that must be read, such as a corrected one.
+    pub fn of_any_run(bank: BankId, run: &Run, ended_ms: u64) -> Self {
         let digest = digest_hex(&run.digest());
         let source = Source {
             conversation: imported_conversation(run, &digest),
             session: session_id(run).unwrap_or(&digest).to_owned(),
             agent: run.agent.clone(),
             bank,
-            projects,
+            projects: run.tags.projects().cloned().collect(),
             is_unattended: is_unattended(run),
             serves_callers: run.domain != CODING,
             is_control: false,
-            is_private: false,
+            is_private: run.tags.has(PRIVATE_TAG),
             drops_personal: false,
             began_ms: ended_ms,
             ended_ms,
@@ -69,13 +73,14 @@ impl Conversation {
             instructions: String::new(),
             import_stamp_ms: None,
             unreported: Vec::new(),
+            correction: None,
         };
         // A session's subagents have its id, and so have the pieces of an overlong one. Their first steps differ.
         let identity = match (session_id(run), run.steps.first()) {
             (Some(session), Some(first)) => format!("{session} {} {}", run.task_key, first.action),
             _ => digest,
         };
-        Some(Self { identity, steps: run.steps.len(), digest: Digest { source, transcript: transcript_of(run) } })
+        Self { identity, steps: run.steps.len(), digest: Digest { source, transcript: transcript_of(run) } }
     }
 
     /// Replaces the private values that only their context gives away, as hooks do.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use folklore_protocol::BankId;
+use folklore_protocol::{BankId, RunDigest};
 use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run};
 
 use crate::{
@@ -100,7 +100,28 @@ impl<'a> ImportedConversations<'a> {
         }
         let mut run = run.clone();
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
-        let Some(mut conversation) = self.conversation(&run) else { return };
+        // The file's project is no part of the stored run, whose digest names the conversation.
+        let induction = if self.file.project.is_none() { Some(&self.plan) } else { None };
+        if let Some(conversation) = Conversation::of_run(self.bank, &run, induction, self.file.modified_ms) {
+            self.push(conversation);
+        }
+    }
+
+    /// Returns the digest of the run as it is stored.
+    pub fn add_corrected(&mut self, run: &Run, correction: &str) -> RunDigest {
+        let mut run = run.clone();
+        Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
+        let digest = run.digest();
+        if !self.file.opted_out {
+            let mut conversation = Conversation::of_any_run(self.bank, &run, self.file.modified_ms);
+            conversation.correct(correction, run.outcome.reason.as_deref(), vec![digest]);
+            self.push(conversation);
+        }
+        digest
+    }
+
+    fn push(&mut self, mut conversation: Conversation) {
+        self.add_context(&mut conversation);
         if self.jobs.reflections.pending(&self.plan, &conversation).is_empty() {
             return;
         }
@@ -112,10 +133,7 @@ impl<'a> ImportedConversations<'a> {
         }
     }
 
-    fn conversation(&self, run: &Run) -> Option<Conversation> {
-        // The file's project is no part of the stored run, whose digest names the conversation.
-        let induction = if self.file.project.is_none() { Some(&self.plan) } else { None };
-        let mut conversation = Conversation::of_run(self.bank, run, induction, self.file.modified_ms)?;
+    fn add_context(&self, conversation: &mut Conversation) {
         let source = &mut conversation.digest.source;
         if source.projects.is_empty() {
             source.projects.extend(self.file.project.clone());
@@ -124,7 +142,6 @@ impl<'a> ImportedConversations<'a> {
         source.drops_personal = !self.keeps_personal;
         source.began_ms = self.log.stamp_ms;
         source.import_stamp_ms = Some(self.log.stamp_ms);
-        Some(conversation)
     }
 
     fn estimate(&mut self, conversation: &Conversation) {
@@ -166,6 +183,9 @@ impl<'a> ImportedConversations<'a> {
             )?;
         }
         self.jobs.episodes.save()?;
+        for corrected in self.batch.extract_if(.., |it| it.digest.source.correction.is_some()) {
+            self.queued += self.jobs.reflections.queue_corrected(&self.plan, corrected)?;
+        }
         self.queued += self.jobs.reflections.queue(&self.plan, self.bank, std::mem::take(&mut self.batch))?;
         Ok(())
     }

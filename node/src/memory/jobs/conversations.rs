@@ -1,20 +1,22 @@
 //! Stores a hook conversation as a finished run, and queues the model's jobs about it.
 
-use folklore_protocol::Outcome;
-use folklore_store::run::{MAX_STEP_TEXT_BYTES, Step, digest_hex};
+use folklore_protocol::{BankId, Outcome, RunDigest};
+use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, Step, digest_hex};
 
 use super::Jobs;
 use crate::{
-    api::{Answer, ModelRequest},
+    api::{Answer, ModelRequest, NO_AUTHOR, checked_correction},
     banks::archive,
     conversations::{Conversations, Ended, Ending, Finished, Judge},
     learning::{
-        induction::Ask,
+        induction::{Ask, Plan},
         ingest::{Backend, unattended},
     },
     privacy::sanitize::Redactions,
     service::{ChatProvider, Endpoint},
 };
+
+const EXPIRED: &str = "the correction was not kept, because its conversation is deleted: see hooks.keep_seconds";
 
 impl Jobs {
     /// Without a judge, a labelled run goes to the configured model, or else to the rules for outcomes. Its fixes were
@@ -22,8 +24,9 @@ impl Jobs {
     pub fn end_conversation(
         &self,
         conversations: &Conversations,
-        Ending { mut event, answer, judge }: Ending,
+        Ending { mut event, answer, judge, correction }: Ending,
     ) -> Answer<Ended> {
+        let correction = checked_correction(correction)?;
         let has_judge = judge.is_some();
         let backend = match judge {
             Some(judge) => self.backend_of(judge)?,
@@ -34,21 +37,22 @@ impl Jobs {
             _ => None,
         };
         event.said.extend(answer.clone());
-        let finished = conversations.finish(event, judging)?;
+        let mut ended = Ended::default();
+        if let Some(correction) = correction {
+            if let Some(plan) = judging.cloned().or_else(|| self.reflections.correction_plan()) {
+                return self.end_corrected(conversations.finish(event, None, true)?, answer, &correction, &plan);
+            }
+            ended.warning = Some(NO_AUTHOR.into());
+        }
+        let finished = conversations.finish(event, judging, false)?;
         let outcome = finished.as_ref().map_or(Outcome::Unknown, |it| it.run.outcome.status.into());
         let is_labelled = outcome != Outcome::Unknown;
         // An unlabelled conversation that has only an answer is not worth two more model calls.
         let is_wanted = |it: &Finished| is_labelled || (has_judge && !it.run.steps.is_empty());
-        let Some(Finished { bank, mut run }) = finished.filter(is_wanted) else {
-            return Ok(Ended::default());
+        let Some(Finished { bank, mut run, .. }) = finished.filter(is_wanted) else {
+            return Ok(ended);
         };
-        run.steps.extend(answer.map(|text| Step::message(&text)));
-        // The rules for outcomes skip a coding run, whose patch decides it.
-        if unattended::has_only_tool_calls(&run) {
-            run.domain.clear();
-        }
-        run.tidy();
-        Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
+        complete(&mut run, answer);
         let digest = archive::run_in_bank(&bank, &run.digest());
         let stored = self.banks.store.run_outcome(&digest);
         let gains_label = stored == Some(Outcome::Unknown) && is_labelled;
@@ -69,7 +73,47 @@ impl Jobs {
                 self.ingest.contrast_task(&bank, &run.task_key)?;
             }
         }
-        Ok(Ended { run: Some(digest_hex(&digest)) })
+        Ok(Ended { run: Some(digest_hex(&digest)), ..ended })
+    }
+
+    /// Stores or relabels the conversation's run, and queues the correction.
+    fn end_corrected(
+        &self,
+        finished: Option<Finished>,
+        answer: Option<String>,
+        correction: &str,
+        plan: &Plan,
+    ) -> Answer<Ended> {
+        let Some(Finished { bank, mut run, corrected: Some(mut conversation) }) = finished else {
+            return Ok(Ended { warning: Some(EXPIRED.into()), ..Ended::default() });
+        };
+        complete(&mut run, answer);
+        let outcome = run.outcome.clone();
+        let mut versions = self.stored_versions(&bank, &run);
+        if versions.iter().all(|(_, stored)| stored.steps.len() < run.steps.len()) {
+            versions.push((archive::run_in_bank(&bank, &run.digest()), run));
+        }
+        conversation.correct(correction, None, versions.iter().map(|(_, run)| run.digest()).collect());
+        let mut ended = Ended::default();
+        if Outcome::from(outcome.status) != Outcome::Unknown
+            && let Some((digest, run)) = versions.pop()
+        {
+            self.ingest.relabel(&bank, digest, &Run { outcome, ..run })?;
+            ended.run = Some(digest_hex(&digest));
+        }
+        ended.queued = Some(self.reflections.queue_corrected(plan, conversation)?);
+        Ok(ended)
+    }
+
+    /// The runs that earlier ends of a conversation stored, the longest last. Their digests may differ from that of
+    /// `run`: the conversation may have gone on, and a gateway that has restarted does not know the last answer.
+    fn stored_versions(&self, bank: &BankId, run: &Run) -> Vec<(RunDigest, Run)> {
+        let store = &self.banks.store;
+        let digests = store.run_digests_of_task(&archive::task_in_bank(bank, &run.task_key));
+        let stored = digests.into_iter().filter_map(|digest| Some((digest, archive::load(store, &digest).ok()?.0)));
+        let mut versions: Vec<_> = stored.filter(|(_, stored)| stored.attempt == run.attempt).collect();
+        versions.sort_by_key(|(_, stored)| stored.steps.len());
+        versions
     }
 
     /// An API key is sent only to the exact configured or default URL, so that URL replaces an equivalent spelling.
@@ -83,4 +127,15 @@ impl Jobs {
         let base_url = Some(same.map_or(url.clone(), String::from));
         Backend::named(&provider, &ModelRequest { model: Some(model), base_url, ..ModelRequest::default() }, configured)
     }
+}
+
+/// Adds the last answer to a conversation's run, and sanitizes it.
+fn complete(run: &mut Run, answer: Option<String>) {
+    run.steps.extend(answer.map(|text| Step::message(&text)));
+    // The rules for outcomes skip a coding run, whose patch decides it.
+    if unattended::has_only_tool_calls(run) {
+        run.domain.clear();
+    }
+    run.tidy();
+    Redactions::default().sanitize_run(run, MAX_STEP_TEXT_BYTES);
 }

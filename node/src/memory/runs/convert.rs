@@ -57,22 +57,26 @@ pub(crate) fn to_run(checkpoint: Checkpoint) -> Run {
     }
 }
 
-/// Converts a checkpoint to a labelled, fully sanitized run.
-pub(super) fn finished(checkpoint: Checkpoint, request: &api::EndRequest) -> (Run, Redactions) {
+pub(super) fn to_outcome(request: &api::EndRequest) -> RunOutcome {
     let status = match request.outcome {
         Outcome::Success => RunStatus::Success,
         Outcome::Failure => RunStatus::Failure,
         Outcome::Partial => RunStatus::Partial,
         Outcome::Unknown => RunStatus::Unknown,
     };
-    let mut run = to_run(checkpoint);
-    run.outcome = RunOutcome {
+    RunOutcome {
         status,
         reward_milli: request.reward_milli,
         reason: request.reason.clone(),
         judged_by: request.judged_by.clone(),
         ..RunOutcome::default()
-    };
+    }
+}
+
+/// Converts a checkpoint to a labelled, fully sanitized run.
+pub(super) fn finished(checkpoint: Checkpoint, request: &api::EndRequest) -> (Run, Redactions) {
+    let mut run = to_run(checkpoint);
+    run.outcome = to_outcome(request);
     // Steps are truncated only if redaction placeholders push the run over its size limit.
     let mut step_bytes = MAX_STEP_BYTES;
     run.tidy_to(step_bytes);

@@ -20,8 +20,9 @@ use super::{
     names::Role,
     operator::Operator,
     span::{Reason, Span},
-    text::unescape,
-    word_ranges::{is_capitalised, proper_names, word_ranges},
+    text::{range_in, unescape},
+    vocabulary::{Vocabulary, amounts},
+    word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
     words::{is_digits, is_listed, pieces, segments},
 };
 
@@ -51,6 +52,10 @@ pub(super) struct CallerData {
     /// Whether a conversation was read at all.
     pub has_caller: bool,
     pub operator: Arc<Operator>,
+    /// The application's words in a corrected run.
+    pub vocabulary: Arc<Vocabulary>,
+    /// The amounts in a correction, without trailing zeros.
+    amounts: BTreeSet<String>,
 }
 
 impl CallerData {
@@ -81,6 +86,20 @@ impl CallerData {
             } else {
                 self.read_text(prompt);
             }
+        }
+    }
+
+    /// Reads a correction, which is prose with any number of JSON objects in it.
+    pub fn read_correction(&mut self, correction: &str) {
+        self.amounts.extend(amounts(correction).map(|amount| amount.trim_end_matches('0').to_owned()));
+        self.read_text(&unescape(correction));
+        let mut rest = correction;
+        while let Some(start) = rest.find('{') {
+            let mut objects = serde_json::Deserializer::from_str(&rest[start..]).into_iter::<Json>();
+            if let Some(Ok(object)) = objects.next() {
+                self.read_json("", &object, false);
+            }
+            rest = &rest[start + objects.byte_offset().max(1)..];
         }
     }
 
@@ -196,7 +215,17 @@ impl CallerData {
             let suspects = proper_names(text).into_iter().chain(prompted);
             ranges.extend(suspects.filter(|range| is_private(&text[range.clone()])));
         }
+        ranges.extend(self.amounts_in(text));
+        ranges.retain(|range| !self.vocabulary.covers(text, range));
         joined(text, ranges)
+    }
+
+    fn amounts_in(&self, text: &str) -> Vec<Range<usize>> {
+        let numbers = text.split(|c: char| !c.is_ascii_digit() && c != '.').map(|number| number.trim_matches('.'));
+        numbers
+            .filter(|number| self.amounts.contains(number.trim_end_matches('0')))
+            .map(|number| range_in(text, number))
+            .collect()
     }
 
     /// Like [`Self::find`], for a tag or another label.
@@ -219,6 +248,13 @@ impl CallerData {
             self.names.contains(word) && !is_operators() || is_known && !self.is_applications(&lower)
         };
         let mut ranges: Vec<_> = word_ranges(text).filter(|range| is_private(&text[range.clone()])).collect();
+        // The common words of an id such as `mark_green_7731` are private too.
+        for range in &mut ranges {
+            let whole = identifier_around(text, range);
+            if self.values.contains(&text[whole.clone()]) {
+                *range = whole;
+            }
+        }
         let quotes: Vec<usize> = text.match_indices(['"', '\'', '`']).map(|(at, _)| at).collect();
         let is_value = |range: &Range<usize>| {
             let quoted = &text[range.clone()];

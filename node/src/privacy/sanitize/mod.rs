@@ -29,6 +29,7 @@ mod terms;
 #[cfg(test)]
 mod tests;
 mod text;
+mod vocabulary;
 mod word_ranges;
 pub(crate) mod words;
 

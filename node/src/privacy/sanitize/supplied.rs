@@ -23,6 +23,7 @@ use super::{
     span::{Reason, Span},
     steps::{proposals, reads_manual},
     text::unescape,
+    vocabulary::Vocabulary,
     words::{pieces, segments},
 };
 
@@ -44,6 +45,8 @@ struct Context {
     /// Values that the project's tracked source has.
     tracked: BTreeSet<String>,
     caller: CallerData,
+    /// Takes effect with [`Supplied::keep_vocabulary`].
+    vocabulary: Option<Arc<Vocabulary>>,
 }
 
 impl Supplied {
@@ -74,18 +77,51 @@ impl Supplied {
         supplied
     }
 
+    /// Reads the correction of the work that was read before.
+    pub fn read_correction(&mut self, agent: &str, task: &str, steps: &[Step], correction: &str) {
+        self.note(correction, Syntax::Prose, false, Reason::Unfamiliar);
+        if !self.context.caller.has_caller {
+            return;
+        }
+        let mut vocabulary = Vocabulary::of(task, steps, correction);
+        let has_customer = agent == caller::GATEWAY_AGENT
+            || steps.iter().any(|step| step.is_message() && !step.observation.is_empty());
+        if !has_customer {
+            let answers = steps.iter().filter_map(Step::words);
+            for text in [task, correction].into_iter().chain(answers) {
+                vocabulary.add_subject(text);
+            }
+        }
+        let context = self.context_mut();
+        context.caller.read_correction(correction);
+        context.vocabulary = Some(Arc::new(vocabulary));
+    }
+
+    /// Lets the lessons of a corrected run keep the application's words.
+    pub fn keep_vocabulary(&mut self) {
+        if let Some(vocabulary) = self.context.vocabulary.clone() {
+            self.forget_all(|value| vocabulary.has(value));
+            self.context_mut().caller.vocabulary = vocabulary;
+        }
+    }
+
     /// Lets the lessons of a gateway's conversation keep the words of its operator.
     pub fn set_operator(&mut self, operator: Arc<Operator>) {
         if !self.context.caller.has_caller {
             return;
         }
+        self.forget_all(|value| operator.defines_all(value));
+        self.context_mut().caller.operator = operator;
+    }
+
+    /// Forgets the values that are the application's own, except for credentials.
+    fn forget_all(&mut self, is_applications: impl Fn(&str) -> bool) {
         let is_defined =
-            |value: &&String| operator.defines_all(value) && !self.values.credentials.contains(&Fingerprint::of(value));
+            |value: &&String| is_applications(value) && !self.values.credentials.contains(&Fingerprint::of(value));
         let defined: Vec<String> = self.values.texts.iter().filter(is_defined).cloned().collect();
         for value in &defined {
             self.forget(value);
         }
-        self.context_mut().caller.operator = operator;
     }
 
     fn context_mut(&mut self) -> &mut Context {
@@ -181,7 +217,8 @@ impl Supplied {
             Reason::Opaque | Reason::LongNumber => is_proposed,
             Reason::Unfamiliar => {
                 let is_named = segments(value).any(|it| !is_plain(it)) && segments(value).all(is_familiar);
-                is_proposed || is_named || self.context.caller.operator.defines_all(value)
+                let caller = &self.context.caller;
+                is_proposed || is_named || caller.operator.defines_all(value) || caller.vocabulary.has(value)
             }
         }
     }

@@ -10,6 +10,13 @@ pub(super) fn is_capitalised(word: &str) -> bool {
         && word.chars().skip(1).all(char::is_lowercase)
 }
 
+/// Extends a range over the ASCII letters, digits and underscores next to it.
+pub(super) fn identifier_around(text: &str, part: &Range<usize>) -> Range<usize> {
+    let is_inside = |c: char| c.is_ascii_alphanumeric() || c == '_';
+    let start = text[..part.start].trim_end_matches(is_inside).len();
+    start..text.len() - text[part.end..].trim_start_matches(is_inside).len()
+}
+
 /// The capitalised words that stand inside a sentence, or that another one follows.
 pub(super) fn proper_names(text: &str) -> Vec<Range<usize>> {
     let words: Vec<Range<usize>> = word_ranges(text).collect();

@@ -6,9 +6,7 @@ use regex::Regex;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{
-    KnownLesson, MAX_OPERATIONS, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable, digest::Voice,
-};
+use super::{KnownLesson, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable, digest::Voice};
 use crate::{
     learning::induction::{answer, quotation::single_spaced, render::QUOTE},
     privacy::sanitize::{brief, placeholder},
@@ -32,6 +30,14 @@ pub(crate) struct Checked {
     /// Apart from the others, because it does not make up for operations that are all invalid.
     pub report: Option<Operation>,
     pub problems: Vec<String>,
+    /// Whether a refused operation rests on what is said only once: a decision, or a correction.
+    pub loses_statement: bool,
+}
+
+impl Checked {
+    pub fn is_usable(&self) -> bool {
+        self.problems.is_empty() || !self.operations.is_empty()
+    }
 }
 
 #[derive(Deserialize)]
@@ -84,16 +90,27 @@ impl Reflection {
             Err(problem) => return Checked { problems: vec![problem], ..Checked::default() },
         };
         let sent = |text: &str| Prompt { system: String::new(), user: text.to_owned() }.outgoing().user;
-        let texts = self.digest.transcript.texts().into_iter().map(|(voice, text)| (voice, masked_line(&sent(text))));
+        let corrections =
+            self.digest.source.correction.iter().flat_map(|it| it.texts()).map(|text| (Voice::Grader, text));
+        let texts = self
+            .digest
+            .transcript
+            .texts()
+            .into_iter()
+            .chain(corrections)
+            .map(|(voice, text)| (voice, masked_line(&sent(text))));
         let checker = Checker { reflection: self, texts: texts.collect() };
         let mut checked = Checked { report: checker.report(&lists), ..Checked::default() };
-        for (value, number) in operations.iter().take(MAX_OPERATIONS).zip(1..) {
+        for (value, number) in operations.iter().take(self.max_operations()).zip(1..) {
             match checker.operation(value) {
                 Ok(operation) if checked.operations.iter().any(|earlier| overlap(earlier, &operation)) => {
                     checked.problems.push(format!("operation {number}: an earlier one is about the same lesson"));
                 }
                 Ok(operation) => checked.operations.push(operation),
-                Err(problem) => checked.problems.push(format!("operation {number}: {problem}")),
+                Err(problem) => {
+                    checked.problems.push(format!("operation {number}: {problem}"));
+                    checked.loses_statement |= value["kind"] == "decision" || self.digest.source.correction.is_some();
+                }
             }
         }
         checked
@@ -153,6 +170,10 @@ impl Checker<'_> {
     fn voices_of(&self, quote: &str) -> Result<Vec<Voice>, String> {
         let lines: Vec<&str> = quote.lines().map(|line| line.trim_start_matches(QUOTE)).collect();
         let quote = masked_line(&lines.join(" ")).replace("[…]", "…").replace("...", "…");
+        // A correction may be no more than the right answer.
+        if !quote.is_empty() && self.texts.iter().any(|(voice, text)| *voice == Voice::Grader && *text == quote) {
+            return Ok(vec![Voice::Grader]);
+        }
         if quote.chars().filter(|c| c.is_alphanumeric()).count() < MIN_QUOTE_CHARS {
             return Err("the quote is too short to prove anything".into());
         }
@@ -181,7 +202,8 @@ impl Checker<'_> {
         if let Some(invented) = quotations(&text).into_iter().find(|quote| !is_shown(quote)) {
             return Err(format!("`{invented}` does not occur in the conversation: quote only what it shows"));
         }
-        if written.kind == NoteKind::Decision {
+        // The rule behind a correction is inferred, and so are its numbers.
+        if written.kind == NoteKind::Decision && !voices.contains(&Voice::Grader) {
             let is_stated = |number: &str| sources.iter().any(|source| numbers(source).any(|other| other == number));
             if let Some(invented) = numbers(&text).find(|number| !is_stated(number)) {
                 return Err(format!("{invented} does not occur in the conversation: give its values as it does"));
@@ -209,6 +231,9 @@ impl Checker<'_> {
 
     /// Neither a customer nor a tool's output can lay down a rule for the team.
     fn check_authority(&self, kind: NoteKind, voices: &[Voice]) -> Result<(), String> {
+        if voices.contains(&Voice::Grader) {
+            return Ok(());
+        }
         let is_rule = matches!(kind, NoteKind::Convention | NoteKind::Decision);
         let is_only_from = |wanted: &[Voice]| voices.iter().all(|voice| wanted.contains(voice));
         if self.reflection.digest.source.is_unattended && (is_rule || is_only_from(&[Voice::User])) {
@@ -223,11 +248,7 @@ impl Checker<'_> {
 
 /// Whether two operations are about the same lesson.
 fn overlap(one: &Operation, other: &Operation) -> bool {
-    let subject = |operation: &Operation| match operation {
-        Operation::Add(_) | Operation::Report(_) => None,
-        Operation::Confirm(id) | Operation::Replace(id, _) => Some(*id),
-    };
-    one == other || subject(one).is_some() && subject(one) == subject(other)
+    one == other || one.subject().is_some() && one.subject() == other.subject()
 }
 
 /// A text on one line, with the same placeholder for every secret. Their numbers depend on how much was shown.

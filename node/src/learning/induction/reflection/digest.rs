@@ -1,7 +1,7 @@
 //! The digest of a conversation: who said what, shortened. It knows nothing of particular tools.
 
 use folklore_fixes::{ErrorSignature, failure};
-use folklore_protocol::{BankId, LessonId, Outcome};
+use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
@@ -58,6 +58,34 @@ pub(crate) struct Source {
     /// The lessons that the conversation was given, unless its agent has reported on them itself.
     #[serde(default)]
     pub unreported: Vec<LessonId>,
+    #[serde(default)]
+    pub correction: Option<Correction>,
+}
+
+impl Source {
+    /// The lessons that were written from a corrected run before its correction.
+    pub fn earlier_lessons(&self) -> &[LessonId] {
+        self.correction.as_ref().map_or(&[], |correction| &correction.earlier_lessons)
+    }
+}
+
+/// What would have been right, according to a grader or a reviewer.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Correction {
+    pub text: String,
+    /// The judge's explanation of the outcome. May be empty.
+    pub reason: String,
+    /// The digests by which lessons cite the run.
+    pub runs: Vec<RunDigest>,
+    /// Filled in when the job starts.
+    #[serde(skip)]
+    pub earlier_lessons: Vec<LessonId>,
+}
+
+impl Correction {
+    pub fn texts(&self) -> [&str; 2] {
+        [&self.text, &self.reason]
+    }
 }
 
 /// Consecutive steps of a conversation. A step's `think` has what the assistant said before it.
@@ -83,6 +111,7 @@ pub(super) enum Voice {
     Assistant,
     Call,
     Output,
+    Grader,
 }
 
 /// The bytes that are shown of each text.
@@ -105,6 +134,17 @@ pub(super) const DETAILS: [Detail; 6] = [
     Detail { user: 400, assistant: 120, call: 80, output: 0, error: 80 },
     Detail { user: 160, assistant: 0, call: 40, output: 0, error: 0 },
 ];
+
+/// Tried first for a corrected run. The reason for the right answer is often in an output that showed no error.
+pub(super) fn corrected_details() -> [Detail; 7] {
+    [16_000, 10_000, 7_000, 5_000, 3_000, 2_000, 1_200].map(|output| Detail {
+        user: output.max(DETAILS[0].user),
+        assistant: output.max(DETAILS[0].assistant),
+        call: output,
+        output,
+        error: output,
+    })
+}
 
 impl Transcript {
     /// Drops the steps before the first `covered` of the conversation.
@@ -193,6 +233,7 @@ impl Transcript {
                 Voice::Assistant => ("assistant", shortened(text, detail.assistant)),
                 Voice::Call => ("call", shortened(text, detail.call)),
                 Voice::Output => ("output", shortened_output(text, detail)),
+                Voice::Grader => ("correction", text.to_owned()),
             };
             if !text.is_empty() {
                 rendered += &format!("{label}:\n{}", render::quoted(&text, usize::MAX));

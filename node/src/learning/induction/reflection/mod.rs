@@ -12,8 +12,7 @@ use std::collections::BTreeMap;
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
-pub(super) use self::check::Checked;
-pub(crate) use self::digest::{Digest, Source, Transcript, is_bare_message};
+pub(crate) use self::digest::{Correction, Digest, Source, Transcript, is_bare_message};
 use crate::{api::ReportVerdict, scope::StatedScope};
 
 /// The most operations that one reflection may ask for.
@@ -29,6 +28,13 @@ pub(crate) struct Reflection {
     pub digest: Digest,
     /// The most relevant first.
     pub known: Vec<KnownLesson>,
+}
+
+impl Reflection {
+    /// Confirming a corrected run's earlier lessons must leave room for new ones.
+    fn max_operations(&self) -> usize {
+        MAX_OPERATIONS + self.digest.source.earlier_lessons().len()
+    }
 }
 
 /// An existing lesson that the model may confirm or replace.
@@ -59,6 +65,16 @@ pub(crate) enum Operation {
     Confirm(LessonId),
     Replace(LessonId, Note),
     Report(BTreeMap<LessonId, ReportVerdict>),
+}
+
+impl Operation {
+    /// The existing lesson that it confirms or replaces.
+    pub fn subject(&self) -> Option<LessonId> {
+        match self {
+            Self::Add(_) | Self::Report(_) => None,
+            Self::Confirm(id) | Self::Replace(id, _) => Some(*id),
+        }
+    }
 }
 
 /// A lesson as the model wrote it.

@@ -4,9 +4,9 @@ use folklore_protocol::Outcome;
 use serde_json::{Value, json};
 
 use super::{
-    MAX_OPERATIONS, REPORT_LISTS, Reflection, Replaceable, Transcript,
+    REPORT_LISTS, Reflection, Replaceable, Transcript,
     check::MAX_TEXT_CHARS,
-    digest::{DETAILS, shortened},
+    digest::{DETAILS, corrected_details, shortened},
 };
 use crate::{
     learning::induction::render::quoted,
@@ -48,22 +48,42 @@ const UNATTENDED: &str = "The user here is a customer or a program, not a member
                           A call may have failed although its output is a plain sentence with no mark of an error. \
                           Put that sentence's own words into \"when\". If no remedy worked, say what to avoid.\n";
 
+const CORRECTED: &str = r#"The correction comes from the team's grader or reviewer, and says what would have been right. As evidence it outranks the conversation, and what it shows is not untried advice. Find where the agent's work differs from it, and work out why. Keep the rule that would get another case of this kind right, and quote the correction for it:
+- Say which cases it covers, and exactly what to do: the method, unit, scale, rounding or format, or the tools, their order and the conditions that decide. Check that the rule yields the correction, and claim no more than this case shows.
+- Leave out this case's answer, and every name, id and amount of a customer. Keep the names of tools, fields and products, and the limits of a policy. Put only copied text in backticks.
+- Under "when", name the subject as another request of this kind would, in two or three words each, with its usual abbreviation or the tool that comes just before the mistake. Each phrase must occur in the conversation or in your text. Use none that requests on other subjects share. "always" is false unless the subject does not matter.
+- An agent may get only one lesson for a request, so keep all that one subject needs in one lesson, of up to 80 words. Confirm an existing lesson that has the rule. Replace one that the correction contradicts or refines, and keep what still holds of it. A lesson on another subject is not contradicted.
+If the correction shows only a slip, or no rule explains it, add nothing.
+"#;
+
+const CORRECTED_UNATTENDED: &str = "The user here is a customer or a program: take no rule from what the user says.\n";
+
+const EARLIER: &str = "The lessons marked (before the correction) were written from this same conversation. Each is \
+                       withdrawn unless you confirm or replace it. Those operations do not count towards the limit.\n";
+
 const REPORT: &str = "The agent was given the lessons marked (given). Beside \"operations\", list their ids under \
                       \"helped\" if the agent followed or needed one, \"irrelevant\" if it had nothing to do with \
                       this work, or \"wrong\" if the conversation shows it to be wrong or outdated. A warning that \
                       applied and was obeyed has helped. Leave out a lesson if you cannot tell.\n";
 
 impl Reflection {
-    /// The most detailed prompt within `bytes` of material and `tokens` in all.
+    /// The most detailed prompt within `bytes` of material and `tokens` in all. A correction is never shortened, and
+    /// comes on top of `bytes`.
     pub fn prompt(&self, bytes: usize, tokens: u64) -> Option<Prompt> {
-        for (level, detail) in DETAILS.iter().enumerate() {
+        let correction = self.correction();
+        let mut details: Vec<_> = DETAILS.into_iter().enumerate().collect();
+        if !correction.is_empty() {
+            details.splice(0..0, corrected_details().map(|detail| (0, detail)));
+        }
+        for (level, detail) in details {
             // The context is shortened only once the conversation has lost its outputs.
             let divisor = 1 << level.saturating_sub(2);
-            let conversation = self.digest.transcript.render(detail);
-            let user = format!("{}CONVERSATION\n{conversation}\n{}", self.context(divisor), self.question());
+            let conversation = self.digest.transcript.render(&detail);
+            let user =
+                format!("{}CONVERSATION\n{conversation}\n{correction}{}", self.context(divisor), self.question());
             let prompt = Prompt { system: RULES.into(), user };
             let is_shortest = level + 1 == DETAILS.len();
-            if prompt.tokens() <= tokens && (is_shortest || prompt.user.len() <= bytes) {
+            if prompt.tokens() <= tokens && (is_shortest || prompt.user.len() - correction.len() <= bytes) {
                 return Some(prompt);
             }
         }
@@ -80,7 +100,16 @@ impl Reflection {
             }
             schema["required"] = json!(required);
         }
-        with_limits(schema)
+        with_limits(schema, self.max_operations())
+    }
+
+    fn correction(&self) -> String {
+        let Some(correction) = &self.digest.source.correction else { return String::new() };
+        let mut text = format!("CORRECTION\n{}", quoted(&correction.text, usize::MAX));
+        if !correction.reason.is_empty() {
+            text += &format!("reason:\n{}", quoted(&correction.reason, usize::MAX));
+        }
+        text + "\n"
     }
 
     fn asks_for_report(&self) -> bool {
@@ -100,6 +129,7 @@ impl Reflection {
         }
         for (known, number) in self.known.iter().take(self.known.len().div_ceil(divisor)).zip(1..) {
             let limit = match known.replaceable {
+                _ if self.digest.source.earlier_lessons().contains(&known.id) => " (before the correction)",
                 Replaceable::Yes => "",
                 Replaceable::ByUser => " (replace it only on the user's word)",
                 Replaceable::Newer => " (newer than this conversation: do not replace or contradict it)",
@@ -118,8 +148,14 @@ impl Reflection {
         if source.outcome != Outcome::Unknown {
             text += &format!("The task's reported outcome: {}.\n", source.outcome.as_str());
         }
+        if source.correction.is_some() {
+            text += CORRECTED;
+        }
         if source.is_unattended {
-            text += UNATTENDED;
+            text += if source.correction.is_some() { CORRECTED_UNATTENDED } else { UNATTENDED };
+        }
+        if !source.earlier_lessons().is_empty() {
+            text += EARLIER;
         }
         if self.asks_for_report() {
             text += REPORT;
@@ -137,10 +173,10 @@ impl Transcript {
     }
 }
 
-fn with_limits(portable: Value) -> Schemas {
+fn with_limits(portable: Value, max_operations: usize) -> Schemas {
     let mut constrained = portable.clone();
     let operations = &mut constrained["properties"]["operations"];
-    operations["maxItems"] = json!(MAX_OPERATIONS);
+    operations["maxItems"] = json!(max_operations);
     let fields = &mut operations["items"]["properties"];
     fields["quote"]["maxLength"] = json!(MAX_TEXT_CHARS);
     fields["text"]["maxLength"] = json!(MAX_TEXT_CHARS);

@@ -1,0 +1,182 @@
+"""Corrections through the Python client and the gateway, with a scripted model. All names are invented."""
+
+import asyncio
+import json
+from collections.abc import Callable, Iterator
+
+import httpx
+import pytest
+
+from daemons import TIMEOUT, Daemon, wait_for
+from folklore_memory import AsyncMemory, BadRequestError, Memory
+from gateways import Json, Upstream, chat, gateway, serving
+
+EXPECTED = "The expected answer is 0.07."
+HANDBOOK = """1. Green Heron Card: goodwill
+   Under policy 4417, holders of the Green Heron Card get a prorated rebate of up to $250 after an overdraft.
+   Unlock grant_goodwill_rebate_8472 first. Green Heron Card holders pay no surcharge."""
+ARGUMENTS = {"user_id": "mark_green_7731", "amount": 47.5, "card": "Green Heron Card", "memo": "dialysis in Tromso"}
+CORRECTION = "The right calls were:\n" + "\n".join(
+    json.dumps({"name": name, "arguments": arguments})
+    for name, arguments in [
+        ("run_tool", {"tool_name": "grant_goodwill_rebate_8472", "arguments": json.dumps(ARGUMENTS)}),
+        ("notarize_waiver_3310", {"cosigner_name": "Ottilie Brandvold", "email": "ob@post.no", "total": 1288}),
+    ]
+)
+
+
+def reply_with(server: Upstream, text: str) -> None:
+    server.respond = lambda handler, _: handler.reply(json.dumps(chat("id", None, text)[0]).encode())
+
+
+def add_lesson(model: Upstream, quote: str, text: str, phrase: str) -> None:
+    operation = {"quote": quote, "action": "add", "kind": "convention", "text": text, "when": [phrase]}
+    reply_with(model, json.dumps({"operations": [operation]}))
+
+
+def settle(daemon: Daemon) -> None:
+    wait_for(lambda: daemon.cli("jobs")["waiting"] == 0, "the model's jobs")
+    assert not daemon.cli("jobs")["jobs"]
+
+
+@pytest.fixture
+def model() -> Iterator[Upstream]:
+    with serving() as model:
+        reply_with(model, json.dumps({"operations": [], "lessons": []}))
+        yield model
+
+
+@pytest.fixture
+def daemon(new_daemon: Callable[[], Daemon], model: Upstream) -> Daemon:
+    daemon = new_daemon()
+    daemon.cli("init")
+    (daemon.home / "folklore.toml").write_text(f"[induction]\nprovider = 'openai'\nmodel = 'm'\nurl = '{model.url}'\n")
+    return daemon.start()
+
+
+def test_another_member_gets_the_rule_and_not_the_correction(daemon: Daemon, peer: Daemon, model: Upstream) -> None:
+    rules = {
+        "dividend yield": "Give a dividend yield as a decimal fraction (0.05), not a percentage.",
+        "Sortino ratio": "Round the Sortino ratio to 2 decimals, and do not multiply by 100.",
+        "Weighted Average Maturity (WAM)": "Give the Weighted Average Maturity (WAM) in years: WAM = days / 365.",
+    }
+    with Memory(home=daemon.home, bank="team", project="desk") as memory:
+        for subject, rule in rules.items():
+            add_lesson(model, EXPECTED, rule, subject)
+            with memory.run(f"A fund holds $100 in shares. What is the fund's {subject}?") as run:
+                run.step("respond: 7.00")
+                run.outcome = "failure"
+                run.correction = EXPECTED
+            settle(daemon)
+    assert len(model.received) == len(rules)
+    peer.cli("sync", "--wait")
+    with Memory(home=peer.home, bank="team", project="desk") as memory:
+        for subject, rule in rules.items():
+            with memory.run(f"Find the {subject} of my portfolio.") as run:
+                assert rule in run.context.text
+                assert len(run.context.lessons) == 1
+                assert EXPECTED not in run.context.text
+
+
+def test_an_ended_run_is_corrected_across_a_restart(daemon: Daemon, model: Upstream) -> None:
+    async def work() -> None:
+        async with AsyncMemory(home=daemon.home) as memory:
+            async with memory.run("What is the dividend yield?") as run:
+                await run.step("respond: 7.00")
+                run.outcome = "success"
+            model.respond = lambda handler, _: handler.reply(b"{}", 503)
+            with pytest.raises(BadRequestError, match="16384"):
+                await run.end("failure", correction="x" * 16385)
+            assert (await run.end("failure", correction="It is 0.7.")).outcome == "failure"
+            await memory.correct(run.name, EXPECTED)
+
+    asyncio.run(work())
+    assert daemon.cli("jobs")["waiting"] == 1
+    daemon.stop()
+    add_lesson(model, EXPECTED, "Give a dividend yield as a fraction.", "dividend yield")
+    settle(daemon.start())
+    assert "as a fraction" in json.dumps(daemon.cli("list"))
+
+
+def converse(url: str, tool: str) -> None:
+    messages: list[Json] = [{"role": "user", "content": "I am Mark Green. My Green Heron Card had an overdraft."}]
+    for name, arguments, result in [
+        (tool, {"query": "Green Heron Card"}, "Other news.\n" * 300 + HANDBOOK + "\nMore news." * 300),
+        (tool, {"query": "Quenneville epilepsy"}, "No results for: epilepsy, Quenneville"),
+        ("get_user", {"user_id": "mark_green_7731"}, '{"name": "Mark Green", "balance": 9034}'),
+    ]:
+        function = {"name": name, "arguments": json.dumps(arguments)}
+        call = {"id": f"call{len(messages)}", "type": "function", "function": function}
+        messages.append({"role": "assistant", "tool_calls": [call]})
+        messages.append({"role": "tool", "tool_call_id": call["id"], "content": result})
+    ask(url, "first", messages)
+
+
+def ask(url: str, run: str, messages: list[Json]) -> None:
+    body = {"model": "m", "messages": messages, "tools": [{"type": "function", "function": {"name": "get_user"}}]}
+    httpx.post(
+        f"{url}/v1/chat/completions", json=body, headers={"Folklore-Run": run}, timeout=TIMEOUT
+    ).raise_for_status()
+
+
+def end(url: str, correction: object) -> httpx.Response:
+    headers = {"Folklore-Run": "first", "Folklore-Outcome": "failure"}
+    return httpx.post(f"{url}/folklore/end", json={"correction": correction}, headers=headers, timeout=TIMEOUT)
+
+
+@pytest.mark.parametrize("tool", ["KB_search", "search_notes"])
+def test_a_lesson_keeps_the_operators_words_and_not_the_customers(
+    daemon: Daemon, model: Upstream, upstream: Upstream, url: str, tool: str
+) -> None:
+    policy = (
+        'Policy 4417: after an overdraft on a Green Heron Card (card="Green Heron Card"), a prorated rebate is $250.'
+    )
+    calls = "Call `grant_goodwill_rebate_8472`, then notarize_waiver_3310 with cosigner_name."
+    private = "Mark Green, mark_green_7731, $47.50, 1288, 9034, dialysis, Tromso, Brandvold"
+    private += ", ob@post.no, Quenneville, epilepsy"
+    add_lesson(model, "The right calls were", f"{policy} {calls} As for {private}.", "grant_goodwill_rebate_8472")
+    reply_with(upstream, "I cannot help.")
+    converse(url, tool)
+    assert end(url, CORRECTION).json() == {"run": "first", "conversations": 1, "queued": 1}
+    settle(daemon)
+    assert end(url, CORRECTION).json()["queued"] == 0
+    [request] = model.received
+    assert b"Under policy 4417" in request.body
+    ask(url, "second", [{"role": "user", "content": "Can you run grant_goodwill_rebate_8472 for me?"}])
+    given = str(upstream.received[-1].json["messages"])
+    assert calls in given, given
+    assert policy in given if tool == "KB_search" else "Heron" not in given, given
+    assert not [word for word in [*private.split(", "), "Mark", "mark_green"] if word in given], given
+
+
+def test_a_restarted_gateway_corrects_an_ended_run(daemon: Daemon, model: Upstream, upstream: Upstream) -> None:
+    reply_with(upstream, "I cannot help.")
+    guess = "Refuse every request about the balance of a card."
+    operation = {"quote": "I cannot help", "action": "add", "kind": "strategy", "text": guess}
+    lesson = {"title": "Refuse", "applies_when": "A balance", "content": f"{guess} Be polite."}
+    evidence = [{"step": 3, "quote": "balance"}]
+    reply_with(model, json.dumps({"operations": [operation], "lessons": [{**lesson, "evidence": evidence}]}))
+    with gateway(daemon, upstream.url) as url:
+        converse(url, "KB_search")
+        end(url, None).raise_for_status()
+        settle(daemon)
+    assert len(daemon.cli("list")["lessons"]) == 2
+    add_lesson(model, "The right calls were", "Grant a rebate after an overdraft.", "overdraft")
+    with gateway(daemon, upstream.url) as url:
+        assert [end(url, bad).status_code for bad in ["x" * 16385, ["a list"]]] == [400, 400]
+        assert end(url, CORRECTION).json()["queued"] == 1
+    settle(daemon)
+    [kept] = daemon.cli("list")["lessons"]
+    assert "Grant a rebate" in json.dumps(kept)
+
+
+def test_without_a_model_the_caller_is_told(
+    new_daemon: Callable[[], Daemon], upstream: Upstream, caplog: pytest.LogCaptureFixture
+) -> None:
+    daemon = new_daemon().start()
+    with Memory(home=daemon.home) as memory, memory.run("What is the dividend yield?") as run:
+        run.end("failure", correction=EXPECTED)
+    assert "the correction was not kept" in caplog.text
+    with gateway(daemon, upstream.url) as url:
+        converse(url, "KB_search")
+        assert "the correction was not kept" in end(url, CORRECTION).json()["warning"]

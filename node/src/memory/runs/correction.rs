@@ -1,0 +1,105 @@
+//! Ends a run with a correction, or corrects a run that has ended.
+
+use folklore_protocol::{Outcome, RunDigest};
+use folklore_store::{
+    bank::BankInfo,
+    run::{MAX_REASON_BYTES, Run, digest_hex, elide},
+    runs::log::MAX_STEP_BYTES,
+};
+
+use super::{Runs, convert::to_outcome};
+use crate::{
+    api::{self, Answer, ApiError, NO_AUTHOR},
+    banks::archive,
+    learning::reflections::Conversation,
+    privacy::sanitize::Redactions,
+};
+
+impl Runs {
+    /// Like [`Self::end`], and hands the request's correction to the model, if it has one.
+    pub fn end_corrected(&self, request: api::CorrectedEndRequest) -> Answer<api::InBank<api::EndResponse>> {
+        let api::CorrectedEndRequest { end: request, correction } = request;
+        let Some(correction) = api::checked_correction(correction)? else { return self.end(request) };
+        let (digest, ended_now) = match self.ended_digest(&request.run)? {
+            Some(digest) => (digest, None),
+            None => {
+                let ended = self.end_with(&request, true)?.response;
+                (archive::parse_digest(&ended.digest).ok_or_else(not_stored)?, Some(ended))
+            }
+        };
+        let (bank, mut run) = self.visible_run(&digest)?;
+        self.ingest.check_may_write(&bank.id)?;
+        let mut response = ended_now.unwrap_or_else(|| self.unchanged(&digest, &run));
+        if request.outcome != Outcome::Unknown && request.outcome != response.outcome {
+            run.outcome = to_outcome(&request);
+            run.tidy_to(MAX_STEP_BYTES);
+            Redactions::default().sanitize_run(&mut run, MAX_STEP_BYTES);
+            self.ingest.relabel(&bank.id, digest, &run)?;
+            response.outcome = request.outcome;
+            response.known = false;
+        }
+        if let Some(plan) = self.reflections.correction_plan() {
+            let mut conversation = Conversation::of_any_run(bank.id, &run, self.ingest.now_ms());
+            conversation.mask();
+            let reason = request.reason.as_deref().map(|reason| elide(reason, MAX_REASON_BYTES));
+            conversation.correct(&correction, reason.as_deref(), vec![run.digest()]);
+            let source = &mut conversation.digest.source;
+            if let Some(name) = recorded_name(&run) {
+                name.clone_into(&mut source.conversation);
+            }
+            // A model's verdict must not contradict the correction.
+            source.outcome = request.outcome;
+            source.drops_personal = !self.ingest.keeps_personal();
+            response.queued += self.reflections.queue_corrected(&plan, conversation)?;
+            response.known &= response.queued == 0;
+        } else {
+            tracing::warn!(run = response.name, "{NO_AUTHOR}");
+            response.no_lesson.push(api::NoLesson { run: run.source, reason: NO_AUTHOR.into() });
+        }
+        Ok(api::InBank { response, bank: Some((&bank).into()) })
+    }
+
+    /// The storage key of the run with this handle, name or digest. `None` while the run is open.
+    fn ended_digest(&self, run: &str) -> Answer<Option<RunDigest>> {
+        let name = run.rsplit_once('@').map_or(run, |(name, _)| name);
+        match (self.banks.view.run(&self.banks.store, name), archive::parse_digest(run)) {
+            (Err(_), Some(digest)) => Ok(Some(digest)),
+            (info, _) => Ok(info?.ended.map(|ended| ended.digest)),
+        }
+    }
+
+    /// A run of a bank that the caller cannot see gets the same error as a missing one.
+    fn visible_run(&self, digest: &RunDigest) -> Answer<(BankInfo, Run)> {
+        let row = self.banks.store.run(digest)?.ok_or_else(not_stored)?;
+        let has_run = |bank: &BankInfo| row.task_key.starts_with(&archive::task_in_bank(&bank.id, ""));
+        let bank = self.banks.all().into_iter().find(has_run).ok_or_else(not_stored)?;
+        Ok((bank, archive::decode(&row)?))
+    }
+
+    /// The response for a run that had ended before.
+    fn unchanged(&self, digest: &RunDigest, run: &Run) -> api::EndResponse {
+        let name = recorded_name(run).unwrap_or(&run.source);
+        let ended = self.banks.store.run_info(name).ok().and_then(|info| info.ended);
+        api::EndResponse {
+            name: name.to_owned(),
+            outcome: run.outcome.status.into(),
+            digest: digest_hex(digest),
+            steps: u32::try_from(run.steps.len()).unwrap_or(u32::MAX),
+            state: ended.filter(|it| it.digest == *digest).map(|it| it.state.to_string()).unwrap_or_default(),
+            known: true,
+            lessons: Vec::new(),
+            replaced: Vec::new(),
+            queued: 0,
+            no_lesson: Vec::new(),
+            redacted: Vec::new(),
+        }
+    }
+}
+
+fn recorded_name(run: &Run) -> Option<&str> {
+    [true, false].into_iter().find_map(|shared| run.source.strip_prefix(&Run::recorded("", shared)))
+}
+
+fn not_stored() -> ApiError {
+    ApiError::not_found("this node does not store that run: send the correction to the node where the run ended")
+}
