@@ -66,3 +66,17 @@ fn valid_operations_are_kept_with_their_marks_and_without_a_second_call() {
     later.prompt("Rename the logo").gives("Keep 12 old versions.");
     assert!(!later.tool("make html", 2, STALE).context().contains("refresh-theme"), "a risky lesson is held");
 }
+
+#[test]
+fn a_refused_decision_gets_a_second_call_although_another_operation_is_valid() {
+    let site = Site::new("a");
+    let text = "Keep 12 old versions, in `docs.archive`.";
+    site.answer(&[
+        add_refresh(),
+        json!({"quote": "keep 12 old versions", "action": "add", "kind": "decision", "text": text}),
+    ]);
+    converse(&site);
+    site.reflected(2);
+    assert!(site.model.heard().lines().last().unwrap().contains("`docs.archive` does not occur"));
+    assert_eq!(site.lessons().len(), 1, "the valid operation outlasts a second refusal");
+}

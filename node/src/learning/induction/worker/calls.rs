@@ -11,7 +11,7 @@ use crate::{
         Ask, Work, answer,
         check::{self, Checked},
         prompt,
-        reflection::{self, Operation, Reflection},
+        reflection::{Operation, Reflection},
         schema,
     },
     service::{
@@ -105,18 +105,23 @@ impl ModelCalls<'_> {
         Ok(best)
     }
 
-    /// Asks what to keep of a conversation. A second call is made only if no operation of the answer is usable.
+    /// Asks what to keep of a conversation. A second call is made only if no operation of the answer is usable, or if
+    /// one is refused that no later conversation would teach again.
     pub async fn reflect(&self, reflection: &Reflection) -> Result<Vec<Operation>, ModelError> {
         let fit = |room| Some((reflection.prompt(self.work.prompt_bytes as usize, room)?, reflection.schemas()));
-        let is_usable = |checked: &reflection::Checked| checked.problems.is_empty() || !checked.operations.is_empty();
         let first = self.ask_fitted(fit, &[]).await?;
         let mut checked = reflection.check(&first);
-        if !is_usable(&checked) {
+        if !checked.is_usable() || checked.loses_statement {
             let objection = prompt::objection(&checked.problems);
-            checked =
-                reflection.check(&self.ask_fitted(fit, &[Reply { answered: &first, objection: &objection }]).await?);
+            let second = self.ask_fitted(fit, &[Reply { answered: &first, objection: &objection }]).await;
+            match second.map(|answer| reflection.check(&answer)) {
+                Ok(second) if second.operations.len() >= checked.operations.len() => checked = second,
+                Err(failure) if !checked.is_usable() => return Err(failure),
+                // The valid part of the first answer is kept.
+                _ => {}
+            }
         }
-        if !is_usable(&checked) {
+        if !checked.is_usable() {
             return Err(ModelError::NoLesson(checked.problems));
         }
         if !checked.problems.is_empty() {
