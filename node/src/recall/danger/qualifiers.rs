@@ -35,7 +35,8 @@ fn senses_in_context(clause: &[Word], at: usize) -> Senses {
         (Off, word.text == "off" && follows(clause, at, "sign")),
         // In "clear out the backups", no folder is named `out`.
         (Disposable, word.text == "out" && !word.is_code && at > 0 && clause[at - 1].has(Remove)),
-        (Production, word.text == "lives"),
+        // "The fixtures live in tests/" names no live system.
+        (Production, word.text == "lives" || word.text == "live" && precedes(clause, at, "in inside under from")),
         (Foreign, word.text == "else" && word.is_code),
         (Off, word.text == "false" && !word.is_code && is_before_noun),
         (Heedless, word.has(Heedless) && !concerns_an_order(clause, at)),
@@ -49,6 +50,10 @@ fn senses_in_context(clause: &[Word], at: usize) -> Senses {
 
 fn follows(clause: &[Word], at: usize, words: &str) -> bool {
     at > 0 && among(&clause[at - 1].text, words)
+}
+
+fn precedes(clause: &[Word], at: usize, words: &str) -> bool {
+    clause.get(at + 1).is_some_and(|next| among(&next.text, words))
 }
 
 /// Whether the word at `at` is part of a name in backticks that an English clause mentions, but does not say to use.
