@@ -194,6 +194,7 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
         "task": shorten(&one_line(text), MAX_TASK_BYTES),
         "tags": tags,
     });
+    let replaces = !args.supersedes.is_empty();
     let mut lesson = request(&rule.to_string(), args)?;
     if is_agents_shell() {
         lesson.entry("evidence").or_insert(json!({"agent": SHELL_AGENT}));
@@ -204,6 +205,8 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
         _ if text.chars().count() > LONG_RULE_CHARS => {
             format!("for {scope}; it may not fit the briefing, so shorten it")
         }
+        // A replacement belongs where the old lesson did, which need not be this project.
+        _ if replaces => "new conversations get it instead".to_owned(),
         _ => format!("new conversations in {scope} get it"),
     };
     let shown = |response: &SupersedeResponse| {
