@@ -12,7 +12,7 @@ use folklore_fixes::{
 use folklore_protocol::Lesson;
 
 use super::{
-    Candidate, Place, Selector, compact,
+    Candidate, Selector, compact,
     folding::Wordings,
     ranked::Ranked,
     ranking::Section,
@@ -48,7 +48,7 @@ impl Selector<'_> {
         let mut used = self.take_pinned();
         used += self.fill(&mut rules, (BRIEFING_CHARS - reserved).saturating_sub(used));
         let before = self.selection.injected.len();
-        if !self.take_triggered(task, Place::Prompt) {
+        if !self.take_triggered_by_task(task) {
             self.take(matches, self.audience.matches);
         }
         let known = self.selection.injected[before..].iter().filter(|it| self.is_of_project(&it.lesson));

@@ -180,7 +180,11 @@ impl Selector<'_> {
         if task.trim().is_empty() {
             return Vec::new();
         }
-        self.best(&self.search_for_task(&query, Analysis::of_prompt(task).as_ref()))
+        let mut matches = self.search_for_task(&query, Analysis::of_prompt(task).as_ref());
+        if !self.audience.is_explicit {
+            matches.similar.retain(|it| !triggers::is_for_another_subject(&it.lesson, task));
+        }
+        self.best(&matches)
     }
 
     /// Lessons for the very same error, from any project. Failing that, the best hits that are not another project's.

@@ -4,20 +4,28 @@
 //! This module decides which phrases a lesson may have. Their stored form, and how they are found in a text, is in
 //! [`folklore_store::phrases`].
 
-use std::cell::LazyCell;
+use std::{cell::LazyCell, collections::BTreeSet};
 
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
     lesson::MAX_CONDITION_BYTES,
 };
-use folklore_store::phrases::{Haystack, MAX_PHRASES, add_phrase, without_escapes};
 pub(crate) use folklore_store::phrases::{comparable, condition, has_words, is_too_general, phrases, without_phrases};
+use folklore_store::{
+    index::tokens::tokenize,
+    phrases::{Haystack, MAX_PHRASES, add_phrase, without_escapes},
+};
 
 use crate::{
     api::{Answer, ApiError},
     privacy::sanitize::placeholder,
 };
+
+/// Marks a lesson that holds only for the subject that its phrases name. A grader's convention for one quantity is
+/// wrong for a similar one.
+pub(crate) const ONE_SUBJECT_TAG: &str = "one-subject";
 
 const MAX_PHRASE_BYTES: usize = 200;
 /// A reflection's limits are lower, so that any phrases within them fit a lesson's condition together.
@@ -73,6 +81,20 @@ pub(crate) fn inherit_phrases(lesson: &mut LessonDraft, old: &LessonDraft) {
 pub(crate) fn has_phrase_in(lesson: &LessonDraft, text: &str) -> bool {
     let text = LazyCell::new(|| Haystack::new(text));
     phrases(lesson).any(|phrase| text.contains(phrase))
+}
+
+/// Whether a lesson for [one subject](ONE_SUBJECT_TAG) has no phrase whose words all occur in `task`. Their order and
+/// endings do not matter: "rounded amounts" names the subject "amount rounding".
+pub(crate) fn is_for_another_subject(lesson: &LessonDraft, task: &str) -> bool {
+    if !lesson.tags.has(ONE_SUBJECT_TAG) || phrases(lesson).next().is_none() {
+        return false;
+    }
+    let in_task = stems(task);
+    !phrases(lesson).any(|phrase| stems(&placeholder::replace_all(phrase, " ")).is_subset(&in_task))
+}
+
+fn stems(text: &str) -> BTreeSet<String> {
+    tokenize(text).into_iter().filter(|token| token.parts == 0).map(|token| token.term).collect()
 }
 
 #[cfg(test)]

@@ -58,6 +58,25 @@ fn a_correction_is_read_once_and_its_rule_comes_only_with_its_subject() {
 }
 
 #[test]
+fn a_task_gets_the_rule_of_each_subject_that_it_names_and_of_no_similar_one() {
+    const COVER: &str = "Give a dividend cover as a whole number.";
+    let site = Site::new("a");
+    let mut cover = rule("add", COVER);
+    cover["when"] = json!(["dividend cover"]);
+    site.answer(&[rule("add", RULE), cover]);
+    correct(&site.node, &answer_wrongly(&site.node), EXPECTED);
+    site.reflected(1);
+
+    let both = context(&site.node, "Derive the dividend yield from the dividend cover.");
+    assert!(both.contains(RULE) && both.contains(COVER), "{both}");
+    assert!(context(&site.node, "Give the yield of these dividends as a decimal fraction.").contains(RULE));
+    let similar = "Give a bond yield as a decimal fraction or a percentage.";
+    assert!(!context(&site.node, similar).contains(RULE));
+    let asked = post(&site.node, "context", json!({"query": similar, "project": "desk", "explicit": true}));
+    assert!(asked["text"].to_string().contains(RULE), "{asked}");
+}
+
+#[test]
 fn a_late_correction_withdraws_what_earlier_readings_taught() {
     for outcome in ["success", "failure"] {
         let site = Site::new("a");

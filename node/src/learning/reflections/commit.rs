@@ -32,6 +32,7 @@ use crate::{
         readers::PRIVATE_TAG,
         sanitize::{GATEWAY_AGENT, Supplied},
     },
+    recall::triggers::ONE_SUBJECT_TAG,
     scope::exception_tag,
 };
 
@@ -232,6 +233,9 @@ fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &
         if applies {
             lesson.fields.tags.push(tag.into());
         }
+    }
+    if is_about_one_subject && source.correction.is_some() {
+        lesson.fields.tags.push(ONE_SUBJECT_TAG.into());
     }
     if source.is_private {
         lesson.fields.tags.push(PRIVATE_TAG.into());

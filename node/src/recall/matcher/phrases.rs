@@ -54,11 +54,22 @@ impl Selector<'_> {
     /// Selects the lessons that have a phrase in `text`, each once in a conversation. Returns whether any lesson has
     /// one, even if it was given before, so that no weaker match takes its place.
     pub(in crate::recall) fn take_triggered(&mut self, text: &str, place: Place) -> bool {
-        let hits = self.triggered(text, place);
-        let is_answered = !hits.is_empty();
-        let groups = self.wordings_of(&hits);
-        let further = groups.iter().flat_map(Wordings::further).copied();
         let limit = if self.audience.is_hook { MAX_FIRED } else { self.audience.matches };
+        self.take_fired(&self.triggered(text, place), limit)
+    }
+
+    /// Like [`Self::take_triggered`], for the task of a briefing. A project's briefing is the same with or without
+    /// hooks: a task may name several subjects, and the longest phrase need not be its main one.
+    pub(in crate::recall) fn take_triggered_by_task(&mut self, task: &str) -> bool {
+        if self.projects.is_empty() {
+            return self.take_triggered(task, Place::Prompt);
+        }
+        self.take_fired(&self.triggered(task, Place::Prompt), MAX_FIRED.max(self.audience.matches))
+    }
+
+    fn take_fired(&mut self, hits: &[Fired], limit: usize) -> bool {
+        let groups = self.wordings_of(hits);
+        let further = groups.iter().flat_map(Wordings::further).copied();
         for Fired { candidate, phrase } in groups.iter().map(Wordings::latest).chain(further).map(|at| &hits[at]) {
             if self.selection.phrases.len() >= limit {
                 break;
@@ -69,7 +80,7 @@ impl Selector<'_> {
                 self.selection.phrases.insert(id, phrase.clone());
             }
         }
-        is_answered
+        !hits.is_empty()
     }
 
     /// The lessons that have a phrase in `text`, whether or not the conversation has seen them.
