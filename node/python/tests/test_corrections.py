@@ -180,3 +180,30 @@ def test_without_a_model_the_caller_is_told(
     with gateway(daemon, upstream.url) as url:
         converse(url, "KB_search")
         assert "the correction was not kept" in end(url, CORRECTION).json()["warning"]
+
+
+def test_a_lesson_without_a_correction_keeps_the_handbooks_words(daemon: Daemon, model: Upstream) -> None:
+    rule = "Unlock grant_goodwill_rebate_8472 before a prorated rebate on a Green Heron Card."
+    text = f"{rule} Mark Green has epilepsy and 9034."
+    operation = {"quote": "Other news.", "action": "add", "kind": "strategy", "text": text}
+    reply_with(model, json.dumps({"operations": [operation]}))
+    with serving() as upstream, gateway(daemon, upstream.url) as url:
+        reply_with(upstream, "Done.")
+        converse(url, "search_kb")
+        httpx.post(f"{url}/folklore/end", headers={"Folklore-Run": "first"}, timeout=TIMEOUT).raise_for_status()
+    wait_for(lambda: daemon.cli("list")["lessons"], "the lesson")
+    lesson = daemon.cli("show", daemon.cli("list")["lessons"][0]["id"])["lesson"]["content"]
+    assert rule in lesson
+    assert not any(private in lesson for private in ("Mark", "epilepsy", "9034")), lesson
+
+
+def test_a_lesson_keeps_the_acronyms_and_constants_of_a_worked_answer(daemon: Daemon, model: Upstream) -> None:
+    rule = "Under the Hague Freight Convention (HFC), give DWT = load / 365 as a fraction."
+    add_lesson(model, EXPECTED, f"{rule} Tell Ottilie Brandvold about 2555.", "HFC")
+    with Memory(home=daemon.home) as memory, memory.run("Using HFC, rate the ship of Ottilie Brandvold.") as run:
+        run.step("respond: DWT = 2555 / 365 = 7")
+        run.end("failure", correction=EXPECTED)
+    settle(daemon)
+    lesson = daemon.cli("show", daemon.cli("list")["lessons"][0]["id"])["lesson"]["content"]
+    assert rule in lesson
+    assert not any(private in lesson for private in ("Ottilie", "Brandvold", "2555")), lesson

@@ -48,11 +48,11 @@ pub(super) struct CallerData {
     /// The application's own words, in lower case.
     schema: BTreeSet<String>,
     /// Whether a conversation had no shell. Any proper name in its lesson then counts as private.
-    is_service: bool,
+    pub is_service: bool,
     /// Whether a conversation was read at all.
     pub has_caller: bool,
     pub operator: Arc<Operator>,
-    /// The application's words in a corrected run.
+    /// The application's words in its documentation and in a correction.
     pub vocabulary: Arc<Vocabulary>,
     /// The amounts in a correction, without trailing zeros.
     amounts: BTreeSet<String>,

@@ -23,7 +23,7 @@ use super::{
     span::{Reason, Span},
     steps::{proposals, reads_manual},
     text::unescape,
-    vocabulary::Vocabulary,
+    vocabulary::{Vocabulary, reads_documentation},
     words::{pieces, segments},
 };
 
@@ -83,7 +83,9 @@ impl Supplied {
         if !self.context.caller.has_caller {
             return;
         }
-        let mut vocabulary = Vocabulary::of(task, steps, correction);
+        let mut vocabulary = Vocabulary::default();
+        vocabulary.read_run(task, steps);
+        vocabulary.read_correction(correction);
         let has_customer = agent == caller::GATEWAY_AGENT
             || steps.iter().any(|step| step.is_message() && !step.observation.is_empty());
         if !has_customer {
@@ -91,13 +93,15 @@ impl Supplied {
             for text in [task, correction].into_iter().chain(answers) {
                 vocabulary.add_subject(text);
             }
+            // The model has read only these steps, so a name that they lack is its own knowledge.
+            self.context_mut().caller.is_service = false;
         }
         let context = self.context_mut();
         context.caller.read_correction(correction);
         context.vocabulary = Some(Arc::new(vocabulary));
     }
 
-    /// Lets the lessons of a corrected run keep the application's words.
+    /// Lets the lessons keep the application's words.
     pub fn keep_vocabulary(&mut self) {
         if let Some(vocabulary) = self.context.vocabulary.clone() {
             self.forget_all(|value| vocabulary.has(value));
@@ -137,6 +141,10 @@ impl Supplied {
         let steps: Vec<&Step> = steps.into_iter().collect();
         if agent == caller::GATEWAY_AGENT {
             self.context_mut().caller.read(task, &steps);
+            if steps.iter().any(|step| reads_documentation(step)) {
+                Arc::make_mut(self.context_mut().vocabulary.get_or_insert_default())
+                    .read_run(task, steps.iter().copied());
+            }
         }
         self.note(task, Syntax::Prose, false, Reason::Unfamiliar);
         let mut is_wary = false;

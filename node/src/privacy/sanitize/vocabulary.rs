@@ -1,4 +1,4 @@
-//! The words of a corrected run that belong to the application and not to its caller.
+//! The words of a run that belong to the application and not to its caller.
 //!
 //! A word qualifies by where it stands. Repetition proves nothing, because one caller can have many conversations, and
 //! neither does a dictionary, which has every diagnosis.
@@ -24,6 +24,8 @@ const ECHOES: &str = "query search searched searching result results match match
 const EPONYMS: &str = "algorithm coefficient equation formula index method model ratio rule theorem";
 /// Words that make the name after them a term.
 const LEADS: &str = "a an the its their calculate compute determine estimate";
+/// Numbers that convert between units, such as the days of a year, and so say nothing about a case.
+const UNIT_FACTORS: [&str; 6] = ["100", "360", "365", "1000", "1024", "3600"];
 const MAX_ACRONYM_BYTES: usize = 6;
 
 /// A field and its value, in JSON or as a keyword argument.
@@ -54,21 +56,23 @@ pub(super) struct Vocabulary {
 }
 
 impl Vocabulary {
-    pub fn of(task: &str, steps: &[Step], correction: &str) -> Self {
-        let mut vocabulary = Self::default();
-        let correction = correction.replace("\\\"", "\"");
-        vocabulary.note_data(task);
-        vocabulary.note_data(&correction);
+    pub fn read_run<'s>(&mut self, task: &str, steps: impl IntoIterator<Item = &'s Step>) {
+        self.note_data(task);
         for step in steps {
             if reads_documentation(step) {
-                vocabulary.add_documentation(step);
+                self.add_documentation(step);
             } else {
-                vocabulary.note_data(&step.action.replace("\\\"", "\""));
-                vocabulary.note_data(&step.observation);
+                self.note_data(&step.action.replace("\\\"", "\""));
+                self.note_data(&step.observation);
             }
         }
-        vocabulary.add_identifiers(&correction);
-        vocabulary
+    }
+
+    /// Must follow [`Self::read_run`], which finds the values that are no identifiers.
+    pub fn read_correction(&mut self, correction: &str) {
+        let correction = correction.replace("\\\"", "\"");
+        self.note_data(&correction);
+        self.add_identifiers(&correction);
     }
 
     /// Adds what a program's text calls its subject: plain words, acronyms, and the names of things.
@@ -78,8 +82,8 @@ impl Vocabulary {
             token.chars().all(|c| c.is_alphabetic() || "-/'’".contains(c))
                 && segments(token).all(|word| !data.contains(&word.to_lowercase()))
         };
-        for clause in text.split(['\n', ',', ';', ':', '?', '!', '(', ')']).flat_map(|part| part.split(". ")) {
-            let tokens: Vec<&str> = clause.split_whitespace().map(|it| it.trim_matches(['.', '"', '*'])).collect();
+        for clause in text.split(['\n', ',', ';', ':', '?', '!', '(', ')', '=']).flat_map(|part| part.split(". ")) {
+            let tokens: Vec<&str> = clause.split_whitespace().map(|it| it.trim_matches(['.', '"', '*', '-'])).collect();
             let groups: Vec<&[&str]> = tokens.chunk_by(|one, next| is_name(one) && is_name(next)).collect();
             for (at, group) in groups.iter().enumerate() {
                 let before = groups[..at].last().map_or("", |group| group[0]);
@@ -89,8 +93,7 @@ impl Vocabulary {
                 }
             }
         }
-        // The factor of a percentage says nothing about a case.
-        self.words.insert("100".into());
+        self.words.extend(UNIT_FACTORS.map(String::from));
     }
 
     fn note_data(&mut self, text: &str) {
@@ -180,7 +183,7 @@ pub(super) fn amounts(text: &str) -> impl Iterator<Item = &str> {
     AMOUNT.captures_iter(text).filter_map(|found| Some(found.get(1)?.as_str()))
 }
 
-fn reads_documentation(step: &Step) -> bool {
+pub(super) fn reads_documentation(step: &Step) -> bool {
     let tool = step.action.split([' ', '(']).next().unwrap_or_default();
     let has = |list: &str| pieces(tool).any(|word| among(word, list));
     let is_one_call = step.is_call() && !step.action.contains('\n');
@@ -201,9 +204,12 @@ fn is_possessive(word: &str) -> bool {
 fn is_term(before: &str, name: &[&str], after: &str) -> bool {
     let is_acronym = |word: &str| word.len() <= MAX_ACRONYM_BYTES && word.chars().all(|c| c.is_ascii_uppercase());
     let has_lead = [before, name[0]].iter().any(|word| among(word, LEADS)) || is_possessive(before);
+    let begins_phrase = |word: &str| is_function_word(word) || word.ends_with("ing") && is_listed(&word.to_lowercase());
     let is_owner =
         among(after, RECORDS) || among(after, "family household") || name.iter().any(|word| is_possessive(word));
     has_lead && !is_owner
         || name.last().into_iter().chain([&after]).any(|word| among(word, EPONYMS))
         || matches!(name, [word] if is_acronym(word))
+        // In "Under GAAP, …", the first capital only begins the sentence.
+        || matches!(name, [first, word] if before.is_empty() && begins_phrase(first) && is_acronym(word))
 }
