@@ -1,4 +1,4 @@
-"""What the command lines of this benchmark and of tests.evaluations.bfcl share."""
+"""What the command lines of this benchmark and of tests.evaluations.transfer share."""
 
 import argparse
 import json

@@ -23,6 +23,7 @@ class SiteError(Exception):
 
 class Node:
     def __init__(self, program: str, home: Path) -> None:
+        self.home = home
         self.command = [program, "--data", str(home), "--json"]
         self.memory = Memory(home=home, bank=BANK, autostart=False, timeout=TIMEOUT_S)
 
@@ -31,6 +32,15 @@ class Node:
         if done.returncode:
             raise SiteError(f"folklore {arguments[0]} failed: {done.stdout}{done.stderr}")
         return json.loads(done.stdout)
+
+    @contextmanager
+    def running(self) -> Iterator["Node"]:
+        self.cli("up", "--detach")
+        try:
+            with self.memory:
+                yield self
+        finally:
+            self.cli("down")
 
     def bank(self) -> Any:
         return next(bank for bank in self.memory.request("status")["banks"] if bank["name"] == BANK)
@@ -50,17 +60,16 @@ class Node:
 
 
 @contextmanager
-def two_sites(program: str, settings_of_a: str = "") -> Iterator[tuple[Node, Node]]:
-    """Connected nodes in temporary homes. `settings_of_a` is the text of site A's `folklore.toml`."""
-    with tempfile.TemporaryDirectory() as directory, ExitStack() as cleanup:
+def two_sites(program: str, settings_of_a: str = "", folder: Path | None = None) -> Iterator[tuple[Node, Node]]:
+    """Connected nodes in `folder`, or else in temporary homes. `settings_of_a` is site A's `folklore.toml`."""
+    with ExitStack() as cleanup:
+        directory = folder or cleanup.enter_context(tempfile.TemporaryDirectory())
         a, b = (Node(program, Path(directory, name)) for name in "ab")
         if settings_of_a:
             a.cli("init")
             Path(directory, "a", "folklore.toml").write_text(settings_of_a, encoding="utf-8")
         for node in (a, b):
-            node.cli("up", "--detach")
-            cleanup.callback(node.cli, "down")
-            cleanup.enter_context(node.memory)
+            cleanup.enter_context(node.running())
         a.cli("bank", "create", BANK)
         b.cli("bank", "join", a.cli("bank", "invite", BANK)["ticket"])
         b.cli("sync", "--wait")

@@ -6,6 +6,7 @@ import uuid
 from pathlib import Path
 from typing import Any
 
+from .installation import Installation
 from .machine import HarnessError
 from .runs import FINAL, Run, Trial
 
@@ -44,6 +45,7 @@ class Client:
     def __init__(self, run: Run) -> None:
         self.run = run
         self.machine = run.machine
+        self.installation = Installation(self.machine.home, self.machine.checkout, self.execute)
 
     def execute(self, *command: str, stdin: str = "") -> tuple[int, str, str]:
         return self.machine.execute(*command, workspace=self.run.folder, stdin=stdin)
@@ -52,37 +54,11 @@ class Client:
         """Run the commands that `folklore install` registered for the event."""
         if not self.run.has_memory:
             return
-        settings = json.loads((self.machine.home / ".claude/settings.json").read_text())
         session = self.run.events("start")[0]["session"]
-        payload = json.dumps({"session_id": session, "cwd": self.machine.checkout, "hook_event_name": event, **fields})
-        for group in settings["hooks"].get(event, []):
-            for hook in group["hooks"]:
-                project = f"CLAUDE_PROJECT_DIR={self.machine.checkout}"
-                _, stdout, stderr = self.execute("env", project, "sh", "-c", hook["command"], stdin=payload)
-                reply = json.loads(stdout.strip() or "{}")
-                context = reply.get("hookSpecificOutput", {}).get("additionalContext", "")
-                self.run.log("hook", event=event, context=context, reply=reply, stderr=stderr)
-                if context:
-                    print(f"\n[{event} hook additional context]\n{context}")
-
-    def mcp(self, method: str, **params: Any) -> tuple[Any, Any]:
-        """Send one request to the registered MCP server. Return the results of the handshake and of the request."""
-        server = json.loads((self.machine.home / ".claude.json").read_text())["mcpServers"]["folklore"]
-        client = {"name": "claude-code", "version": "2"}
-        handshake = {"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": client}
-        messages: list[dict[str, Any]] = [
-            {"id": 1, "method": "initialize", "params": handshake},
-            {"method": "notifications/initialized"},
-            {"id": 2, "method": method, "params": params},
-        ]
-        lines = "".join(json.dumps({"jsonrpc": "2.0", **message}) + "\n" for message in messages)
-        _, stdout, stderr = self.execute(server["command"], *server["args"], stdin=lines)
-        replies = {reply.get("id"): reply for reply in map(json.loads, stdout.splitlines())}
-        if 2 not in replies:
-            raise HarnessError(f"the MCP server did not answer: {stderr}")
-        if "error" in replies[2]:
-            raise HarnessError(replies[2]["error"]["message"])
-        return replies[1]["result"], replies[2]["result"]
+        for reply in self.installation.hook(session, event, **fields):
+            self.run.log("hook", event=event, context=reply.context, reply=reply.body, stderr=reply.stderr)
+            if reply.context:
+                print(f"\n[{event} hook additional context]\n{reply.context}")
 
     def start(self) -> None:
         with self.machine.locked():
@@ -93,7 +69,7 @@ class Client:
         print(INTERFACE.format(program=self.run.executable, checkout=self.machine.checkout))
         if self.run.has_memory:
             print(TOOL_INTERFACE.format(program=self.run.executable))
-            server, listing = self.mcp("tools/list")
+            server, listing = self.installation.mcp("tools/list")
             text = "\n".join([server.get("instructions", ""), "Tools:", *map(introduce, listing["tools"])])
             self.run.log("instructions", text=text)
             print(f"\n[MCP server folklore]\n{text}")
@@ -125,7 +101,7 @@ class Client:
             self.hook("PostToolUse", tool_response={"stdout": output, "stderr": ""}, **use)
 
     def describe_tool(self, name: str) -> None:
-        _, listing = self.mcp("tools/list")
+        _, listing = self.installation.mcp("tools/list")
         text = next((define(tool) for tool in listing["tools"] if tool["name"] == name), f"There is no tool {name}.")
         self.run.log("instructions", text=text)
         print(text)
@@ -133,7 +109,7 @@ class Client:
     def call_tool(self, name: str, arguments: str) -> None:
         use = {"tool_name": f"mcp__folklore__{name}", "tool_input": json.loads(arguments)}
         use["tool_use_id"] = uuid.uuid4().hex
-        _, result = self.mcp("tools/call", name=name, arguments=use["tool_input"])
+        _, result = self.installation.mcp("tools/call", name=name, arguments=use["tool_input"])
         output = "\n".join(block.get("text", "") for block in result["content"])
         print(output)
         self.run.log("tool", command=f"{name} {arguments}", output=output)

@@ -1,0 +1,69 @@
+"""Models, as functions from a Chat Completions request to a message."""
+
+import json
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+
+from ..agent_benchmark.model import ModelError
+
+Json = dict[str, Any]
+Chat = Callable[[Json], Json]
+"""Given `messages` and perhaps `tools`, returns the assistant's next message."""
+
+
+def text_of(message: Json) -> str:
+    content = message.get("content") or ""
+    if isinstance(content, str):
+        return content
+    return "\n".join(part["text"] for part in content)
+
+
+def tool_result(call: Json, text: str) -> Json:
+    return {"role": "tool", "tool_call_id": call["id"], "content": text}
+
+
+def arguments_of(call: Json) -> Json:
+    """Arguments that are no JSON object count as missing, which the tool then reports to the model."""
+    with suppress(ValueError):
+        arguments = json.loads(call["function"]["arguments"])
+        if isinstance(arguments, dict):
+            return arguments
+    return {}
+
+
+@contextmanager
+def serve(chat: Chat) -> Iterator[str]:
+    """Offer the model on loopback, for a daemon or a gateway. Yields its URL."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            try:
+                message = chat(request)
+            except ModelError as error:
+                self.reply(502, {"error": {"message": str(error)}})
+                return
+            reason = "tool_calls" if message.get("tool_calls") else "stop"
+            self.reply(200, {"choices": [{"index": 0, "message": message, "finish_reason": reason}]})
+
+        def reply(self, status: int, answer: Json) -> None:
+            body = json.dumps(answer).encode()
+            with suppress(ConnectionError):  # The caller is gone after an interruption.
+                self.send_response(status)
+                self.send_header("Content-Type", "application/json")
+                self.send_header("Content-Length", str(len(body)))
+                self.end_headers()
+                self.wfile.write(body)
+
+        def log_message(self, format: str, *args: Any) -> None:
+            pass
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()

@@ -1,0 +1,143 @@
+"""Runs a benchmark's stages, and keeps each result in a folder so that a repeated command resumes."""
+
+import json
+import logging
+import queue
+import shutil
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import asdict, dataclass
+from functools import partial
+from pathlib import Path
+
+from ..agent_benchmark.sites import BANK, Node, SiteError, partition, two_sites
+from .benchmark import TRAINING, Arm, Attempt, Benchmark
+from .chat import Json, serve
+from .models import Models, lesson_writer
+
+logger = logging.getLogger(__package__)
+
+LESSONS = "lessons.json"
+NOTES = "notes.md"
+
+
+@dataclass(frozen=True)
+class Driver:
+    benchmark: Benchmark
+    models: Models
+    program: str
+    folder: Path
+
+    def work(self) -> None:
+        """Site A attempts the training tasks, without memory."""
+        self._attempt_all(TRAINING, "none", Arm())
+
+    def learn(self) -> None:
+        """Site A's node learns from those runs while it is cut off. The link then heals."""
+        if (self.folder / NOTES).exists():
+            return
+        self.work()
+        attempts = read_attempts(self.folder / TRAINING / "none")
+        shutil.rmtree(self.folder / "sites", ignore_errors=True)
+        with lesson_writer(self.models, self.folder / "writer") as writer, serve(writer) as url:
+            settings = f'[induction]\nprovider = "openai"\nurl = "{url}"\nmodel = "writer"\n'
+            with two_sites(self.program, settings, self.folder / "sites") as (a, b), partition(a, b):
+                for run in self.benchmark.record(a, attempts):
+                    failed = await_jobs(a)
+                    logger.info("read %s: %d lessons, %d failed jobs", run, a.bank()["lessons"], failed)
+                lessons = current_lessons(a)
+        if not lessons:
+            raise SiteError(f"site A has learned nothing; read the prompts and answers in {self.folder / 'writer'}")
+        (self.folder / LESSONS).write_text(json.dumps(lessons, indent=1))
+        (self.folder / NOTES).write_text("\n".join(as_note(entry["lesson"]) for entry in lessons))
+
+    def evaluate(self, split: str, arm: str) -> None:
+        if arm == "none":
+            self._attempt_all(split, arm, Arm())
+            return
+        self.learn()
+        if arm == "file":
+            self._attempt_all(split, arm, Arm(notes=(self.folder / NOTES).read_text()))
+            return
+        with self._site_b(split) as node:
+            self._attempt_all(split, arm, Arm(node=node))
+
+    @contextmanager
+    def _site_b(self, split: str) -> Iterator[Node]:
+        """Each split starts from site B as the heal left it."""
+        home = self.folder / "sites" / f"b-{split}"
+        if not home.exists():
+            shutil.copytree(self.folder / "sites/b", home)
+        with Node(self.program, home).running() as node:
+            yield node
+
+    def _attempt_all(self, split: str, name: str, arm: Arm) -> None:
+        results = self.folder / split / name
+        results.mkdir(parents=True, exist_ok=True)
+        done = {path.stem for path in results.glob("*.json")}
+        batches = [[task for task in batch if task not in done] for batch in self.benchmark.batches(split)]
+        if not any(batches):
+            return
+
+        def attempt_batch(number: int, tasks: list[str]) -> None:
+            with self.models(f"{split} {name} agent {number}") as agent:
+                for task in tasks:
+                    attempt = self.benchmark.attempt(task, {"agent": agent, **others}, arm)
+                    draft = results / f"{task}.draft"
+                    draft.write_text(json.dumps(asdict(attempt), indent=1))
+                    draft.replace(results / f"{task}.json")
+
+        with ExitStack() as stack:
+            roles = self.benchmark.other_roles
+            others = {role: stack.enter_context(self.models(f"{split} {name} {role}")) for role in roles}
+            side_by_side([partial(attempt_batch, number, tasks) for number, tasks in enumerate(batches, 1) if tasks])
+
+
+def side_by_side(jobs: list[Callable[[], None]]) -> None:
+    """Finish all jobs, and then raise the first error. Unlike a thread pool's, these threads do not outlast Ctrl-C."""
+    errors: queue.Queue[Exception] = queue.Queue()
+
+    def run(job: Callable[[], None]) -> None:
+        try:
+            job()
+        except Exception as error:
+            logger.exception("a batch has stopped")
+            errors.put(error)
+
+    threads = [threading.Thread(target=run, args=(job,), daemon=True) for job in jobs]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    if not errors.empty():
+        raise errors.get()
+
+
+def read_attempts(folder: Path) -> dict[str, Attempt]:
+    return {path.stem: Attempt(**json.loads(path.read_text())) for path in sorted(folder.glob("*.json"))}
+
+
+def await_jobs(node: Node) -> int:
+    """Returns the number of jobs that have failed for good."""
+    while (jobs := node.memory.request("jobs"))["waiting"]:
+        if jobs["error"]:
+            raise SiteError(f"site A's model does not answer: {jobs['error']}")
+        time.sleep(0.1)
+    return int(jobs["failed"])
+
+
+def current_lessons(node: Node) -> list[Json]:
+    """Those that were not replaced, the oldest first. Held lessons are among them."""
+    entries: list[Json] = []
+    while page := node.cli("list", "--bank", BANK, "--sort", "oldest", "--offset", str(len(entries)))["lessons"]:
+        entries += page
+    return [node.cli("show", entry["id"]) for entry in entries]
+
+
+def as_note(lesson: Json) -> str:
+    """A note's title is only the beginning of its text, and is not repeated."""
+    if lesson["content"].startswith(lesson["title"].rstrip(".… ")):
+        return f"- {lesson['content']}"
+    return f"- {lesson['title']}: {lesson['content']}"

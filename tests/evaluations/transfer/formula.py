@@ -1,0 +1,86 @@
+"""Formula: financial questions with a number for an answer. The agent uses Folklore's Python client."""
+
+import json
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from folklore_memory import Memory
+
+from ..agent_benchmark.sites import BANK, Node
+from .benchmark import DEVELOPMENT, TEST, TRAINING, Arm, Attempt, deal
+from .chat import Chat, text_of
+
+FILES = {TRAINING: "formula_train_subset_500", DEVELOPMENT: "formula_val_subset_300", TEST: "formula_test"}
+# The test set has four questions on each formula, so no batch has a formula twice.
+BATCHES = 4
+PROJECT = "example.com/acme/finance"
+INSTRUCTIONS = (
+    "Answer the user's question on finance. End your reply with a line that has only the result: "
+    "a plain decimal number without units, rounded to two places. Write 3 million as 3000000.0."
+)
+
+
+@dataclass(frozen=True)
+class Question:
+    """`formula` is the row's preamble, which names and defines the formula. No model sees it."""
+
+    formula: str
+    text: str
+    target: str
+
+
+def parse_question(line: str) -> Question:
+    row = json.loads(line)
+    formula, text = row["context"].split("Question: ", 1)
+    return Question(formula, text.rsplit(". Answer:", 1)[0].strip().strip('"'), row["target"])
+
+
+def is_correct(reply: str, target: str) -> bool:
+    """The numbers must be equal, with no tolerance."""
+    try:
+        return float(reply.strip().rpartition("\n")[2].replace(",", "")) == float(target.replace(",", ""))
+    except ValueError:
+        return False
+
+
+class Formula:
+    other_roles: tuple[str, ...] = ()
+
+    def __init__(self, sources: Path) -> None:
+        self._questions: dict[str, Question] = {}
+        for split, name in FILES.items():
+            lines = (sources / f"ace/finance/data/{name}.jsonl").read_text().splitlines()
+            for number, line in enumerate(lines):
+                self._questions[f"{split}-{number:03}"] = parse_question(line)
+
+    def batches(self, split: str) -> list[list[str]]:
+        tasks = [task for task in self._questions if task.startswith(split)]
+        tasks.sort(key=lambda task: self._questions[task].formula)
+        return [sorted(batch) for batch in deal(tasks, BATCHES)]
+
+    def attempt(self, task: str, models: Mapping[str, Chat], arm: Arm) -> Attempt:
+        question = self._questions[task]
+        lessons = ""
+        if arm.node:
+            with connect(arm.node) as memory, memory.run(question.text, resume=False) as run:
+                lessons = str(run.context)
+        prompt = f"{question.text}\n\n{lessons}".strip()
+        messages = [arm.system_message(INSTRUCTIONS), {"role": "user", "content": prompt}]
+        reply = models["agent"]({"messages": messages})
+        solved = is_correct(text_of(reply), question.target)
+        return Attempt(solved, [*messages, reply], lessons, f"The expected answer is {question.target}.")
+
+    def record(self, node: Node, attempts: Mapping[str, Attempt]) -> Iterator[str]:
+        with connect(node) as memory:
+            for task, attempt in attempts.items():
+                if attempt.solved:
+                    continue
+                with memory.run(self._questions[task].text, resume=False, recall=False) as run:
+                    run.step(f"respond: {text_of(attempt.messages[-1])}", recall=False)
+                    run.end("failure", correction=attempt.correction)
+                yield task
+
+
+def connect(node: Node) -> Memory:
+    return Memory(home=node.home, bank=BANK, project=PROJECT, autostart=False)

@@ -1,0 +1,59 @@
+"""A model behind `folklore gateway`, with default settings."""
+
+import json
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import httpx
+
+from ..agent_benchmark.sites import BANK, Node, SiteError
+from .benchmark import Attempt
+from .chat import Chat, Json, serve, text_of
+
+
+class Gateway:
+    """Handles one request at a time. `added` is the text that the gateway added to the latest one."""
+
+    def __init__(self, client: httpx.Client, forwarded: list[Json]) -> None:
+        self._client = client
+        self._forwarded = forwarded
+        self.added = ""
+
+    def chat(self, run: str, request: Json) -> Json:
+        response = self._post("/v1/chat/completions", {"model": "agent", **request}, {"Folklore-Run": run})
+        pairs = zip(request["messages"], self._forwarded.pop()["messages"], strict=True)
+        self.added = "".join(text_of(seen).removeprefix(text_of(sent)) for sent, seen in pairs)
+        return dict(response.json()["choices"][0]["message"])
+
+    def end(self, run: str, attempt: Attempt) -> None:
+        headers = {"Folklore-Run": run, "Folklore-Outcome": "success" if attempt.solved else "failure"}
+        self._post("/folklore/end", {} if attempt.solved else {"correction": attempt.correction}, headers)
+
+    def _post(self, path: str, body: Json, headers: dict[str, str]) -> httpx.Response:
+        response = self._client.post(path, json=body, headers=headers)
+        if response.is_error:
+            raise SiteError(f"the gateway answered {path} with {response.status_code}: {response.text}")
+        return response
+
+
+@contextmanager
+def open_gateway(node: Node, model: Chat) -> Iterator[Gateway]:
+    forwarded: list[Json] = []
+
+    def upstream(request: Json) -> Json:
+        forwarded.append(request)
+        return model(request)
+
+    with serve(upstream) as url:
+        command = [*node.command, "gateway", "--upstream", url, "--listen", "127.0.0.1:0", "--bank", BANK]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+            try:
+                assert process.stdout
+                if not (line := process.stdout.readline()):
+                    raise SiteError(f"folklore gateway exited with {process.wait()}")
+                address = json.loads(line)["url"].removesuffix("/v1")
+                with httpx.Client(base_url=address, timeout=None, trust_env=False) as client:
+                    yield Gateway(client, forwarded)
+            finally:
+                process.terminate()
