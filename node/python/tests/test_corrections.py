@@ -103,6 +103,7 @@ def converse(url: str, tool: str) -> None:
     for name, arguments, result in [
         (tool, {"query": "Green Heron Card"}, "Other news.\n" * 300 + HANDBOOK + "\nMore news." * 300),
         (tool, {"query": "Quenneville epilepsy"}, "No results for: epilepsy, Quenneville"),
+        ("run_tool", {"tool_name": "audit_ledger_5521"}, "Nothing found."),
         ("get_user", {"user_id": "mark_green_7731"}, '{"name": "Mark Green", "balance": 9034}'),
     ]:
         function = {"name": name, "arguments": json.dumps(arguments)}
@@ -113,7 +114,8 @@ def converse(url: str, tool: str) -> None:
 
 
 def ask(url: str, run: str, messages: list[Json]) -> None:
-    body = {"model": "m", "messages": messages, "tools": [{"type": "function", "function": {"name": "get_user"}}]}
+    tools = [{"name": "get_user"}, {"name": "find", "description": "Search the handbook for a pattern."}]
+    body = {"model": "m", "messages": messages, "tools": [{"type": "function", "function": tool} for tool in tools]}
     httpx.post(
         f"{url}/v1/chat/completions", json=body, headers={"Folklore-Run": run}, timeout=TIMEOUT
     ).raise_for_status()
@@ -154,7 +156,7 @@ def test_a_restarted_gateway_corrects_an_ended_run(daemon: Daemon, model: Upstre
     guess = "Refuse every request about the balance of a card."
     operation = {"quote": "I cannot help", "action": "add", "kind": "strategy", "text": guess}
     lesson = {"title": "Refuse", "applies_when": "A balance", "content": f"{guess} Be polite."}
-    evidence = [{"step": 3, "quote": "balance"}]
+    evidence = [{"step": 4, "quote": "balance"}]
     reply_with(model, json.dumps({"operations": [operation], "lessons": [{**lesson, "evidence": evidence}]}))
     with gateway(daemon, upstream.url) as url:
         converse(url, "KB_search")
@@ -182,14 +184,15 @@ def test_without_a_model_the_caller_is_told(
         assert "the correction was not kept" in end(url, CORRECTION).json()["warning"]
 
 
-def test_a_lesson_without_a_correction_keeps_the_handbooks_words(daemon: Daemon, model: Upstream) -> None:
-    rule = "Unlock grant_goodwill_rebate_8472 before a prorated rebate on a Green Heron Card."
+@pytest.mark.parametrize("tool", ["search_kb", "find"])
+def test_a_lesson_without_a_correction_keeps_the_handbooks_words(daemon: Daemon, model: Upstream, tool: str) -> None:
+    rule = "Unlock grant_goodwill_rebate_8472 and audit_ledger_5521 before a prorated rebate on a Green Heron Card."
     text = f"{rule} Mark Green has epilepsy and 9034."
     operation = {"quote": "Other news.", "action": "add", "kind": "strategy", "text": text}
     reply_with(model, json.dumps({"operations": [operation]}))
     with serving() as upstream, gateway(daemon, upstream.url) as url:
         reply_with(upstream, "Done.")
-        converse(url, "search_kb")
+        converse(url, tool)
         httpx.post(f"{url}/folklore/end", headers={"Folklore-Run": "first"}, timeout=TIMEOUT).raise_for_status()
     wait_for(lambda: daemon.cli("list")["lessons"], "the lesson")
     lesson = daemon.cli("show", daemon.cli("list")["lessons"][0]["id"])["lesson"]["content"]
@@ -207,3 +210,25 @@ def test_a_lesson_keeps_the_acronyms_and_constants_of_a_worked_answer(daemon: Da
     lesson = daemon.cli("show", daemon.cli("list")["lessons"][0]["id"])["lesson"]["content"]
     assert rule in lesson
     assert not any(private in lesson for private in ("Ottilie", "Brandvold", "2555")), lesson
+
+
+def test_a_replacement_keeps_the_words_that_the_old_lesson_published(daemon: Daemon, model: Upstream) -> None:
+    task = "What is the surcharge for an overdraft?"
+    with Memory(home=daemon.home, project="desk") as memory:
+        add_lesson(model, EXPECTED, "Give the surcharge for an overdraft as a fraction.", "surcharge")
+        with memory.run(task) as run:
+            run.step("respond: 7")
+            run.end("failure", correction=EXPECTED)
+        settle(daemon)
+
+        rule = "Round the surcharge for an overdraft down."
+        text = f"{rule} It was for dialysis."
+        operation = {"quote": EXPECTED, "action": "replace", "id": "L1", "kind": "convention", "text": text}
+        reply_with(model, json.dumps({"operations": [operation]}))
+        with memory.run(task) as run:
+            run.step("respond: 0.08", "That is too much, I need it for dialysis.")
+            run.end("failure", correction=EXPECTED)
+        settle(daemon)
+        given = memory.context(task).text
+    assert rule in given
+    assert "dialysis" not in given

@@ -246,7 +246,7 @@ impl Episodes {
             mut projects,
             bank,
             supersedes,
-            supplied,
+            mut supplied,
             scope,
             when: _,
             counted: _,
@@ -257,6 +257,8 @@ impl Episodes {
             // Text of another bank must not reach this one's readers.
             if replaced.bank == bank {
                 inherit_scope(&mut fields, &mut projects, &old);
+                supplied.read_published(&old.content);
+                supplied.read_published(&old.applies_when);
             }
             if old.tags.has(DECISION) && !fields.tags.is_users_word() {
                 fields.tags.push(DECISION.into());

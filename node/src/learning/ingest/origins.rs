@@ -32,11 +32,11 @@ impl Origins {
 
     /// `supplied`, without what the readers of a lesson in the private `bank` have.
     pub fn unknown_to_readers(&self, bank: &BankId, lesson: &LessonDraft, mut supplied: Supplied) -> Supplied {
-        supplied.keep_vocabulary();
         let operator = self.operators.lock().get(bank).cloned();
         if let Some(operator) = operator {
             supplied.set_operator(operator);
         }
+        supplied.keep_vocabulary();
         let projects: Vec<String> = lesson.tags.projects().cloned().collect();
         if !projects.is_empty() {
             let LessonDraft { title, applies_when, not_when, content, task, .. } = lesson;

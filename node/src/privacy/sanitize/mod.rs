@@ -11,6 +11,7 @@
 mod audit;
 mod caller;
 mod conversation;
+mod documentation;
 mod injected;
 mod marker;
 mod names;

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use super::{
+    documentation::describes_search,
     reference,
     span::{Reason, Span},
     text::head,
@@ -81,6 +82,7 @@ struct Tool {
     repeats: u32,
     /// What all its recent definitions have. A part that varies, such as a list of accounts, is a caller's.
     common: ToolWords,
+    searches_documentation: bool,
 }
 
 /// All in lower case.
@@ -142,12 +144,17 @@ impl Operator {
         }
     }
 
+    /// Whether all recent definitions of the tool say so.
+    pub(super) fn searches_documentation(&self, tool: &str) -> bool {
+        self.tools.get(tool).is_some_and(|tool| tool.searches_documentation)
+    }
+
     fn note_tool(&mut self, definition: &str) {
         let Ok(json) = serde_json::from_str::<Json>(definition) else { return };
-        let Some(name) = [&json, &json["function"], &json["custom"]].iter().find_map(|it| it["name"].as_str()) else {
-            return;
-        };
+        let field = |key: &str| [&json, &json["function"], &json["custom"]].into_iter().find_map(|it| it[key].as_str());
+        let Some(name) = field("name") else { return };
         let tool = self.tools.entry(name.to_owned()).or_default();
+        let searches_documentation = field("description").is_some_and(describes_search);
         if tool.latest == definition {
             tool.repeats = tool.repeats.saturating_add(1);
         } else {
@@ -155,7 +162,9 @@ impl Operator {
         }
         if tool.latest.is_empty() || tool.repeats == SETTLED_CONVERSATIONS {
             tool.common = ToolWords::of(&json);
+            tool.searches_documentation = searches_documentation;
         } else if tool.repeats == 1 {
+            tool.searches_documentation &= searches_documentation;
             let new = ToolWords::of(&json);
             tool.common.words.retain(|word| new.words.contains(word));
             tool.common.names.retain(|word| new.names.contains(word));

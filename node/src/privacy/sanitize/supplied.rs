@@ -23,7 +23,7 @@ use super::{
     span::{Reason, Span},
     steps::{proposals, reads_manual},
     text::unescape,
-    vocabulary::{Vocabulary, reads_documentation},
+    vocabulary::{Sources, Vocabulary},
     words::{pieces, segments},
 };
 
@@ -46,7 +46,7 @@ struct Context {
     tracked: BTreeSet<String>,
     caller: CallerData,
     /// Takes effect with [`Supplied::keep_vocabulary`].
-    vocabulary: Option<Arc<Vocabulary>>,
+    vocabulary_sources: Arc<Sources>,
 }
 
 impl Supplied {
@@ -83,29 +83,31 @@ impl Supplied {
         if !self.context.caller.has_caller {
             return;
         }
-        let mut vocabulary = Vocabulary::default();
-        vocabulary.read_run(task, steps);
-        vocabulary.read_correction(correction);
         let has_customer = agent == caller::GATEWAY_AGENT
             || steps.iter().any(|step| step.is_message() && !step.observation.is_empty());
-        if !has_customer {
-            let answers = steps.iter().filter_map(Step::words);
-            for text in [task, correction].into_iter().chain(answers) {
-                vocabulary.add_subject(text);
-            }
-            // The model has read only these steps, so a name that they lack is its own knowledge.
-            self.context_mut().caller.is_service = false;
-        }
         let context = self.context_mut();
         context.caller.read_correction(correction);
-        context.vocabulary = Some(Arc::new(vocabulary));
+        let sources = Arc::make_mut(&mut context.vocabulary_sources);
+        correction.clone_into(&mut sources.correction);
+        if !has_customer {
+            let answers = steps.iter().filter_map(Step::words);
+            sources.subjects.extend([task, correction].into_iter().chain(answers).map(String::from));
+            // The model has read only these steps, so a name that they lack is its own knowledge.
+            context.caller.is_service = false;
+        }
     }
 
-    /// Lets the lessons keep the application's words.
+    /// Notes a text of the lesson that the new one replaces in the same bank.
+    pub fn read_published(&mut self, text: &str) {
+        Arc::make_mut(&mut self.context_mut().vocabulary_sources).published.push(text.to_owned());
+    }
+
+    /// Lets the lessons from a caller's conversation keep the application's words. Follows [`Self::set_operator`].
     pub fn keep_vocabulary(&mut self) {
-        if let Some(vocabulary) = self.context.vocabulary.clone() {
+        if self.context.caller.has_caller {
+            let vocabulary = Vocabulary::of(&self.context.vocabulary_sources, &self.context.caller.operator);
             self.forget_all(|value| vocabulary.has(value));
-            self.context_mut().caller.vocabulary = vocabulary;
+            self.context_mut().caller.vocabulary = Arc::new(vocabulary);
         }
     }
 
@@ -141,10 +143,9 @@ impl Supplied {
         let steps: Vec<&Step> = steps.into_iter().collect();
         if agent == caller::GATEWAY_AGENT {
             self.context_mut().caller.read(task, &steps);
-            if steps.iter().any(|step| reads_documentation(step)) {
-                Arc::make_mut(self.context_mut().vocabulary.get_or_insert_default())
-                    .read_run(task, steps.iter().copied());
-            }
+            let sources = Arc::make_mut(&mut self.context_mut().vocabulary_sources);
+            sources.tasks.push(task.to_owned());
+            sources.steps.extend(steps.iter().copied().cloned());
         }
         self.note(task, Syntax::Prose, false, Reason::Unfamiliar);
         let mut is_wary = false;

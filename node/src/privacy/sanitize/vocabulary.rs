@@ -9,15 +9,13 @@ use folklore_store::run::Step;
 use regex::Regex;
 
 use super::{
+    documentation::{RECORDS, reads_documentation},
+    operator::Operator,
     text::unescape,
     word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
     words::{among, is_digits, is_function_word, is_listed, pieces, segments},
 };
 
-/// Words in the name of a tool that reads the operator's documentation. A "document" or a "policy" may be a caller's.
-const DOCUMENTATION: &str = "kb knowledgebase faq faqs handbook documentation";
-/// Words in the name of a tool that reads a caller's records.
-const RECORDS: &str = "account case client customer member my patient personal ticket user";
 /// Words of a line in which a search may repeat its query.
 const ECHOES: &str = "query search searched searching result results match matches matching found keywords terms";
 /// Nouns that make the name before them a term, as in "Pearson coefficient".
@@ -40,6 +38,22 @@ static TOOL: LazyLock<Regex> = LazyLock::new(|| {
     let before = r#"(?i:call|called|invoke|tool|tool_name|function)["'`:= ]+"#;
     Regex::new(&format!(r"\b{name}(?:{after})|{before}{name}\b")).expect("the pattern is valid")
 });
+/// The argument with which one tool calls another, as in `run {"tool_name": "grant_rebate"}`.
+static DISPATCHED_TOOL: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r#"(?:tool|function)_name":\s*"([a-z]+(?:_[a-z0-9]+)+)""#).expect("the pattern is valid")
+});
+
+/// The texts that a [`Vocabulary`] is made from, once the lesson's bank and so its [`Operator`] are known.
+#[derive(Debug, Default, Clone)]
+pub(super) struct Sources {
+    pub tasks: Vec<String>,
+    pub steps: Vec<Step>,
+    pub correction: String,
+    /// The texts of a corrected run in which no customer spoke.
+    pub subjects: Vec<String>,
+    /// Texts that the bank's readers have already.
+    pub published: Vec<String>,
+}
 
 /// All in lower case.
 #[derive(Debug, Default, Clone)]
@@ -56,27 +70,38 @@ pub(super) struct Vocabulary {
 }
 
 impl Vocabulary {
-    pub fn read_run<'s>(&mut self, task: &str, steps: impl IntoIterator<Item = &'s Step>) {
-        self.note_data(task);
-        for step in steps {
-            if reads_documentation(step) {
-                self.add_documentation(step);
+    pub fn of(sources: &Sources, operator: &Operator) -> Self {
+        let mut vocabulary = Self::default();
+        let correction = sources.correction.replace("\\\"", "\"");
+        for text in sources.tasks.iter().chain([&correction]) {
+            vocabulary.note_data(text);
+        }
+        for step in &sources.steps {
+            if reads_documentation(step, operator) {
+                vocabulary.add_documentation(step);
             } else {
-                self.note_data(&step.action.replace("\\\"", "\""));
-                self.note_data(&step.observation);
+                vocabulary.note_data(&step.action.replace("\\\"", "\""));
+                vocabulary.note_data(&step.observation);
             }
         }
-    }
-
-    /// Must follow [`Self::read_run`], which finds the values that are no identifiers.
-    pub fn read_correction(&mut self, correction: &str) {
-        let correction = correction.replace("\\\"", "\"");
-        self.note_data(&correction);
-        self.add_identifiers(&correction);
+        // All of the caller's values are known by now, so none of them is taken for an identifier.
+        vocabulary.add_identifiers(&correction);
+        for step in sources.steps.iter().filter(|step| step.is_call()) {
+            for found in DISPATCHED_TOOL.captures_iter(&step.action) {
+                vocabulary.add_identifier(&found[1]);
+            }
+        }
+        for text in &sources.subjects {
+            vocabulary.add_subject(text);
+        }
+        for text in &sources.published {
+            vocabulary.add_text(text);
+        }
+        vocabulary
     }
 
     /// Adds what a program's text calls its subject: plain words, acronyms, and the names of things.
-    pub fn add_subject(&mut self, text: &str) {
+    fn add_subject(&mut self, text: &str) {
         let data: BTreeSet<String> = self.values.iter().flat_map(|value| segments(value)).map(str::to_owned).collect();
         let is_word = |token: &str| {
             token.chars().all(|c| c.is_alphabetic() || "-/'’".contains(c))
@@ -114,11 +139,16 @@ impl Vocabulary {
         // A map may be keyed by user names.
         let keys = FIELD.captures_iter(correction).filter_map(|found| found.get(1));
         let fields = keys.filter(|key| segments(key.as_str()).any(is_listed));
-        for name in tools.chain(fields).map(|name| name.as_str().to_lowercase()) {
-            let is_person = segments(&name).all(|word| is_digits(word) || self.names.contains(word));
-            if !is_person && !self.values.contains(&name) {
-                self.identifiers.insert(name);
-            }
+        for name in tools.chain(fields) {
+            self.add_identifier(name.as_str());
+        }
+    }
+
+    fn add_identifier(&mut self, name: &str) {
+        let name = name.to_lowercase();
+        let is_person = segments(&name).all(|word| is_digits(word) || self.names.contains(word));
+        if !is_person && !self.values.contains(&name) {
+            self.identifiers.insert(name);
         }
     }
 
@@ -181,13 +211,6 @@ pub(super) fn amounts(text: &str) -> impl Iterator<Item = &str> {
     static AMOUNT: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r#"(?:\p{Sc} ?|["']: ?\\?"?|\w=)(\d+\.\d\d?)\b"#).expect("the pattern is valid"));
     AMOUNT.captures_iter(text).filter_map(|found| Some(found.get(1)?.as_str()))
-}
-
-pub(super) fn reads_documentation(step: &Step) -> bool {
-    let tool = step.action.split([' ', '(']).next().unwrap_or_default();
-    let has = |list: &str| pieces(tool).any(|word| among(word, list));
-    let is_one_call = step.is_call() && !step.action.contains('\n');
-    is_one_call && (has(DOCUMENTATION) || has("knowledge") && has("base")) && !has(RECORDS)
 }
 
 /// A script without capitals does not mark its names, so any of its words may be one.
