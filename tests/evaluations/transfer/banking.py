@@ -22,7 +22,7 @@ from .chat import Chat, Json, arguments_of, text_of, tool_result
 from .gateway import open_gateway
 
 RETRIEVAL = "bm25_grep"
-SPLITS = {TRAINING: slice(0, None, 2), TEST: slice(1, None, 4), DEVELOPMENT: slice(3, None, 4)}
+SPLITS = {TRAINING: slice(0, None, 2), TEST: slice(1, None, 2), DEVELOPMENT: slice(0)}
 TASKS_IN_BATCH = 6
 MAX_REPLIES = 200
 
