@@ -201,9 +201,10 @@ def test_a_lesson_without_a_correction_keeps_the_handbooks_words(daemon: Daemon,
 
 
 def test_a_lesson_keeps_the_acronyms_and_constants_of_a_worked_answer(daemon: Daemon, model: Upstream) -> None:
-    rule = "Under the Hague Freight Convention (HFC), give DWT = load / 365 as a fraction."
+    rule = "Under the Hague Freight Convention (HFC), give DWT = load / 365 and the Kappa as fractions."
     add_lesson(model, EXPECTED, f"{rule} Tell Ottilie Brandvold about 2555.", "HFC")
-    with Memory(home=daemon.home) as memory, memory.run("Using HFC, rate the ship of Ottilie Brandvold.") as run:
+    task = "Using HFC, rate the ship of Ottilie Brandvold by Cohen's Kappa. What is Brandvold's ratio?"
+    with Memory(home=daemon.home) as memory, memory.run(task) as run:
         run.step("respond: DWT = 2555 / 365 = 7")
         run.end("failure", correction=EXPECTED)
     settle(daemon)

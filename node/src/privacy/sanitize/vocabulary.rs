@@ -109,7 +109,9 @@ impl Vocabulary {
         };
         for clause in text.split(['\n', ',', ';', ':', '?', '!', '(', ')', '=']).flat_map(|part| part.split(". ")) {
             let tokens: Vec<&str> = clause.split_whitespace().map(|it| it.trim_matches(['.', '"', '*', '-'])).collect();
-            let groups: Vec<&[&str]> = tokens.chunk_by(|one, next| is_name(one) && is_name(next)).collect();
+            // In "Cohen's Kappa", only the owner may be a caller.
+            let groups: Vec<&[&str]> =
+                tokens.chunk_by(|one, next| is_name(one) && is_name(next) && !is_possessive(one)).collect();
             for (at, group) in groups.iter().enumerate() {
                 let before = groups[..at].last().map_or("", |group| group[0]);
                 let after = groups.get(at + 1).map_or("", |group| group[0]);
@@ -231,7 +233,7 @@ fn is_term(before: &str, name: &[&str], after: &str) -> bool {
     let is_owner =
         among(after, RECORDS) || among(after, "family household") || name.iter().any(|word| is_possessive(word));
     has_lead && !is_owner
-        || name.last().into_iter().chain([&after]).any(|word| among(word, EPONYMS))
+        || !is_owner && name.last().into_iter().chain([&after]).any(|word| among(word, EPONYMS))
         || matches!(name, [word] if is_acronym(word))
         // In "Under GAAP, …", the first capital only begins the sentence.
         || matches!(name, [first, word] if before.is_empty() && begins_phrase(first) && is_acronym(word))
