@@ -17,11 +17,12 @@ use regex::Regex;
 use serde_json::Value as Json;
 
 use super::{
+    amounts::Amounts,
     names::Role,
     operator::Operator,
     span::{Reason, Span},
-    text::{range_in, unescape},
-    vocabulary::{Vocabulary, amounts},
+    text::unescape,
+    vocabulary::Vocabulary,
     word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
     words::{is_digits, is_listed, pieces, segments},
 };
@@ -54,8 +55,8 @@ pub(super) struct CallerData {
     pub operator: Arc<Operator>,
     /// The application's words in its documentation and in a correction.
     pub vocabulary: Arc<Vocabulary>,
-    /// The amounts in a correction, without trailing zeros.
-    amounts: BTreeSet<String>,
+    /// The amounts in a correction.
+    amounts: Amounts,
 }
 
 impl CallerData {
@@ -91,8 +92,10 @@ impl CallerData {
 
     /// Reads a correction, which is prose with any number of JSON objects in it.
     pub fn read_correction(&mut self, correction: &str) {
-        self.amounts.extend(amounts(correction).map(|amount| amount.trim_end_matches('0').to_owned()));
+        self.amounts.read(correction);
         self.read_text(&unescape(correction));
+        // Which of its keys are fields, and not user names, is for the vocabulary to say.
+        let schema = self.schema.clone();
         let mut rest = correction;
         while let Some(start) = rest.find('{') {
             let mut objects = serde_json::Deserializer::from_str(&rest[start..]).into_iter::<Json>();
@@ -101,6 +104,7 @@ impl CallerData {
             }
             rest = &rest[start + objects.byte_offset().max(1)..];
         }
+        self.schema = schema;
     }
 
     fn read_shell(&mut self, step: &Step) {
@@ -215,17 +219,9 @@ impl CallerData {
             let suspects = proper_names(text).into_iter().chain(prompted);
             ranges.extend(suspects.filter(|range| is_private(&text[range.clone()])));
         }
-        ranges.extend(self.amounts_in(text));
+        ranges.extend(self.amounts.find(text));
         ranges.retain(|range| !self.vocabulary.covers(text, range));
         joined(text, ranges)
-    }
-
-    fn amounts_in(&self, text: &str) -> Vec<Range<usize>> {
-        let numbers = text.split(|c: char| !c.is_ascii_digit() && c != '.').map(|number| number.trim_matches('.'));
-        numbers
-            .filter(|number| self.amounts.contains(number.trim_end_matches('0')))
-            .map(|number| range_in(text, number))
-            .collect()
     }
 
     /// Like [`Self::find`], for a tag or another label.

@@ -8,6 +8,7 @@
 //! The rules share their vocabulary. [`names`] has the words for credentials, [`shape`] says what a value looks like,
 //! [`words`] lists the ordinary words, [`terms`] knows others by their form, and [`text`] reads quotations and escapes.
 
+mod amounts;
 mod audit;
 mod caller;
 mod conversation;

@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, ops::Range, sync::LazyLock};
 
 use folklore_store::run::Step;
-use regex::Regex;
+use regex::{Match, Regex};
 
 use super::{
     documentation::{RECORDS, reads_documentation},
@@ -38,6 +38,8 @@ static TOOL: LazyLock<Regex> = LazyLock::new(|| {
     let before = r#"(?i:call|called|invoke|tool|tool_name|function)["'`:= ]+"#;
     Regex::new(&format!(r"\b{name}(?:{after})|{before}{name}\b")).expect("the pattern is valid")
 });
+/// An abbreviation in brackets, or the left side of a formula.
+static DEFINED: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\((\w+)\)|(\w+) ?=").expect("the pattern is valid"));
 /// The argument with which one tool calls another, as in `run {"tool_name": "grant_rebate"}`.
 static DISPATCHED_TOOL: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r#"(?:tool|function)_name":\s*"([a-z]+(?:_[a-z0-9]+)+)""#).expect("the pattern is valid")
@@ -86,8 +88,9 @@ impl Vocabulary {
         }
         // All of the caller's values are known by now, so none of them is taken for an identifier.
         vocabulary.add_identifiers(&correction);
-        for step in sources.steps.iter().filter(|step| step.is_call()) {
-            for found in DISPATCHED_TOOL.captures_iter(&step.action) {
+        let calls = sources.steps.iter().filter(|step| step.is_call()).map(|step| &step.action);
+        for text in calls.chain([&correction]) {
+            for found in DISPATCHED_TOOL.captures_iter(text) {
                 vocabulary.add_identifier(&found[1]);
             }
         }
@@ -107,14 +110,23 @@ impl Vocabulary {
             token.chars().all(|c| c.is_alphabetic() || "-/'’".contains(c))
                 && segments(token).all(|word| !data.contains(&word.to_lowercase()))
         };
+        let definitions = DEFINED.captures_iter(text).filter_map(|found| found.get(1).or(found.get(2)));
+        let defined: BTreeSet<&str> = definitions.map(|word| word.as_str()).collect();
         for clause in text.split(['\n', ',', ';', ':', '?', '!', '(', ')', '=']).flat_map(|part| part.split(". ")) {
             let tokens: Vec<&str> = clause.split_whitespace().map(|it| it.trim_matches(['.', '"', '*', '-'])).collect();
+            // A word that stands by itself is a value, as in "Holder: SMITH", unless it is being defined.
+            if let [word] = tokens[..]
+                && is_name(word)
+                && !defined.contains(word)
+            {
+                continue;
+            }
             // In "Cohen's Kappa", only the owner may be a caller.
             let groups: Vec<&[&str]> =
                 tokens.chunk_by(|one, next| is_name(one) && is_name(next) && !is_possessive(one)).collect();
             for (at, group) in groups.iter().enumerate() {
                 let before = groups[..at].last().map_or("", |group| group[0]);
-                let after = groups.get(at + 1).map_or("", |group| group[0]);
+                let after = [1, 2].map(|offset| groups.get(at + offset).map_or("", |group| group[0]));
                 if group.iter().all(|token| is_word(token)) && (!is_name(group[0]) || is_term(before, group, after)) {
                     self.add_text(&group.join(" "));
                 }
@@ -137,10 +149,13 @@ impl Vocabulary {
     }
 
     fn add_identifiers(&mut self, correction: &str) {
-        let tools = TOOL.captures_iter(correction).filter_map(|found| found.get(1).or(found.get(2)));
+        // In prose, "call" may be followed by a user name. That of a tool begins with a common word.
+        let may_be_tool = |name: &Match| segments(name.as_str()).next().is_some_and(is_listed);
+        let tools =
+            TOOL.captures_iter(correction).filter_map(|found| found.get(1).or(found.get(2).filter(may_be_tool)));
         // A map may be keyed by user names.
         let keys = FIELD.captures_iter(correction).filter_map(|found| found.get(1));
-        let fields = keys.filter(|key| segments(key.as_str()).any(is_listed));
+        let fields = keys.filter(|key| segments(key.as_str()).last().is_some_and(is_listed));
         for name in tools.chain(fields) {
             self.add_identifier(name.as_str());
         }
@@ -208,13 +223,6 @@ impl Vocabulary {
     }
 }
 
-/// The amounts with cents that a text gives in a currency or in a field. Each part is too short to count as a number.
-pub(super) fn amounts(text: &str) -> impl Iterator<Item = &str> {
-    static AMOUNT: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r#"(?:\p{Sc} ?|["']: ?\\?"?|\w=)(\d+\.\d\d?)\b"#).expect("the pattern is valid"));
-    AMOUNT.captures_iter(text).filter_map(|found| Some(found.get(1)?.as_str()))
-}
-
 /// A script without capitals does not mark its names, so any of its words may be one.
 fn is_name(token: &str) -> bool {
     !token.starts_with(char::is_lowercase)
@@ -226,13 +234,15 @@ fn is_possessive(word: &str) -> bool {
 }
 
 /// Whether capitalised words name a thing. A person takes no article, has no owner, and is not calculated.
-fn is_term(before: &str, name: &[&str], after: &str) -> bool {
+fn is_term(before: &str, name: &[&str], [after, then]: [&str; 2]) -> bool {
     let is_acronym = |word: &str| word.len() <= MAX_ACRONYM_BYTES && word.chars().all(|c| c.is_ascii_uppercase());
     let has_lead = [before, name[0]].iter().any(|word| among(word, LEADS)) || is_possessive(before);
     let begins_phrase = |word: &str| is_function_word(word) || word.ends_with("ing") && is_listed(&word.to_lowercase());
     let is_owner =
         among(after, RECORDS) || among(after, "family household") || name.iter().any(|word| is_possessive(word));
-    has_lead && !is_owner
+    // In "the Smith invoice", the article belongs to the invoice.
+    let qualifies_noun = !is_name(after) && !is_function_word(after) && !among(then, EPONYMS);
+    has_lead && !is_owner && !qualifies_noun
         || !is_owner && name.last().into_iter().chain([&after]).any(|word| among(word, EPONYMS))
         || matches!(name, [word] if is_acronym(word))
         // In "Under GAAP, …", the first capital only begins the sentence.
