@@ -105,6 +105,33 @@ fn a_late_correction_withdraws_what_earlier_readings_taught() {
 }
 
 #[test]
+fn a_reviewer_can_return_to_an_earlier_correction() {
+    let site = Site::new("a");
+    let run = answer_wrongly(&site.node);
+    for (calls, text) in (1..).zip([RULE, "Round a dividend yield half up.", RULE]) {
+        site.answer(&[rule("add", text)]);
+        correct(&site.node, &run, &format!("{EXPECTED} {text}"));
+        site.reflected(calls);
+        let lessons = site.lessons();
+        assert!(lessons.len() == 1 && lessons[0].to_string().contains(text), "{lessons:#?}");
+    }
+}
+
+#[test]
+fn names_ids_and_amounts_of_a_correction_stay_out_in_any_position() {
+    let site = Site::new("a");
+    let private = ["Brandvold", "Solheim", "QUENBY", "IVAR", "ottilie", "tveit", "47.5", "85", ".75"];
+    let details = "See the Brandvold estate and the Marit Solheim invoice. Holder: QUENBY, IVAR. You should call \
+                   ottilie_berg_7731 about 47.50 USD, $85, $2 and $1,204.75.";
+    site.answer(&[rule("add", &format!("{RULE} {details} Ask mark_tveit."))]);
+    let correction = format!(r#"{EXPECTED} {details} {{"balances": {{"mark_tveit": 3}}}}"#);
+    correct(&site.node, &answer_wrongly(&site.node), &correction);
+    site.reflected(1);
+    let text = site.lessons()[0]["lesson"]["content"].to_string();
+    assert!(text.contains(RULE) && !private.iter().any(|value| text.contains(value)), "{text}");
+}
+
+#[test]
 fn a_correction_is_whole_up_to_its_limit_and_refused_beyond() {
     let site = Site::with("a", "prompt_bytes = 8192");
     let run = answer_wrongly(&site.node);

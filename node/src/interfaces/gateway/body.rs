@@ -35,7 +35,7 @@ pub(super) async fn receive(body: Body) -> Result<Received, GatewayError> {
     Ok(Received::Whole(bytes.into()))
 }
 
-/// The correction in the body of `POST /folklore/end`. A body that does not mention one is ignored.
+/// The correction in the body of `POST /folklore/end`. A body without that key is ignored.
 pub(super) async fn correction(body: Body) -> Result<Option<String>, GatewayError> {
     #[derive(serde::Deserialize)]
     struct Fields {
@@ -44,11 +44,15 @@ pub(super) async fn correction(body: Body) -> Result<Option<String>, GatewayErro
     let invalid =
         || GatewayError::Correction(r#"the body must be {"correction": "TEXT"}, with at most 16 KiB of text"#.into());
     let Received::Whole(bytes) = receive(body).await? else { return Err(invalid()) };
+    let text = String::from_utf8_lossy(&bytes);
+    let has_key = ["\"correction\"", "'correction'", "correction=", "correction:"].iter().any(|key| text.contains(key));
     match serde_json::from_slice::<Fields>(&bytes) {
-        Ok(fields) => checked_correction(fields.correction).map_err(|error| GatewayError::Correction(error.message)),
-        Err(_) if String::from_utf8_lossy(&bytes).contains("correction") => Err(invalid()),
-        Err(_) => {
-            if !bytes.is_empty() {
+        Ok(fields) if has_key => {
+            checked_correction(fields.correction).map_err(|error| GatewayError::Correction(error.message))
+        }
+        Err(_) if has_key => Err(invalid()),
+        _ => {
+            if !["", "{}"].contains(&text.trim()) {
                 tracing::warn!("ignoring the body of /folklore/end: {}", invalid());
             }
             Ok(None)

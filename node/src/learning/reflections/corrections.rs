@@ -50,7 +50,7 @@ impl Reflections {
         self.update(bank, [(ledger::covered(&bank, &conversation.identity), conversation.steps.max(1) as u64)])
     }
 
-    /// Durably queues a corrected conversation, unless it had this correction before. Returns the number of jobs.
+    /// Durably queues a corrected conversation, unless this is its latest correction. Returns the number of jobs.
     pub fn queue_corrected(&self, plan: &Plan, mut conversation: Conversation) -> Answer<u64> {
         // A correction is news, however old its run is.
         conversation.digest.source.ended_ms = self.ingest.now_ms();
@@ -60,31 +60,37 @@ impl Reflections {
         self.ingest.check_may_write(&source.bank)?;
         let _updating = self.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());
-        let corrected = ledger::corrected(&source.bank, identity, &correction.text);
-        if ledger.get(&corrected) != 0 {
+        let corrected = ledger::corrected(&source.bank, identity);
+        let fingerprint = ledger::fingerprint(&correction.text);
+        if ledger.get(&corrected) == fingerprint {
             return Ok(0);
         }
-        for (key, value) in [(corrected, 1), (ledger::covered(&source.bank, identity), (*steps).max(1) as u64)] {
+        for (key, value) in
+            [(corrected, fingerprint), (ledger::covered(&source.bank, identity), (*steps).max(1) as u64)]
+        {
             if let Some(stamp_ms) = source.import_stamp_ms {
                 self.import_history().note(stamp_ms, &Reflected::Ledger { key, before: ledger.get(&key) })?;
             }
             ledger.set(&key, value);
         }
-        self.drop_earlier_jobs(digest, correction)?;
-        let job =
-            self.save_digest(plan, digest_id(plan, &format!("{identity} {}", correction.text), digest), digest)?;
+        let id = digest_id(plan, &format!("{identity} {}", correction.text), digest);
+        let job = self.save_digest(plan, id.clone(), digest)?;
         self.queue_jobs(source.bank, vec![job], ledger.into_settings())?;
+        // Only now, so that a full disk does not cost the earlier correction too.
+        self.drop_earlier_jobs(&id, digest, correction)?;
         Ok(1)
     }
 
     /// Drops the jobs that would read the run without this correction. The answer to a running one is discarded.
-    fn drop_earlier_jobs(&self, digest: &Digest, correction: &Correction) -> Answer<()> {
+    fn drop_earlier_jobs(&self, new_id: &str, digest: &Digest, correction: &Correction) -> Answer<()> {
         let source = &digest.source;
         let name = short_hash(&source.conversation);
         // A session's subagents have its name, and other tasks.
         let is_same =
             |other: Digest| other.source.bank == source.bank && other.transcript.task == digest.transcript.task;
-        self.drop_digests(|id| id.split('-').nth(1) == Some(&name) && self.read(id).is_ok_and(is_same))?;
+        self.drop_digests(|id| {
+            id != new_id && id.split('-').nth(1) == Some(&name) && self.read(id).is_ok_and(is_same)
+        })?;
         let stored: Vec<RunDigest> = correction.runs.iter().map(|run| run_in_bank(&source.bank, run)).collect();
         let reads_run = |work: Work| work.ask != Ask::Contrast && work.runs.iter().any(|run| stored.contains(run));
         for (job, _) in self.induction.jobs.list() {

@@ -35,9 +35,14 @@ pub(super) fn written(bank: &BankId, session: &str, task: &str, lesson: &LessonI
     key(&format!("written {bank} {session} {lesson} {task}"))
 }
 
-/// Set once a transcript was queued with a correction.
-pub(super) fn corrected(bank: &BankId, transcript: &str, correction: &str) -> Key {
-    key(&format!("corrected {bank} {transcript} {correction}"))
+/// The [`fingerprint`] of the latest correction that a transcript was queued with.
+pub(super) fn corrected(bank: &BankId, transcript: &str) -> Key {
+    key(&format!("corrected {bank} {transcript}"))
+}
+
+/// A text as a value, which is never zero.
+pub(super) fn fingerprint(text: &str) -> u64 {
+    u64::from_le_bytes(key(text)).max(1)
 }
 
 /// Set once a reflection has reported on a lesson that a session was given.

@@ -222,7 +222,8 @@ impl Reflections {
 fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &Conversation) -> Vec<Digest> {
     let Digest { source, transcript } = &conversation.digest;
     if let Some(correction) = &source.correction {
-        let is_new = ledger.get(&ledger::corrected(&source.bank, &conversation.identity, &correction.text)) == 0;
+        let is_new = ledger.get(&ledger::corrected(&source.bank, &conversation.identity))
+            != ledger::fingerprint(&correction.text);
         return if is_new { vec![conversation.digest.clone()] } else { Vec::new() };
     }
     let covered = ledger.get(&ledger::covered(&source.bank, &conversation.identity)) as usize;
