@@ -37,6 +37,13 @@ const PUBLISH_DELAY_MS: u64 = 500;
 const FLUSH_DELAY_MS: u64 = 100;
 /// Lengthens that delay for a huge table, so that invented links cannot keep a node searching.
 const SEARCHED_LINKS_PER_MS: u64 = 100;
+/// Every member verifies and forwards every entry. While links keep changing, as after a heal, the time between a
+/// node's entries therefore grows with the bank: 4.8 s among 100 members with six links each. Otherwise busy nodes
+/// fall behind, lose links, and so cause more entries.
+const PUBLISH_GAP_MS_PER_LINK: u64 = 8;
+const MAX_PUBLISH_GAP_MS: u64 = 10_000;
+/// The messages that a neighbour gets within one such gap.
+const FLUSHES_PER_GAP: u64 = 5;
 /// A timer that fires this late shows that the machine was asleep.
 const SUSPENDED_MS: u64 = 30_000;
 
@@ -68,6 +75,8 @@ pub(crate) struct Presence {
     links: BTreeMap<AuthorId, Link>,
     publish: Deadline,
     flush: Deadline,
+    published_at: Option<Time>,
+    flushed_at: Option<Time>,
     round: Deadline,
     rounds: usize,
 }
@@ -82,6 +91,8 @@ impl Presence {
             links: BTreeMap::new(),
             publish: Deadline::default(),
             flush: Deadline::default(),
+            published_at: None,
+            flushed_at: None,
             round: Deadline::default(),
             rounds: 0,
         }
@@ -162,8 +173,19 @@ impl Presence {
         if current != self.neighbours {
             self.neighbours = current;
             self.table.update(cx, &self.neighbours);
-            self.publish.schedule(cx, PUBLISH_DELAY_MS);
+            let gap_left_ms = self.published_at.map_or(0, |at| at + self.publish_gap_ms() - cx.now);
+            self.publish.schedule(cx, PUBLISH_DELAY_MS.max(gap_left_ms));
         }
+    }
+
+    fn publish_gap_ms(&self) -> u64 {
+        (self.table.link_count() as u64 * PUBLISH_GAP_MS_PER_LINK).min(MAX_PUBLISH_GAP_MS)
+    }
+
+    fn flush_delay_ms(&self, now: Time) -> u64 {
+        let search_ms = self.table.link_count() as u64 / SEARCHED_LINKS_PER_MS;
+        let gap_left_ms = self.flushed_at.map_or(0, |at| at + self.publish_gap_ms() / FLUSHES_PER_GAP - now);
+        FLUSH_DELAY_MS.max(search_ms).max(gap_left_ms)
     }
 
     fn receive_reports(&mut self, cx: &mut Context, peer: AuthorId, reports: Vec<Report>) {
@@ -193,8 +215,8 @@ impl Presence {
             } else if self.table.insert(report, cx.now) {
                 self.enqueue(author, peer);
                 if self.flush.0.is_none() {
-                    let search_ms = self.table.link_count() as u64 / SEARCHED_LINKS_PER_MS;
-                    self.flush.schedule(cx, FLUSH_DELAY_MS.max(search_ms));
+                    let delay_ms = self.flush_delay_ms(cx.now);
+                    self.flush.schedule(cx, delay_ms);
                 }
             }
         }
@@ -214,11 +236,13 @@ impl Presence {
         if let Some(signed) = self.own.renew(cx, &self.bank, &self.neighbours) {
             self.table.insert(Report { signed, absent_seconds: None }, cx.now);
             self.enqueue(cx.me, cx.me);
+            self.published_at = Some(cx.now);
         }
         self.flush(cx);
     }
 
     fn flush(&mut self, cx: &mut Context) {
+        self.flushed_at = Some(cx.now);
         self.table.update(cx, &self.neighbours);
         for link in self.links.values_mut() {
             link.flush(cx, &self.table);

@@ -255,3 +255,32 @@ fn invented_members_are_bounded_and_displace_no_reachable_one() {
     net.connect(0, 3);
     net.settle();
 }
+
+#[test]
+fn a_flapping_link_is_flooded_less_often_in_a_large_bank_and_its_last_state_arrives() {
+    const NODES: u32 = 60;
+    const CHANGES: usize = 24;
+    let mut net = Net::default();
+    (0..=NODES).for_each(|n| net.start(n, Some(profile(n))));
+    for n in 0..NODES {
+        for distance in [1, 5, 17] {
+            net.connect(n, (n + distance) % NODES);
+        }
+    }
+    net.run(20);
+    let mut frames_with_pause = |seconds| {
+        net.frames.clear();
+        for _ in 0..CHANGES / 2 {
+            net.cut(30, NODES);
+            net.run(seconds);
+            net.connect(30, NODES);
+            net.run(seconds);
+        }
+        net.frames.len()
+    };
+    let slow = frames_with_pause(4);
+    let fast = frames_with_pause(1);
+    assert!(3 * fast < 2 * slow, "{fast} frames against {slow}");
+    net.run(10);
+    assert_eq!(net.contacts([NODES]), [Contact::Indirect]);
+}
