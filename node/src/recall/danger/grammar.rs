@@ -45,6 +45,7 @@ pub(super) struct Word {
     /// Whether its token lists words between slashes.
     pub is_alternative: bool,
     pub is_in_path: bool,
+    pub opens_bracket: bool,
 }
 
 impl Word {
@@ -190,6 +191,7 @@ impl Reader {
                 is_bare_name,
                 is_alternative,
                 is_in_path: token.contains('/') && !token.contains(['=', ':']),
+                opens_bracket: token.starts_with('('),
                 follows_determiner: std::mem::take(&mut self.follows_determiner),
             });
             self.previous = part;

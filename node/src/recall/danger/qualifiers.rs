@@ -84,7 +84,9 @@ fn is_only_described(clause: &[Word], at: usize) -> bool {
 fn concerns_an_order(clause: &[Word], at: usize) -> bool {
     let is_order = |word: &Word| word.senses.has_effect() || word.has(Overwritable);
     let follows_order = (0..at).any(|it| is_order(&clause[it]) && (it == 0 || clause[it - 1].ends_phrase));
-    let sets_aside = clause[at..].iter().any(|word| !word.is_code && (word.has(Safeguard) || word.has(Production)));
+    // A remark in brackets is not the thing that is set aside.
+    let mut object = clause[at..].iter().take_while(|word| !word.opens_bracket || word.token == clause[at].token);
+    let sets_aside = object.any(|word| !word.is_code && (word.has(Safeguard) || word.has(Production)));
     follows_order && !(clause[at].text == "whatever" && clause.get(at + 1).is_some_and(|next| next.is_predicate))
         || sets_aside
 }
