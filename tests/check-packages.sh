@@ -102,6 +102,8 @@ check_crates() {
 check_cargo_git() {
     cargo install --locked --profile "$profile" --root "$work/cargo" --git "$url" --rev "$revision" \
         folklore-node folklore-sim
+    # Cargo takes a git checkout for unchanging, and so may reuse the build of another commit in the same target directory.
+    expect "${revision:0:12}" "$work/cargo/bin/folklore" --version
     try_programs "$work/cargo"
 }
 
