@@ -2,20 +2,18 @@
 
 use folklore_store::run::Step;
 
-use super::{
-    operator::Operator,
-    words::{among, pieces},
-};
+use super::words::{among, pieces};
 
 /// A "document" or a "policy" may be a caller's.
 const DOCUMENTATION: &str = "kb knowledgebase faq faqs handbook documentation";
 /// Words for a caller's records.
 pub(super) const RECORDS: &str = "account case client customer member my patient personal ticket user";
 
-pub(super) fn reads_documentation(step: &Step, operator: &Operator) -> bool {
+/// `is_described_as_search` says whether the definition of the named tool [`describes_search`].
+pub(super) fn reads_documentation(step: &Step, is_described_as_search: impl Fn(&str) -> bool) -> bool {
     let tool = step.action.split([' ', '(']).next().unwrap_or_default();
     let is_one_call = step.is_call() && !step.action.contains('\n');
-    is_one_call && !names_records(tool) && (names_documentation(tool) || operator.searches_documentation(tool))
+    is_one_call && !names_records(tool) && (names_documentation(tool) || is_described_as_search(tool))
 }
 
 /// Whether a tool's description begins by saying that it searches the documentation, and nothing else.

@@ -79,7 +79,7 @@ impl Vocabulary {
             vocabulary.note_data(text);
         }
         for step in &sources.steps {
-            if reads_documentation(step, operator) {
+            if reads_documentation(step, |tool| operator.searches_documentation(tool)) {
                 vocabulary.add_documentation(step);
             } else {
                 vocabulary.note_data(&step.action.replace("\\\"", "\""));
