@@ -37,6 +37,10 @@ pub(super) const REPOSITORY_HEADER: &str =
 pub(crate) const FOOTER: &str = "END FOLKLORE";
 const QUOTE: &str = "| ";
 const TRUNCATED: &str = " [truncated]\n";
+/// Without a source, an agent prefers its own method to a convention. Without a limit, it applies one everywhere.
+/// The line is quoted like the lesson, because only its author vouches for it.
+const REVIEWED: &str = "Source: a reviewer corrected an agent that did otherwise. \
+                        This holds only for the subject named here, not for similar ones.";
 const DAY_SECONDS: u64 = 24 * 3600;
 
 /// A rendered block.
@@ -100,7 +104,8 @@ pub(crate) fn size(lesson: &LessonDraft) -> usize {
     "[]\n".len() + SHORT_ID_CHARS + quote(&advice(lesson, true)).chars().count()
 }
 
-/// The scope, the content and `not_when`. With `context`, also the title and the condition, unless they only repeat it.
+/// The scope, the content and `not_when`. With `context`, also the title and the condition, unless they only repeat it,
+/// and whether a reviewer is the source.
 fn advice(lesson: &LessonDraft, context: bool) -> String {
     let mut text = lesson.content.clone();
     // The content of a recovery lesson or a rule already says when it applies.
@@ -118,6 +123,9 @@ fn advice(lesson: &LessonDraft, context: bool) -> String {
     let not_when = own_not_when(lesson);
     if !not_when.is_empty() {
         text = format!("{text}\nNot when: {not_when}");
+    }
+    if context && lesson.tags.has(triggers::ONE_SUBJECT_TAG) {
+        text = format!("{text}\n{REVIEWED}");
     }
     text
 }

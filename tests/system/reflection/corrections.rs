@@ -47,6 +47,7 @@ fn a_correction_is_read_once_and_its_rule_comes_only_with_its_subject() {
     assert_eq!(correct(&site.node, &run, &correction)["queued"], 0);
     let given = context(&site.node, "Find the dividend yield of a share at 80 that pays 2.");
     assert!(given.contains(RULE), "{given}");
+    assert!(given.contains("| Source: a reviewer corrected an agent"), "{given}");
     assert!(["Ingrid", "Halvorsen", "48213"].iter().all(|private| !given.contains(private)), "{given}");
     assert!(!context(&site.node, "How long is the payback period?").contains(RULE));
 
