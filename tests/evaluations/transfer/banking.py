@@ -121,6 +121,7 @@ class Simulation:
 
 class Banking:
     other_roles: tuple[str, ...] = ("customer",)
+    has_second_round: bool = False
 
     def __init__(self) -> None:
         # One task needs a model as its judge, and is left out.

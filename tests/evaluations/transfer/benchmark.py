@@ -40,6 +40,9 @@ class Benchmark(Protocol):
     other_roles: tuple[str, ...]
     """The models that an attempt needs besides the `agent`. At a terminal, all batches of an arm share them."""
 
+    has_second_round: bool
+    """Whether site A repeats the training tasks with its lessons, and learns from those runs too."""
+
     def batches(self, split: str) -> list[list[str]]:
         """The tasks. At a terminal, one model does a whole batch."""
 

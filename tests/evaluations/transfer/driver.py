@@ -39,14 +39,14 @@ class Driver:
         if (self.folder / NOTES).exists():
             return
         self.work()
-        attempts = read_attempts(self.folder / TRAINING / "none")
         shutil.rmtree(self.folder / "sites", ignore_errors=True)
         with lesson_writer(self.models, self.folder / "writer") as writer, serve(writer) as url:
             settings = f'[induction]\nprovider = "openai"\nurl = "{url}"\nmodel = "writer"\n'
             with two_sites(self.program, settings, self.folder / "sites") as (a, b), partition(a, b):
-                for run in self.benchmark.record(a, attempts):
-                    failed = await_jobs(a)
-                    logger.info("read %s: %d lessons, %d failed jobs", run, a.bank()["lessons"], failed)
+                self._learn_from("none", a)
+                if self.benchmark.has_second_round:
+                    self._attempt_all(TRAINING, "folklore", Arm(node=a))
+                    self._learn_from("folklore", a)
                 lessons = current_lessons(a)
         if not lessons:
             raise SiteError(f"site A has learned nothing; read the prompts and answers in {self.folder / 'writer'}")
@@ -63,6 +63,11 @@ class Driver:
             return
         with self._site_b(split) as node:
             self._attempt_all(split, arm, Arm(node=node))
+
+    def _learn_from(self, arm: str, node: Node) -> None:
+        for run in self.benchmark.record(node, read_attempts(self.folder / TRAINING / arm)):
+            failed = await_jobs(node)
+            logger.info("read %s: %d lessons, %d failed jobs", run, node.bank()["lessons"], failed)
 
     @contextmanager
     def _site_b(self, split: str) -> Iterator[Node]:

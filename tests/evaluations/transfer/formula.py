@@ -46,6 +46,7 @@ def is_correct(reply: str, target: str) -> bool:
 
 class Formula:
     other_roles: tuple[str, ...] = ()
+    has_second_round: bool = True
 
     def __init__(self, sources: Path) -> None:
         self._questions: dict[str, Question] = {}
@@ -63,8 +64,8 @@ class Formula:
         question = self._questions[task]
         lessons = ""
         if arm.node:
-            with connect(arm.node) as memory, memory.run(question.text, resume=False) as run:
-                lessons = str(run.context)
+            with connect(arm.node) as memory:
+                lessons = str(memory.context(question.text))
         prompt = f"{question.text}\n\n{lessons}".strip()
         messages = [arm.system_message(INSTRUCTIONS), {"role": "user", "content": prompt}]
         reply = models["agent"]({"messages": messages})

@@ -37,6 +37,7 @@ class RecordedChat:
 
 class SdeBench:
     other_roles: tuple[str, ...] = ()
+    has_second_round: bool = False
 
     def __init__(self, sources: Path) -> None:
         self._source = sources / "sde-bench"
