@@ -101,6 +101,19 @@ fn stems(text: &str) -> BTreeSet<String> {
 mod tests {
     use super::*;
 
+    fn empty_lesson() -> LessonDraft {
+        LessonDraft {
+            kind: folklore_protocol::LessonKind::Strategy,
+            title: String::new(),
+            applies_when: String::new(),
+            not_when: String::new(),
+            content: String::new(),
+            task: String::new(),
+            domain: String::new(),
+            tags: Vec::new(),
+        }
+    }
+
     #[test]
     fn a_phrase_needs_a_topic_word_or_a_name() {
         for phrase in ["error", "Error:", "the tests", "failed", "ls", "...", "", "it is not", "[REDACTED:token]"] {
@@ -117,18 +130,21 @@ mod tests {
             ["p", "q", "r", "s", "t"].map(|letter| format!("--{}", letter.repeat(MAX_REFLECTED_PHRASE_BYTES - 2)));
         let unusable = [" ".to_owned(), "x".repeat(MAX_PHRASE_BYTES + 1), "log in as [REDACTED:email]".to_owned()];
         let kept = reflected_phrases([&unusable[..], &longest].concat());
-        let mut lesson = LessonDraft {
-            kind: folklore_protocol::LessonKind::Strategy,
-            title: String::new(),
-            applies_when: String::new(),
-            not_when: String::new(),
-            content: String::new(),
-            task: String::new(),
-            domain: String::new(),
-            tags: Vec::new(),
-        };
+        let mut lesson = empty_lesson();
         assert!(set_phrases(&mut lesson, &kept).unwrap().is_empty());
         assert_eq!(phrases(&lesson).collect::<Vec<_>>(), longest[..MAX_REFLECTED_PHRASES]);
+    }
+
+    #[test]
+    fn a_phrase_that_redaction_cut_to_a_word_counts_only_if_there_is_no_better_one() {
+        let text = Haystack::new("My gift voucher fails with E0463.");
+        let mut lesson = empty_lesson();
+        add_phrase(&mut lesson, "[REDACTED:value] voucher");
+        assert_eq!(text.phrases_of(&lesson), ["[REDACTED:value] voucher"]);
+        add_phrase(&mut lesson, "reissue_voucher");
+        assert!(text.phrases_of(&lesson).is_empty());
+        add_phrase(&mut lesson, "[REDACTED:value] E0463");
+        assert_eq!(text.phrases_of(&lesson), ["[REDACTED:value] E0463"]);
     }
 
     #[test]

@@ -36,8 +36,13 @@ impl Haystack {
     }
 
     /// The lesson's phrases that occur here. A peer may have stored one that is too general, which does not count.
+    /// Neither does one that redaction has cut to a word, unless the lesson has no better phrase.
     pub fn phrases_of<'a>(&self, lesson: &'a LessonDraft) -> Vec<&'a str> {
-        phrases(lesson).filter(|phrase| self.contains(phrase) && !is_too_general(phrase)).collect()
+        let has_better = || phrases(lesson).any(|phrase| !is_cut_to_a_word(phrase) && !is_too_general(phrase));
+        phrases(lesson)
+            .filter(|phrase| self.contains(phrase) && !is_too_general(phrase))
+            .filter(|phrase| !(is_cut_to_a_word(phrase) && has_better()))
+            .collect()
     }
 
     /// The indexed phrases whose letters occur here, each with its number of letters, longest first.
@@ -47,6 +52,12 @@ impl Haystack {
         found.dedup();
         found
     }
+}
+
+/// Whether only one plain word is left beside a placeholder: `[REDACTED:value] ticket` would match every ticket.
+fn is_cut_to_a_word(phrase: &str) -> bool {
+    let rest = literal_part(phrase);
+    rest != phrase.trim() && literal_parts(phrase).count() == 1 && rest.chars().all(char::is_lowercase)
 }
 
 /// The start and end of each occurrence of `phrase`.
