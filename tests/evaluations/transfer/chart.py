@@ -4,11 +4,16 @@ import sys
 from pathlib import Path
 
 from ..agent_benchmark.intervals import proportion
-from .benchmark import ARMS, TEST
+from .benchmark import ARMS, DEVELOPMENT, TEST
 from .driver import read_attempts
 from .report import Score, scores
 
-TITLES = {"formula": "Formula", "sde-bench": "sde-bench", "tau-banking": "τ-banking"}
+TITLES = {
+    ("formula", TEST): "Formula's test set",
+    ("formula", DEVELOPMENT): "Formula's validation set",
+    ("sde-bench", TEST): "sde-bench",
+    ("tau-banking", TEST): "τ-banking",
+}
 COLOURS = {"none": "#b6bcc4", "file": "#e3b566", "folklore": "#4c9be8"}
 WIDTH = 760
 MARGIN = 16
@@ -30,7 +35,7 @@ def bar(y: int, arm: str, score: Score) -> list[str]:
         f'<path d="M{BAR_LEFT} {y}h{BAR_WIDTH}" stroke="#f1f3f5" stroke-width="18"/>',
         f'<path d="M{BAR_LEFT} {y}h{BAR_WIDTH * share.mean:.0f}" stroke="{COLOURS[arm]}" stroke-width="18"/>',
         f'<path d="M{low:.0f} {y - 4}v8m0 -4H{high:.0f}m0 -4v8" stroke="#24292f" fill="none"/>',
-        label(BAR_LEFT + BAR_WIDTH + 60, y, f"{100 * share.mean:.1f} %", "end"),
+        label(BAR_LEFT + BAR_WIDTH + 72, y, f"{100 * share.mean:.1f} %", "end"),
         label(WIDTH - MARGIN, y, f"{score.memory_tokens:,.0f}", "end"),
     ]
 
@@ -41,13 +46,13 @@ def draw(output: Path) -> str:
         label(BAR_LEFT, y, "tasks solved, with a 95 % interval"),
         label(WIDTH - MARGIN, y, "tokens of memory a task", "end"),
     ]
-    for name, title in TITLES.items():
-        tasks = list(read_attempts(output / name / TEST / "none"))
+    for (name, split), title in TITLES.items():
+        tasks = list(read_attempts(output / name / split / "none"))
         if not tasks:
-            sys.exit(f"error: {output / name} has no results")
+            sys.exit(f"error: {output / name / split} has no results")
         y += ROW_HEIGHT + 8
         shapes.append(label(MARGIN, y, f"{title}, {len(tasks)} tasks", weight="bold"))
-        for arm, score in scores(output / name, TEST, tasks).items():
+        for arm, score in scores(output / name, split, tasks).items():
             y += ROW_HEIGHT
             shapes += bar(y, arm, score)
     size = f'width="{WIDTH}" height="{y + ROW_HEIGHT}"'
