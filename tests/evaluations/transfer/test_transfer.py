@@ -48,7 +48,8 @@ def test_a_correction_at_site_a_solves_a_task_at_site_b_and_a_second_run_asks_no
     assert {arm: score.solved for arm, score in scores.items()} == {"none": [False], "file": [True], "folklore": [True]}
     assert "| no memory | 0 of 1 | 0.0 (0 to 79) | +100.0 (+100 to +100) | 0 |" in report.table(scores)
     assert len(prompts) == 6, "two attempts at site A, one reflection and three arms"
-    assert LESSON in prompts[2], "site A's second attempt has its own lesson"
+    at_site_a = [prompt for prompt in prompts if "80 pots" in prompt and "expected answer" not in prompt]
+    assert [LESSON in prompt for prompt in at_site_a] == [False, True], "site A's second attempt has its own lesson"
     assert sum("expected answer" in prompt for prompt in prompts) == 1
     assert not any("hidden formula" in prompt for prompt in prompts)
     assert report.scores(tmp_path, TEST, ["test-000", "test-001"]) == {}, "an unfinished arm has no score"
