@@ -112,7 +112,7 @@ mod runs;
 mod survey;
 mod wire;
 
-pub use model::{bank, canonical, claim, identity, known, lesson, record, tally, time};
+pub use model::{bank, canonical, claim, identity, known, lesson, record, results, tally, time};
 pub use wire::{attempts, message, run_log};
 
 pub use bank::{Access, BankId, Policy, Principal};

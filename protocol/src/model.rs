@@ -11,6 +11,7 @@ pub mod identity;
 pub mod known;
 pub mod lesson;
 pub mod record;
+pub mod results;
 pub(crate) mod roster;
 pub(crate) mod sketch;
 pub(crate) mod statement;
