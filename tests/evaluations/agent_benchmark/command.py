@@ -25,13 +25,15 @@ def positive(text: str) -> int:
     return int(text)
 
 
-def parse_arguments(parser: argparse.ArgumentParser) -> argparse.Namespace:
+def parse_arguments(parser: argparse.ArgumentParser, *, needs_program: bool = True) -> argparse.Namespace:
     parser.add_argument("--request", type=json.loads, default={}, help="JSON fields for each request; null removes one")
-    parser.add_argument("--program", default=os.environ.get("FOLKLORE_PROGRAM", "folklore"), help="the folklore binary")
+    if needs_program:
+        program = os.environ.get("FOLKLORE_PROGRAM", "folklore")
+        parser.add_argument("--program", default=program, help="the folklore binary")
     arguments = parser.parse_args()
     if not isinstance(arguments.request, dict):
         parser.error("--request must be a JSON object")
-    if not shutil.which(arguments.program):
+    if needs_program and not shutil.which(arguments.program):
         parser.error(f"{arguments.program} not found: run `pip install .` or give --program")
     return arguments
 

@@ -84,6 +84,10 @@ def partition(a: Node, b: Node) -> Iterator[None]:
     if b.bank()["lessons"]:
         raise SiteError("lessons reached site B while the link was cut")
     _set_blocked(a, b, False)
+    await_equal_banks(a, b)
+
+
+def await_equal_banks(a: Node, b: Node) -> None:
     deadline = time.monotonic() + TIMEOUT_S
     while any(a.bank()[key] != b.bank()[key] for key in ("held_root", "lessons")):
         if time.monotonic() > deadline:

@@ -11,7 +11,7 @@ from . import report
 from .benchmark import ARMS, DEVELOPMENT, TEST, Benchmark
 from .driver import Driver
 from .formula import Formula
-from .models import Models, api_models, terminal_models
+from .models import add_model_arguments, choose_models
 from .sde import SdeBench
 
 STAGES = ["work", "learn", *ARMS]
@@ -31,20 +31,11 @@ def load(name: str, sources: Path) -> Benchmark:
     return Banking()
 
 
-def choose_models(arguments: argparse.Namespace) -> Models:
-    if arguments.terminals:
-        return terminal_models(arguments.terminals.resolve())
-    return api_models(command.model_client(arguments.url), {"model": arguments.model, **arguments.request})
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tests.evaluations.transfer", description=__doc__)
     parser.add_argument("benchmark", choices=["formula", "sde-bench", "tau-banking"])
     parser.add_argument("sources", type=Path, help="the folder with the benchmarks' clones")
-    model = parser.add_mutually_exclusive_group(required=True)
-    model.add_argument("--url", help="an OpenAI-compatible API, whose key is FOLKLORE_LLM_KEY")
-    model.add_argument("--terminals", type=Path, metavar="DIR", help="write scripts there for models with a shell")
-    parser.add_argument("--model", help="the model's name at --url")
+    add_model_arguments(parser)
     parser.add_argument("--split", choices=[TEST, DEVELOPMENT], default=TEST)
     parser.add_argument("--stages", nargs="*", choices=STAGES, default=STAGES, help="with none, only print the table")
     parser.add_argument("--output", type=Path, default=Path("target/transfer"))

@@ -1,7 +1,7 @@
 """What a benchmark gives the driver."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from ..agent_benchmark.sites import Node
@@ -28,12 +28,16 @@ class Arm:
 
 @dataclass(frozen=True)
 class Attempt:
-    """`memory` is the text that Folklore added. No agent sees `correction`: it says what would have been right."""
+    """`memory` is the text that Folklore added. No agent sees `correction`: it says what would have been right.
+
+    `lessons` has the ids of the lessons in `memory`, if the agent worked in a graded run.
+    """
 
     solved: bool
     messages: list[Json]
     memory: str = ""
     correction: str = ""
+    lessons: list[str] = field(default_factory=list)
 
 
 class Benchmark(Protocol):

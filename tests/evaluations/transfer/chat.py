@@ -2,16 +2,30 @@
 
 import json
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 from ..agent_benchmark.model import ModelError
 
 Json = dict[str, Any]
 Chat = Callable[[Json], Json]
 """Given `messages` and perhaps `tools`, returns the assistant's next message."""
+
+
+@runtime_checkable
+class GroupChat(Protocol):
+    """A model that can answer several independent conversations in one turn."""
+
+    def reply_to_each(self, requests: Sequence[Json]) -> list[Json]: ...
+
+
+def ask_together(chat: Chat, requests: Sequence[Json]) -> list[Json]:
+    """The replies, in the order of the requests. An API gets one request after the other."""
+    if isinstance(chat, GroupChat):
+        return chat.reply_to_each(requests)
+    return [chat(request) for request in requests]
 
 
 def text_of(message: Json) -> str:
@@ -35,7 +49,7 @@ def arguments_of(call: Json) -> Json:
 
 
 @contextmanager
-def serve(chat: Chat) -> Iterator[str]:
+def serve(chat: Chat, port: int = 0) -> Iterator[str]:
     """Offer the model on loopback, for a daemon or a gateway. Yields its URL."""
 
     class Handler(BaseHTTPRequestHandler):
@@ -61,7 +75,7 @@ def serve(chat: Chat) -> Iterator[str]:
         def log_message(self, format: str, *args: Any) -> None:
             pass
 
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+    with ThreadingHTTPServer(("127.0.0.1", port), Handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
             yield f"http://127.0.0.1:{server.server_port}"

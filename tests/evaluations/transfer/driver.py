@@ -15,7 +15,8 @@ from pathlib import Path
 from ..agent_benchmark.sites import BANK, Node, SiteError, partition, two_sites
 from .benchmark import TRAINING, Arm, Attempt, Benchmark
 from .chat import Json, serve
-from .models import Models, lesson_writer
+from .models import Models
+from .writer import lesson_writer
 
 logger = logging.getLogger(__package__)
 
@@ -41,7 +42,7 @@ class Driver:
         self.work()
         shutil.rmtree(self.folder / "sites", ignore_errors=True)
         with lesson_writer(self.models, self.folder / "writer") as writer, serve(writer) as url:
-            settings = f'[induction]\nprovider = "openai"\nurl = "{url}"\nmodel = "writer"\n'
+            settings = writer_settings(url)
             with two_sites(self.program, settings, self.folder / "sites") as (a, b), partition(a, b):
                 self._learn_from("none", a)
                 if self.benchmark.has_second_round:
@@ -50,8 +51,7 @@ class Driver:
                 lessons = current_lessons(a)
         if not lessons:
             raise SiteError(f"site A has learned nothing; read the prompts and answers in {self.folder / 'writer'}")
-        (self.folder / LESSONS).write_text(json.dumps(lessons, indent=1))
-        (self.folder / NOTES).write_text("\n".join(as_note(entry["lesson"]) for entry in lessons))
+        save_lessons(self.folder, lessons)
 
     def evaluate(self, split: str, arm: str) -> None:
         if arm == "none":
@@ -80,19 +80,14 @@ class Driver:
 
     def _attempt_all(self, split: str, name: str, arm: Arm) -> None:
         results = self.folder / split / name
-        results.mkdir(parents=True, exist_ok=True)
-        done = {path.stem for path in results.glob("*.json")}
-        batches = [[task for task in batch if task not in done] for batch in self.benchmark.batches(split)]
+        batches = [unfinished(results, batch) for batch in self.benchmark.batches(split)]
         if not any(batches):
             return
 
         def attempt_batch(number: int, tasks: list[str]) -> None:
             with self.models(f"{split} {name} agent {number}") as agent:
                 for task in tasks:
-                    attempt = self.benchmark.attempt(task, {"agent": agent, **others}, arm)
-                    draft = results / f"{task}.draft"
-                    draft.write_text(json.dumps(asdict(attempt), indent=1))
-                    draft.replace(results / f"{task}.json")
+                    save_attempt(results, task, self.benchmark.attempt(task, {"agent": agent, **others}, arm))
 
         with ExitStack() as stack:
             roles = self.benchmark.other_roles
@@ -120,6 +115,32 @@ def side_by_side(jobs: list[Callable[[], None]]) -> None:
         raise errors.get()
 
 
+def writer_settings(url: str) -> str:
+    return f'[induction]\nprovider = "openai"\nurl = "{url}"\nmodel = "writer"\n'
+
+
+def unfinished(folder: Path, tasks: list[str]) -> list[str]:
+    return [task for task in tasks if not (folder / f"{task}.json").exists()]
+
+
+def save_attempt(folder: Path, task: str, attempt: Attempt) -> None:
+    write_whole(folder / f"{task}.json", json.dumps(asdict(attempt), indent=1))
+
+
+def save_lessons(folder: Path, lessons: list[Json]) -> None:
+    """The notes come last, because they mark the end of learning."""
+    write_whole(folder / LESSONS, json.dumps(lessons, indent=1))
+    write_whole(folder / NOTES, "\n".join(as_note(entry["lesson"]) for entry in lessons))
+
+
+def write_whole(path: Path, text: str) -> None:
+    """An interruption leaves no half of a file."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    draft = path.with_suffix(".draft")
+    draft.write_text(text)
+    draft.replace(path)
+
+
 def read_attempts(folder: Path) -> dict[str, Attempt]:
     return {path.stem: Attempt(**json.loads(path.read_text())) for path in sorted(folder.glob("*.json"))}
 
@@ -128,7 +149,7 @@ def await_jobs(node: Node) -> int:
     """Returns the number of jobs that have failed for good."""
     while (jobs := node.memory.request("jobs"))["waiting"]:
         if jobs["error"]:
-            raise SiteError(f"site A's model does not answer: {jobs['error']}")
+            raise SiteError(f"the model of {node.home} does not answer: {jobs['error']}")
         time.sleep(0.1)
     return int(jobs["failed"])
 
@@ -138,7 +159,7 @@ def current_lessons(node: Node) -> list[Json]:
     entries: list[Json] = []
     while page := node.cli("list", "--bank", BANK, "--sort", "oldest", "--offset", str(len(entries)))["lessons"]:
         entries += page
-    return [node.cli("show", entry["id"]) for entry in entries]
+    return [node.cli("show", entry["id"]) for entry in entries if not entry["replaced_by"]]
 
 
 def as_note(lesson: Json) -> str:

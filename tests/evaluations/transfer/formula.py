@@ -1,15 +1,16 @@
 """Formula: financial questions with a number for an answer. The agent uses Folklore's Python client."""
 
 import json
+import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from folklore_memory import Memory
 
-from ..agent_benchmark.sites import BANK, Node
+from ..agent_benchmark.sites import BANK, TIMEOUT_S, Node
 from .benchmark import DEVELOPMENT, TEST, TRAINING, Arm, Attempt, deal
-from .chat import Chat, text_of
+from .chat import Chat, Json, text_of
 
 FILES = {TRAINING: "formula_train_subset_500", DEVELOPMENT: "formula_val_subset_300", TEST: "formula_test"}
 # The test set has four questions on each formula, so no batch has a formula twice.
@@ -29,6 +30,10 @@ class Question:
     text: str
     target: str
 
+    @property
+    def correction(self) -> str:
+        return f"The expected answer is {self.target}."
+
 
 def parse_question(line: str) -> Question:
     row = json.loads(line)
@@ -36,12 +41,31 @@ def parse_question(line: str) -> Question:
     return Question(formula, text.rsplit(". Answer:", 1)[0].strip().strip('"'), row["target"])
 
 
+def read_questions(sources: Path) -> dict[str, Question]:
+    """By task: the training set, then the validation set, then the test set."""
+    questions = {}
+    for split, name in FILES.items():
+        lines = (sources / f"ace/finance/data/{name}.jsonl").read_text().splitlines()
+        for number, line in enumerate(lines):
+            questions[f"{split}-{number:03}"] = parse_question(line)
+    return questions
+
+
+def last_number(text: str) -> float:
+    """The number that is the last line. Anything else is NaN, which equals nothing."""
+    try:
+        return float(text.strip().rpartition("\n")[2].replace(",", ""))
+    except ValueError:
+        return math.nan
+
+
 def is_correct(reply: str, target: str) -> bool:
     """The numbers must be equal, with no tolerance."""
-    try:
-        return float(reply.strip().rpartition("\n")[2].replace(",", "")) == float(target.replace(",", ""))
-    except ValueError:
-        return False
+    return last_number(reply) == last_number(target)
+
+
+def opening(question: Question, arm: Arm, lessons: str) -> list[Json]:
+    return [arm.system_message(INSTRUCTIONS), {"role": "user", "content": f"{question.text}\n\n{lessons}".strip()}]
 
 
 class Formula:
@@ -49,11 +73,7 @@ class Formula:
     has_second_round: bool = True
 
     def __init__(self, sources: Path) -> None:
-        self._questions: dict[str, Question] = {}
-        for split, name in FILES.items():
-            lines = (sources / f"ace/finance/data/{name}.jsonl").read_text().splitlines()
-            for number, line in enumerate(lines):
-                self._questions[f"{split}-{number:03}"] = parse_question(line)
+        self._questions = read_questions(sources)
 
     def batches(self, split: str) -> list[list[str]]:
         tasks = [task for task in self._questions if task.startswith(split)]
@@ -66,11 +86,10 @@ class Formula:
         if arm.node:
             with connect(arm.node) as memory:
                 lessons = str(memory.context(question.text))
-        prompt = f"{question.text}\n\n{lessons}".strip()
-        messages = [arm.system_message(INSTRUCTIONS), {"role": "user", "content": prompt}]
+        messages = opening(question, arm, lessons)
         reply = models["agent"]({"messages": messages})
         solved = is_correct(text_of(reply), question.target)
-        return Attempt(solved, [*messages, reply], lessons, f"The expected answer is {question.target}.")
+        return Attempt(solved, [*messages, reply], lessons, question.correction)
 
     def record(self, node: Node, attempts: Mapping[str, Attempt]) -> Iterator[str]:
         with connect(node) as memory:
@@ -84,4 +103,4 @@ class Formula:
 
 
 def connect(node: Node) -> Memory:
-    return Memory(home=node.home, bank=BANK, project=PROJECT, autostart=False)
+    return Memory(home=node.home, bank=BANK, project=PROJECT, autostart=False, timeout=TIMEOUT_S)

@@ -1,26 +1,24 @@
 """Where the agents, the customers and the writer of lessons come from."""
 
-import hashlib
-import json
+import argparse
 import logging
 import secrets
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 
 import httpx
 
+from ..agent_benchmark import command
 from ..agent_benchmark.model import post_completion
 from .chat import Chat, Json
+from .locks import lock_any
 from .terminal import terminal
 
 logger = logging.getLogger(__package__)
 
 Models = Callable[[str], AbstractContextManager[Chat]]
 """Given a label for the log, opens a model that has seen nothing yet."""
-
-# A model at a terminal keeps all that it has read, so a fresh one takes over after this much.
-WRITER_CHARS = 700_000
 
 
 def api_models(client: httpx.Client, fields: Json) -> Models:
@@ -32,41 +30,31 @@ def api_models(client: httpx.Client, fields: Json) -> Models:
     return lambda label: nullcontext(chat)
 
 
-def terminal_models(folder: Path) -> Models:
+def terminal_models(folder: Path, max_open: int | None = None) -> Models:
+    """`max_open` limits the open scripts of all commands that use this folder and have a limit."""
     folder.mkdir(parents=True, exist_ok=True)
+    # A command with a high limit leaves the low slots to the commands that can use no others.
+    slots = [folder / f"slot-{number}.lock" for number in range(max_open or 0, 0, -1)]
 
     @contextmanager
     def open_model(label: str) -> Iterator[Chat]:
         script = folder / secrets.token_hex(3)  # The name must not tell the arm.
-        with terminal(script) as chat:
+        with lock_any(slots) if slots else nullcontext(), terminal(script) as chat:
             logger.info("%s: give a fresh model `%s start`", label, script)
             yield chat
 
     return open_model
 
 
-@contextmanager
-def lesson_writer(models: Models, cache: Path) -> Iterator[Chat]:
-    """The model that site A's daemon asks. Prompts and answers are kept, to resume and to trace a miss."""
-    cache.mkdir(parents=True, exist_ok=True)
-    model: Chat | None = None
-    chars_read = 0
+def add_model_arguments(parser: argparse.ArgumentParser) -> None:
+    model = parser.add_mutually_exclusive_group(required=True)
+    model.add_argument("--url", help="an OpenAI-compatible API, whose key is FOLKLORE_LLM_KEY")
+    model.add_argument("--terminals", type=Path, metavar="DIR", help="write scripts there for models with a shell")
+    parser.add_argument("--model", help="the model's name at --url")
+    parser.add_argument("--max-terminals", type=command.positive, metavar="N", help="the most open scripts in DIR")
 
-    def chat(request: Json) -> Json:
-        nonlocal model, chars_read
-        prompt = json.dumps(request["messages"])
-        entry = cache / f"{hashlib.sha256(prompt.encode()).hexdigest()[:16]}.json"
-        if entry.exists():
-            return dict(json.loads(entry.read_text())[-1])
-        is_new_conversation = all(message["role"] != "assistant" for message in request["messages"])
-        if model is None or (chars_read > WRITER_CHARS and is_new_conversation):
-            current.close()
-            model = current.enter_context(models("writer"))
-            chars_read = 0
-        chars_read += len(prompt)
-        reply = model(request)
-        entry.write_text(json.dumps([*request["messages"], reply], indent=1))
-        return reply
 
-    with ExitStack() as current:
-        yield chat
+def choose_models(arguments: argparse.Namespace) -> Models:
+    if arguments.terminals:
+        return terminal_models(arguments.terminals.resolve(), arguments.max_terminals)
+    return api_models(command.model_client(arguments.url), {"model": arguments.model, **arguments.request})

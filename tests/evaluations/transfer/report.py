@@ -1,10 +1,11 @@
 """The table of a benchmark's results."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import fmean
 
-from ..agent_benchmark.intervals import paired_difference, proportion
+from ..agent_benchmark.intervals import over_agents, paired_difference, proportion
 from .benchmark import ARMS
 from .driver import NOTES, read_attempts
 
@@ -41,4 +42,23 @@ def table(by_arm: dict[str, Score]) -> str:
             lead = "{:+.1f} ({:+.0f} to {:+.0f})".format(*(100 * value for value in difference))
         count = f"{sum(score.solved)} of {len(score.solved)}"
         rows.append([ARMS[arm], count, share, lead, f"{score.memory_tokens:,.0f}"])
+    return markdown(rows)
+
+
+def share_over_agents(outcomes: Sequence[Sequence[bool]]) -> str:
+    """A percentage and its interval, from each agent's outcomes."""
+    mean, low, high = (100 * value for value in over_agents(outcomes))
+    return f"{mean:.1f} ({max(low, 0):.0f} to {min(high, 100):.0f})"
+
+
+def lead_over_agents(treatment: Sequence[Sequence[bool]], control: Sequence[Sequence[bool]]) -> str:
+    """A difference in points and its interval. The agents with the same position had the same batch."""
+    differences = [
+        [ours - theirs for ours, theirs in zip(*batch, strict=True)] for batch in zip(treatment, control, strict=True)
+    ]
+    mean, low, high = (100 * value for value in over_agents(differences))
+    return f"{mean:+.1f} ({max(low, -100):+.0f} to {min(high, 100):+.0f})"
+
+
+def markdown(rows: list[list[str]]) -> str:
     return "\n".join(f"| {' | '.join(row)} |" for row in rows)

@@ -4,7 +4,7 @@ import json
 import shlex
 import threading
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
@@ -29,6 +29,12 @@ You are the assistant in a series of independent conversations. This program sho
 A last argument of `-` is read from stdin. Read each text in full, and write each reply yourself.
 A reply goes to the conversation that was shown last. Go on until the program says that all conversations are over.
 """
+GROUP_USAGE = """\
+===== Your turn in conversations {numbers} =====
+Treat each conversation as if it were your only one. Reply to all of them with one command, in which each
+conversation's number is followed by say 'TEXT' or by one call TOOL 'JSON':
+
+  {script} each {first} say 'TEXT' {second} say 'TEXT' ..."""
 SCRIPT = """\
 #!/bin/sh
 {{ printf '%s\\0' "$@"; for last; do :; done; [ "$last" != - ] || cat; }} |
@@ -49,6 +55,26 @@ def parse_reply(arguments: list[str]) -> Json:
     raise ValueError("expected say 'TEXT', call TOOL 'JSON' or more")
 
 
+def parse_replies(arguments: list[str], numbers: list[int]) -> list[Json]:
+    """One reply for each of the conversations. Their numbers keep a skipped reply from shifting the others."""
+    if arguments[:1] != ["each"] and len(numbers) == 1:
+        return [parse_reply(arguments)]
+    expected = f"expected each NUMBER say 'TEXT' ..., with one reply for each of {', '.join(map(str, numbers))}"
+    if arguments[:1] != ["each"]:
+        raise ValueError(expected)
+    replies: dict[int, Json] = {}
+    rest = arguments[1:]
+    while rest:
+        if not rest[0].isdecimal() or int(rest[0]) in replies:
+            raise ValueError(expected)
+        end = 4 if rest[1:2] == ["call"] else 3
+        replies[int(rest[0])] = parse_reply(rest[1:end])
+        rest = rest[end:]
+    if set(replies) != set(numbers):
+        raise ValueError(expected)
+    return [replies[number] for number in numbers]
+
+
 class Display:
     """Shows only the part of a request that the model has not read yet."""
 
@@ -58,14 +84,15 @@ class Display:
         self._numbers: dict[str, int] = {}
         self._current = 0
 
-    def render(self, request: Json) -> str:
+    def render(self, request: Json, in_group: bool) -> tuple[int, str]:
+        """Returns the conversation's number and the text."""
         messages = request["messages"]
         replies = [index for index, message in enumerate(messages) if message["role"] == "assistant"]
         parts = []
         if replies:
             # A customer has several conversations at once, which differ in their opening.
             number = self._numbers.get(json.dumps(messages[: replies[0]]), self._current)
-            if number != self._current:
+            if number != self._current or in_group:
                 parts.append(f"===== Back in conversation {number} =====")
                 self._current = number
             messages = messages[replies[-1] + 1 :]
@@ -83,7 +110,7 @@ class Display:
             if message["role"] == "system":
                 text = self._once(text)
             parts.append(f"[{message['role']}]\n{text}")
-        return "\n\n".join(parts)
+        return self._current, "\n\n".join(parts)
 
     def _once(self, text: str) -> str:
         first = self._first_shown.setdefault(text, self._conversations)
@@ -98,16 +125,20 @@ class Terminal:
         self._changed = threading.Condition()
         self._unread = ""
         self._awaits_reply = False
-        self._reply: Json = {}
+        self._numbers: list[int] = []
+        self._replies: list[Json] = []
         self._closed = False
 
-    def chat(self, request: Json) -> Json:
+    def __call__(self, request: Json) -> Json:
+        return self.reply_to_each([request])[0]
+
+    def reply_to_each(self, requests: Sequence[Json]) -> list[Json]:
         with self._one_request, self._changed:
-            self._unread = self._display.render(request)
+            self._show(requests)
             self._awaits_reply = True
             self._changed.notify_all()
             self._changed.wait_for(lambda: not self._awaits_reply)
-            return self._reply
+            return self._replies
 
     def command(self, arguments: list[str]) -> str:
         with self._changed:
@@ -117,7 +148,7 @@ class Terminal:
                 if self._unread or not self._awaits_reply:
                     return f"Not sent: run `{self._script} more` first."
                 try:
-                    self._reply = parse_reply(arguments)
+                    self._replies = parse_replies(arguments, self._numbers)
                 except ValueError as error:
                     return f"Not sent: {error}"
                 self._awaits_reply = False
@@ -128,6 +159,17 @@ class Terminal:
         with self._changed:
             self._closed = True
             self._changed.notify_all()
+
+    def _show(self, requests: Sequence[Json]) -> None:
+        in_group = len(requests) > 1
+        shown = [self._display.render(request, in_group) for request in requests]
+        self._numbers = [number for number, _ in shown]
+        parts = [text for _, text in shown]
+        if in_group:
+            first, second, *_ = self._numbers
+            numbers = ", ".join(map(str, self._numbers))
+            parts.append(GROUP_USAGE.format(script=self._script, numbers=numbers, first=first, second=second))
+        self._unread = "\n\n".join(parts)
 
     def _next_page(self) -> str:
         if not self._changed.wait_for(lambda: self._awaits_reply or self._closed, WAIT_S):
@@ -167,7 +209,7 @@ def terminal(script: Path) -> Iterator[Chat]:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         write_script(script, SCRIPT.format(socket=shlex.quote(str(socket))))
         try:
-            yield session.chat
+            yield session
         finally:
             write_script(script, f"#!/bin/sh\necho {FINISHED}\n")
             session.close()

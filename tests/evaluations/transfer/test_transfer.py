@@ -1,6 +1,8 @@
 import json
 import os
 import subprocess
+import threading
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
 from pathlib import Path
@@ -9,10 +11,12 @@ import pytest
 
 from . import report
 from .benchmark import ARMS, DEVELOPMENT, TEST, TRAINING
-from .chat import Json, text_of
+from .chat import Json, ask_together, text_of
 from .driver import Driver
 from .formula import FILES, Formula, is_correct
+from .models import terminal_models
 from .terminal import FINISHED, PAGE_CHARS, terminal
+from .writer import lesson_writer
 
 LESSON = "Give a kiln yield as a fraction, not as a percentage."
 
@@ -84,3 +88,64 @@ def test_a_terminal_takes_a_reply_only_after_its_last_page(tmp_path_factory: pyt
     assert malformed.startswith("Not sent")
     assert json.loads(reply["tool_calls"][0]["function"]["arguments"]) == {"command": "echo '$HOME'"}
     assert last.strip() == run("more").strip() == FINISHED
+
+
+def test_a_terminal_takes_a_group_of_replies_only_if_it_is_complete(tmp_path_factory: pytest.TempPathFactory) -> None:
+    script = tmp_path_factory.mktemp("t") / "sh"
+    notes = {"role": "system", "content": "the notes"}
+    commands = [
+        ["start"],
+        ["say", "both"],
+        ["each", "1", "say", "one"],
+        ["each", "1", "say", "one", "1", "say", "again", "2", "say", "two"],
+        ["each", "2", "call", "bash", "{}", "1", "say", "one"],
+    ]
+
+    def answer() -> list[str]:
+        return [subprocess.check_output([script, *arguments], text=True) for arguments in commands]
+
+    with ThreadPoolExecutor() as pool, terminal(script) as chat:
+        outputs = pool.submit(answer)
+        first, second = ask_together(chat, [{"messages": [notes, {"role": "user", "content": text}]} for text in "ab"])
+
+    shown, *refused, _ = outputs.result()
+    assert shown.count("the notes") == 1
+    assert "Your turn in conversations 1, 2" in shown
+    assert all(output.startswith("Not sent") for output in refused)
+    assert first["content"] == "one"
+    assert second["tool_calls"][0]["function"]["name"] == "bash"
+
+
+def test_commands_that_share_a_folder_share_its_limit_of_terminals(tmp_path_factory: pytest.TempPathFactory) -> None:
+    folder = tmp_path_factory.mktemp("t")
+    full = threading.Barrier(2)
+
+    def count_open_scripts(label: str) -> int:
+        with terminal_models(folder, max_open=2)(label):
+            full.wait()
+            count = len(list(folder.glob("*.socket")))
+            full.wait()
+            return count
+
+    with ThreadPoolExecutor(6) as pool:
+        assert list(pool.map(count_open_scripts, "abcdef")) == [2] * 6
+
+
+def test_a_writer_at_a_terminal_answers_both_sites_in_one_turn(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(f"{__package__}.writer.GATHER_S", None)
+    turns = []
+
+    class Echo:
+        def __call__(self, request: Json) -> Json:
+            return dict(request["messages"][0])
+
+        def reply_to_each(self, requests: Sequence[Json]) -> list[Json]:
+            turns.append(len(requests))
+            return [self(request) for request in requests]
+
+    requests = [{"messages": [{"role": "user", "content": text}]} for text in "abc"]
+    with lesson_writer(lambda label: nullcontext(Echo()), tmp_path, sites=2) as writer, ThreadPoolExecutor() as pool:
+        replies = [writer(requests[0]), *pool.map(writer, requests[1:]), writer(requests[1])]
+
+    assert [reply["content"] for reply in replies] == ["a", "b", "c", "b"]
+    assert turns == [1, 2], "the first request opens the model, and the last one is in the cache"
