@@ -5,9 +5,12 @@
 //! all nodes stop the same lessons.
 
 mod comparison;
+mod contrast;
 mod counts;
 mod evaluation;
+mod outlier;
 mod publishing;
+mod sites;
 mod trial;
 
 use std::collections::BTreeMap;
@@ -23,21 +26,34 @@ use super::{
     identity::AuthorId,
     lesson::LessonId,
     record::{Record, RecordId},
-    roster::Roster,
+    roster::{Role, Roster},
 };
 
-/// Each author's latest results in one bank.
+/// The results that authors have published in one bank.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BankResults {
     lessons: BTreeMap<LessonId, BTreeMap<AuthorId, Published>>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Published {
-    seq: u64,
-    record: RecordId,
-    results: LessonResults,
+/// One author's results for one lesson, ascending by sequence number and record.
+///
+/// The earlier ones are kept, because a rotation that arrives later may void the latest.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Published(Vec<((u64, RecordId), LessonResults)>);
+
+impl Published {
+    fn insert(&mut self, record: &Record, results: LessonResults) {
+        let place = (record.seq(), record.id());
+        if let Err(index) = self.0.binary_search_by_key(&place, |(place, _)| *place) {
+            self.0.insert(index, (place, results));
+        }
+    }
+
+    fn latest_through(&self, last_seq: u64) -> Option<&LessonResults> {
+        let count = self.0.partition_point(|((seq, _), _)| *seq <= last_seq);
+        self.0[..count].last().map(|(_, results)| results)
+    }
 }
 
 impl BankResults {
@@ -47,12 +63,7 @@ impl BankResults {
     pub fn add(&mut self, record: &Record) -> Vec<LessonId> {
         let mut mentioned = Vec::new();
         for (lesson, results) in publishing::results_in(record.claim()) {
-            let new = Published { seq: record.seq(), record: record.id(), results };
-            let authors = self.lessons.entry(lesson).or_default();
-            let known = authors.get(&record.author());
-            if known.is_none_or(|known| (new.seq, new.record) > (known.seq, known.record)) {
-                authors.insert(record.author(), new);
-            }
+            self.lessons.entry(lesson).or_default().entry(record.author()).or_default().insert(record, results);
             mentioned.push(lesson);
         }
         mentioned
@@ -63,33 +74,40 @@ impl BankResults {
         self.lessons.keys().copied()
     }
 
-    /// The records that are in force, with repetitions.
+    /// Each author's latest record for each lesson, with repetitions.
     pub fn records(&self) -> impl Iterator<Item = RecordId> {
-        self.lessons.values().flat_map(BTreeMap::values).map(|published| published.record)
+        let latest = self.lessons.values().flat_map(BTreeMap::values).filter_map(|published| published.0.last());
+        latest.map(|((_, record), _)| *record)
     }
 
     /// The latest results of the member that has the key `member`, even if it may no longer write.
     pub fn of_member(&self, lesson: &LessonId, member: &AuthorId, roster: &Roster) -> Option<&LessonResults> {
         let current_key = roster.role(member).current_key;
-        let authors = self.lessons.get(lesson)?.iter();
-        let own = authors.filter(|(author, _)| roster.role(author).current_key == current_key);
-        own.max_by_key(|(author, _)| roster.role(author).generation).map(|(_, published)| &published.results)
+        let own = self.by_key(lesson, roster).filter(|(role, _)| role.current_key == current_key);
+        own.max_by_key(|(role, _)| role.generation).map(|(_, results)| results)
     }
 
     /// The results of each member that may write to the bank, by its current key.
     ///
     /// A member's totals carry on after a rotation, so only those of its latest key count.
     pub fn by_member(&self, lesson: &LessonId, roster: &Roster) -> BTreeMap<AuthorId, &LessonResults> {
-        let mut authors = Vec::from_iter(self.lessons.get(lesson).into_iter().flatten());
-        authors.sort_by_cached_key(|(author, _)| roster.role(author).generation);
+        let mut keys = Vec::from_iter(self.by_key(lesson, roster));
+        keys.retain(|(role, _)| roster.may_write(&role.current_key));
+        keys.sort_by_key(|(role, _)| role.generation);
         let mut members = BTreeMap::new();
-        for (author, published) in authors {
-            let member = roster.role(author).current_key;
-            if roster.may_write(&member) {
-                members.insert(member, &published.results);
-            }
+        for (role, results) in keys {
+            members.insert(role.current_key, results);
         }
         members
+    }
+
+    /// The latest results of each key. What a key signed after its rotation is void.
+    fn by_key(&self, lesson: &LessonId, roster: &Roster) -> impl Iterator<Item = (Role, &LessonResults)> {
+        self.lessons.get(lesson).into_iter().flatten().filter_map(|(author, published)| {
+            let role = roster.role(author);
+            let last_seq = if roster.may_write(&role.current_key) { role.counts_through } else { u64::MAX };
+            Some((role, published.latest_through(last_seq)?))
+        })
     }
 
     /// What the members' results say about a lesson.

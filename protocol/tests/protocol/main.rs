@@ -9,6 +9,7 @@ mod introductions;
 mod node;
 mod owners;
 mod presence;
+mod results;
 mod roster;
 mod routing;
 mod runs;

@@ -2,19 +2,19 @@
 //!
 //! Only runs in trials are compared. Lessons come from hard tasks, so a low pass rate alone says nothing.
 
-use std::{
-    array,
-    ops::{Add, Sub},
-};
+use std::array;
 
-use super::counts::{LessonResults, PassRate, Series};
+use super::{
+    contrast::Contrast,
+    counts::{LessonResults, PassRate},
+};
 
 /// A lesson helps if runs with it lead by this many standard errors.
 pub(super) const HELPS_LEAD: f64 = 1.65;
 /// A lesson hurts if they trail by this many. Runs without it are still counted, so bad luck does not stop it for good.
 pub(super) const HURTS_LEAD: f64 = -1.5;
 /// The runs that each arm needs for a finding.
-const MIN_RUNS: u64 = 4;
+pub(super) const MIN_RUNS: u64 = 4;
 /// The lead by which the latest runs must trail the earlier ones. It is strict, because it is tested after every run.
 const DECLINE_LEAD: f64 = -3.3;
 /// How far the lead of all runs may exceed that of the latest ones.
@@ -61,31 +61,27 @@ impl Finding {
     }
 }
 
-/// The sums of several members' series.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct PooledSeries {
-    pub total: PassRate,
-    /// For each of [`WINDOWS`].
-    latest: [PassRate; WINDOWS.len()],
-}
-
-impl PooledSeries {
-    fn of(series: Series) -> Self {
-        Self { total: series.total(), latest: WINDOWS.map(|count| series.latest(count)) }
-    }
-
-    fn combine(self, other: Self, operation: fn(PassRate, PassRate) -> PassRate) -> Self {
-        let latest = array::from_fn(|window| operation(self.latest[window], other.latest[window]));
-        Self { total: operation(self.total, other.total), latest }
-    }
-}
-
 /// The sums of several members' results.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Pool {
-    pub all: PooledSeries,
-    pub given: PooledSeries,
-    pub withheld: PooledSeries,
+    pub all: PassRate,
+    pub given: PassRate,
+    pub withheld: PassRate,
+    /// `given` against `withheld`.
+    trial: Contrast,
+    /// For each of [`WINDOWS`].
+    latest: [Window; WINDOWS.len()],
+}
+
+/// The sums of each member's latest runs in each series.
+#[derive(Debug, Clone, Copy, Default)]
+struct Window {
+    all: PassRate,
+    given: PassRate,
+    withheld: PassRate,
+    trial: Contrast,
+    /// `all` against the runs before them.
+    trend: Contrast,
 }
 
 /// The result of [`Pool::compare`].
@@ -94,20 +90,69 @@ pub(super) struct Comparison {
     pub finding: Finding,
     /// The standard errors by which runs with the lesson lead those without.
     pub lead: f64,
-    /// Whether both arms have enough runs for a finding.
-    pub has_enough_runs: bool,
+    /// All graded runs with the lesson.
+    pub all: PassRate,
+    /// The runs of both arms together, if each has enough for a finding.
+    pub compared: Option<PassRate>,
     /// The lowest lead of the latest runs with the lesson over the earlier ones. `None` if there are too few.
     pub trend: Option<f64>,
     /// The runs with and without the lesson since it declined, if it did.
     pub since_decline: Option<(PassRate, PassRate)>,
 }
 
+impl Window {
+    fn of(results: &LessonResults, count: u32) -> Self {
+        let [all, given, withheld] = [results.all, results.given, results.withheld].map(|it| it.latest(count));
+        let trend = Contrast::of(all, results.all.total() - all);
+        Self { all, given, withheld, trial: Contrast::of(given, withheld), trend }
+    }
+
+    fn plus(&self, other: &Self) -> Self {
+        Self {
+            all: self.all + other.all,
+            given: self.given + other.given,
+            withheld: self.withheld + other.withheld,
+            trial: self.trial + other.trial,
+            trend: self.trend + other.trend,
+        }
+    }
+
+    fn minus(&self, other: &Self) -> Self {
+        Self {
+            all: self.all - other.all,
+            given: self.given - other.given,
+            withheld: self.withheld - other.withheld,
+            trial: self.trial - other.trial,
+            trend: self.trend - other.trend,
+        }
+    }
+}
+
 impl Pool {
     pub fn of(results: &LessonResults) -> Self {
+        let [all, given, withheld] = [results.all, results.given, results.withheld].map(|it| it.total());
+        let latest = WINDOWS.map(|count| Window::of(results, count));
+        Self { all, given, withheld, trial: Contrast::of(given, withheld), latest }
+    }
+
+    pub fn plus(&self, other: &Self) -> Self {
         Self {
-            all: PooledSeries::of(results.all),
-            given: PooledSeries::of(results.given),
-            withheld: PooledSeries::of(results.withheld),
+            all: self.all + other.all,
+            given: self.given + other.given,
+            withheld: self.withheld + other.withheld,
+            trial: self.trial + other.trial,
+            latest: array::from_fn(|window| self.latest[window].plus(&other.latest[window])),
+        }
+    }
+
+    /// `other` must be a part of this pool.
+    pub fn minus(&self, other: &Self) -> Self {
+        Self {
+            all: self.all - other.all,
+            given: self.given - other.given,
+            withheld: self.withheld - other.withheld,
+            trial: self.trial - other.trial,
+            latest: array::from_fn(|window| self.latest[window].minus(&other.latest[window])),
         }
     }
 
@@ -115,13 +160,12 @@ impl Pool {
     pub fn compare(&self) -> Comparison {
         let steepest = self.steepest_fall();
         let decline = steepest.filter(|(_, trend)| *trend <= DECLINE_LEAD).map(|(window, _)| window);
-        let (given, withheld) = match decline {
-            Some(window) => (self.given.latest[window], self.withheld.latest[window]),
-            None => (self.given.total, self.withheld.total),
+        let (given, withheld, trial) = match decline {
+            Some(window) => (window.given, window.withheld, window.trial),
+            None => (self.given, self.withheld, self.trial),
         };
-        let widest = WINDOWS.len() - 1;
-        let latest_lead = self.given.latest[widest].lead_over(self.withheld.latest[widest]);
-        let lead = given.lead_over(withheld).min(latest_lead + MAX_LEAD_OVER_LATEST);
+        let [.., widest] = &self.latest;
+        let lead = trial.lead().min(widest.trial.lead() + MAX_LEAD_OVER_LATEST);
         let has_enough_runs = given.runs >= MIN_RUNS && withheld.runs >= MIN_RUNS;
         // A lesson that seems to help is seldom withheld, so that arm may stay small.
         let may_help = given.runs >= MIN_RUNS && withheld.runs >= MIN_RUNS / 2;
@@ -131,7 +175,7 @@ impl Pool {
             Finding::Helps
         } else if decline.is_some() {
             Finding::Declined
-        } else if self.all.total.runs > 0 {
+        } else if self.all.runs > 0 {
             Finding::Undecided
         } else {
             Finding::Untried
@@ -139,43 +183,27 @@ impl Pool {
         Comparison {
             finding,
             lead,
-            has_enough_runs,
+            all: self.all,
+            compared: has_enough_runs.then(|| given + withheld),
             trend: steepest.map(|(_, trend)| trend),
-            since_decline: decline.map(|window| (self.all.latest[window], withheld)),
+            since_decline: decline.map(|window| (window.all, withheld)),
         }
+    }
+
+    /// As in [`Comparison::trend`].
+    pub fn trend(&self) -> Option<f64> {
+        self.steepest_fall().map(|(_, trend)| trend)
     }
 
     /// The window whose runs with the lesson compare worst with the runs before them, and its lead over those.
-    fn steepest_fall(&self) -> Option<(usize, f64)> {
-        let trends = self.all.latest.iter().enumerate().filter_map(|(window, latest)| {
-            let earlier = self.all.total - *latest;
-            let has_enough_runs = latest.runs >= MIN_RUNS && earlier.runs >= MIN_RUNS;
-            has_enough_runs.then(|| (window, latest.cautious_lead_over(earlier)))
+    ///
+    /// The fall must also show within members, or newcomers with hard tasks would look like one.
+    fn steepest_fall(&self) -> Option<(&Window, f64)> {
+        let trends = self.latest.iter().filter_map(|window| {
+            let earlier = self.all - window.all;
+            let has_enough_runs = window.all.runs >= MIN_RUNS && earlier.runs >= MIN_RUNS;
+            has_enough_runs.then(|| (window, window.all.cautious_lead_over(earlier).max(window.trend.lead())))
         });
         trends.min_by(|one, other| one.1.total_cmp(&other.1))
-    }
-
-    fn combine(self, other: Self, operation: fn(PassRate, PassRate) -> PassRate) -> Self {
-        Self {
-            all: self.all.combine(other.all, operation),
-            given: self.given.combine(other.given, operation),
-            withheld: self.withheld.combine(other.withheld, operation),
-        }
-    }
-}
-
-impl Add for Pool {
-    type Output = Self;
-
-    fn add(self, other: Self) -> Self {
-        self.combine(other, PassRate::add)
-    }
-}
-
-impl Sub for Pool {
-    type Output = Self;
-
-    fn sub(self, other: Self) -> Self {
-        self.combine(other, PassRate::sub)
     }
 }

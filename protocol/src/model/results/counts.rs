@@ -30,27 +30,38 @@ pub struct PassRate {
 }
 
 impl PassRate {
-    /// The standard errors by which this rate exceeds `other`: a two-proportion z-test. It is 0 if either has no runs.
+    /// The passes above those expected if `other` had the same rate, and their variance. Both are 0 if either has no
+    /// runs.
     ///
-    /// It uses only operations that IEEE 754 defines exactly, so all platforms agree.
-    pub(super) fn lead_over(self, other: Self) -> f64 {
+    /// The rule uses only operations that IEEE 754 defines exactly, so all platforms agree.
+    pub(super) fn excess_over(self, other: Self) -> (f64, f64) {
         if self.runs == 0 || other.runs == 0 {
-            return 0.0;
+            return (0.0, 0.0);
         }
+        let both = self + other;
+        let weight = self.runs as f64 * other.runs as f64 / both.runs as f64;
         // One more pass and one more failure keep the variance above zero.
-        let pooled = (self.passed + other.passed + 1) as f64 / (self.runs + other.runs + 2) as f64;
-        let variance = pooled * (1.0 - pooled) * (1.0 / self.runs as f64 + 1.0 / other.runs as f64);
-        (self.fraction() - other.fraction()) / variance.sqrt()
+        let (rate, _) = both.posterior();
+        (weight * (self.fraction() - other.fraction()), weight * rate * (1.0 - rate))
     }
 
-    /// Like [`Self::lead_over`], but it also allows for each side's own variance. A few failures after a long run of
-    /// passes would otherwise count as a huge difference.
+    /// The standard errors by which this rate exceeds `other`: a two-proportion z-test, with the pooled variance or
+    /// each side's own, whichever says less. A few failures after a long run of passes would otherwise count as a huge
+    /// difference.
     pub(super) fn cautious_lead_over(self, other: Self) -> f64 {
-        let pooled = self.lead_over(other);
+        let (excess, pooled_variance) = self.excess_over(other);
+        if pooled_variance == 0.0 {
+            return 0.0;
+        }
+        let pooled = excess / pooled_variance.sqrt();
         let (mean, variance) = self.posterior();
         let (other_mean, other_variance) = other.posterior();
         let unpooled = (mean - other_mean) / (variance + other_variance).sqrt();
         if pooled.abs() < unpooled.abs() { pooled } else { unpooled }
+    }
+
+    pub(super) fn failed(self) -> u64 {
+        self.runs.saturating_sub(self.passed)
     }
 
     /// The mean and the variance of the true rate, from a uniform prior.
@@ -59,7 +70,7 @@ impl PassRate {
         (mean, mean * (1.0 - mean) / (self.runs + 3) as f64)
     }
 
-    fn fraction(self) -> f64 {
+    pub(super) fn fraction(self) -> f64 {
         self.passed as f64 / self.runs as f64
     }
 }
@@ -173,7 +184,8 @@ impl LessonResults {
 
     pub(super) fn is_well_formed(&self) -> bool {
         [self.all, self.given, self.withheld].into_iter().all(Series::is_consistent)
-            && self.given.runs <= self.all.runs
+            && self.given.passed <= self.all.passed
+            && self.given.total().failed() <= self.all.total().failed()
             && self.failed_runs.len() <= Self::MAX_FAILED_RUNS
     }
 }

@@ -89,7 +89,10 @@ impl BankResults {
         is_public: bool,
     ) -> Finding {
         let mut members: BTreeMap<AuthorId, &LessonResults> = self.by_member(lesson, roster);
-        members.insert(roster.role(member).current_key, own);
+        let current_key = roster.role(member).current_key;
+        if roster.may_write(&current_key) {
+            members.insert(current_key, own);
+        }
         evaluation::evaluate(&members, roster, is_public).finding
     }
 }
