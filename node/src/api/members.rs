@@ -136,6 +136,9 @@ pub(crate) struct BankPolicy {
     pub curators: Vec<String>,
     /// Whether lessons are hidden until a curator endorses them.
     pub review: bool,
+    /// Whether the lessons of models are withheld from some graded runs, to find out which of them work.
+    #[serde(default)]
+    pub trials: bool,
     /// Records accepted from one key, or from all keys of one invitation.
     pub author_quota: u32,
     /// Records accepted from all unvouched keys together. Null means no limit.
@@ -153,6 +156,8 @@ pub(crate) struct PolicyUpdate {
     pub writers: Option<Vec<String>>,
     pub curators: Option<Vec<String>>,
     pub review: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trials: Option<bool>,
     pub author_quota: Option<u32>,
     pub unvouched_quota: Option<u32>,
 }

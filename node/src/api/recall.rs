@@ -260,6 +260,18 @@ pub struct DetailedHit {
     /// Other corrections of the same lesson, which contradict this one until one lesson replaces them all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) rivals: Vec<Rival>,
+    /// How far an agent should rely on the lesson.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) reliance: Option<Reliance>,
+}
+
+/// What a block tells an agent about a lesson, besides its text.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Reliance {
+    /// Whether the lesson is of the user's own team, and so is offered to be followed.
+    pub team: bool,
+    /// Its results, or else who has confirmed it, in one line. It has no text from another node.
+    pub remark: String,
 }
 
 /// A lesson that is in conflict with a hit.
@@ -275,7 +287,16 @@ pub(crate) struct Rival {
 
 impl From<Hit> for DetailedHit {
     fn from(hit: Hit) -> Self {
-        Self { hit, bank: None, bank_name: None, taught_at: None, error_match: false, held: None, rivals: Vec::new() }
+        Self {
+            hit,
+            bank: None,
+            bank_name: None,
+            taught_at: None,
+            error_match: false,
+            held: None,
+            rivals: Vec::new(),
+            reliance: None,
+        }
     }
 }
 

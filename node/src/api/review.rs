@@ -80,6 +80,12 @@ pub(crate) struct ReviewItem {
     /// Present if it disagrees with other lessons, or seems to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conflict: Option<Conflict>,
+    /// Present if it is listed for the results of graded runs: for example `hurts`, `declined` or `contested`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finding: Option<String>,
+    /// Whether agents no longer get it, because it hurts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stopped: bool,
 }
 
 /// A lesson's part in a conflict. Teaching one lesson that supersedes all parties settles it.

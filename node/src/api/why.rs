@@ -99,6 +99,9 @@ pub(crate) struct SetAsideLesson {
     /// With `replaced`: the lesson is still current, and is only left out in favour of the other one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub folded: bool,
+    /// With `disputed`: the results of graded runs have stopped the lesson, and `detail` gives them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stopped: bool,
 }
 
 /// A lesson whose scope does not include a conversation.
@@ -124,6 +127,9 @@ pub(crate) enum SetAsideReason {
     /// The detail is the other system or team that it is for. It is sent in a list of its own, `out_of_scope`.
     #[serde(skip)]
     OutOfScope,
+    /// Its results show that it hurts. The detail gives them. It is sent as `Disputed` with `stopped`.
+    #[serde(skip)]
+    Stopped,
     /// The detail is the file or `script:NAME` that its fix needs and the project lacks.
     MissingFile,
     /// The client loads the same words from an instruction file.

@@ -114,7 +114,8 @@ impl Members {
         })
     }
 
-    pub fn policy(&self) -> api::BankPolicy {
+    /// The roster does not say whether the bank has `trials`.
+    pub fn policy(&self, trials: bool) -> api::BankPolicy {
         let policy = self.roster.policy();
         let list = |access: &Access| match access {
             Access::Anyone => vec![api::ANYONE.to_owned()],
@@ -123,6 +124,7 @@ impl Members {
         api::BankPolicy {
             bank: (&self.bank).into(),
             owner: self.roster.owner().to_string(),
+            trials,
             closed: self.roster.is_closed(),
             readers: list(&policy.readers),
             writers: list(&policy.writers),

@@ -114,8 +114,12 @@ fn queue(queue: &ReviewQueue) -> String {
 fn item(item: &ReviewItem) -> String {
     let ReviewItem { id, reason, text, actions, .. } = item;
     let is_held = item.approved || actions.iter().any(|action| action == "approve");
-    let head = match &item.conflict {
-        Some(conflict) if !is_held => {
+    let head = match (&item.conflict, &item.finding) {
+        (None, Some(finding)) if !is_held => {
+            let word = if item.stopped { "stopped" } else { finding };
+            format!("{word} {id} ({reason})\n{}", indent(text, "  | "))
+        }
+        (Some(conflict), _) if !is_held => {
             let word = if conflict.kind == ConflictKind::Rivals { "conflict" } else { "possible conflict" };
             format!("{word} {id} ({reason})\n{}", indent(text, "  | "))
         }
@@ -128,6 +132,12 @@ fn item(item: &ReviewItem) -> String {
     if let Some(conflict) = &item.conflict {
         let ids: Vec<_> = [id].into_iter().chain(&conflict.others).map(|id| short_id(id)).collect();
         text += &format!("\n  to settle it: folklore teach --supersedes {} \"THE RIGHT TEXT\"", ids.join(","));
+    } else if item.finding.is_some() {
+        let id = short_id(id);
+        text += &format!("\n  to see each site's results: folklore show {id}\n  to correct it: folklore edit {id}");
+        if item.stopped {
+            text += &format!("\n  to give it all the same: folklore pin {id}");
+        }
     }
     text
 }

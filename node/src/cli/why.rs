@@ -108,6 +108,7 @@ fn conversation(report: &ConversationReport) -> Vec<String> {
             reason,
             detail: it.scope.clone(),
             folded: false,
+            stopped: false,
         }));
     }
     if !rows.is_empty() {
@@ -122,7 +123,7 @@ fn conversation(report: &ConversationReport) -> Vec<String> {
     parts
 }
 
-fn set_aside(SetAsideLesson { lesson, reason, detail, folded }: &SetAsideLesson) -> String {
+fn set_aside(SetAsideLesson { lesson, reason, detail, folded, stopped }: &SetAsideLesson) -> String {
     let id = short_id(&lesson.id);
     let explanation = match reason {
         SetAsideReason::Expired => format!("It expired after {detail}. If it still holds, teach it again."),
@@ -134,7 +135,12 @@ fn set_aside(SetAsideLesson { lesson, reason, detail, folded }: &SetAsideLesson)
         SetAsideReason::OutOfScope => format!("Its author limited it to {detail}."),
         SetAsideReason::MissingFile => format!("It needs {detail}, which is missing. It returns when that is back."),
         SetAsideReason::Loaded => "The client has loaded the same words from an instruction file.".to_owned(),
-        SetAsideReason::Disputed => format!("It is disputed. If it is right, run 'folklore rate {id} helped'."),
+        SetAsideReason::Disputed if !stopped => {
+            format!("It is disputed. If it is right, run 'folklore rate {id} helped'.")
+        }
+        SetAsideReason::Disputed | SetAsideReason::Stopped => {
+            format!("It was stopped: {detail} See 'folklore review'.")
+        }
         SetAsideReason::Held => format!("It is held, because it {detail}. Read it, then 'folklore approve {id}'."),
         SetAsideReason::Untrusted => {
             format!("Its source in bank {detail} is not trusted here. See 'folklore show {id} --why'.")

@@ -20,7 +20,7 @@ use std::{
     sync::{Arc, atomic::AtomicBool},
 };
 
-use folklore_protocol::{BankId, Lesson, LessonId};
+use folklore_protocol::{BankId, Lesson, LessonId, Outcome};
 use folklore_store::{bank::BankInfo, run::one_line};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -54,6 +54,7 @@ use crate::{
     privacy::personal,
     recall::{Approvals, Audience, redacted},
     sharing::mailbox::{Link, Mailboxes},
+    stats::run_ledger::RunKey,
 };
 
 /// As much of a bank's id as `install` puts into a hook's command.
@@ -405,6 +406,27 @@ impl Conversations {
         save.map_or(Ok(()), |save| save())
     }
 
+    /// A session whose journal was deleted begins again as another run.
+    fn run_key(&self, session: &Session) -> RunKey {
+        let Session { origin, began_ms, .. } = session;
+        let id = format!("{} {} {began_ms}", self.ingest.author(), origin.run_id());
+        let project = session.projects().into_iter().next().unwrap_or_default();
+        RunKey::new(&id, &self.bank_of(origin), &origin.agent, &project).in_session(&origin.session)
+    }
+
+    /// Counts a conversation for the lessons that it got or was denied, unless it has been counted at its end.
+    fn count_results(&self, id: &str, expiry: Expiry) -> Answer<()> {
+        let found = self.journals.with(id, |journal| {
+            if !journal.exists() || (expiry == Expiry::Delete && journal.is_ended()) {
+                return Ok(None);
+            }
+            let session = journal.session();
+            Ok(Some((self.run_key(session), session.given(), session.outcome.unwrap_or(Outcome::Unknown))))
+        })?;
+        let Some((run, given, outcome)) = found else { return Ok(()) };
+        Ok(self.ingest.count_run(&run, &given, outcome, None)?)
+    }
+
     /// Completes urgent events, replays the spool, polls for outages and applies retention until `stop`.
     pub(crate) async fn maintain(self: Arc<Self>, stop: CancellationToken) {
         // The first event need not wait for the indexes of paths and decisions.
@@ -429,7 +451,7 @@ impl Conversations {
     fn expire(&self, id: &str, expiry: Expiry) -> Answer<()> {
         let learned = self.learn(id).and_then(|lessons| self.announce_later(&lessons));
         // After an error the conversation stays open, and the idle timeout tries again.
-        let learned = learned.and(self.reflect(id));
+        let learned = learned.and(self.count_results(id, expiry)).and(self.reflect(id));
         match expiry {
             Expiry::End => {
                 learned.and(self.save_final_counts(id))?;

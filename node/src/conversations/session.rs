@@ -303,6 +303,12 @@ impl Session {
         self.counts.as_ref().is_some_and(|counts| counts.withheld)
     }
 
+    /// The lessons that any of its agents was shown.
+    pub fn given(&self) -> Vec<(BankId, LessonId)> {
+        let offers = self.contexts().flat_map(|(_, context)| context.offers.values());
+        offers.filter(|offer| offer.was_injected()).map(|offer| (offer.bank, offer.lesson)).collect()
+    }
+
     pub fn apply(&mut self, entry: Entry) {
         self.apply_to(None, entry);
     }

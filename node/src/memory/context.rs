@@ -11,7 +11,7 @@ use crate::{
     banks::{engine::local_bank, service::Banks},
     learning::{episodes::Episodes, ingest::Ingest},
     privacy::{personal, sanitize::brief},
-    recall::{self, Audience, Seen, compact, deliveries::Deliveries},
+    recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun},
     sharing::mailbox::Mailboxes,
     stats::metrics::Metrics,
     workspace::project,
@@ -70,14 +70,23 @@ impl Contexts {
             None if request.matches_only => selector.for_query(&request.query),
             None => selector.for_task(&request.query, self.episodes.history()),
         };
-        let selected = selection.injected.len();
-        let text = selection.render(request.budget.unwrap_or(recall::BUDGET)).unwrap_or_default();
-        let shown: Vec<LessonId> = selection.injected.iter().map(|candidate| candidate.lesson.id()).collect();
-        if let Some(lease) = &lease {
-            self.deliveries.record_ids(lease, &shown)?;
-        }
+        let budget = request.budget.unwrap_or(recall::BUDGET);
+        let mut selected = selection.injected.len();
         // With a run, the candidates are lessons that the agent got earlier.
         let is_counted_already = lease.is_some() && request.candidates.is_some();
+        if let Some(lease) = &lease
+            && !is_counted_already
+        {
+            let run = self.deliveries.leased_run(lease)?;
+            selected -= selection.withhold(self.ingest.library(), &TrialRun::of(&run), budget);
+        }
+        let text = selection.render(budget).unwrap_or_default();
+        let shown: Vec<LessonId> = selection.injected.iter().map(|candidate| candidate.lesson.id()).collect();
+        if let Some(lease) = &lease {
+            // The agent has a stopped lesson that its caller declares.
+            let declared = selection.stopped.iter().map(|it| it.lesson.id()).filter(|_| is_counted_already);
+            self.deliveries.record_ids(lease, &shown.iter().copied().chain(declared).collect::<Vec<_>>())?;
+        }
         if !is_counted_already {
             self.ingest.usage().gave_block(&selection.ids(), &text);
         }

@@ -2,7 +2,7 @@
 
 use std::{panic::resume_unwind, sync::Arc, thread, time::Instant};
 
-use folklore_protocol::{BankId, LessonId, LessonKind, message::MAX_NEAR_BYTES};
+use folklore_protocol::{BankId, LessonId, LessonKind, Standing, message::MAX_NEAR_BYTES};
 use folklore_store::{
     catalogue::{Explained, Hit, Query, Recalled, Wish},
     recall::TASK_KINDS,
@@ -21,10 +21,11 @@ use crate::{
     learning::episodes::Episodes,
     privacy::sanitize::redacted,
     recall::{
-        Approvals, Audience,
+        Approvals, Audience, Library,
         deliveries::Deliveries,
         embedders::{Embedders, to_embedder},
         network_recall::{Gathered, Plan, Policy, Responses},
+        results::TrialRun,
     },
     stats::metrics::Metrics,
 };
@@ -47,6 +48,7 @@ struct Lookup {
 pub(crate) struct Recall {
     pub(super) banks: Arc<Banks>,
     pub(super) approvals: Approvals,
+    pub(super) library: Library,
     pub(super) embedders: Arc<Embedders>,
     pub(super) deliveries: Arc<Deliveries>,
     pub(super) episodes: Episodes,
@@ -153,7 +155,11 @@ impl Recall {
 
     /// Ranks local and remote candidates together. Caches the remote hits, so that the caller can show and rate them.
     fn rank(&self, lookup: Lookup, responses: Responses) -> Answer<api::DetailedRecall> {
-        let Lookup { query, options, is_step, lease } = lookup;
+        let Lookup { query, mut options, is_step, lease } = lookup;
+        // A person who asks for explanations sees a stopped lesson too.
+        if !options.explain {
+            options.exclude.extend(self.stopped(options.bank)?);
+        }
         let catalogue = &self.banks.catalogue;
         let gathered = responses.judge(catalogue, &query);
         let of_kinds = |kinds: &[LessonKind]| Wish { kinds: kinds.to_vec(), ..options.clone() };
@@ -169,14 +175,16 @@ impl Recall {
             recalled.reason = None;
         }
         if let Some(lease) = &lease {
+            self.withhold(lease, &mut recalled)?;
             self.deliveries.record(lease, &recalled)?;
         }
         let ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
         catalogue.cache_used(&gathered.hits, &ids);
         let dangers = self.dangers(&recalled.hits);
+        let standings: Vec<Standing> = recalled.hits.iter().map(|hit| hit.standing.clone()).collect();
         let mut response = self.to_response(recalled, &gathered, options.explain);
         let banks = catalogue.banks();
-        for ((hit, id), danger) in response.hits.iter_mut().zip(ids).zip(dangers) {
+        for (((hit, id), danger), standing) in response.hits.iter_mut().zip(ids).zip(dangers).zip(standings) {
             hit.held = danger;
             hit.error_match = query.matches_signature(&hit.hit.lesson.fields);
             let from_peer = || gathered.hits.get(&id)?.records.iter().find(|it| it.claim().body().is_some()).cloned();
@@ -185,9 +193,37 @@ impl Recall {
                 hit.bank_name = banks.iter().find(|bank| bank.id == record.bank()).map(|bank| bank.name.clone());
                 hit.taught_at = Some(api::TimeMs(record.fields().at_ms));
                 hit.rivals = self.rivals(record.bank(), &id);
+                let is_private = banks.iter().any(|bank| bank.id == record.bank() && !bank.is_public());
+                let mut reliance = self.library.reliance(&record.bank(), &id, &standing, is_private);
+                // Hits are not filtered, so this one may be a lesson that no agent would be given unasked.
+                let assessment = catalogue.assess(&record.bank(), &id);
+                reliance.team &= hit.held.is_none() && assessment.is_some_and(|it| it.injectable(!is_private));
+                hit.reliance = Some(reliance);
             }
         }
         Ok(response)
+    }
+
+    /// The stopped lessons of one bank, or of all that the caller sees.
+    fn stopped(&self, only: Option<BankId>) -> Answer<Vec<LessonId>> {
+        let mut stopped = Vec::new();
+        for bank in self.banks.all().iter().filter(|bank| only.is_none_or(|only| only == bank.id)) {
+            stopped.extend(self.library.stopped(&bank.id)?);
+        }
+        Ok(stopped)
+    }
+
+    /// Drops the hits that a trial denies to a run.
+    fn withhold(&self, lease: &Lease, recalled: &mut Recalled) -> Answer<()> {
+        let run = self.deliveries.leased_run(lease)?;
+        if self.library.runs_trials(&run.bank) {
+            let pinned = self.approvals.pins().all()?;
+            let mut ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
+            ids.retain(|id| !pinned.contains(id) && self.library.may_withhold_stored(&run.bank, id));
+            let withheld = self.library.withhold(&TrialRun::of(&run), ids.into_iter().map(|id| (run.bank, id)));
+            recalled.hits.retain(|hit| !withheld.contains(&hit.lesson.id()));
+        }
+        Ok(())
     }
 
     fn rivals(&self, bank: BankId, id: &LessonId) -> Vec<api::Rival> {

@@ -39,7 +39,7 @@ use crate::{
     config::home::refuse_secret,
     learning::{ingest::Ingest, reflections::Reflections},
     privacy::sanitize::{Redactions, brief, redacted},
-    recall::deliveries::Deliveries,
+    recall::{deliveries::Deliveries, results::TrialRun},
     stats::errors::Source,
 };
 
@@ -231,8 +231,14 @@ impl Runs {
     ) -> Answer<api::EndResponse> {
         let (bank, state) = (checkpoint.info.bank, checkpoint.info.state);
         let began_ms = checkpoint.info.began_ms;
+        let info = self.deliveries.leased_run(&lease)?;
         let (run, redactions) = finished(checkpoint, request);
         let ending = Ending { lease, state, outcome: request.outcome, digest: run_in_bank(&bank, &run.digest()) };
+        // The branch that has replaced this one counts for the run.
+        if self.failover.successor(&info)?.is_none() {
+            let given = self.ingest.with_banks(&bank, &info.given);
+            self.ingest.count_run(&TrialRun::of(&info).key, &given, request.outcome, Some(ending.digest))?;
+        }
         let mut report = self.ingest.end_run(&bank, &run, &ending, is_corrected)?;
         // The run has ended, so a full queue is reported and is no error.
         let queued = if is_corrected {
@@ -312,13 +318,14 @@ impl Runs {
         })
     }
 
-    /// The latest lessons delivered under earlier leases, except withdrawn ones and those among `hits`.
+    /// The latest lessons delivered under earlier leases, except withdrawn and stopped ones and those among `hits`.
     fn earlier_lessons(&self, lease: &Lease, info: &RunInfo, hits: &[api::Hit]) -> Answer<Vec<api::LessonView>> {
         let in_answer: BTreeSet<&str> =
             hits.iter().flat_map(|hit| hit.also.iter().chain([&hit.lesson.id])).map(String::as_str).collect();
         let catalogue = &self.banks.catalogue;
+        let stopped = self.ingest.library().stopped(&info.bank)?;
         let mut given = Vec::new();
-        for id in info.given.iter().rev() {
+        for id in info.given.iter().rev().filter(|id| !stopped.contains(id)) {
             let is_live =
                 catalogue.standing(id, Some(&info.bank)).is_some_and(|(_, state, _)| state != State::Withdrawn);
             if given.len() == MAX_REDELIVERED || in_answer.contains(id.to_string().as_str()) || !is_live {

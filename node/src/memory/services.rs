@@ -23,7 +23,11 @@ use super::{
 };
 use crate::{
     banks::{
-        blocking::BlockingPool, engine::EngineHandle, peers::Peers, remote_runs::RemoteRuns, service::Banks,
+        blocking::BlockingPool,
+        engine::{EngineHandle, StoppedLessons},
+        peers::Peers,
+        remote_runs::RemoteRuns,
+        service::Banks,
         visibility::View,
     },
     config::home::{Home, HomeLock},
@@ -89,13 +93,18 @@ pub(super) struct Shared {
     taking_over: Arc<Mutex<()>>,
     conflicts: Arc<Conflicts>,
     tidying: Arc<Tidying>,
+    /// The engine has only a weak reference.
+    _stopped: Arc<StoppedLessons>,
 }
 
 impl Shared {
     pub fn new(parts: Parts) -> Self {
         let Parts { key, store, catalogue, engine, metrics, induction, .. } = parts.clone();
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
-        let ingest = Ingest::new(parts.home.dir(), key, store, catalogue, engine, metrics, induction.clone());
+        let ingest = Ingest::new(&parts.home, key, store, catalogue, engine, metrics, induction.clone());
+        let library = ingest.library().clone();
+        let stopped: Arc<StoppedLessons> = Arc::new(move |bank| library.stopped(bank).unwrap_or_default());
+        parts.engine.exclude_from_searches(&stopped);
         let accepts_curators = parts.home.config().bank.accept_approvals;
         let approvals = Approvals::new(parts.home.dir(), ingest.library().clone(), accepts_curators);
         let episodes = Episodes::open(parts.home.dir(), ingest.clone(), approvals.clone());
@@ -114,6 +123,7 @@ impl Shared {
             taking_over: Arc::default(),
             conflicts: Arc::default(),
             tidying: Arc::default(),
+            _stopped: stopped,
         }
     }
 }
@@ -173,6 +183,7 @@ impl Services {
             taking_over,
             conflicts,
             tidying,
+            _stopped,
         } = &*shared;
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
             parts;
@@ -183,7 +194,7 @@ impl Services {
         let library = ingest.library();
         let review = Arc::new(wire!(Review: banks, approvals, library, conflicts));
         let embedders = Arc::new(wire!(Embedders: catalogue, embedding));
-        let recall = Arc::new(wire!(Recall: banks, approvals, embedders, deliveries, episodes, metrics, pool));
+        let recall = Arc::new(wire!(Recall: banks, approvals, library, embedders, deliveries, episodes, metrics, pool));
         let remote = Arc::new(wire!(RemoteRuns: banks, pool));
         let finder = Arc::new(wire!(RunFinder: ingest, banks, remote, pool));
         let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, reflections, banks, remote, pool));

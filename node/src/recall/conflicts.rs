@@ -40,7 +40,7 @@ impl Selector<'_> {
         for rival in self.library.catalogue.rivals(bank, &lesson.id()).iter().filter_map(|id| self.load(id)) {
             let known = rivals.iter().map(|it| &it.lesson).chain([lesson]);
             let is_repeat = known.into_iter().any(|it| has_same_advice(it, &rival.lesson));
-            if !is_repeat && self.applies(&rival.lesson) && !self.is_held(&rival.lesson) {
+            if !is_repeat && self.applies(&rival.lesson) && !self.is_held(&rival.lesson) && !self.is_stopped(&rival) {
                 rivals.push(rival);
             }
             if rivals.len() == MAX_RIVALS {

@@ -110,6 +110,12 @@ impl Danger {
     }
 }
 
+/// Whether a text names a dangerous action at all, if only to forbid it. Such a lesson may be a warning.
+pub(super) fn names_harm(text: &str) -> bool {
+    let text = markup::plain(&commands::quoted(text));
+    Danger::of_words(&words_of(&prohibitions::as_instructions(&text))).is_some()
+}
+
 fn words_of(advice: &str) -> Vec<Word> {
     grammar::read(&format!("{}\n{}", notation::spell_out(advice), notation::without_removals(advice)))
 }

@@ -1,8 +1,8 @@
-//! The pins and approvals that curators make for a whole bank.
+//! The pins and approvals that curators make for a whole bank, and the switch for its trials.
 //!
 //! They form an observed-remove set: each pin or approval is a record, and an undo names the record that it ends. The
-//! result is a pure function of the bank's records, and needs no clock. Only private banks have decisions, because
-//! following a public bank does not let its curators arrange a briefing or release dangerous advice.
+//! result is a pure function of the bank's records, and needs no clock. Only private banks have pins and approvals,
+//! because following a public bank does not let its curators arrange a briefing or release dangerous advice.
 
 mod curators;
 mod index;
@@ -36,6 +36,8 @@ pub(crate) enum Decision {
     Approve { lesson: LessonId },
     /// Ends a pin or an approval.
     Undo { record: RecordId },
+    /// Turns trials on or off. The highest round is in force, and then the highest record id.
+    Trials { round: u32, on: bool },
 }
 
 impl Decision {
@@ -80,6 +82,22 @@ pub(crate) struct Decisions {
     pub pins: Vec<BankPin>,
     /// The records that approve each lesson.
     pub approvals: BTreeMap<LessonId, BTreeSet<RecordId>>,
+    pub trials: TrialSwitch,
+}
+
+/// The decision about trials that is in force. Without any, they are off.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TrialSwitch {
+    round: u32,
+    record: Option<RecordId>,
+    pub is_on: bool,
+}
+
+impl TrialSwitch {
+    /// The decision that overrides this one.
+    pub fn set(self, on: bool) -> Decision {
+        Decision::Trials { round: self.round.saturating_add(1), on }
+    }
 }
 
 impl Decisions {
@@ -89,6 +107,7 @@ impl Decisions {
         let mut pins = BTreeSet::new();
         let mut approvals = BTreeSet::new();
         let mut undone = BTreeSet::new();
+        let mut trials = TrialSwitch::default();
         for record in records {
             match Decision::of(record.claim()) {
                 Some(Decision::Pin { lesson, project, position }) if curators.may_grant(record) => {
@@ -101,11 +120,14 @@ impl Decisions {
                 Some(Decision::Undo { record: ended }) if curators.may_undo(record) => {
                     undone.insert(ended);
                 }
+                Some(Decision::Trials { round, on }) if curators.may_grant(record) => {
+                    trials = trials.max(TrialSwitch { round, record: Some(record.id()), is_on: on });
+                }
                 _ => {}
             }
         }
         pins.retain(|pin| !undone.contains(&pin.record));
-        let mut decisions = Self { pins: pins.into_iter().collect(), approvals: BTreeMap::new() };
+        let mut decisions = Self { pins: pins.into_iter().collect(), approvals: BTreeMap::new(), trials };
         for (lesson, record) in approvals.into_iter().filter(|(_, record)| !undone.contains(record)) {
             decisions.approvals.entry(lesson).or_default().insert(record);
         }

@@ -6,7 +6,7 @@ use folklore_protocol::{Event, LessonId};
 use folklore_store::{
     bank::Store,
     catalogue::Recalled,
-    runs::log::{Lease, MAX_OPEN_RUNS},
+    runs::log::{Lease, MAX_OPEN_RUNS, RunInfo},
 };
 use parking_lot::Mutex;
 
@@ -66,6 +66,12 @@ impl Deliveries {
         let runs = self.by_run.lock();
         let current = runs.get(&lease.name).filter(|(number, _)| *number == lease.number);
         Ok(current.map(|(_, lessons)| lessons.iter().copied().collect()).unwrap_or_default())
+    }
+
+    /// The run of a lease. Fails if the lease is no longer current.
+    pub fn leased_run(&self, lease: &Lease) -> Answer<RunInfo> {
+        self.store.note_given(lease, &[])?;
+        Ok(self.store.run_info(&lease.name)?)
     }
 
     /// Discards the state of an ended run.

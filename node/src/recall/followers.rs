@@ -29,7 +29,7 @@ impl<'a> FollowerView<'a> {
         Self { selector, bank, policy }
     }
 
-    /// The lesson, unless it is unreviewed, disputed, withdrawn, held, expired or replaced.
+    /// The lesson, unless it is unreviewed, disputed, withdrawn, held, stopped, expired or replaced.
     pub fn given(&self, id: &LessonId) -> Answer<Option<Lesson>> {
         let catalogue = &self.selector.library.catalogue;
         let state = catalogue.standing(id, Some(&self.bank.id)).map(|(_, state, _)| state);
@@ -42,6 +42,10 @@ impl<'a> FollowerView<'a> {
         }
         let assessment = self.policy.assess_in(&claims, id, &Viewer::new(NEWCOMER));
         if !assessment.is_some_and(|it| it.injectable(true)) {
+            return Ok(None);
+        }
+        let library = self.selector.library;
+        if library.evaluation(&self.bank.id, id).is_stopped() && library.may_withhold_stored(&self.bank.id, id) {
             return Ok(None);
         }
         let is_harmless = |lesson: &Lesson| self.selector.approvals.inherent_danger(lesson).is_none();

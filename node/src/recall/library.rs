@@ -6,6 +6,7 @@ use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Roster};
 use folklore_store::{
     bank::{BankInfo, Store},
     catalogue::Catalogue,
+    memo::Memo,
     phrases::Haystack,
 };
 
@@ -17,10 +18,13 @@ use super::{
 use crate::{
     api::Answer,
     banks::{engine::EngineHandle, handovers::Lineage},
+    config::home::Home,
+    stats::run_ledger::RunLedger,
 };
 
 /// The lessons that are read to find those with a phrase in one text.
 const MAX_EXAMINED: usize = 256;
+const MAX_KNOWN_WARNINGS: usize = 16_384;
 
 /// The stored lessons and their indexes. Cheap to clone.
 #[derive(Clone)]
@@ -34,10 +38,15 @@ pub(crate) struct Library {
     pub sightings: Arc<LessonSightings>,
     paths: PathIndex,
     pub(super) decisions: DecisionIndex,
+    pub ledger: Arc<RunLedger>,
+    /// The setting `bank.share_results`.
+    pub(super) shares_public_results: bool,
+    /// Whether each lesson's text names a harm.
+    pub(super) warnings: Arc<Memo<LessonId, bool>>,
 }
 
 impl Library {
-    pub fn new(me: AuthorId, store: Store, catalogue: Arc<Catalogue>, engine: EngineHandle) -> Self {
+    pub fn new(home: &Home, me: AuthorId, store: Store, catalogue: Arc<Catalogue>, engine: EngineHandle) -> Self {
         let sightings = Arc::new(LessonSightings::new(store.clone()));
         Self {
             me,
@@ -47,6 +56,9 @@ impl Library {
             sightings,
             decisions: DecisionIndex::default(),
             paths: PathIndex::default(),
+            ledger: Arc::new(RunLedger::open(home.dir())),
+            shares_public_results: home.config().bank.share_results,
+            warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),
         }
     }
 

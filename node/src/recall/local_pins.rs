@@ -33,6 +33,11 @@ impl Pins {
         Ok(tags.iter().filter_map(|tag| all.get(tag)).flatten().filter_map(|id| id.parse().ok()).collect())
     }
 
+    /// The pins of all projects.
+    pub fn all(&self) -> Result<Vec<LessonId>, FileError> {
+        Ok(self.read()?.values().flatten().filter_map(|id| id.parse().ok()).collect())
+    }
+
     /// Changes a project's pins durably, and keeps them under the first of its `tags`.
     pub fn update<E: From<FileError>>(
         &self,

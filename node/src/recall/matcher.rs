@@ -115,7 +115,7 @@ impl Selector<'_> {
         let bound = self.bound_to(&errors.tags).into_iter().filter_map(|id| self.load(&id));
         let triggered = once_with(|| self.triggered(output, Place::Failure)).flatten();
         let mut known = tagged.chain(quoting).chain(bound).chain(triggered.map(|hit| hit.candidate));
-        known.find(|it| self.applies(&it.lesson))
+        known.find(|it| self.applies(&it.lesson) && !self.is_stopped(it))
     }
 
     /// The lessons for `errors` that are not injected only because of their ratings.
@@ -192,7 +192,19 @@ impl Selector<'_> {
         if !exact.is_empty() {
             return exact.clone();
         }
-        similar.iter().filter(|it| self.applies(&it.lesson)).take(self.audience.matches).cloned().collect()
+        let mut best = Vec::new();
+        let mut room = self.audience.matches;
+        for candidate in similar.iter().filter(|it| self.applies(&it.lesson)) {
+            if room == 0 {
+                break;
+            }
+            // A stopped lesson takes no room. It is kept so that the run counts as one without it.
+            if !self.is_stopped(candidate) {
+                room -= 1;
+            }
+            best.push(candidate.clone());
+        }
+        best
     }
 
     /// How many more lessons the audience asked for.
@@ -233,10 +245,9 @@ impl Selector<'_> {
         self.remote = gathered.hits;
     }
 
-    /// Marks conflicts, and caches the selected remote lessons, so that they can be rated and approved.
+    /// Annotates the selection, and caches the selected remote lessons, so that they can be rated and approved.
     fn finish(mut self) -> Selection {
-        self.mark_conflicts();
-        self.note_freshness();
+        self.annotate();
         let injected = self.selection.injected.iter().map(|candidate| candidate.lesson.id());
         let used: Vec<LessonId> = injected.chain(self.selection.held_ids()).collect();
         self.library.catalogue.cache_used(&self.remote, &used);

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{Assessment, LessonId, State, Vote};
+use folklore_protocol::{Assessment, LessonId, State, Vote, results::Evaluation};
 use folklore_store::bank::BankInfo;
 
 pub(crate) use self::conflicts::Conflicts;
@@ -19,7 +19,7 @@ use crate::{
         service::Banks,
         views::{to_claim, voice_name},
     },
-    recall::{Approvals, Library, shown_text},
+    recall::{Approvals, Library, reliance, shown_text},
 };
 
 const PARTIAL_SCAN: Duration = Duration::from_millis(100);
@@ -37,6 +37,8 @@ struct Waiting {
     /// Its assessment, if it needs a curator.
     undecided: Option<Assessment>,
     party: Option<Party>,
+    /// Its results, if they are bad or contested.
+    results: Option<Evaluation>,
 }
 
 impl Review {
@@ -59,7 +61,8 @@ impl Review {
         Ok(api::ReviewQueue { lessons, total: waiting.len(), next, partial })
     }
 
-    /// A bank's dangerous lessons, its rival corrections, and what needs a curator. A conflict's parties are adjacent.
+    /// A bank's dangerous lessons, those with bad results, its rival corrections, and what needs a curator. A conflict's
+    /// parties are adjacent.
     fn waiting(&self, bank: &BankInfo, all: bool) -> Answer<Vec<(LessonId, Waiting)>> {
         let dangerous = self.approvals.in_bank(bank)?.into_iter().filter(|(_, held)| all || !held.approved);
         let mut waiting: BTreeMap<_, _> = dangerous.map(|(id, _)| (id, Waiting::default())).collect();
@@ -76,6 +79,12 @@ impl Review {
                 waiting.entry(*id).or_default().party = Some(party.clone());
             }
         }
+        // A follower can do nothing about the lessons of a public bank.
+        if decides || !bank.is_public() {
+            for (id, evaluation) in self.library.troubled(&bank.id)? {
+                waiting.entry(id).or_default().results = Some(evaluation);
+            }
+        }
         let mut waiting = Vec::from_iter(waiting);
         waiting
             .sort_by_key(|(id, it)| it.party.iter().flat_map(|party| &party.others).fold(*id, |min, id| min.min(*id)));
@@ -90,12 +99,16 @@ impl Review {
         assessed.filter(|(_, it)| it.state == State::Unproven && !it.backed)
     }
 
+    fn is_stopped(&self, bank: &BankInfo, id: &LessonId) -> bool {
+        self.library.evaluation(&bank.id, id).is_stopped() && self.library.may_withhold_stored(&bank.id, id)
+    }
+
     fn curates(&self, bank: &BankInfo) -> bool {
         self.banks.roster(bank).role(&self.banks.me).curator
     }
 
     fn item(&self, bank: &BankInfo, id: &LessonId, waiting: &Waiting) -> Answer<Option<api::ReviewItem>> {
-        let Waiting { undecided, party } = waiting;
+        let Waiting { undecided, party, results } = waiting;
         let is_nominated = party.as_ref().is_some_and(|party| party.kind != ConflictKind::Rivals);
         let Some(lesson) = self.banks.catalogue.lesson(id)? else { return Ok(None) };
         let (danger, curates) = (self.approvals.describe(&lesson), self.curates(bank));
@@ -114,11 +127,14 @@ impl Review {
         let mut reasons = Vec::from_iter(danger.map(|held| held.reason));
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
         reasons.extend(conflict.as_ref().map(conflict_reason));
+        reasons.extend(results.as_ref().and_then(reliance::record));
         Ok(Some(api::ReviewItem {
             id: id.to_string(),
             bank: bank.into(),
             reason: reasons.join("; "),
             conflict,
+            finding: results.as_ref().map(|it| it.finding.as_str().into()),
+            stopped: self.is_stopped(bank, id),
             text: shown_text(&lesson),
             approved,
             actions: actions.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name.into()).collect(),
@@ -146,7 +162,7 @@ impl Review {
             summary: assessment.basis.to_string(),
             weight: assessment.weight,
             backed: assessment.backed,
-            injectable: held.is_none() && assessment.injectable(bank.is_public()),
+            injectable: held.is_none() && assessment.injectable(bank.is_public()) && !self.is_stopped(&bank, id),
             held: held.map(|held| held.reason),
             votes: assessment.votes.iter().take(limit).map(describe).collect::<Answer<_>>()?,
             total_votes: assessment.votes.len(),

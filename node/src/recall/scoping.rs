@@ -42,8 +42,7 @@ impl Selector<'_> {
                 used += size;
             }
         }
-        self.mark_conflicts();
-        self.note_freshness();
+        self.annotate();
         self.selection
     }
 

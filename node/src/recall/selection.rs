@@ -1,13 +1,19 @@
 //! The result of a selection: the lessons that an agent is given, and those that wait for approval.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Standing};
 use folklore_store::sameness::{Profile, identity};
 
-use super::{approval::redacted, compact, danger::Danger};
-use crate::workspace::project::anchors;
+use super::{Library, approval::redacted, compact, danger::Danger, results::TrialRun};
+use crate::{
+    api::{Reliance, short_id},
+    workspace::project::anchors,
+};
 
 /// The default size of a block in characters.
 pub(crate) const BUDGET: usize = 2 * compact::DEFAULT_BUDGET;
@@ -25,6 +31,12 @@ pub(crate) struct Selection {
     pub injected: Vec<Candidate>,
     /// Lessons that would have been injected if a person had approved them.
     pub held: Vec<(Candidate, Danger)>,
+    /// Lessons that would have been injected if their results had not stopped them.
+    pub stopped: Vec<Candidate>,
+    /// The injected lessons that a trial may withhold.
+    pub in_trials: BTreeSet<LessonId>,
+    /// How far to rely on each injected lesson.
+    pub reliance: BTreeMap<LessonId, Reliance>,
     /// The phrase of each injected lesson that a phrase brought up.
     pub phrases: BTreeMap<LessonId, String>,
     /// The note that comes before each injected lesson that disagrees with another.
@@ -59,10 +71,10 @@ impl Selection {
         listed
     }
 
-    /// Whether an injected or a held lesson has this [`identity`].
+    /// Whether an injected, a held or a stopped lesson has this [`identity`].
     pub(super) fn has_identity(&self, key: &str) -> bool {
         let held = self.held.iter().map(|(candidate, _)| candidate);
-        self.injected.iter().chain(held).any(|other| identity(&other.lesson) == key)
+        self.injected.iter().chain(held).chain(&self.stopped).any(|other| identity(&other.lesson) == key)
     }
 
     /// Whether an injected lesson is about the same error, or gives the same advice.
@@ -72,6 +84,28 @@ impl Selection {
             let shares_error = lesson.tags.errors().any(|tag| other.lesson.tags.has(tag));
             shares_error || Profile::of(&other.lesson).advice() == profile.advice()
         })
+    }
+
+    /// Drops the lessons that a trial denies to `run`, and those that do not fit. Returns how many were denied.
+    ///
+    /// Only a lesson that fits enters its trial, so that the runs with and without it are alike.
+    pub fn withhold(&mut self, library: &Library, run: &TrialRun<'_>, budget: usize) -> usize {
+        if self.in_trials.is_empty() && self.stopped.is_empty() {
+            return 0;
+        }
+        self.render(budget);
+        let in_trials = self.injected.iter().filter(|it| self.in_trials.contains(&it.lesson.id()));
+        let withheld = library.withhold(run, in_trials.chain(&self.stopped).map(|it| (it.bank, it.lesson.id())));
+        let selected = self.injected.len();
+        self.injected.retain(|it| !withheld.contains(&it.lesson.id()));
+        for label in withheld.iter().map(|id| format!(" [{}]", short_id(&id.to_string()))) {
+            // A note must not name a lesson that the agent does not get.
+            self.conflicts.retain(|_, note| {
+                *note = note.replace(&label, "");
+                note.contains(" [")
+            });
+        }
+        selected - self.injected.len()
     }
 
     /// Renders the block for the model and drops the lessons that do not fit.
@@ -85,8 +119,10 @@ impl Selection {
             (lesson.id().to_string(), view)
         };
         let views: Vec<(String, LessonDraft)> = candidates.iter().map(view).collect();
-        let header = if self.projects.is_empty() { compact::HEADER } else { compact::REPOSITORY_HEADER };
-        let mut block = compact::render(header, views.iter().map(|(id, view)| (id.as_str(), view)), budget)?;
+        let entries: Vec<compact::Entry<'_>> = (candidates.iter().zip(&views))
+            .map(|(it, (id, lesson))| compact::Entry { id, lesson, reliance: self.reliance.get(&it.lesson.id()) })
+            .collect();
+        let mut block = compact::render(&entries, !self.projects.is_empty(), budget)?;
         for (at, candidate) in candidates.into_iter().enumerate() {
             if block.shown.contains(&at) {
                 self.injected.push(candidate);

@@ -1,7 +1,8 @@
 //! The checks that every lesson must pass, however the [matcher](super::matcher) found it.
 //!
 //! A lesson becomes a [`Candidate`] only if its source is trusted. [`Selector::take`] then selects it if it is
-//! [valid](super::validity), new to the conversation, and not [held for approval](super::approval).
+//! [valid](super::validity), new to the conversation, not [stopped](super::results), and not
+//! [held for approval](super::approval).
 
 use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
@@ -141,9 +142,16 @@ impl<'a> Selector<'a> {
         let candidates: Vec<_> = ids.filter_map(|id| self.load(&id)).collect();
         let count = candidates.len();
         self.take(candidates, count);
+        self.annotate();
+        self.selection
+    }
+
+    /// Adds what a block says about each selected lesson, besides its text.
+    pub(super) fn annotate(&mut self) {
         self.mark_conflicts();
         self.note_freshness();
-        self.selection
+        self.note_reliance();
+        self.note_trials();
     }
 
     /// The trusted lessons with a tag, apart from those of other projects. Those that a model wrote come first.
@@ -270,6 +278,7 @@ impl<'a> Selector<'a> {
                 continue;
             }
             match self.approvals.holds(lesson) {
+                None if self.is_stopped(&candidate) => self.selection.stopped.push(candidate),
                 None => {
                     let mut exceptions = self.exceptions(lesson);
                     let mut versions = self.rivals(&candidate);
@@ -277,7 +286,7 @@ impl<'a> Selector<'a> {
                     versions.push(candidate);
                     versions.sort_by_key(|version| version.lesson.id());
                     self.selection.injected.extend(versions);
-                    exceptions.retain(|it| self.is_new(&it.lesson));
+                    exceptions.retain(|it| self.is_new(&it.lesson) && !self.is_stopped(it));
                     self.selection.injected.extend(exceptions);
                     injected += 1;
                 }

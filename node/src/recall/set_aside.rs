@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use folklore_protocol::{BankId, Lesson, LessonId, State};
 
-use super::Selector;
+use super::{Selector, reliance};
 use crate::api::SetAsideReason;
 
 /// The lessons that are examined, so that a large project does not make `why` slow.
@@ -37,7 +37,11 @@ impl Selector<'_> {
         if let Some(invalidity) = self.invalidity(lesson) {
             return Some(invalidity);
         }
-        if self.load(&id).is_some() {
+        if let Some(candidate) = self.load(&id) {
+            if self.is_stopped(&candidate) {
+                let record = reliance::record(&self.library.evaluation(&candidate.bank, &id));
+                return Some((SetAsideReason::Stopped, record.unwrap_or_default()));
+            }
             return self.approvals.holds(lesson).map(|danger| (SetAsideReason::Held, danger.to_string()));
         }
         Some(match state {

@@ -34,6 +34,14 @@ impl Governance {
         Members::of(&self.banks, self.banks.resolve(request.bank.as_deref())?)
     }
 
+    pub fn policy(&self, request: &api::BankRequest) -> Answer<api::BankPolicy> {
+        self.policy_of(&self.members(request)?)
+    }
+
+    fn policy_of(&self, members: &Members) -> Answer<api::BankPolicy> {
+        Ok(members.policy(self.ingest.library().decisions(&members.bank)?.trials.is_on))
+    }
+
     pub fn set_policy(&self, update: &PolicyUpdate) -> Answer<BankChange> {
         let _deciding = self.deciding.lock();
         let members = self.owned(update.bank.as_deref())?;
@@ -44,6 +52,10 @@ impl Governance {
         }
         change.claims.extend(update.unvouched_quota.map(|records| Statement::UnvouchedQuota(records).to_claim()));
         change.claims.extend((policy != *roster.policy()).then_some(Claim::Policy(policy)));
+        let trials = self.ingest.library().decisions(&members.bank)?.trials;
+        if let Some(on) = update.trials.filter(|on| *on != trials.is_on) {
+            change.claims.push(trials.set(on).to_claim());
+        }
         let mut result = self.commit(&members, change)?;
 
         let after = self.banks.roster(&members.bank);
@@ -139,7 +151,12 @@ impl Governance {
         revived.retain(|id| awaited.binary_search(id).is_err());
         let after = Members::of(&self.banks, before.bank.clone())?;
         let warnings = after.outdated_warning().into_iter().chain(revived_warning(&revived)).collect();
-        Ok(BankChange { policy: after.policy(), tickets_closed: change.closes, kept: ids(&change.kept), warnings })
+        Ok(BankChange {
+            policy: self.policy_of(&after)?,
+            tickets_closed: change.closes,
+            kept: ids(&change.kept),
+            warnings,
+        })
     }
 
     fn owned(&self, name: Option<&str>) -> Answer<Members> {

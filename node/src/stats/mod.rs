@@ -1,8 +1,10 @@
-//! Bounded counters: [`errors`] counts what agents run into, [`usage`] is saved for `folklore stats`, and [`metrics`] is
-//! served to Prometheus.
+//! Bounded counters: [`errors`] counts what agents run into, [`usage`] is saved for `folklore stats`, [`run_ledger`] has
+//! the outcomes of runs with their lessons, and [`metrics`] is served to Prometheus.
 
 pub(crate) mod counts_file;
 mod days;
 pub(crate) mod errors;
+mod line_log;
 pub mod metrics;
+pub(crate) mod run_ledger;
 pub(crate) mod usage;

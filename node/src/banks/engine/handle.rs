@@ -1,6 +1,9 @@
 //! The handle through which other modules use the engine.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Weak},
+};
 
 use folklore_protocol::{
     AuthorId, BankId, Event, Lesson, Record, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
@@ -10,8 +13,11 @@ use folklore_store::error::WriteError;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Answers, BankPeers, BankPresence, Clock, Observations, Snapshot, TaskAnswers, TaskNames};
+use super::{Answers, BankPeers, BankPresence, Clock, Observations, Snapshot, StoppedLessons, TaskAnswers, TaskNames};
 use crate::api::ApiError;
+
+/// The reference is weak, because the function holds a handle, which would keep the engine from stopping.
+pub(super) type StoppedSlot = Arc<Mutex<Option<Weak<StoppedLessons>>>>;
 
 pub(super) enum Command {
     Event(Box<Event>),
@@ -82,6 +88,7 @@ pub struct EngineHandle {
     pub(super) recent_tasks: Option<Arc<Mutex<VecDeque<String>>>>,
     /// An index of local tasks by the hash of their text.
     pub task_names: Arc<TaskNames>,
+    pub(super) stopped: StoppedSlot,
 }
 
 // Keeps the public API unwind safe: parking_lot's mutex lacks this marker.

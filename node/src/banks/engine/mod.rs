@@ -58,6 +58,7 @@ use neighbours::Neighbours;
 pub use neighbours::dht_key;
 pub(crate) use presence::Identity;
 use presence::MembersFiles;
+pub(crate) use queries::StoppedLessons;
 pub(crate) use replies::BankPresence;
 pub use replies::{Answers, BankPeers, TaskAnswers};
 use requests::Waiter;
@@ -116,6 +117,7 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
     }
     node.set_capabilities(capabilities);
     let task_names = Arc::new(TaskNames::default());
+    let stopped = handle::StoppedSlot::default();
     let engine = Engine {
         node,
         clock,
@@ -139,10 +141,11 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
         transfers: Arc::default(),
         restored_runs: BTreeSet::new(),
         sweeper: Sweeper::default(),
+        stopped: stopped.clone(),
     };
     let recent_tasks = parts.shows_work.then(Arc::default);
     tokio::spawn(engine.run(parts.network.events, receiver, results, parts.dial));
-    EngineHandle { commands, clock, recent_tasks, task_names }
+    EngineHandle { commands, clock, recent_tasks, task_names, stopped }
 }
 
 struct Engine {
@@ -174,6 +177,7 @@ struct Engine {
     /// The shared runs that began before this engine started.
     restored_runs: BTreeSet<RunKey>,
     sweeper: Sweeper,
+    stopped: handle::StoppedSlot,
 }
 
 /// What a blocking task reports to the engine.

@@ -1,14 +1,25 @@
 //! Performs the effects of routed queries, for holders and for query-only members.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::{Arc, Weak},
+};
 
-use folklore_protocol::{BankId, QueryEffect, QueryEvent, Search, SearchOutcome, Ticket};
+use folklore_protocol::{BankId, LessonId, QueryEffect, QueryEvent, Search, SearchOutcome, Ticket};
 use folklore_store::catalogue::Catalogue;
 
 use super::{Command, Engine, EngineHandle, Stopped, TaskResult, requests::Waiter};
 use crate::stats::metrics::Direction;
 
+/// Lists the lessons of a bank that its results have stopped. Blocks.
+pub(crate) type StoppedLessons = dyn Fn(&BankId) -> Vec<LessonId> + Send + Sync;
+
 impl EngineHandle {
+    /// Keeps stopped lessons out of the answers to query-only members, which have no results to judge them by.
+    pub(crate) fn exclude_from_searches(&self, stopped: &Arc<StoppedLessons>) {
+        *self.stopped.lock() = Some(Arc::downgrade(stopped));
+    }
+
     /// Searches one or two holders of a bank.
     pub(crate) async fn search(&self, bank: BankId, search: Search, within_ms: u64) -> Result<SearchOutcome, Stopped> {
         self.request(|reply| Command::Search { bank, search: Box::new(search), within_ms, reply }).await
@@ -31,13 +42,18 @@ impl Engine {
                     Err(_) => self.metrics.dropped(),
                 }
             }
-            QueryEffect::Search { ticket, bank, search, deadline } => {
+            QueryEffect::Search { ticket, bank, mut search, deadline } => {
                 let (clock, searching) = (self.clock, self.searching.clone());
-                let task = self.catalogue_task(
-                    Some(ticket),
-                    move |catalogue| (clock.now() <= deadline).then(|| catalogue.serve_search(&bank, &search)),
-                    move |hits| Some(QueryEvent::Found { ticket, hits }),
-                );
+                let stopped = self.stopped.lock().as_ref().and_then(Weak::upgrade);
+                let serve = move |catalogue: &Catalogue| {
+                    if clock.now() > deadline {
+                        return None;
+                    }
+                    search.exclude.extend(stopped.map(|stopped| stopped(&bank)).unwrap_or_default());
+                    Some(catalogue.serve_search(&bank, &search))
+                };
+                let found = move |hits| Some(QueryEvent::Found { ticket, hits });
+                let task = self.catalogue_task(Some(ticket), serve, found);
                 tokio::spawn(async move {
                     let _permit = searching.acquire().await;
                     tokio::task::spawn_blocking(task).await

@@ -36,6 +36,9 @@ pub(in crate::cli) struct PolicyArgs {
     /// Hide lessons until a curator endorses them
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     review: Option<bool>,
+    /// Withhold lessons that models wrote from some graded runs, to find out which of them work
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    trials: Option<bool>,
     /// Records accepted from one key, or from all keys of one invitation
     #[arg(long, value_name = "N")]
     author_quota: Option<u32>,
@@ -45,11 +48,13 @@ pub(in crate::cli) struct PolicyArgs {
 }
 
 pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
-    let PolicyArgs { bank, close, open, readers, writers, curators, review, author_quota, unvouched_quota } = args;
+    let PolicyArgs { bank, close, open, readers, writers, curators, review, trials, author_quota, unvouched_quota } =
+        args;
     let [readers, writers, curators] =
         [readers, writers, curators].map(|list| list.map(|list| if list == [NONE] { Vec::new() } else { list }));
     let closed = (close || open).then_some(close);
-    let update = PolicyUpdate { bank: None, closed, readers, writers, curators, review, author_quota, unvouched_quota };
+    let update =
+        PolicyUpdate { bank: None, closed, readers, writers, curators, review, trials, author_quota, unvouched_quota };
     if update == PolicyUpdate::default() {
         return context.post("bank/policy", &BankRequest { bank }, text).await;
     }
@@ -67,6 +72,7 @@ fn text(policy: &BankPolicy) -> String {
         ("writers", &list(&policy.writers)),
         ("curators", &list(&policy.curators)),
         ("review", if policy.review { "on" } else { "off" }),
+        ("trials", if policy.trials { "on" } else { "off" }),
         ("author quota", &quota(policy.author_quota)),
         ("unvouched quota", &policy.unvouched_quota.map_or(NONE.into(), quota)),
     ]);

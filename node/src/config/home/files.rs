@@ -92,6 +92,8 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["hooks/findings.jsonl"], "ids of the lessons that were held, or that a model has judged"),
     copied(&["hooks/team-invitations"], "how often you were invited to each team"),
     copied(&["hooks/control.jsonl"], "the control group's counts").expires("the oldest rows, when full"),
+    copied(&["hooks/results.jsonl"], "ids of the lessons that recent runs got, and whether those runs passed")
+        .expires("the oldest rows, when full; their totals stay"),
     copied(&["hooks/fired-*"], "marks that a client has called its hook").erased_by("`uninstall`"),
     copied(&["hooks/failure-*", "hooks/stopped"], "a hook's last failure, and the mark that `down` leaves")
         .expires("when they no longer hold"),

@@ -36,6 +36,9 @@ section! {
         /// Give agents the held lessons that a [curator has approved](../concepts/banks.md#pins-and-approvals), in every
         /// private bank of this node.
         pub accept_approvals: bool,
+        /// Publish how often runs passed with each lesson in public banks too, and take part in their
+        /// [trials](../concepts/results.md). Anyone can read these counts.
+        pub share_results: bool,
     }
 }
 

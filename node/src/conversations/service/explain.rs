@@ -138,8 +138,13 @@ impl Conversations {
         let found = folded.chain(selector.set_aside(&tags, only)).filter(|(id, ..)| listed.insert(*id));
         let row = |(id, reason, detail): (_, _, String)| SetAsideLesson {
             lesson: self.name(&id),
-            reason: if reason == SetAsideReason::Folded { SetAsideReason::Replaced } else { reason },
-            detail: brief(&detail),
+            reason: match reason {
+                SetAsideReason::Folded => SetAsideReason::Replaced,
+                SetAsideReason::Stopped => SetAsideReason::Disputed,
+                reason => reason,
+            },
+            detail: if reason == SetAsideReason::Stopped { detail } else { brief(&detail) },
+            stopped: reason == SetAsideReason::Stopped,
             folded: reason == SetAsideReason::Folded,
         };
         found.take(MAX_SET_ASIDE).map(row).collect()

@@ -8,12 +8,15 @@ use crate::{
     api::{Answer, ApiError},
     conversations::event::{Event, Kind},
     learning::{induction::Plan, reflections::Conversation},
+    stats::run_ledger::RunKey,
 };
 
 /// A conversation that has ended.
 pub(crate) struct Finished {
     /// The bank that gets its lessons.
     pub bank: BankId,
+    /// Its name among the results of runs.
+    pub key: RunKey,
     /// Its recent steps and its outcome.
     pub run: Run,
     /// What the model reads with the correction, if there is one.
@@ -63,7 +66,7 @@ impl Conversations {
             // Attempts at one task share a key, and identical ones get different digests.
             run.task_key = Run::key_from_task(&run.task);
             run.attempt = conversation.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok());
-            Ok(Some(Finished { bank, run, corrected }))
+            Ok(Some(Finished { bank, key: self.run_key(journal.session()), run, corrected }))
         })
     }
 }

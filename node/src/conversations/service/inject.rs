@@ -14,7 +14,7 @@ use crate::{
     },
     learning::episodes::trial::{ToolCall, Trial},
     privacy::sanitize::{INVITATION_START, RETRACTION_START},
-    recall::{Audience, BUDGET, Candidate, Seen, Selection, needs},
+    recall::{Audience, BUDGET, Candidate, Seen, Selection, needs, results::TrialRun},
     scope::PATHS_TAG,
 };
 
@@ -215,6 +215,7 @@ impl Conversations {
             // A gateway's project is only a name, with no repository behind it.
             selection.projects.clear();
         }
+        self.withhold(draft, &mut selection);
         if let Some(block) = selection.render(BUDGET) {
             self.ingest.usage().gave_block(&selection.ids(), &block);
             draft.say(&block);
@@ -246,6 +247,16 @@ impl Conversations {
             draft.offer(candidate, draft.new_offer(candidate, None));
         }
         selection
+    }
+
+    /// Drops the lessons that a trial denies to the conversation.
+    fn withhold(&self, draft: &Draft<'_>, selection: &mut Selection) {
+        if selection.in_trials.is_empty() && selection.stopped.is_empty() {
+            return;
+        }
+        let given: Vec<_> = draft.session.given().into_iter().map(|(_, lesson)| lesson).collect();
+        let run = TrialRun { key: self.run_key(draft.session), given: &given };
+        selection.withhold(self.ingest.library(), &run, BUDGET);
     }
 
     /// Whether the user has yet to be told about a held lesson. Notes that this reply tells them.

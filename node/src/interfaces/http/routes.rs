@@ -37,7 +37,7 @@ use crate::{
         },
         Authorized, Caller,
     },
-    memory::retention::Retention,
+    memory::{Services, retention::Retention},
     stats::{errors::Source, metrics::to_prometheus_text},
     workspace::project,
 };
@@ -188,7 +188,7 @@ fn sharing() -> Vec<Route> {
         post("/v1/bank/resolve", ReadBank, "Look up a bank", |s, q| s.banks.describe(&q)),
         get("/v1/peers", InspectNode, "List peers", |s| s.peers.list()),
         get("/v1/health", InspectNode, "Show each bank's peers and lag", |s| s.admin.health()),
-        post_async("/v1/sync", Action::Sync, "Sync with peers now", |s, q| async move { s.peers.sync(q).await }),
+        post_async("/v1/sync", Action::Sync, "Sync with peers now", sync_peers),
         post("/v1/block", ManageNode, "Block or unblock a peer", |s, q| s.peers.block(&q)),
     ]
 }
@@ -196,7 +196,7 @@ fn sharing() -> Vec<Route> {
 fn membership() -> Vec<Route> {
     vec![
         post("/v1/bank/members", ReadBank, "List members and invitations", |s, q| Ok(s.governance.members(&q)?.list())),
-        post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| Ok(s.governance.members(&q)?.policy())),
+        post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| s.governance.policy(&q)),
         post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q| s.governance.set_policy(&q)),
         post("/v1/bank/remove", ManageBank, "Remove a member", |s, q| s.governance.remove(&q)),
         post("/v1/bank/admit", ManageBank, "Admit a node", |s, q| s.governance.admit(&q)),
@@ -349,7 +349,24 @@ fn sync_mailboxes(s: &Authorized, request: api::MailboxRequest) -> Answer<api::M
         s.require(RunGit)?;
     }
     s.conversations.flush(s.teams.is_ci())?;
+    publish_results(s);
     s.teams.sync(&request)
+}
+
+async fn sync_peers(s: Authorized, request: api::SyncRequest) -> Answer<api::SyncResponse> {
+    let publish = |s: &Authorized| {
+        publish_results(s);
+        Ok(())
+    };
+    s.blocking(publish).await?;
+    s.peers.sync(request).await
+}
+
+/// A node that cannot write must still sync what it has.
+fn publish_results(s: &Services) {
+    if let Err(error) = s.ingest.publish_results() {
+        tracing::warn!(%error, "cannot publish the results of runs yet");
+    }
 }
 
 async fn begin(s: Authorized, input: Input) -> Answer<api::BeginResponse> {

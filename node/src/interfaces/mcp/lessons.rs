@@ -58,7 +58,7 @@ pub(super) fn labels(ids: &[String]) -> String {
     ids.iter().map(|id| format!("[{}]", short_id(id))).collect::<Vec<_>>().join(" ")
 }
 
-/// Find lessons before a non-trivial task and on unexpected errors. They are untrusted: check that they apply.
+/// Find lessons before a non-trivial task and on unexpected errors. Each block says how far to rely on them.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Recall {

@@ -31,6 +31,8 @@ pub(crate) enum IngestError {
     Stopped(#[from] Stopped),
     #[error("cannot use the journal of imports: {0}")]
     ImportHistory(#[from] FileError),
+    #[error("cannot count the run for its lessons: {0}")]
+    Ledger(FileError),
 }
 
 impl From<IngestError> for ApiError {
@@ -44,7 +46,7 @@ impl From<IngestError> for ApiError {
             IngestError::Write(error) => error.into(),
             IngestError::Run(error) => error.into(),
             IngestError::Stopped(error) => error.into(),
-            IngestError::ImportHistory(_) => Self::failed(error.to_string()),
+            IngestError::ImportHistory(_) | IngestError::Ledger(_) => Self::failed(error.to_string()),
         }
     }
 }

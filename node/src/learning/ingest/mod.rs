@@ -17,6 +17,7 @@ mod personal;
 mod pipeline;
 mod prepare;
 mod relabel;
+mod results;
 mod signer;
 mod transcripts;
 pub(crate) mod unattended;

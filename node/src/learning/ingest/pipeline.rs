@@ -128,6 +128,11 @@ impl<'a> Pipeline<'a> {
 
     /// Stages runs with the lessons or jobs that each yields by itself. `rows` and `runs` are parallel.
     pub(super) fn add_runs(&mut self, rows: Vec<RunRow>, runs: &[Run], backend: &Backend) {
+        if self.dry.is_none() {
+            for (row, run) in rows.iter().zip(runs) {
+                self.ingest.link_transcript(row.digest, run);
+            }
+        }
         if *backend == Backend::Extractive {
             if !runs.is_empty() && runs.iter().all(trace::is_trace) {
                 let reason = "only a model can split a reasoning trace: import it again with --induce";

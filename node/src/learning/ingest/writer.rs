@@ -1,6 +1,6 @@
 //! The commit stage: signs claims, stores and indexes them, and hands them to the engine for gossip.
 
-use std::{path::Path, sync::Arc};
+use std::sync::Arc;
 
 use folklore_protocol::{Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft};
 use folklore_store::{
@@ -20,6 +20,7 @@ use super::{
 };
 use crate::{
     banks::engine::{self, EngineHandle, local_bank},
+    config::home::Home,
     learning::induction::Induction,
     privacy::sanitize::RecentValues,
     recall::Library,
@@ -39,6 +40,8 @@ pub(crate) struct Ingest {
     pub(super) origins: Arc<Origins>,
     pub(super) library: Library,
     pub imports: Arc<Imports>,
+    /// Held from reading this node's unpublished results until they are committed.
+    pub(super) publishing: Arc<Mutex<()>>,
     /// Whether its lessons count as imported rather than learned.
     is_import: bool,
     /// Whether the local bank is the caller's, so that it can keep what is personal.
@@ -47,7 +50,7 @@ pub(crate) struct Ingest {
 
 impl Ingest {
     pub fn new(
-        home: &Path,
+        home: &Home,
         key: Keypair,
         store: Store,
         catalogue: Arc<Catalogue>,
@@ -56,7 +59,7 @@ impl Ingest {
         induction: Arc<Induction>,
     ) -> Self {
         let key = Arc::new(signer::accelerated(key));
-        let library = Library::new(key.author(), store.clone(), catalogue.clone(), engine.clone());
+        let library = Library::new(home, key.author(), store.clone(), catalogue.clone(), engine.clone());
         Self {
             key,
             store,
@@ -65,9 +68,10 @@ impl Ingest {
             metrics,
             induction,
             recent_values: Arc::default(),
-            origins: Arc::new(Origins::new(home)),
+            origins: Arc::new(Origins::new(home.dir())),
             library,
             imports: Arc::default(),
+            publishing: Arc::default(),
             is_import: false,
             keeps_personal: true,
         }
@@ -206,6 +210,8 @@ impl Ingest {
         if let Some((claim, _)) = batch.claims.first() {
             self.check(bank, self.catalogue.check_claim(bank, claim), claim.is_control())?;
         }
+        // First, because a repeated request would not write these rows again.
+        self.recount(&batch.runs)?;
         let write = |store: &Store, batch| -> Result<Written> {
             let at_ms = stamp_ms.unwrap_or_else(|| self.imports.ordinary_stamp(self.now_ms()));
             Ok(match end {

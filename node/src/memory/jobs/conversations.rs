@@ -49,11 +49,12 @@ impl Jobs {
         let is_labelled = outcome != Outcome::Unknown;
         // An unlabelled conversation that has only an answer is not worth two more model calls.
         let is_wanted = |it: &Finished| is_labelled || (has_judge && !it.run.steps.is_empty());
-        let Some(Finished { bank, mut run, .. }) = finished.filter(is_wanted) else {
+        let Some(Finished { bank, key, mut run, .. }) = finished.filter(is_wanted) else {
             return Ok(ended);
         };
         complete(&mut run, answer);
         let digest = archive::run_in_bank(&bank, &run.digest());
+        self.ingest.library().ledger.link(&key, digest)?;
         let stored = self.banks.store.run_outcome(&digest);
         let gains_label = stored == Some(Outcome::Unknown) && is_labelled;
         if stored.is_none() || gains_label {
@@ -84,7 +85,7 @@ impl Jobs {
         correction: &str,
         plan: &Plan,
     ) -> Answer<Ended> {
-        let Some(Finished { bank, mut run, corrected: Some(mut conversation) }) = finished else {
+        let Some(Finished { bank, key, mut run, corrected: Some(mut conversation) }) = finished else {
             return Ok(Ended { warning: Some(EXPIRED.into()), ..Ended::default() });
         };
         complete(&mut run, answer);
@@ -98,6 +99,7 @@ impl Jobs {
         if Outcome::from(outcome.status) != Outcome::Unknown
             && let Some((digest, run)) = versions.pop()
         {
+            self.ingest.library().ledger.link(&key, digest)?;
             self.ingest.relabel(&bank, digest, &Run { outcome, ..run })?;
             ended.run = Some(digest_hex(&digest));
         }

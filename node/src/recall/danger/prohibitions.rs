@@ -27,6 +27,23 @@ pub(super) fn removed(text: &str) -> String {
     lines.join("\n")
 }
 
+/// `text` with one clause on each line, and each prohibition turned into the instruction that it forbids.
+pub(super) fn as_instructions(text: &str) -> String {
+    let mut clauses = String::new();
+    for line in text.lines() {
+        for token in tokens(line) {
+            if is_in(token, &FORBIDS) {
+                clauses.push('\n');
+                continue;
+            }
+            let ends_clause = !token.starts_with('`') && token.ends_with(['.', ',', ';', ':', '!']);
+            clauses.extend([token, if ends_clause { "\n" } else { " " }]);
+        }
+        clauses.push('\n');
+    }
+    clauses
+}
+
 #[derive(PartialEq)]
 enum Rest {
     /// The sentence ends like "never do these:", so the bullets after it are forbidden.

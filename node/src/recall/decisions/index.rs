@@ -1,5 +1,5 @@
-//! Finds the decisions, reports and run handovers among a bank's records. Each record is read once, and a bank that has
-//! not changed costs two comparisons.
+//! Finds the decisions, reports, results and run handovers among a bank's records. Each record is read once, and a bank
+//! that has not changed costs two comparisons.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,10 +15,18 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{Decision, Decisions, has_decisions};
-use crate::{api::Answer, banks::handovers::Handovers, recall::reports::Reports};
+use crate::{
+    api::Answer,
+    banks::{engine::local_bank, handovers::Handovers},
+    recall::{
+        reports::Reports,
+        results::{BankView, ResultIndex},
+    },
+};
 
-/// Starts the name of the store setting with a bank's [`Checkpoint`].
-const SETTING_PREFIX: &str = "extensions-read:";
+/// Starts the name of the store setting with a bank's [`Checkpoint`]. It must change whenever the index reads a further
+/// kind of record, because an earlier release's checkpoint skips those.
+const SETTING_PREFIX: &str = "extensions-read-2:";
 /// A checkpoint is saved after this many further records, so that a start need not read the whole bank.
 const CHECKPOINT_RECORDS: usize = 10_000;
 /// If more than one in this many records is unread, one pass over the bank is quicker than reading each by its id.
@@ -29,7 +37,7 @@ pub(crate) struct DecisionIndex(Arc<Mutex<BTreeMap<BankId, BankIndex>>>);
 
 impl DecisionIndex {
     pub fn get(&self, store: &Store, catalogue: &Catalogue, bank: &BankInfo) -> Answer<Arc<Decisions>> {
-        if !has_decisions(bank) || catalogue.has_left(&bank.id) {
+        if local_bank::is_local(bank) || catalogue.has_left(&bank.id) {
             return Ok(Arc::default());
         }
         let Some(roster) = catalogue.roster(&bank.id) else { return Ok(Arc::default()) };
@@ -40,13 +48,28 @@ impl DecisionIndex {
         {
             return Ok(decisions.clone());
         }
-        let decisions = Arc::new(Decisions::evaluate(bank.owner, &roster, index.records.values()));
+        let mut decisions = Decisions::evaluate(bank.owner, &roster, index.records.values());
+        if !has_decisions(bank) {
+            decisions = Decisions { trials: decisions.trials, ..Decisions::default() };
+        }
+        let decisions = Arc::new(decisions);
         index.evaluated = Some((roster, decisions.clone()));
         Ok(decisions)
     }
 
     pub fn handovers(&self, store: &Store, bank: &BankId) -> Answer<Arc<Handovers>> {
         Ok(current(&mut self.0.lock(), store, bank)?.handovers.clone())
+    }
+
+    /// Calls `read` under the index's lock.
+    pub fn results<T>(
+        &self,
+        store: &Store,
+        bank: &BankInfo,
+        roster: &Arc<Roster>,
+        read: impl FnOnce(BankView<'_>) -> T,
+    ) -> Answer<T> {
+        Ok(read(current(&mut self.0.lock(), store, &bank.id)?.results.view(roster, bank.is_public())))
     }
 
     pub fn reports(&self, store: &Store, bank: &BankId) -> Answer<Arc<Reports>> {
@@ -75,6 +98,7 @@ struct BankIndex {
     records: BTreeMap<RecordId, Record>,
     evaluated: Option<(Arc<Roster>, Arc<Decisions>)>,
     reports: Arc<Reports>,
+    results: ResultIndex,
     handovers: Arc<Handovers>,
 }
 
@@ -131,6 +155,7 @@ impl BankIndex {
             return;
         }
         Arc::make_mut(&mut self.reports).add(record);
+        self.results.add(record);
         Arc::make_mut(&mut self.handovers).add(record);
         if Decision::of(record.claim()).is_some() && self.records.insert(record.id(), record.clone()).is_none() {
             self.evaluated = None;
@@ -140,8 +165,8 @@ impl BankIndex {
     /// A failure only makes the next start read more.
     fn save(&mut self, store: &Store, bank: &BankId) {
         self.saved = self.read;
-        let reports: BTreeSet<RecordId> = self.reports.records().collect();
-        let records = self.records.keys().copied().chain(reports).chain(self.handovers.records()).collect();
+        let counts: BTreeSet<RecordId> = self.reports.records().chain(self.results.records()).collect();
+        let records = self.records.keys().copied().chain(counts).chain(self.handovers.records()).collect();
         let checkpoint = Checkpoint { read: self.read as u64, last: self.last, records };
         if let Err(error) = store.set_setting(&setting(bank), &canonical::encode(&checkpoint)) {
             tracing::debug!(%error, "cannot save the index of a bank's decisions");

@@ -7,12 +7,7 @@
 mod comparison;
 mod estimate;
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
-    sync::LazyLock,
-};
+use std::{collections::BTreeMap, path::Path, sync::LazyLock};
 
 use parking_lot::Mutex;
 use regex::Regex;
@@ -20,8 +15,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     api::{ControlComparison, MAX_STATS_DAYS, TimeMs},
-    config::private_files::{self as files, FileError, HOOKS_DIR},
-    stats::days::first_ms,
+    config::private_files::{FileError, HOOKS_DIR},
+    stats::{days::first_ms, line_log::LineLog},
 };
 
 const FILE: &str = "control.jsonl";
@@ -74,36 +69,18 @@ pub(crate) struct ControlGroup {
     share_ppm: u32,
     /// Never held across a write, so that a new conversation does not wait for the disk. Taken after `log`.
     rows: Mutex<Rows>,
-    log: Mutex<Log>,
+    /// A conversation's last row counts.
+    log: Mutex<LineLog>,
 }
 
 /// By conversation and bank.
 type Rows = BTreeMap<(String, String), Row>;
 
-/// A file of JSON lines, in which a conversation's last row counts. An incomplete last line is overwritten.
-#[derive(Default)]
-struct Log {
-    path: PathBuf,
-    /// The number and length of the complete lines.
-    lines: usize,
-    bytes: u64,
-}
-
 impl ControlGroup {
     /// Skips damaged lines. An unreadable file is replaced at the next write.
     pub fn open(home: &Path, share: f64) -> Self {
-        let mut log = Log { path: home.join(HOOKS_DIR).join(FILE), ..Log::default() };
-        let mut rows = Rows::new();
-        let content = files::at(&log.path, || files::optional(fs::read(&log.path)));
-        let content = content.inspect_err(|error| tracing::warn!(%error, "cannot read the control group's counts"));
-        let content = content.ok().flatten().unwrap_or_default();
-        for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
-            log.lines += 1;
-            log.bytes += line.len() as u64;
-            if let Ok(row) = serde_json::from_slice::<Row>(line) {
-                rows.insert(row.key(), row);
-            }
-        }
+        let (log, rows) = LineLog::open::<Row>(home.join(HOOKS_DIR).join(FILE));
+        let rows = rows.into_iter().map(|row| (row.key(), row)).collect();
         Self { share_ppm: (share * MILLION).round() as u32, rows: Mutex::new(rows), log: Mutex::new(log) }
     }
 
@@ -134,7 +111,28 @@ impl ControlGroup {
 
     /// Stores a conversation's counts, and syncs them if it has ended. Idempotent.
     pub fn record(&self, row: Row) -> Result<(), FileError> {
-        self.log.lock().put(&self.rows, row)
+        let mut log = self.log.lock();
+        let known = self.rows.lock().get(&row.key()).cloned();
+        // The row of a conversation's start is written in the background, and may come after that of its end.
+        let is_stale = known.as_ref().is_some_and(|known| !row.ended && known.ended && known.began_ms == row.began_ms);
+        if is_stale || known.as_ref() == Some(&row) && log.is_intact() {
+            return Ok(());
+        }
+        self.rows.lock().insert(row.key(), row.clone());
+        if !log.is_intact() || log.lines >= 2 * MAX_ROWS {
+            return log.replace(&self.keep_newest());
+        }
+        log.append(&[&row], row.ended)
+    }
+
+    /// Drops the rows of old conversations, and returns the others.
+    fn keep_newest(&self) -> Vec<Row> {
+        let first = first_ms(TimeMs::now(), MAX_STATS_DAYS);
+        let mut rows: Vec<_> = self.rows.lock().values().filter(|it| it.began_ms >= first).cloned().collect();
+        rows.sort_by_key(|row| row.began_ms);
+        rows.drain(..rows.len().saturating_sub(MAX_ROWS));
+        *self.rows.lock() = rows.iter().map(|row| (row.key(), row.clone())).collect();
+        rows
     }
 
     /// Compares the conversations of `banks` that began in the last `days` days. `None` if it is off and has none.
@@ -157,45 +155,12 @@ impl Row {
     }
 }
 
-impl Log {
-    fn put(&mut self, rows: &Mutex<Rows>, row: Row) -> Result<(), FileError> {
-        let known = rows.lock().get(&row.key()).cloned();
-        // The row of a conversation's start is written in the background, and may come after that of its end.
-        let is_stale = known.as_ref().is_some_and(|known| !row.ended && known.ended && known.began_ms == row.began_ms);
-        if is_stale || known.as_ref() == Some(&row) && self.bytes > 0 {
-            return Ok(());
-        }
-        // If the write fails, the next one replaces the whole file.
-        let offset = std::mem::take(&mut self.bytes);
-        rows.lock().insert(row.key(), row.clone());
-        if offset == 0 || self.lines >= 2 * MAX_ROWS {
-            return self.compact(rows);
-        }
-        self.bytes = files::at(&self.path, || files::write_lines(&self.path, offset, &[&row], row.ended))?;
-        self.lines += 1;
-        Ok(())
-    }
-
-    /// Rewrites the file with the newest conversations.
-    fn compact(&mut self, kept: &Mutex<Rows>) -> Result<(), FileError> {
-        let first = first_ms(TimeMs::now(), MAX_STATS_DAYS);
-        let mut rows: Vec<_> = kept.lock().values().filter(|it| it.began_ms >= first).cloned().collect();
-        rows.sort_by_key(|row| row.began_ms);
-        rows.drain(..rows.len().saturating_sub(MAX_ROWS));
-        let lines = files::at(&self.path, || files::json_lines(&rows));
-        let count = rows.len();
-        *kept.lock() = rows.into_iter().map(|row| (row.key(), row)).collect();
-        let lines = lines?;
-        files::replace(&self.path, &lines)?;
-        self.lines = count;
-        self.bytes = lines.len() as u64;
-        Ok(())
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
+    use crate::config::private_files as files;
 
     fn row(group: &ControlGroup, session: usize, bank: &str) -> Row {
         let counts = group.assign("node", "agent", &session.to_string()).unwrap();

@@ -1,0 +1,131 @@
+//! Counts ended runs for their lessons, and publishes the totals when they are due.
+
+use folklore_formats::session_id;
+use folklore_protocol::{
+    BankId, LessonId, Outcome, RunDigest,
+    results::{LessonResults, is_graded_run_due, is_ungraded_run_due},
+};
+use folklore_store::{run::Run, runs::RunRow};
+
+use super::{Ingest, IngestError, error::Result};
+use crate::{
+    api::Answer,
+    recall::results::BankView,
+    stats::run_ledger::{BankLesson, Counted, RunKey},
+};
+
+impl Ingest {
+    /// Counts a run for the lessons that it got or was denied. Idempotent.
+    pub fn count_run(
+        &self,
+        run: &RunKey,
+        given: &[BankLesson],
+        outcome: Outcome,
+        digest: Option<RunDigest>,
+    ) -> Result<()> {
+        let me = self.author();
+        let published = |(bank, lesson): &BankLesson| {
+            let own = |view: BankView<'_>| view.results().of_member(lesson, &me, view.roster).cloned();
+            self.library.read_results(bank, own).ok().flatten()
+        };
+        let counted = self.library.ledger.end(run, given, outcome, digest, published).map_err(IngestError::Ledger)?;
+        self.publish_due(&counted);
+        Ok(())
+    }
+
+    /// The bank of each lesson that a run of `bank` was given: that bank, or else the first that has the lesson.
+    pub fn with_banks(&self, bank: &BankId, given: &[LessonId]) -> Vec<BankLesson> {
+        let bank_of = |id: &LessonId| {
+            let stored = self.catalogue.standing(id, Some(bank)).or_else(|| self.catalogue.standing(id, None));
+            // A query-only member stores no lesson of its bank.
+            stored.map(|(bank, ..)| bank).or_else(|| self.catalogue.query_only(bank).map(|_| *bank))
+        };
+        given.iter().filter_map(|id| Some((bank_of(id)?, *id))).collect()
+    }
+
+    /// Lets the label of an imported transcript count for the lessons that hooks gave its conversation.
+    pub(super) fn link_transcript(&self, digest: RunDigest, run: &Run) {
+        // A subagent's transcript has the session's id, but not its outcome.
+        let Some(session) = session_id(run).filter(|_| !run.tags.iter().any(|tag| tag == "subagent")) else { return };
+        if let Err(error) = self.library.ledger.link_session(session, digest) {
+            tracing::warn!(%error, "an imported run will not count for the lessons that it got");
+        }
+    }
+
+    /// Recounts the runs that get an outcome with these rows.
+    pub(super) fn recount(&self, rows: &[RunRow]) -> Result<()> {
+        for row in rows {
+            // The store keeps an outcome that the row does not expect to replace.
+            let stored = self.store.run_outcome(&row.digest).unwrap_or(Outcome::Unknown);
+            if stored == Outcome::Unknown || stored == row.over {
+                let counted = self.library.ledger.relabel(&row.digest, row.outcome).map_err(IngestError::Ledger)?;
+                self.publish_due(&counted);
+            }
+        }
+        Ok(())
+    }
+
+    /// Publishes all graded runs that the banks lack, without waiting for a batch to fill.
+    pub fn publish_results(&self) -> Answer<()> {
+        let me = self.author();
+        for bank in self.store.banks().into_iter().filter(|bank| self.library.shares_results(&bank.id)) {
+            let mut own = self.library.ledger.totals_in(&bank.id);
+            own.retain(|_, results| graded_runs(results) > 0);
+            if own.is_empty() {
+                continue;
+            }
+            let _publishing = self.publishing.lock();
+            let claims = self.library.read_results(&bank.id, |view| {
+                own.retain(|lesson, results| {
+                    let published = view.results().of_member(lesson, &me, view.roster);
+                    published.is_none_or(|it| (it.all, it.withheld) != (results.all, results.withheld))
+                });
+                view.results().unpublished(&me, &own, view.roster, view.is_public)
+            })?;
+            self.claim(&bank.id, claims)?;
+        }
+        Ok(())
+    }
+
+    /// The runs are counted already, so after a failure their results only wait for the next batch.
+    fn publish_due(&self, counted: &[Counted]) {
+        for counted in counted.iter().filter(|counted| self.library.shares_results(&counted.bank)) {
+            if let Err(error) = self.publish_if_due(counted) {
+                tracing::warn!(%error, "cannot publish the results of runs yet");
+            }
+        }
+    }
+
+    fn publish_if_due(&self, counted: &Counted) -> Answer<()> {
+        let (bank, me) = (&counted.bank, self.author());
+        let is_due = if counted.is_graded {
+            is_graded_run_due(counted.runs.graded) || self.turns_lesson_bad(counted)?
+        } else {
+            // Uses without an outcome decide nothing. They only tell other members that their lessons are used.
+            is_ungraded_run_due(counted.runs.ungraded) && self.catalogue.authors(bank).keys().any(|key| *key != me)
+        };
+        if !is_due {
+            return Ok(());
+        }
+        let _publishing = self.publishing.lock();
+        let own = self.library.ledger.totals_in(bank);
+        let mut claims = self
+            .library
+            .read_results(bank, |view| view.results().unpublished(&me, &own, view.roster, view.is_public))?;
+        claims.truncate(1);
+        Ok(self.claim(bank, claims)?)
+    }
+
+    fn turns_lesson_bad(&self, Counted { bank, lessons, .. }: &Counted) -> Answer<bool> {
+        let me = self.author();
+        let totals = |id: &LessonId| Some((*id, self.library.ledger.totals(&(*bank, *id))?));
+        let own: Vec<(LessonId, LessonResults)> = lessons.iter().filter_map(totals).collect();
+        self.library.read_results(bank, |view| {
+            own.iter().any(|(id, results)| view.results().would_turn_bad(id, &me, results, view.roster, view.is_public))
+        })
+    }
+}
+
+fn graded_runs(results: &LessonResults) -> u64 {
+    results.all.total().runs + results.withheld.total().runs
+}

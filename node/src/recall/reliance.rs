@@ -1,0 +1,104 @@
+//! Tells an agent how far to rely on a lesson: whose it is, and its results or else who has confirmed it.
+//!
+//! A remark has only fixed words and counts. No text or name from another node enters it, so none can forge it.
+
+use folklore_protocol::{
+    BankId, Evidence, LessonId, Standing,
+    results::{Evaluation, Finding, PassRate},
+};
+
+use super::{Candidate, Library, Selector};
+use crate::{api::Reliance, privacy::sanitize::is_automatic};
+
+/// `judged_by` of a lesson that a model wrote from a failure without a correction. Stored, so never reword it.
+pub(crate) const FROM_VERDICT: &str = "a guess from a failed run";
+
+impl Selector<'_> {
+    pub(super) fn note_reliance(&mut self) {
+        for Candidate { lesson, bank, standing } in &self.selection.injected {
+            let reliance = self.library.reliance(bank, &lesson.id(), standing, self.trusted.contains(bank));
+            self.selection.reliance.insert(lesson.id(), reliance);
+        }
+    }
+}
+
+impl Library {
+    /// `has_trusted_members` says whether the bank is a private one that the user has chosen.
+    pub fn reliance(&self, bank: &BankId, id: &LessonId, standing: &Standing, has_trusted_members: bool) -> Reliance {
+        let team = has_trusted_members || standing.authors.contains(&self.me);
+        let remark = match record(&self.evaluation(bank, id)) {
+            Some(record) => format!("Record: {record}"),
+            None => confirmation(standing, team),
+        };
+        Reliance { team, remark }
+    }
+}
+
+/// A lesson's results in a sentence or two, as in `12 of 13 graded runs passed with this lesson, at 3 sites; 1 of 7
+/// without it.` `None` if it has none.
+pub(crate) fn record(evaluation: &Evaluation) -> Option<String> {
+    let Evaluation { finding, with, without, sites, since_decline, outlier, .. } = *evaluation;
+    if with.runs == 0 && outlier.is_none() {
+        return None;
+    }
+    let runs = if with.runs == 1 { "run" } else { "runs" };
+    let mut text = format!("{} graded {runs} passed with this lesson", fraction(with));
+    if sites > 1 {
+        text += &format!(", at {sites} sites");
+    }
+    if without.runs > 0 {
+        text += &format!("; {} without it", fraction(without));
+    } else if 2 * with.passed < with.runs {
+        // Lessons come from hard tasks, so a low rate alone does not speak against one.
+        text += "; no run has been compared without it";
+    }
+    text.push('.');
+    if let Some((with, without)) = outlier {
+        text += &format!(" One other source disagrees: {}.", both_arms(with, without));
+    }
+    if let Some((with, without)) = since_decline {
+        text += &format!(" Lately: {}.", both_arms(with, without));
+    }
+    text += match finding {
+        Finding::Hurts => " It does harm.",
+        Finding::Declined => " It may have stopped working.",
+        Finding::Contested => " The sites' results conflict.",
+        _ => "",
+    };
+    Some(text)
+}
+
+fn both_arms(with: PassRate, without: PassRate) -> String {
+    match without.runs {
+        0 => format!("{} with it", fraction(with)),
+        _ => format!("{} with it, {} without", fraction(with), fraction(without)),
+    }
+}
+
+fn fraction(rate: PassRate) -> String {
+    format!("{} of {}", rate.passed, rate.runs)
+}
+
+/// The strongest backing of a lesson without results. What strangers say about their own lessons is left out.
+fn confirmation(standing: &Standing, is_team: bool) -> String {
+    let has = |is_wanted: fn(&Evidence) -> bool| standing.evidence.iter().any(is_wanted);
+    let members = standing.taught_by.saturating_sub(1).max(standing.helped).max(standing.endorsed);
+    let runs: u64 = standing.evidence.iter().map(|evidence| u64::from(evidence.attempts)).sum();
+    if standing.endorsed_by_curator {
+        "Endorsed by a curator.".into()
+    } else if !is_team {
+        "Not confirmed by your team.".into()
+    } else if has(|evidence| !is_automatic(evidence) && evidence.induced_by == "person") {
+        "Written by a person.".into()
+    } else if members > 0 {
+        format!("Confirmed by {members} {}.", if members == 1 { "member" } else { "members" })
+    } else if runs > 1 {
+        format!("Confirmed in {runs} runs.")
+    } else if has(|evidence| evidence.judged_by == FROM_VERDICT) {
+        "Untried: the usual way failed, and this is the likeliest cause.".into()
+    } else if has(|evidence| !is_automatic(evidence)) {
+        "Imported.".into()
+    } else {
+        "From one run.".into()
+    }
+}

@@ -1,0 +1,158 @@
+//! What the members' results mean for the lessons that agents get: which are stopped, and which a trial withholds.
+//!
+//! The rule is in [`folklore_protocol::results`]. It reads the bank's records alone, so a node's own runs count only
+//! once they are published.
+
+mod index;
+
+use std::collections::BTreeSet;
+
+use folklore_fixes::tags::{CORRECTION, DECISION, Tags};
+use folklore_protocol::{
+    BankId, Evidence, Lesson, LessonId, LessonKind, Roster, Standing,
+    results::{Arm, Evaluation, is_withheld},
+};
+use folklore_store::{bank::BankInfo, runs::log::RunInfo};
+
+pub(crate) use self::index::BankView;
+pub(super) use self::index::ResultIndex;
+use super::{Candidate, Library, Selector, danger, shown_text, triggers::ONE_SUBJECT_TAG};
+use crate::{
+    api::Answer,
+    privacy::sanitize::is_automatic,
+    stats::run_ledger::{BankLesson, RunKey},
+};
+
+/// The tag with which an author marks a warning about harm.
+pub(crate) const SAFETY_TAG: &str = "safety";
+/// `judged_by` of a reflection's lesson that may record what the user said. Stored, so never reword it.
+pub(crate) const FROM_CONVERSATION: &str = "a reflection on the conversation";
+
+/// A run for which lessons are selected.
+pub(crate) struct TrialRun<'a> {
+    pub key: RunKey,
+    /// The lessons that it has had. They can no longer be withheld.
+    pub given: &'a [LessonId],
+}
+
+impl<'a> TrialRun<'a> {
+    pub fn of(run: &'a RunInfo) -> Self {
+        let project = run.tags.projects().next().map_or("", String::as_str);
+        Self { key: RunKey::new(&run.id.to_string(), &run.bank, &run.agent, project), given: &run.given }
+    }
+}
+
+impl Library {
+    /// Reads a bank's results.
+    pub fn read_results<T: Default>(&self, bank: &BankId, read: impl FnOnce(BankView<'_>) -> T) -> Answer<T> {
+        let Some((info, roster)) = self.bank_info(bank).zip(self.catalogue.roster(bank)) else {
+            return Ok(T::default());
+        };
+        self.decisions.results(&self.store, &info, &roster, read)
+    }
+
+    /// What a bank's results say about a lesson. If they cannot be read, the lesson counts as untried.
+    pub fn evaluation(&self, bank: &BankId, id: &LessonId) -> Evaluation {
+        let evaluation = self.read_results(bank, |mut view| view.evaluation(id));
+        evaluation.inspect_err(|error| tracing::warn!(%error, "cannot read a lesson's results")).unwrap_or_default()
+    }
+
+    /// The current lessons of a bank that hurt, have declined or are contested.
+    pub fn troubled(&self, bank: &BankId) -> Answer<Vec<(LessonId, Evaluation)>> {
+        let mut troubled = self.read_results(bank, |mut view| view.troubled())?;
+        troubled.retain(|(id, _)| self.catalogue.standing(id, Some(bank)).is_some_and(|(.., it)| !it.withdrawn));
+        Ok(troubled)
+    }
+
+    /// The lessons of a bank that its results have stopped.
+    pub fn stopped(&self, bank: &BankId) -> Answer<Vec<LessonId>> {
+        let harmful = self.troubled(bank)?.into_iter().filter(|(_, evaluation)| evaluation.is_stopped());
+        Ok(harmful.map(|(id, _)| id).filter(|id| self.may_withhold_stored(bank, id)).collect())
+    }
+
+    /// Whether results may keep a stored lesson from agents: it is open to trials, and no curator has pinned it.
+    pub fn may_withhold_stored(&self, bank: &BankId, id: &LessonId) -> bool {
+        let Some((.., standing)) = self.catalogue.standing(id, Some(bank)) else { return false };
+        let lesson = self.catalogue.lesson(id).ok().flatten();
+        lesson.is_some_and(|lesson| self.is_open_to_trials(&lesson, &standing)) && !self.is_pinned_in(bank, id)
+    }
+
+    /// Whether this node tells a bank about its runs. Strangers can read a public bank, so that takes consent.
+    pub fn shares_results(&self, bank: &BankId) -> bool {
+        let is_agreed = |info: &BankInfo, roster: &Roster| {
+            !info.is_public() || self.shares_public_results || roster.owners().contains(&self.me)
+        };
+        let Some((info, roster)) = self.bank_info(bank).zip(self.catalogue.roster(bank)) else { return false };
+        is_agreed(&info, &roster) && !self.catalogue.has_left(bank) && self.catalogue.check_write(bank).is_ok()
+    }
+
+    /// Whether a bank has trials on, and this node's runs would count in them.
+    pub fn runs_trials(&self, bank: &BankId) -> bool {
+        let decisions = self.bank_info(bank).and_then(|info| self.decisions(&info).ok());
+        decisions.is_some_and(|decisions| decisions.trials.is_on) && self.shares_results(bank)
+    }
+
+    /// Enters a run in the trials of the lessons that were selected for it, and returns those that it is denied.
+    ///
+    /// The caller has checked that each may be withheld. If the ledger fails, nothing is.
+    pub fn withhold(&self, run: &TrialRun<'_>, lessons: impl IntoIterator<Item = BankLesson>) -> BTreeSet<LessonId> {
+        let mut draws = Vec::new();
+        for (bank, id) in lessons.into_iter().filter(|(bank, id)| !run.given.contains(id) && self.runs_trials(bank)) {
+            let is_denied = is_withheld(run.key.id.as_bytes(), &id, &self.evaluation(&bank, &id));
+            draws.push(((bank, id), if is_denied { Arm::Withheld } else { Arm::Given }));
+        }
+        if draws.is_empty() {
+            return BTreeSet::new();
+        }
+        let arms = self.ledger.enrol(&run.key, &draws);
+        let arms = arms.inspect_err(|error| tracing::warn!(%error, "a run takes part in no trial")).unwrap_or_default();
+        let denied = draws.into_iter().filter(|(lesson, _)| arms.get(lesson) == Some(&Arm::Withheld));
+        denied.map(|((_, id), _)| id).collect()
+    }
+
+    /// Whether a model or the extractor wrote a lesson that is neither a person's word nor a warning about harm.
+    fn is_open_to_trials(&self, lesson: &Lesson, standing: &Standing) -> bool {
+        // What a model has made of a grader's correction is filed as a decision, but nobody decided it.
+        let is_decision = lesson.tags.has(DECISION) && !lesson.tags.has(ONE_SUBJECT_TAG);
+        let may_be_users = |evidence: &Evidence| {
+            !is_automatic(evidence) || (evidence.judged_by == FROM_CONVERSATION && lesson.kind != LessonKind::Pitfall)
+        };
+        if lesson.tags.has(CORRECTION) || is_decision || standing.evidence.iter().any(may_be_users) {
+            return false;
+        }
+        let names_harm = || danger::names_harm(&shown_text(lesson));
+        !lesson.tags.has(SAFETY_TAG) && !self.warnings.get_or_compute(lesson.id(), names_harm)
+    }
+
+    /// A pin passes on to the later versions of its lesson.
+    fn is_pinned_in(&self, bank: &BankId, id: &LessonId) -> bool {
+        let Some(decisions) = self.bank_info(bank).and_then(|info| self.decisions(&info).ok()) else { return false };
+        let mut pinned = decisions.pins.iter().map(|pin| pin.lesson);
+        pinned.any(|lesson| lesson == *id || self.catalogue.current_versions(bank, &lesson).contains(id))
+    }
+
+    fn bank_info(&self, bank: &BankId) -> Option<BankInfo> {
+        self.store.banks().into_iter().find(|info| info.id == *bank)
+    }
+}
+
+impl Selector<'_> {
+    /// Whether results have shown that a lesson hurts, so that the audience does not get it.
+    pub(super) fn is_stopped(&self, candidate: &Candidate) -> bool {
+        self.library.evaluation(&candidate.bank, &candidate.lesson.id()).is_stopped() && self.may_withhold(candidate)
+    }
+
+    /// Notes the selected lessons that a trial may withhold.
+    pub(super) fn note_trials(&mut self) {
+        let is_in_trial = |it: &&Candidate| self.library.runs_trials(&it.bank) && self.may_withhold(it);
+        let in_trials = self.selection.injected.iter().filter(is_in_trial).map(|it| it.lesson.id()).collect();
+        self.selection.in_trials = in_trials;
+    }
+
+    fn may_withhold(&self, Candidate { lesson, bank, standing }: &Candidate) -> bool {
+        let id = lesson.id();
+        self.library.is_open_to_trials(lesson, standing)
+            && !self.library.is_pinned_in(bank, &id)
+            && self.approvals.pins().all().is_ok_and(|pins| pins.into_iter().all(|pin| self.latest_version(pin) != id))
+    }
+}

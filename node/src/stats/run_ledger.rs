@@ -1,0 +1,261 @@
+//! Which lessons each of this node's runs got or was denied, and how it ended. It holds ids and hashes, and no text.
+//!
+//! A run has one row, so it counts once however often it is ended or relabelled. The totals for each lesson follow from
+//! the rows. Old rows are folded into a base, after which their runs can no longer be relabelled.
+
+mod reporters;
+mod table;
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeMap, path::Path};
+
+use folklore_protocol::{
+    BankId, LessonId, Outcome, RunDigest,
+    results::{Arm, LessonResults},
+};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::table::RunCounts;
+use self::table::{Line, Table};
+use super::line_log::LineLog;
+use crate::config::private_files::{self as files, FileError, HOOKS_DIR};
+
+const FILE: &str = "results.jsonl";
+/// The file is rewritten with the latest half of this many rows once as many lines were appended.
+const MAX_APPENDED_LINES: usize = 20_000;
+
+/// A lesson in a bank.
+pub(crate) type BankLesson = (BankId, LessonId);
+
+/// Names a run or a conversation in the ledger.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RunKey {
+    /// A hash that stays the same when the run is resumed, also on another node.
+    pub id: String,
+    /// A hash of the bank, the agent's name and the project.
+    agent: String,
+    /// A hash of the client's name for the conversation, by which an imported transcript finds it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    session: Option<String>,
+}
+
+impl RunKey {
+    pub fn new(id: &str, bank: &BankId, agent: &str, project: &str) -> Self {
+        Self { id: hash(&[id]), agent: hash(&[&bank.to_string(), agent, project]), session: None }
+    }
+
+    pub fn in_session(self, session: &str) -> Self {
+        Self { session: Some(hash(&[session])), ..self }
+    }
+}
+
+/// Whether a run passed. A partial success is graded, and no pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Grade {
+    Ungraded,
+    Passed,
+    Failed,
+}
+
+impl Grade {
+    fn of(outcome: Outcome) -> Self {
+        match outcome {
+            Outcome::Success => Self::Passed,
+            Outcome::Failure | Outcome::Partial => Self::Failed,
+            Outcome::Unknown => Self::Ungraded,
+        }
+    }
+
+    fn has_passed(self) -> Option<bool> {
+        (self != Self::Ungraded).then_some(self == Self::Passed)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Row {
+    #[serde(flatten)]
+    run: RunKey,
+    /// Ascending. An open run has only the lessons that are in a trial.
+    lessons: Vec<(BankId, LessonId, Arm)>,
+    /// `None` while the run is open.
+    grade: Option<Grade>,
+    /// The storage key of the finished run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    digest: Option<RunDigest>,
+}
+
+impl Row {
+    fn new(run: &RunKey) -> Self {
+        Self { run: run.clone(), lessons: Vec::new(), grade: None, digest: None }
+    }
+
+    fn arms(&self) -> BTreeMap<BankLesson, Arm> {
+        self.lessons.iter().map(|&(bank, lesson, arm)| ((bank, lesson), arm)).collect()
+    }
+
+    fn set_arms(&mut self, arms: BTreeMap<BankLesson, Arm>) {
+        self.lessons = arms.into_iter().map(|((bank, lesson), arm)| (bank, lesson, arm)).collect();
+    }
+}
+
+/// What a run's end or new label has changed in one bank.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Counted {
+    pub bank: BankId,
+    pub lessons: Vec<LessonId>,
+    pub is_graded: bool,
+    /// The bank's counts after it.
+    pub runs: RunCounts,
+}
+
+pub(crate) struct RunLedger(Mutex<State>);
+
+struct State {
+    table: Table,
+    log: LineLog,
+    /// The lines of the file after it was last rewritten, apart from its rows.
+    base_lines: usize,
+}
+
+impl RunLedger {
+    pub fn open(home: &Path) -> Self {
+        let (log, lines) = LineLog::open::<Line>(home.join(HOOKS_DIR).join(FILE));
+        let base_lines = lines.iter().filter(|line| !matches!(line, Line::Run(_))).count();
+        Self(Mutex::new(State { table: Table::replay(lines), log, base_lines }))
+    }
+
+    /// Enters a run in the trials of some lessons, each with the arm that its draw gives. Returns the arms in force,
+    /// because a run keeps its first arm. They are empty if the run's agent does not report outcomes.
+    pub fn enrol(&self, run: &RunKey, draws: &[(BankLesson, Arm)]) -> Result<BTreeMap<BankLesson, Arm>, FileError> {
+        let mut state = self.0.lock();
+        let mut row = match state.table.row(&run.id) {
+            // A conversation that goes on after an end without an outcome is no longer in any trial.
+            Some(row) if row.grade == Some(Grade::Ungraded) => return Ok(BTreeMap::new()),
+            Some(row) => row.clone(),
+            None if state.table.reporters.is_reporting(&run.agent) => Row::new(run),
+            None => return Ok(BTreeMap::new()),
+        };
+        let mut arms = row.arms();
+        for (lesson, arm) in draws {
+            arms.entry(*lesson).or_insert(*arm);
+        }
+        row.set_arms(arms.clone());
+        state.put(row, Vec::new())?;
+        Ok(arms)
+    }
+
+    /// Counts a run for the lessons that it was `given`, and for those that a trial denied it. Idempotent, and durable
+    /// if the run has an outcome. An outcome is never replaced by none.
+    ///
+    /// `published` has this node's earlier totals for a lesson that the ledger lacks, as it does after a loss.
+    pub fn end(
+        &self,
+        run: &RunKey,
+        given: &[BankLesson],
+        outcome: Outcome,
+        digest: Option<RunDigest>,
+        published: impl Fn(&BankLesson) -> Option<LessonResults>,
+    ) -> Result<Vec<Counted>, FileError> {
+        let mut state = self.0.lock();
+        let mut row = state.table.row(&run.id).cloned().unwrap_or_else(|| Row::new(run));
+        let mut arms = row.arms();
+        // The reply with a lesson may have been lost. A denied lesson may have come in another way.
+        let is_open = row.grade.is_none();
+        arms.retain(|lesson, arm| !is_open || *arm == Arm::Withheld || given.contains(lesson));
+        for lesson in given {
+            let arm = arms.entry(*lesson).or_insert(Arm::Observed);
+            if *arm == Arm::Withheld {
+                *arm = Arm::Observed;
+            }
+        }
+        if arms.is_empty() {
+            return Ok(Vec::new());
+        }
+        let unknown = arms.keys().filter(|lesson| state.table.totals(lesson).is_none());
+        let restored = unknown.filter_map(|lesson| Some(Line::Base(lesson.0, lesson.1, published(lesson)?))).collect();
+        row.set_arms(arms);
+        if outcome != Outcome::Unknown || is_open {
+            row.grade = Some(Grade::of(outcome));
+        }
+        row.digest = digest.or(row.digest);
+        let counted = state.put(row, restored)?;
+        drop(state);
+        self.sync(outcome, counted)
+    }
+
+    /// Notes under which key the finished run of a conversation is stored.
+    pub fn link(&self, run: &RunKey, digest: RunDigest) -> Result<(), FileError> {
+        let mut state = self.0.lock();
+        let Some(row) = state.table.row(&run.id).cloned() else { return Ok(()) };
+        state.put(Row { digest: Some(digest), ..row }, Vec::new()).map(drop)
+    }
+
+    /// Like [`Self::link`], for an imported transcript of the conversation that its client calls `session`.
+    pub fn link_session(&self, session: &str, digest: RunDigest) -> Result<(), FileError> {
+        let run = self.0.lock().table.row_of_session(&hash(&[session])).map(|row| row.run.clone());
+        run.map_or(Ok(()), |run| self.link(&run, digest))
+    }
+
+    /// Gives the ended run that is stored under `digest` a new outcome, if the ledger has it.
+    pub fn relabel(&self, digest: &RunDigest, outcome: Outcome) -> Result<Vec<Counted>, FileError> {
+        let mut state = self.0.lock();
+        let row = state.table.row_of_digest(digest).filter(|row| row.grade.is_some() && outcome != Outcome::Unknown);
+        let Some(row) = row.cloned() else { return Ok(Vec::new()) };
+        let counted = state.put(Row { grade: Some(Grade::of(outcome)), ..row }, Vec::new())?;
+        drop(state);
+        self.sync(outcome, counted)
+    }
+
+    /// The arm of each lesson in the run that is stored under `digest`.
+    pub fn arms_of(&self, digest: &RunDigest) -> BTreeMap<BankLesson, Arm> {
+        self.0.lock().table.row_of_digest(digest).map(Row::arms).unwrap_or_default()
+    }
+
+    /// This node's totals for a lesson, published or not.
+    pub fn totals(&self, lesson: &BankLesson) -> Option<LessonResults> {
+        self.0.lock().table.totals(lesson).cloned()
+    }
+
+    /// This node's totals for all lessons of a bank.
+    pub fn totals_in(&self, bank: &BankId) -> BTreeMap<LessonId, LessonResults> {
+        self.0.lock().table.totals_in(bank)
+    }
+
+    /// Waits for the disk outside the lock, so that no selection of lessons does.
+    fn sync(&self, outcome: Outcome, counted: Vec<Counted>) -> Result<Vec<Counted>, FileError> {
+        if outcome != Outcome::Unknown {
+            let path = self.0.lock().log.path.clone();
+            files::sync(&path)?;
+        }
+        Ok(counted)
+    }
+}
+
+impl State {
+    /// Stores a row after the lines `before` it, without a sync.
+    fn put(&mut self, row: Row, mut before: Vec<Line>) -> Result<Vec<Counted>, FileError> {
+        if self.table.row(&row.run.id) == Some(&row) && self.log.is_intact() {
+            return Ok(Vec::new());
+        }
+        before.push(Line::Run(row));
+        let is_appendable = self.log.is_intact() && self.log.lines < self.base_lines + MAX_APPENDED_LINES;
+        let appended = if is_appendable { self.log.append(&before, false) } else { Ok(()) };
+        // Memory changes even if the disk fails. The caller's retry then rewrites the file.
+        let counted = before.into_iter().flat_map(|line| self.table.apply(line)).collect();
+        appended?;
+        if !is_appendable {
+            let lines = self.table.compact(MAX_APPENDED_LINES / 2);
+            self.base_lines = lines.iter().filter(|line| !matches!(line, Line::Run(_))).count();
+            self.log.replace(&lines)?;
+        }
+        Ok(counted)
+    }
+}
+
+/// 64 bits of a hash, in hex.
+fn hash(parts: &[&str]) -> String {
+    blake3::hash(parts.join("\0").as_bytes()).to_hex()[..16].to_owned()
+}

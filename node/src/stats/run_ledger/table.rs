@@ -1,0 +1,196 @@
+//! The ledger's rows and the totals that follow from them, in memory.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_protocol::{
+    BankId, LessonId, RunDigest,
+    results::{Arm, LessonResults},
+};
+use serde::{Deserialize, Serialize};
+
+use super::{BankLesson, Counted, Grade, Row, reporters::Reporters};
+
+/// The lessons that keep their totals without a row. Any other gets them back from this node's published results.
+const MAX_BASE_LESSONS: usize = 20_000;
+
+/// How many runs have counted in a bank. A new label counts as a further run. These say when to publish.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RunCounts {
+    pub graded: u64,
+    pub ungraded: u64,
+}
+
+/// A line of the file.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Line {
+    /// A lesson's totals before the first row.
+    Base(BankId, LessonId, LessonResults),
+    /// Replaces the run's earlier row.
+    Run(Row),
+    /// Replaces what the rows so far have counted.
+    Counts(BankId, RunCounts),
+}
+
+#[derive(Default)]
+pub(super) struct Table {
+    /// By position: ended runs are in the order of their first end.
+    rows: BTreeMap<u64, Row>,
+    next_position: u64,
+    by_id: BTreeMap<String, u64>,
+    by_digest: BTreeMap<RunDigest, u64>,
+    by_session: BTreeMap<String, u64>,
+    base: BTreeMap<BankLesson, LessonResults>,
+    totals: BTreeMap<BankLesson, LessonResults>,
+    counts: BTreeMap<BankId, RunCounts>,
+    pub reporters: Reporters,
+}
+
+impl Table {
+    pub fn replay(lines: Vec<Line>) -> Self {
+        let mut table = Self::default();
+        for line in lines {
+            match line {
+                Line::Run(row) => drop(table.store(row)),
+                other => drop(table.apply(other)),
+            }
+        }
+        table.totals = table.base.clone();
+        for row in table.rows.values() {
+            count(&mut table.totals, row, |_| true);
+        }
+        table
+    }
+
+    pub fn row(&self, id: &str) -> Option<&Row> {
+        self.rows.get(self.by_id.get(id)?)
+    }
+
+    pub fn row_of_digest(&self, digest: &RunDigest) -> Option<&Row> {
+        self.rows.get(self.by_digest.get(digest)?)
+    }
+
+    /// The session's conversation that ended last.
+    pub fn row_of_session(&self, session: &str) -> Option<&Row> {
+        self.rows.get(self.by_session.get(session)?)
+    }
+
+    pub fn totals(&self, lesson: &BankLesson) -> Option<&LessonResults> {
+        self.totals.get(lesson)
+    }
+
+    pub fn totals_in(&self, bank: &BankId) -> BTreeMap<LessonId, LessonResults> {
+        let all_lessons = (*bank, LessonId([0; 32]))..=(*bank, LessonId([u8::MAX; 32]));
+        self.totals.range(all_lessons).map(|((_, lesson), results)| (*lesson, results.clone())).collect()
+    }
+
+    pub fn apply(&mut self, line: Line) -> Vec<Counted> {
+        match line {
+            Line::Base(bank, lesson, results) => {
+                self.totals.insert((bank, lesson), results.clone());
+                self.base.insert((bank, lesson), results);
+                Vec::new()
+            }
+            Line::Counts(bank, counts) => {
+                self.counts.insert(bank, counts);
+                Vec::new()
+            }
+            Line::Run(row) => {
+                let (earlier, counted) = self.store(row.clone());
+                match earlier.filter(|earlier| earlier.grade.is_some()) {
+                    Some(earlier) => self.recount(&earlier.arms().into_keys().chain(row.arms().into_keys()).collect()),
+                    None => count(&mut self.totals, &row, |_| true),
+                }
+                counted
+            }
+        }
+    }
+
+    /// Folds all but the latest `keep` rows into the base. Returns the lines from which the table can be replayed.
+    pub fn compact(&mut self, keep: usize) -> Vec<Line> {
+        while self.rows.len() > keep
+            && let Some((_, row)) = self.rows.pop_first()
+        {
+            count(&mut self.base, &row, |_| true);
+        }
+        let in_rows: BTreeSet<BankLesson> = self.rows.values().flat_map(|row| row.arms().into_keys()).collect();
+        let mut base = Vec::from_iter(&self.base);
+        base.sort_by_key(|(lesson, results)| (in_rows.contains(lesson), results.runs()));
+        let excess = base.iter().take(base.len().saturating_sub(MAX_BASE_LESSONS));
+        let dropped = excess.take_while(|(lesson, _)| !in_rows.contains(lesson)).count();
+        let lines = || {
+            let base = base[dropped..].iter().map(|(key, results)| Line::Base(key.0, key.1, (*results).clone()));
+            let counts = self.counts.iter().map(|(bank, counts)| Line::Counts(*bank, *counts));
+            base.chain(self.rows.values().cloned().map(Line::Run)).chain(counts).collect::<Vec<Line>>()
+        };
+        let (table, lines) = (Self::replay(lines()), lines());
+        *self = table;
+        lines
+    }
+
+    /// Stores a row without a change of the totals. Returns the run's earlier row, and what has changed since that.
+    fn store(&mut self, row: Row) -> (Option<Row>, Vec<Counted>) {
+        let known = self.by_id.get(&row.run.id).and_then(|position| Some((*position, self.rows.remove(position)?)));
+        let position = match &known {
+            Some((position, earlier)) if earlier.grade.is_some() => *position,
+            _ => {
+                self.next_position += 1;
+                self.next_position
+            }
+        };
+        let earlier = known.map(|(_, earlier)| earlier);
+        self.reporters.note(&row.run.agent, earlier.as_ref().map(|earlier| earlier.grade), row.grade);
+        let is_news = earlier.as_ref().is_none_or(|earlier| earlier.grade != row.grade);
+        let counted = if is_news { self.count_run(&row) } else { Vec::new() };
+        self.by_id.insert(row.run.id.clone(), position);
+        self.by_digest.extend(row.digest.map(|digest| (digest, position)));
+        self.by_session.extend(row.run.session.clone().map(|session| (session, position)));
+        self.rows.insert(position, row);
+        (earlier, counted)
+    }
+
+    fn count_run(&mut self, row: &Row) -> Vec<Counted> {
+        let Some(grade) = row.grade else { return Vec::new() };
+        let mut banks: BTreeMap<BankId, Vec<LessonId>> = BTreeMap::new();
+        for (bank, lesson, _) in &row.lessons {
+            banks.entry(*bank).or_default().push(*lesson);
+        }
+        let is_graded = grade != Grade::Ungraded;
+        let mut counted = Vec::new();
+        for (bank, lessons) in banks {
+            let runs = self.counts.entry(bank).or_default();
+            if is_graded {
+                runs.graded += 1;
+            } else {
+                runs.ungraded += 1;
+            }
+            counted.push(Counted { bank, lessons, is_graded, runs: *runs });
+        }
+        counted
+    }
+
+    /// A series is ordered, so a changed row is counted by going through all rows again.
+    fn recount(&mut self, lessons: &BTreeSet<BankLesson>) {
+        for lesson in lessons {
+            self.totals.insert(*lesson, self.base.get(lesson).cloned().unwrap_or_default());
+        }
+        for row in self.rows.values() {
+            count(&mut self.totals, row, |lesson| lessons.contains(lesson));
+        }
+    }
+}
+
+/// Adds an ended run to the totals of its lessons.
+fn count(totals: &mut BTreeMap<BankLesson, LessonResults>, row: &Row, is_wanted: impl Fn(&BankLesson) -> bool) {
+    let Some(grade) = row.grade else { return };
+    for &(bank, lesson, arm) in row.lessons.iter().filter(|(bank, lesson, _)| is_wanted(&(*bank, *lesson))) {
+        let results = totals.entry((bank, lesson)).or_default();
+        results.count(arm, grade.has_passed());
+        if let Some(digest) = row.digest
+            && grade == Grade::Failed
+            && arm != Arm::Withheld
+        {
+            results.note_failed_run(digest);
+        }
+    }
+}
