@@ -1,6 +1,8 @@
 //! Checks this build against fixtures recorded with a release. Additions pass; removals and changed types fail.
 
+mod advice;
 mod clients;
+mod corrections;
 mod owners;
 mod schemas;
 mod stored;
@@ -22,9 +24,13 @@ const HOOKS_RELEASE: &str = "e15f5ba";
 const TEAM_RELEASE: &str = "624cd1d";
 /// The first release that has phrases, further owners and receipts.
 const OWNERS_RELEASE: &str = "054bd1e";
+/// The first release that has scopes, reports, rivals, curators' decisions, corrected runs and lesson files.
+const ADVICE_RELEASE: &str = "657bd4d";
 const FIRST_RELEASE: &str = "7ebee13";
-const RELEASES: [&str; 4] = [FIRST_RELEASE, HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE];
-const RELEASES_WITH_HOOKS: [&str; 3] = [HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE];
+const RELEASES: [&str; 5] = [FIRST_RELEASE, HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE];
+const RELEASES_WITH_HOOKS: [&str; 4] = [HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE];
+const RELEASES_WITH_TEAMS: [&str; 3] = [TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE];
+const RELEASES_WITH_OWNERS: [&str; 2] = [OWNERS_RELEASE, ADVICE_RELEASE];
 
 fn fixtures() -> PathBuf {
     workspace().join("tests/fixtures/compat")
@@ -53,7 +59,7 @@ fn extends(new: &Value, old: &Value) -> bool {
     }
 }
 
-/// Every `path:type` in a value, as `record.py` writes them.
+/// Every `path:type` in a value, as the recorder writes them.
 fn shape(value: &Value, path: &str) -> BTreeSet<String> {
     let (kind, mut entries): (_, BTreeSet<_>) = match value {
         Value::Object(map) => ("object", map.iter().flat_map(|(key, v)| shape(v, &format!("{path}.{key}"))).collect()),
@@ -138,12 +144,15 @@ fn routes_keep_their_statuses_and_json() {
 
 #[test]
 fn commands_keep_their_flags() {
+    let mut released: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for row in RELEASES.iter().flat_map(|release| recorded(release, "flags.jsonl")) {
-        let command = text(&row["command"]);
+        released.entry(text(&row["command"])).or_default().extend(strings(&row["flags"]));
+    }
+    for (command, released_flags) in released {
         let run = |flags: &[&str]| finish(folklore(command.split_whitespace().chain(flags.iter().copied())), None);
         // Placeholders may be renamed: `--bank <BANK>` becomes `--bank <>`.
         let help: String = run(&["-h"]).ok().stdout.split('<').map(strip_placeholder).collect::<Vec<_>>().join("<");
-        for flag in strings(&row["flags"]) {
+        for flag in released_flags {
             match flag.split_once('=') {
                 // Arguments are parsed in order, so an invalid value fails before help is shown.
                 Some((name, value)) if !value.contains('<') => drop(run(&[name, value, "-h"]).ok()),
@@ -158,7 +167,7 @@ fn commands_keep_their_flags() {
 }
 
 fn strip_placeholder(text: &str) -> &str {
-    text.trim_start_matches(|c: char| c.is_ascii_uppercase() || "_/:".contains(c))
+    text.trim_start_matches(|c: char| c.is_ascii_uppercase() || "_/:,".contains(c))
 }
 
 /// The files get the current time, because episodes expire by it.
@@ -215,16 +224,20 @@ fn has_compressed_packs(node: &Node) -> bool {
 
 #[test]
 fn a_released_compressed_home_opens_whole_and_stays_usable() {
+    RELEASES_WITH_TEAMS.into_iter().for_each(open_and_use_compressed_home);
+}
+
+fn open_and_use_compressed_home(release: &str) {
     let mut node = Node::unmade("compressed");
-    unpack(TEAM_RELEASE, "compressed.tar.gz", node.data());
+    unpack(release, "compressed.tar.gz", node.data());
     assert!(has_compressed_packs(&node));
     node.up();
-    assert_same_answers(TEAM_RELEASE, "compressed.jsonl", &node, |_| true);
+    assert_same_answers(release, "compressed.jsonl", &node, |_| true);
     node.teach(&json!({"kind": "strategy", "title": "Drain the boiler", "content": "Open the lowest tap."}));
     // Without a clean shutdown, the next start reads every pack.
     node.kill();
     node.up();
-    assert_eq!(recorded(TEAM_RELEASE, "compressed.jsonl")[0]["value"], node.lessons().len() - 1);
+    assert_eq!(recorded(release, "compressed.jsonl")[0]["value"], node.lessons().len() - 1);
     assert_eq!(node.json(["doctor", "--verify"])["ok"], true);
 }
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 FIXTURES = Path(__file__).resolve().parents[3] / "tests/fixtures/compat"
-MODULES = ["", ".langchain", ".llama_index", ".mini_swe_agent", ".reasoning_bank", ".reasoning_memory"]
+MODULES = ["", ".langchain", ".langgraph", ".llama_index", ".mini_swe_agent", ".reasoning_bank", ".reasoning_memory"]
 
 
 def parameters(value: Any) -> list[str]:
@@ -51,7 +51,7 @@ def accepts_old_calls(old: list[str], new: list[str]) -> bool:
     )
 
 
-@pytest.mark.parametrize("release", ["e15f5ba", "624cd1d", "054bd1e"])
+@pytest.mark.parametrize("release", ["e15f5ba", "624cd1d", "054bd1e", "657bd4d"])
 def test_released_names_and_parameters_remain(release: str) -> None:
     recorded = dict(map(json.loads, (FIXTURES / release / "python.jsonl").read_text().splitlines()))
     current = dict(public_api())

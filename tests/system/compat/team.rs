@@ -10,11 +10,11 @@ use folklore_tests::{
 };
 use serde_json::{Value, json};
 
-use super::{TEAM_RELEASE, extends, recorded, unpack};
+use super::{RELEASES_WITH_TEAMS, extends, recorded, unpack};
 use crate::hooks::conversation::Conversation;
 
 const REMOTE: &str = "git@example.invalid:acme/shop.git";
-const CHECKOUT: &str = "shop";
+pub(super) const CHECKOUT: &str = "shop";
 
 /// Makes git reach the repositories in `host` in place of any server.
 fn git_environment(host: &Path) -> Vec<(OsString, OsString)> {
@@ -28,8 +28,8 @@ fn git_environment(host: &Path) -> Vec<(OsString, OsString)> {
 }
 
 /// The running owner, and what the release answered about it.
-fn released_team() -> (Node, Value) {
-    (released_member(TEAM_RELEASE, "team.tar.gz", "owner"), recorded(TEAM_RELEASE, "team.jsonl").remove(0))
+fn released_team(release: &str) -> (Node, Value) {
+    (released_member(release, "team.tar.gz", "owner"), recorded(release, "team.jsonl").remove(0))
 }
 
 /// Starts the home `name` of a team's archive.
@@ -45,7 +45,7 @@ pub(super) fn released_member(release: &str, archive: &str, name: &str) -> Node 
 }
 
 #[track_caller]
-fn in_checkout(node: &Node, args: &[&str]) -> Value {
+pub(super) fn in_checkout(node: &Node, args: &[&str]) -> Value {
     let mut command = folklore(args);
     command.args(["--json", "--data"]).arg(node.data());
     command.envs(node.env.clone()).current_dir(node.scratch().join(CHECKOUT));
@@ -57,7 +57,7 @@ pub(super) fn briefing(node: &Node) -> String {
 }
 
 /// A new member, who has only the released team file and mailbox to go by.
-fn join(owner: &Node) -> Node {
+pub(super) fn join(owner: &Node) -> Node {
     let mut newcomer = Node::new("newcomer");
     newcomer.env.clone_from(&owner.env);
     newcomer.up();
@@ -72,47 +72,54 @@ fn join(owner: &Node) -> Node {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn the_owner_keeps_its_members_and_exchanges_what_was_pending() {
-    let (owner, facts) = released_team();
-    let mailbox = in_checkout(&owner, &["team", "sync"])["mailboxes"][0].take();
-    assert!(mailbox["problem"].is_null() && mailbox["warnings"] == json!([]), "{mailbox}");
-    assert_eq!((&mailbox["undelivered"], &mailbox["refused"]), (&json!(0), &json!(0)));
-    let roles = |members: &Value| -> Vec<Value> {
-        members.as_array().unwrap().iter().map(|it| json!([it["name"], it["status"], it["nodes"]])).collect()
-    };
-    assert_eq!(roles(&mailbox["members"]), roles(&facts["members"]));
-    assert_eq!(owner.show(&text(&facts["unfetched"]))["lesson"]["content"], "Prices are whole cents.");
-    assert_eq!(owner.show(&text(&facts["answer"]))["standing"]["helped"], 1);
+    for release in RELEASES_WITH_TEAMS {
+        let (owner, facts) = released_team(release);
+        let mailbox = in_checkout(&owner, &["team", "sync"])["mailboxes"][0].take();
+        assert!(mailbox["problem"].is_null() && mailbox["warnings"] == json!([]), "{mailbox}");
+        assert_eq!((&mailbox["undelivered"], &mailbox["refused"]), (&json!(0), &json!(0)));
+        let roles = |members: &Value| -> Vec<Value> {
+            members.as_array().unwrap().iter().map(|it| json!([it["name"], it["status"], it["nodes"]])).collect()
+        };
+        assert_eq!(roles(&mailbox["members"]), roles(&facts["members"]));
+        assert_eq!(owner.show(&text(&facts["unfetched"]))["lesson"]["content"], "Prices are whole cents.");
+        assert_eq!(owner.show(&text(&facts["answer"]))["standing"]["helped"], 1);
 
-    let newcomer = join(&owner);
-    assert_eq!(newcomer.show(&text(&facts["undelivered"]))["bank"], mailbox["bank"]);
-    let given = briefing(&newcomer);
-    for advice in ["--region nord", "make release", "generated client", "whole cents"] {
-        assert!(given.contains(advice), "`{advice}` is not in {given}");
+        let newcomer = join(&owner);
+        assert_eq!(newcomer.show(&text(&facts["undelivered"]))["bank"], mailbox["bank"]);
+        let given = briefing(&newcomer);
+        for advice in ["--region nord", "make release", "generated client", "whole cents"] {
+            assert!(given.contains(advice), "`{advice}` is not in {given}");
+        }
+        assert!(!given.contains("make ship"), "{given}");
     }
-    assert!(!given.contains("make ship"), "{given}");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn a_pin_still_leads_the_briefing() {
-    let (owner, facts) = released_team();
-    let first = in_checkout(&owner, &["pin"])["lessons"][0].take();
-    assert_eq!((&first["id"], &first["pinned"]), (&facts["answer"], &json!(true)), "{first}");
-    let given = briefing(&owner);
-    assert!(given.find("--region nord").unwrap() < given.find("make release").unwrap(), "{given}");
+    for release in RELEASES_WITH_TEAMS {
+        let (owner, facts) = released_team(release);
+        let first = in_checkout(&owner, &["pin"])["lessons"][0].take();
+        assert_eq!((&first["id"], &first["pinned"]), (&facts["answer"], &json!(true)), "{first}");
+        let given = briefing(&owner);
+        assert!(given.find("--region nord").unwrap() < given.find("make release").unwrap(), "{given}");
+    }
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn episodes_keep_their_steps_and_can_be_answered() {
-    let (owner, facts) = released_team();
-    let waiting = || owner.door().post("episodes", &json!({})).1["episodes"].take();
-    assert!(extends(&waiting(), &facts["episodes"]), "{}", waiting());
-    let sources = owner.door().post("show/sources", &json!({"id": facts["answer"]})).1;
-    assert!(extends(&sources["episodes"], &facts["sources"]["episodes"]), "{sources}");
+    for release in RELEASES_WITH_TEAMS {
+        let (owner, facts) = released_team(release);
+        let waiting = || owner.door().post("episodes", &json!({})).1["episodes"].take();
+        assert!(extends(&waiting(), &facts["episodes"]), "{}", waiting());
+        let sources = owner.door().post("show/sources", &json!({"id": facts["answer"]})).1;
+        assert!(extends(&sources["episodes"], &facts["sources"]["episodes"]), "{sources}");
 
-    let episode = &facts["episodes"][0];
-    let taught = owner.json(["teach", "--episode", &text(&episode["id"]), "The table is generated: add `--refresh`."]);
-    assert_eq!((&taught["bank"], waiting()), (&episode["bank"], json!([])));
-    Conversation::new(&owner, CHECKOUT).tool("shopctl publish", 1, &text(&episode["error"])).gives("`--refresh`");
+        let episode = &facts["episodes"][0];
+        let taught =
+            owner.json(["teach", "--episode", &text(&episode["id"]), "The table is generated: add `--refresh`."]);
+        assert_eq!((&taught["bank"], waiting()), (&episode["bank"], json!([])));
+        Conversation::new(&owner, CHECKOUT).tool("shopctl publish", 1, &text(&episode["error"])).gives("`--refresh`");
+    }
 }
