@@ -327,6 +327,15 @@ impl Catalogue {
         tags::slots_with(&inner, tags).filter_map(|slot| inner.entries.id(slot)).collect()
     }
 
+    /// Those of [`Catalogue::tagged_ids`] that are withdrawn in `bank`. Reads no record from disk.
+    pub fn withdrawn_tagged_ids(&self, bank: &BankId, tags: &[&str]) -> Vec<LessonId> {
+        let inner = self.index.read();
+        let Some((number, state)) = inner.number(bank).zip(inner.bank_state(bank)) else { return Vec::new() };
+        let not_live = tags::slots_with(&inner, tags).filter(|slot| !state.live.contains(*slot));
+        let entries = not_live.filter_map(|slot| inner.entries.get(slot as usize));
+        entries.filter(|entry| entry.views().any(|view| view.bank_number == number)).map(|entry| entry.id).collect()
+    }
+
     /// Whether any stored lesson carries all of `tags`, in any bank and state.
     pub fn has_tagged(&self, tags: &[&str]) -> bool {
         let inner = self.index.read();

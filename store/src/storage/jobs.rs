@@ -19,6 +19,8 @@ use crate::{
 
 /// Most jobs that wait or have failed. Each takes about half a kilobyte in memory and on disk.
 pub const MAX_JOBS: usize = 16_384;
+/// Further slots that only [urgent](Jobs::queue_urgent) jobs can fill.
+pub const RESERVED_JOBS: usize = 1_024;
 /// Maximum job payload size in bytes. A payload refers to runs instead of containing them.
 pub const MAX_WORK_BYTES: usize = 8 * 1024;
 /// Bytes kept of the reason why a job failed.
@@ -152,11 +154,14 @@ impl Inner {
         self.free.extend(slot);
     }
 
-    /// A slot that no job has.
-    fn free_slot(&mut self) -> Option<usize> {
+    /// A slot that no job has, unless `limit` slots are in use.
+    fn free_slot(&mut self, limit: usize) -> Option<usize> {
+        if self.next_slot - self.free.len() >= limit {
+            return None;
+        }
         self.free.pop().or_else(|| {
-            let next = self.next_slot;
-            (next < MAX_JOBS).then(|| self.next_slot += 1).map(|()| next)
+            self.next_slot += 1;
+            Some(self.next_slot - 1)
         })
     }
 
@@ -216,7 +221,7 @@ impl Jobs {
     pub fn open(store: Store) -> (Self, Vec<String>) {
         let mut inner = Inner::default();
         let mut notes = Vec::new();
-        for slot in 0..MAX_JOBS {
+        for slot in 0..MAX_JOBS + RESERVED_JOBS {
             let Some(value) = store.setting(&name(slot)) else { continue };
             // Slots in between that were never written belonged to jobs that were not kept.
             inner.free.extend(inner.next_slot..slot);
@@ -252,6 +257,19 @@ impl Jobs {
     ///
     /// If slots run out or a payload is too long. Nothing is queued.
     pub fn queue(&self, works: Vec<Vec<u8>>, now_ms: u64) -> Result<Queued, QueueError> {
+        self.queue_within(MAX_JOBS, works, now_ms)
+    }
+
+    /// Like [`Self::queue`], with [`RESERVED_JOBS`] more slots. The caller decides which job runs first.
+    ///
+    /// # Errors
+    ///
+    /// If those slots run out too, or a payload is too long. Nothing is queued.
+    pub fn queue_urgent(&self, works: Vec<Vec<u8>>, now_ms: u64) -> Result<Queued, QueueError> {
+        self.queue_within(MAX_JOBS + RESERVED_JOBS, works, now_ms)
+    }
+
+    fn queue_within(&self, limit: usize, works: Vec<Vec<u8>>, now_ms: u64) -> Result<Queued, QueueError> {
         let mut queued =
             Queued { jobs: self.clone(), settings: Vec::new(), ids: Vec::new(), again: Vec::new(), kept: false };
         let mut inner = self.inner();
@@ -273,7 +291,7 @@ impl Jobs {
                 }
                 None => {}
             }
-            let Some(slot) = inner.free_slot() else {
+            let Some(slot) = inner.free_slot(limit) else {
                 drop(inner);
                 return Err(QueueError::Full);
             };
@@ -660,6 +678,24 @@ mod tests {
         assert!(notes.len() == 1 && works(&jobs).is_empty(), "{notes:?}");
         put(&jobs, &store, &["one", "two"]);
         assert_eq!(works(&Jobs::open(store).0), ["one", "two"]);
+    }
+
+    #[test]
+    fn only_urgent_jobs_get_the_reserved_slots_and_they_survive_a_restart() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = store(dir.path());
+        let (jobs, _) = Jobs::open(store.clone());
+        let numbered = |range: std::ops::Range<usize>| range.map(|n| n.to_le_bytes().to_vec()).collect();
+        let _routine = jobs.queue(numbered(0..MAX_JOBS), 0).unwrap();
+        let urgent = jobs.queue_urgent(vec![b"urgent".to_vec()], 0).unwrap();
+        for (name, value) in urgent.settings() {
+            store.set_setting(&name, &value).unwrap();
+        }
+        urgent.keep();
+        drop(jobs.queue_urgent(numbered(MAX_JOBS + 1..MAX_JOBS + RESERVED_JOBS), 0).unwrap());
+        assert!(jobs.queue(vec![b"routine".to_vec()], 0).is_err(), "a freed slot of the reserve stays reserved");
+        assert!(jobs.queue_urgent(numbered(MAX_JOBS..MAX_JOBS + RESERVED_JOBS), 0).is_err());
+        assert_eq!(works(&Jobs::open(store).0), ["urgent"]);
     }
 
     #[test]
