@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{ImportNotes, NoteKind, error::TableError};
 use encoding_rs::{UTF_8, WINDOWS_1252};
-use folklore_store::run::{Run, RunOutcome};
+use folklore_store::run::{Run, RunOutcome, RunStatus};
 use row::Row;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, fs::File, io::Read, path::Path};
@@ -66,7 +66,9 @@ pub struct Outcomes {
     file: String,
     /// By task, then by agent; the empty agent is a row that names none.
     labels: BTreeMap<String, BTreeMap<String, Label>>,
-    /// The keys of `labels` by their lower-case form; `None` where that is ambiguous.
+    /// The corrections in the order of their rows, keyed like `labels`. A row without a verdict may have one too.
+    corrections: BTreeMap<String, BTreeMap<String, Vec<String>>>,
+    /// The keys of `corrections`, which include those of `labels`, by their lower-case form; `None` where that is ambiguous.
     folded: BTreeMap<String, Option<String>>,
 }
 
@@ -118,12 +120,25 @@ impl Outcomes {
     /// The labels as rows that [`Self::parse`] reads back.
     #[doc(hidden)]
     pub fn to_json(&self) -> Value {
-        let rows = self.labels.iter().flat_map(|(id, rows)| rows.iter().map(move |row| (id, row)));
-        rows.map(|(id, (agent, label))| {
-            let reward = label.reward_milli.map_or(json!(label.status), |milli| json!(f64::from(milli) / 1000.0));
-            json!({"id": id, "agent": agent, "reward": reward, "reason": label.reason, "correction": label.correction})
-        })
-        .collect()
+        let mut rows = Vec::new();
+        for (id, agents) in &self.corrections {
+            for (agent, corrections) in agents {
+                let mut row = json!({"id": id, "agent": agent, "reward": null, "reason": null, "correction": null});
+                if let Some(label) = self.labels.get(id).and_then(|labels| labels.get(agent)) {
+                    row["reward"] =
+                        label.reward_milli.map_or(json!(label.status), |milli| json!(f64::from(milli) / 1000.0));
+                    row["reason"] = json!(label.reason);
+                }
+                if corrections.is_empty() {
+                    rows.push(row.clone());
+                }
+                for correction in corrections {
+                    row["correction"] = json!(correction);
+                    rows.push(row.clone());
+                }
+            }
+        }
+        rows.into()
     }
 
     /// The table's file, by which the runs are judged that it labels.
@@ -152,7 +167,7 @@ impl Outcomes {
     /// Gives a run the table's label for its session id or task key, and says whether there is one. The table overrides
     /// what the file says, because the user named it.
     pub fn label(&self, run: &mut Run) -> bool {
-        let Some(label) = self.label_of(run) else { return false };
+        let Some(label) = self.find(&self.labels, run) else { return false };
         let old = std::mem::take(&mut run.outcome);
         run.outcome = RunOutcome {
             status: label.status,
@@ -165,15 +180,20 @@ impl Outcomes {
         true
     }
 
-    /// What would have been right in a run, if its row says so.
+    /// The first of a run's [corrections](Self::corrections).
     #[must_use]
     pub fn correction(&self, run: &Run) -> Option<&str> {
-        self.label_of(run)?.correction.as_deref()
+        self.corrections(run).first().map(String::as_str)
     }
 
-    fn label_of(&self, run: &Run) -> Option<&Label> {
-        let find =
-            |id: &str| self.labels.get(id).or_else(|| self.labels.get(self.folded.get(&id.to_lowercase())?.as_ref()?));
+    /// What would have been right in a run, in the order of its rows.
+    #[must_use]
+    pub fn corrections(&self, run: &Run) -> &[String] {
+        self.find(&self.corrections, run).map_or(&[], Vec::as_slice)
+    }
+
+    fn find<'a, T>(&self, rows: &'a BTreeMap<String, BTreeMap<String, T>>, run: &Run) -> Option<&'a T> {
+        let find = |id: &str| rows.get(id).or_else(|| rows.get(self.folded.get(&id.to_lowercase())?.as_ref()?));
         // A session's verdict says nothing about the tasks that it gave to subagents.
         let session = if run.source.contains(session::SIDECHAIN) { None } else { session::session_id(run) };
         agent::row_for(session.and_then(find).or_else(|| find(&run.task_key))?, &run.agent)
@@ -185,14 +205,18 @@ impl Outcomes {
     }
 
     fn add(&mut self, rows: Vec<Row>) -> Result<(), TableError> {
-        for Row { id, agent, label } in rows {
+        for Row { id, agent, mut label } in rows {
             self.folded.entry(id.to_lowercase()).or_insert_with(|| Some(id.clone())).take_if(|other| *other != id);
+            let corrections = self.corrections.entry(id.clone()).or_default().entry(agent.clone()).or_default();
+            corrections.extend(label.correction.take().filter(|text| corrections.last() != Some(text)));
+            if label.status == RunStatus::Unknown {
+                continue;
+            }
             let known = self.labels.entry(id.clone()).or_default().entry(agent).or_insert_with(|| label.clone());
             if known.status != label.status || known.reward_milli.zip(label.reward_milli).is_some_and(|(a, b)| a != b) {
                 return Err(TableError::Conflict(id));
             }
             known.reason = known.reason.take().or(label.reason);
-            known.correction = known.correction.take().or(label.correction);
         }
         Ok(())
     }
@@ -224,8 +248,6 @@ fn rows(bytes: &[u8]) -> Result<Vec<Row>, TableError> {
 
 #[cfg(test)]
 mod tests {
-    use folklore_store::run::RunStatus;
-
     use super::*;
 
     fn status(table: &str, key: &str) -> Option<RunStatus> {
@@ -264,6 +286,20 @@ mod tests {
         assert_eq!(labelled("a", "m2"), Some((RunStatus::Failure, Some("too slow".into()))));
         assert_eq!(labelled("a", "m3"), None);
         assert_eq!(labelled("b", "m1"), Some((RunStatus::Success, None)));
+    }
+
+    #[test]
+    fn a_run_gets_the_corrections_of_all_its_rows_in_order() {
+        let table = "id,resolved,correction\na,false,One.\nb,true,\na,,Two.\na,false,Three.\nc,,Four.\n";
+        let table = Outcomes::parse(table.as_bytes(), "labels.csv").unwrap();
+        let uploaded = Outcomes::parse(table.to_json().to_string().as_bytes(), "labels.json").unwrap();
+        for table in [table, uploaded] {
+            let run = |key: &str| Run { task_key: key.into(), ..Run::default() };
+            assert_eq!(table.corrections(&run("a")), ["One.", "Two.", "Three."]);
+            assert_eq!(table.corrections(&run("c")), ["Four."]);
+            assert!(table.corrections(&run("b")).is_empty());
+            assert_eq!(["a", "b", "c"].map(|key| table.label(&mut run(key))), [true, true, false]);
+        }
     }
 
     #[test]

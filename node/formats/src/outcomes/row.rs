@@ -78,7 +78,8 @@ pub(super) struct Row {
 }
 
 impl Row {
-    /// Parses an object, whose id is `key` if given. `None` if its verdict is left blank.
+    /// Parses an object, whose id is `key` if given. `None` if its verdict is left blank, unless it has a
+    /// correction. The status is then unknown.
     pub(super) fn parse(row: &Value, key: Option<&str>) -> Result<Option<Self>, TableError> {
         row.as_object().ok_or(TableError::NotAnObject)?;
         let id = key.map(str::to_owned).or_else(|| row_id(row)).ok_or(TableError::NoId)?;
@@ -99,6 +100,7 @@ impl Row {
             return Err(TableError::LongCorrection { bytes: text.len(), limit: MAX_CORRECTION_BYTES }.at(&id));
         }
         let agent = text(&["model", "agent"]).unwrap_or_default();
+        let label = label.or_else(|| correction.is_some().then(|| Label::new(RunStatus::Unknown)));
         Ok(label.map(|label| Self { id, agent, label: Label { reason, correction, ..label } }))
     }
 }
