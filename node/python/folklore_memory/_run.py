@@ -17,10 +17,10 @@ logger = logging.getLogger("folklore_memory")
 
 
 def end_run(transport: Transport, request: Json, correction: str) -> RunResult:
-    """Send a run's end. Warn if no model will read its correction."""
+    """Send a run's end. Warn if no model will read its correction, or an earlier one."""
     ended = transport.call("end", request | {"correction": correction} if correction else request)
-    if correction and not ended["queued"]:
-        for skipped in ended["no_lesson"]:
+    for skipped in ended["no_lesson"]:
+        if correction and (not ended["queued"] or "correction" in skipped["reason"]):
             logger.warning("run %s: %s", ended["name"], skipped["reason"])
     return decode(RunResult, ended)
 
@@ -57,6 +57,7 @@ class Run:
         """What would have been right, in at most 16 KiB. It is sent when the run ends."""
         self.result: RunResult | None = None
         """Set once the run has ended."""
+        self._sent_correction = ""
         self._transport = transport
         self._handle: str = opened["run"]
         self._scope = {"bank": opened["bank"], "project": project, "run": self._handle}
@@ -133,10 +134,12 @@ class Run:
         """Finish the run and learn from it. Repeating the call with the same outcome changes nothing.
 
         A `correction` says what would have been right. It also works after the run has ended, and may then change
-        the outcome.
+        the outcome. The model reads all corrections of the run in order, and a later one wins where they disagree.
         """
         with self._mutex:
             self._flush()
+            if correction.strip() and self.correction.strip() not in ("", self._sent_correction, correction.strip()):
+                self.end(outcome, reason=reason, judged_by=judged_by)
             explanation = clip(reason, MAX_TASK_BYTES) or None
             correction = correction.strip() or self.correction.strip()
             # The daemon forgets the names of old runs.
@@ -144,7 +147,7 @@ class Run:
             request = {"run": run, "outcome": outcome or self.outcome, "reason": explanation, "judged_by": judged_by}
             ended = end_run(self._transport, request, correction)
             self.result = replace(self.result or ended, outcome=ended.outcome)
-            self.correction = correction
+            self.correction = self._sent_correction = correction
             self.outcome = self.result.outcome
             self._file_lock.remove()
             return self.result

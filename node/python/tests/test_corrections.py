@@ -98,6 +98,35 @@ def test_an_ended_run_is_corrected_across_a_restart(daemon: Daemon, model: Upstr
     assert "as a fraction" in json.dumps(daemon.cli("list"))
 
 
+def test_an_assigned_correction_is_joined_with_the_one_given_at_the_end(daemon: Daemon, model: Upstream) -> None:
+    with Memory(home=daemon.home) as memory, memory.run("What is the dividend yield?") as run:
+        run.step("respond: 7.00")
+        run.correction = "Ask for the date."
+        run.end("failure", correction=EXPECTED)
+    settle(daemon)
+    prompt = model.received[-1].body.decode()
+    assert prompt.index("Ask for the date.") < prompt.index(EXPECTED)
+
+
+def test_the_gateway_joins_corrections_and_names_their_conversation(
+    daemon: Daemon, model: Upstream, upstream: Upstream, url: str
+) -> None:
+    reply_with(upstream, "I cannot help.")
+    converse(url, "KB_search")
+    end(url, "Ask for the date.").raise_for_status()
+    settle(daemon)
+    add_lesson(model, "The right calls were", "Grant a rebate after an overdraft.", "overdraft")
+    end(url, CORRECTION).raise_for_status()
+    settle(daemon)
+    prompt = model.received[-1].body.decode()
+    assert prompt.index("Ask for the date.") < prompt.index("The right calls were")
+    [lesson] = daemon.cli("list")["lessons"]
+    with Memory(home=daemon.home) as memory:
+        [source] = memory.request("show/sources", {"id": lesson["id"]})["runs"]
+        assert source["name"].startswith("hook:gateway")
+        assert memory.request("runs/show", {"id": source["id"]})["lessons"] == [lesson["id"]]
+
+
 def converse(url: str, tool: str) -> None:
     messages: list[Json] = [{"role": "user", "content": "I am Mark Green. My Green Heron Card had an overdraft."}]
     for name, arguments, result in [

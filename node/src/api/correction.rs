@@ -11,6 +11,10 @@ use super::{Answer, ApiError, EndRequest, supersede::take_field};
 pub(crate) const NO_AUTHOR: &str = "the correction was not kept, because no model reads ended runs: configure \
                                     [induction] in folklore.toml, and send it again";
 
+/// The reply to a correction whose run has had others that are no longer kept.
+pub(crate) const OLDEST_LEFT_OUT: &str = "the model does not get the run's oldest corrections, because only the latest \
+                                          16 are kept, within 32 KiB and for at most 30 days: send again what still holds";
+
 /// Request body of `end`, which finishes a run and learns from it.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Map<String, Value>")]
@@ -20,6 +24,7 @@ pub(crate) struct CorrectedEndRequest {
     pub end: EndRequest,
     /// What would have been right, in at most 16 KiB. The configured model writes lessons from it. With a correction,
     /// `run` may also be the name or the digest of a run that has ended, and a known `outcome` replaces its label.
+    /// The model reads a run's corrections together, and a later one wins where they disagree.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub correction: Option<String>,
 }

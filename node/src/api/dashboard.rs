@@ -88,6 +88,9 @@ pub(crate) struct RunDetail {
     pub total: usize,
     /// Ids of the lessons that the agent was given.
     pub given: Vec<String>,
+    /// Ids of the lessons that this node wrote from the run, including those that were withdrawn or replaced since.
+    #[serde(default)]
+    pub lessons: Vec<String>,
 }
 
 /// A step, with the middle of long texts cut out.

@@ -8,7 +8,7 @@ use super::{
     input::one_of,
     words::{count, in_bank, len, removed, replaced, with_lines},
 };
-use crate::api::{Answer, CorrectedEndRequest, EndRequest, EndResponse, InBank, NO_AUTHOR};
+use crate::api::{Answer, CorrectedEndRequest, EndRequest, EndResponse, InBank, NO_AUTHOR, OLDEST_LEFT_OUT};
 
 const OUTCOMES: [Outcome; 4] = [Outcome::Success, Outcome::Failure, Outcome::Partial, Outcome::Unknown];
 
@@ -49,6 +49,9 @@ fn shown(InBank { response: ended, bank }: &InBank<EndResponse>) -> String {
     if ended.queued > 0 {
         lines.push(format!("{} for the model: see 'folklore jobs' for progress", count(ended.queued, "job")));
     }
-    lines.extend(ended.no_lesson.iter().map(|none| format!("no lesson: {}", none.reason)));
+    for none in &ended.no_lesson {
+        let label = if none.reason == OLDEST_LEFT_OUT { "warning" } else { "no lesson" };
+        lines.push(format!("{label}: {}", none.reason));
+    }
     with_lines(text + &in_bank(bank.as_ref()), lines.into_iter().chain(removed(&ended.redacted)))
 }

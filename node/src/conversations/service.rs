@@ -396,6 +396,7 @@ impl Conversations {
 
     fn delete(&self, id: &str) -> Answer<()> {
         self.episodes.erase_conversation(id)?;
+        self.reflections.erase_corrections(id)?;
         logged("count a conversation", self.save_final_counts(id));
         self.journals.with(id, |journal| Ok(journal.delete()?))?;
         Ok(self.journals.sync_deletions()?)
@@ -445,6 +446,7 @@ impl Conversations {
         }
         logged("apply retention to receipts", self.sweep_receipts());
         logged("delete unused digests", self.reflections.sweep());
+        logged("delete old corrections", self.reflections.sweep_corrections());
         self.episodes.sweep().and_then(|()| self.episodes.save())
     }
 

@@ -72,18 +72,25 @@ impl History {
         if let Some(key) = archive::parse_digest(&request.id).filter(|key| store.run_outcome(key).is_some()) {
             // It may be an imported transcript.
             may_read_conversations?;
-            return self.archived(key).map(|(summary, run)| page(summary, run, request.offset));
+            let (summary, run) = self.archived(key)?;
+            let lessons = self.lessons_of(&summary, Some((key, &run)))?;
+            return Ok(page(summary, run, lessons, request.offset));
         }
         let Some(info) = view.runs(store).into_iter().find(|run| run.id.to_string() == request.id) else {
             let missing = || ApiError::not_found("no run has this id: it may have expired or been erased");
             let (summary, run) = conversations.get(&request.id, view.bank)?.ok_or_else(missing)?;
-            return may_read_conversations.map(|()| page(summary, run, request.offset));
+            may_read_conversations?;
+            let lessons = self.lessons_of(&summary, None)?;
+            return Ok(page(summary, run, lessons, request.offset));
         };
-        let run = match info.ended {
-            Some(ended) if !info.is_state() => archive::load(store, &ended.digest)?.0,
-            _ => to_run(store.checkpoint_of(&info.id)?),
+        let key = info.ended.filter(|_| !info.is_state()).map(|ended| ended.digest);
+        let run = match key {
+            Some(key) => archive::load(store, &key)?.0,
+            None => to_run(store.checkpoint_of(&info.id)?),
         };
-        Ok(page(to_summary(info), run, request.offset))
+        let summary = to_summary(info);
+        let lessons = self.lessons_of(&summary, key.map(|key| (key, &run)))?;
+        Ok(page(summary, run, lessons, request.offset))
     }
 
     /// Drops the copy of a peer's run. Also erases a finished run or a conversation, if `may_erase` is no refusal.
@@ -156,7 +163,7 @@ impl History {
 }
 
 /// One page of steps. `run` may hold only the latest of the steps that `summary` counts.
-fn page(summary: RunSummary, run: Run, offset: usize) -> api::RunDetail {
+fn page(summary: RunSummary, run: Run, lessons: Vec<String>, offset: usize) -> api::RunDetail {
     let first = (summary.steps as usize).saturating_sub(run.steps.len()) + 1;
     let steps = run.steps.iter().enumerate().skip(offset).take(api::RUN_PAGE);
     api::RunDetail {
@@ -164,5 +171,6 @@ fn page(summary: RunSummary, run: Run, offset: usize) -> api::RunDetail {
         steps: steps.map(|(position, step)| to_detail(first + position, step)).collect(),
         total: run.steps.len(),
         given: run.injected,
+        lessons,
     }
 }

@@ -377,7 +377,7 @@ impl Reader<'_> {
 
     fn add_run(&mut self, mut run: Run, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
         let from_table = self.count_label(&run);
-        let correction = self.read.outcomes.and_then(|table| table.correction(&run));
+        let corrections = self.read.outcomes.map(|table| table.corrections(&run)).filter(|all| !all.is_empty());
         if self.options.private {
             run.source = Run::recorded(&run.source, false);
         }
@@ -387,9 +387,9 @@ impl Reader<'_> {
             run.tags.splice(0..0, missing);
             run.tidy();
         }
-        match (&mut self.conversations, correction) {
-            (Some(conversations), Some(correction)) => {
-                bulk.note_corrected(&conversations.add_corrected(&run, correction))
+        match (&mut self.conversations, corrections) {
+            (Some(conversations), Some(corrections)) => {
+                bulk.note_corrected(&conversations.add_corrected(&run, corrections))
             }
             (Some(conversations), None) => conversations.add(&run),
             (None, Some(_)) => {
@@ -441,7 +441,7 @@ impl Reader<'_> {
             other => other.into(),
         })?;
         if let Some(conversations) = &mut self.conversations {
-            conversations.flush().map_err(|error| {
+            conversations.flush(&mut self.notes).map_err(|error| {
                 let remedy = format!("The import stopped in {}: import the same again later to continue", file.path);
                 ApiError::new(error.code, format!("{error}. {remedy}"))
             })?;

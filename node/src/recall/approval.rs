@@ -122,7 +122,7 @@ impl Approvals {
             refused: LessonSet(dir.join("refused")),
             taught_by_agent: LessonSet(dir.join("taught-by-agent")),
             announced: LessonSet(dir.join("announced-held")),
-            pins: Pins::new(dir.join("pins.json")),
+            pins: Pins::of_home(home),
             scan: Arc::default(),
             judged: Arc::new(Memo::new(MAX_JUDGED)),
             findings,

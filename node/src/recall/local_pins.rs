@@ -1,6 +1,11 @@
 //! The pins that hold on this node only.
 
-use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use folklore_protocol::LessonId;
 use parking_lot::Mutex;
@@ -18,8 +23,9 @@ pub(crate) struct Pins {
 }
 
 impl Pins {
-    pub fn new(path: PathBuf) -> Self {
-        Self { path, writing: Arc::default() }
+    /// Only one handle of a home may write.
+    pub fn of_home(home: &Path) -> Self {
+        Self { path: home.join(files::HOOKS_DIR).join("pins.json"), writing: Arc::default() }
     }
 
     /// The tags of the projects that have pins.

@@ -59,6 +59,7 @@ pub(crate) use self::{
     guidance::{OptionNames, teach_guidance},
     lesson_use::LessonUse,
     library::Library,
+    local_pins::Pins,
     matcher::{Place, covered_error},
     pins::Pin,
     relevance::support,

@@ -2,33 +2,34 @@
 
 use std::fs;
 
-use folklore_tests::Node;
+use folklore_tests::{Node, PATIENCE, until};
 use serde_json::{Value, json};
 
-use super::Site;
+use super::{Site, support::only_source};
+use crate::hooks::conversation::home_contains;
 
-const EXPECTED: &str = "The expected answer is 0.07.";
-const RULE: &str = "Give a dividend yield as a decimal fraction with 2 places, not a percentage.";
+pub(super) const EXPECTED: &str = "The expected answer is 0.07.";
+pub(super) const RULE: &str = "Give a dividend yield as a decimal fraction with 2 places, not a percentage.";
 
-fn post(node: &Node, route: &str, request: Value) -> Value {
+pub(super) fn post(node: &Node, route: &str, request: Value) -> Value {
     let (status, reply) = node.door().post(route, &request);
     assert_eq!(status, 200, "{reply}");
     reply
 }
 
 /// Returns the handle of an open run with a wrong answer.
-fn answer_wrongly(node: &Node) -> Value {
+pub(super) fn answer_wrongly(node: &Node) -> Value {
     let task = "A share of Ingrid Halvorsen costs 200 and pays 14. What is its dividend yield?";
     let run = post(node, "begin", json!({"task": task, "tags": ["project:desk"]}))["run"].take();
     post(node, "step", json!({"run": run, "n": 1, "action": "respond: The dividend yield is 7 percent."}));
     run
 }
 
-fn correct(node: &Node, run: &Value, correction: &str) -> Value {
+pub(super) fn correct(node: &Node, run: &Value, correction: &str) -> Value {
     post(node, "end", json!({"run": run, "outcome": "failure", "correction": correction}))
 }
 
-fn rule(action: &str, text: &str) -> Value {
+pub(super) fn rule(action: &str, text: &str) -> Value {
     json!({"quote": EXPECTED, "action": action, "kind": "decision", "text": text, "when": ["dividend yield"]})
 }
 
@@ -175,4 +176,86 @@ fn a_label_table_corrects_an_imported_run_once() {
     assert!(json!(site.lessons()).to_string().contains(RULE));
     assert_eq!(import("openai")["queued"], 0);
     assert!(import("extractive").to_string().contains("only a model can read a correction"));
+}
+
+#[test]
+fn a_correction_goes_before_routine_jobs_which_leave_it_a_share_of_the_budget() {
+    let site = Site::with("a", "calls_an_hour = 5\nconcurrency = 1");
+    site.model.follow(|_| json!({"operations": [], "lessons": []}).to_string());
+    let end_without_correction = |n: usize| {
+        let run = post(&site.node, "begin", json!({"task": format!("Ship order {n}")}))["run"].take();
+        post(&site.node, "step", json!({"run": run, "n": 1, "action": "ship", "observation": "Error: no stock"}));
+        post(&site.node, "end", json!({"run": run, "outcome": "failure"}));
+    };
+    site.model.thinks(true);
+    (0..8).for_each(end_without_correction);
+    until("the first call", PATIENCE, || (site.model.prompts().len() == 1).then_some(()));
+    correct(&site.node, &answer_wrongly(&site.node), EXPECTED);
+    site.model.thinks(false);
+    until("the end of the routine budget", PATIENCE, || {
+        site.node.json(["jobs"])["error"].as_str().filter(|error| error.contains("kept for corrections")).map(drop)
+    });
+    assert!(site.model.prompts()[1].contains(EXPECTED));
+    assert_eq!(site.model.asked(), 4);
+
+    correct(&site.node, &answer_wrongly(&site.node), "Give three places.");
+    until("the last call of the hour", PATIENCE, || (site.model.asked() == 5).then_some(()));
+    assert!(site.model.prompts()[4].contains("Give three places."));
+}
+
+#[test]
+fn the_corrections_of_a_run_are_read_together_until_it_is_erased() {
+    let mut site = Site::new("a");
+    let name = correct(&site.node, &answer_wrongly(&site.node), "Ask for the date.")["name"].take();
+    site.reflected(1);
+    site.node.stop();
+    site.node.up();
+    correct(&site.node, &name, "Quote in euros.");
+    let prompt = site.reflected(2);
+    assert!(
+        prompt.contains("CORRECTION 1 OF 2\n> Ask for the date.\n\nCORRECTION 2 OF 2\n> Quote in euros."),
+        "{prompt}"
+    );
+    assert!(prompt.contains("a later one wins"), "{prompt}");
+    correct(&site.node, &name, "Ask for the date.");
+    assert!(site.reflected(3).contains("CORRECTION 2 OF 2\n> Ask for the date."));
+
+    assert!(home_contains(&site.node, "Quote in euros."));
+    post(&site.node, "runs/drop", json!({"run": name}));
+    assert!(!home_contains(&site.node, "Quote in euros."));
+}
+
+#[test]
+fn the_sender_and_the_model_are_told_when_the_oldest_correction_gives_way() {
+    let site = Site::new("a");
+    let run = answer_wrongly(&site.node);
+    for (calls, word) in (1..).zip(["net", "old", "new"]) {
+        let reply = correct(&site.node, &run, &format!("Use the {word} one.").repeat(1000));
+        let prompt = site.reflected(calls);
+        let is_over = calls == 3;
+        assert_eq!(reply["no_lesson"].to_string().contains("oldest corrections"), is_over, "{reply}");
+        assert_eq!(prompt.contains("earlier corrections that cannot be shown"), is_over);
+        assert_eq!(prompt.contains("the net one"), !is_over);
+    }
+}
+
+#[test]
+fn the_rows_of_a_label_table_are_joined_and_an_undo_forgets_them() {
+    let site = Site::new("a");
+    site.answer(&[rule("add", RULE)]);
+    let messages = json!([
+        {"role": "user", "content": "What is the dividend yield?"}, {"role": "assistant", "content": "7 percent"},
+    ]);
+    let [runs, labels] = ["runs.jsonl", "labels.csv"].map(|name| site.node.scratch().join(name));
+    fs::write(&runs, json!({"instance_id": "q1", "messages": messages}).to_string()).unwrap();
+    fs::write(&labels, format!("id,success,correction\nq1,false,{EXPECTED}\nq1,,Quote in euros.\n")).unwrap();
+    let [runs, labels] = [&runs, &labels].map(|path| path.to_str().unwrap());
+    let import = || site.node.json(["import", runs, "--outcomes", labels, "--induce", "openai"]);
+    assert_eq!(import()["queued"], 1);
+    assert!(site.reflected(1).contains(&format!("> {EXPECTED}\n\nCORRECTION 2 OF 2\n> Quote in euros.")));
+    assert_eq!(import()["queued"], 0);
+    assert_eq!(only_source(&site)["task_key"], "q1");
+
+    site.node.json(["import", "--undo"]);
+    assert!(!home_contains(&site.node, "Quote in euros."));
 }

@@ -8,7 +8,7 @@ use std::{
 use folklore_tests::{PATIENCE, command::finish, folklore, until};
 use serde_json::{Value, json};
 
-use super::{REFRESH, STALE, Site, add_refresh, meet_stale_theme};
+use super::{REFRESH, STALE, Site, add_refresh, meet_stale_theme, support::only_source};
 use crate::hooks::conversation::Conversation;
 
 const THEME: [(&str, &str); 3] =
@@ -67,6 +67,7 @@ fn only_what_is_new_in_a_transcript_is_paid_for_and_an_undo_removes_its_lessons(
     assert_eq!(import(&site, "openai")["queued"], 1);
     let prompt = site.reflected(3);
     assert!(prompt.contains("> wc site") && !prompt.contains("git status"), "{prompt}");
+    assert!(only_source(&site)["steps"].as_u64() >= Some(6), "the longer transcript is now the lesson's source");
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod imports;
 mod install;
 mod reports;
 mod runs;
+mod support;
 
 use std::fs;
 

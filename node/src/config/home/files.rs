@@ -104,6 +104,9 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["episodes/digests"], "conversations that wait for a reflection")
         .erased_by("`runs drop`, `import --undo`")
         .expires("with their job"),
+    copied(&["episodes/corrections"], "corrections, to be joined with later ones of the same run")
+        .erased_by("`runs drop`, `import --undo`")
+        .expires("with their conversation, or after 30 days"),
     copied(
         &["episodes/lesson-use.json", "episodes/sentences.json"],
         "unpublished counts of lessons; hashes of common sentences",

@@ -102,6 +102,7 @@ impl Conversations {
             import_stamp_ms: None,
             unreported: unreported(session),
             correction: None,
+            run: None,
         };
         let transcript = session.transcript(end.map_or(&[], |event| &event.said));
         // A session that is resumed after its journal was deleted counts its steps from the start.

@@ -177,6 +177,9 @@ impl Tool for EndRun {
         if ended.no_lesson.iter().any(|none| none.reason == api::NO_AUTHOR) {
             summary += " No model is configured to read the correction; use teach instead.";
         }
+        if ended.no_lesson.iter().any(|none| none.reason == api::OLDEST_LEFT_OUT) {
+            summary += &format!(" Warning: {}.", api::OLDEST_LEFT_OUT);
+        }
         Ok(match (reflect, outcome) {
             (false, _) => summary,
             (true, Outcome::Unknown) => format!("{summary} Reflection needs a known outcome; use teach instead."),

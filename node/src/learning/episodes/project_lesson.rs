@@ -216,12 +216,9 @@ impl Episodes {
             return None;
         }
         let project = lesson.projects.first()?;
-        let is_removed = |id: &LessonId| {
-            let is_withdrawn = catalogue.standing(id, Some(&lesson.bank)).is_some_and(|(.., it)| it.withdrawn);
-            is_withdrawn && !ingest.was_retracted(&lesson.bank, id)
-        };
         // A user may well return to an earlier decision, so only facts count.
-        let removed = catalogue.tagged_ids(&[project, FACT]).into_iter().rev().filter(is_removed).take(MAX_REMOVED);
+        let withdrawn = catalogue.withdrawn_tagged_ids(&lesson.bank, &[project, FACT]).into_iter().rev();
+        let removed = withdrawn.filter(|id| !ingest.was_retracted(&lesson.bank, id)).take(MAX_REMOVED);
         removed.filter_map(|id| catalogue.lesson(&id).ok()?).find(|known| repeats(lesson, known))
     }
 

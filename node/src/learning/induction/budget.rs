@@ -2,13 +2,15 @@
 //!
 //! Each call reserves tokens for its prompt and the longest possible reply, then settles against the usage that the
 //! service reports. Usage is persisted with each job's result, so a restart does not reset it.
+//!
+//! Routine calls stop before the hour's limit, so that the rest is left for corrections.
 
 use std::{collections::BTreeMap, fmt};
 
 use folklore_protocol::canonical;
 use serde::{Deserialize, Serialize};
 
-use crate::service::hour::Hour;
+use crate::service::{chat::MAX_ANSWER_TOKENS, hour::Hour};
 
 /// The store setting that holds the usage.
 pub const SETTING: &str = "induction-spent";
@@ -16,6 +18,8 @@ pub const SETTING: &str = "induction-spent";
 pub const MAX_IMPORTS: usize = 16;
 /// The saved usage has three numbers for the hour and five for each import, of at most nine bytes each.
 const MAX_SAVED_BYTES: usize = 64 * (MAX_IMPORTS + 1);
+/// One part in this many of the hourly limit is kept for corrections.
+const CORRECTION_SHARE: u64 = 5;
 
 /// Calls and tokens, used or allowed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +59,11 @@ impl Account {
         self.used.calls >= self.limit.calls || self.exceeds(self.reservation(tokens))
     }
 
+    /// Whether a retry does not fit, after an attempt that `used` tokens.
+    fn lacks_room_again(&self, tokens: u64, used: u64) -> bool {
+        self.lacks_room(tokens) || self.exceeds(used.saturating_add(self.reservation(tokens)))
+    }
+
     fn exceeds(&self, tokens: u64) -> bool {
         self.used.tokens.saturating_add(tokens) > self.limit.tokens
     }
@@ -65,6 +74,10 @@ impl Account {
 pub struct Budget {
     hour: Account,
     began: Hour,
+    /// A routine call was refused because the rest of the hour's limit is kept for corrections.
+    is_routine_spent: bool,
+    /// A routine call was refused because of the reservations.
+    is_routine_blocked: bool,
     /// By id, and so oldest first.
     imports: BTreeMap<u64, Account>,
 }
@@ -82,8 +95,13 @@ impl Budget {
     /// A budget with an hourly `limit`. `saved` is the value of [`SETTING`], and is ignored if it is damaged.
     #[must_use]
     pub fn new(limit: Amount, saved: Option<&[u8]>, now_ms: u64) -> Self {
-        let mut budget =
-            Self { hour: Account::of(limit, Amount::default()), began: Hour::begin(), imports: BTreeMap::new() };
+        let mut budget = Self {
+            hour: Account::of(limit, Amount::default()),
+            began: Hour::begin(),
+            is_routine_spent: false,
+            is_routine_blocked: false,
+            imports: BTreeMap::new(),
+        };
         let saved = saved.and_then(|bytes| canonical::decode::<Saved, MAX_SAVED_BYTES>(bytes).ok());
         let Some(Saved { began_ms, hour, imports }) = saved else { return budget };
         budget.imports = imports.into_iter().map(|(id, limit, used)| (id, Account::of(limit, used))).collect();
@@ -107,6 +125,43 @@ impl Budget {
     fn accounts(&mut self, import: Option<u64>) -> impl Iterator<Item = &mut Account> {
         let import = import.and_then(|id| self.imports.get_mut(&id));
         std::iter::once(&mut self.hour).chain(import)
+    }
+
+    /// The hour's account, without the share of corrections.
+    fn routine(&self) -> Account {
+        let Amount { calls, tokens } = self.hour.limit;
+        let share = tokens / CORRECTION_SHARE;
+        // Tokens that are too few for one call would be of no use to a correction.
+        let kept_tokens = if share > u64::from(MAX_ANSWER_TOKENS) { share } else { 0 };
+        Account { limit: Amount { calls: calls - calls / CORRECTION_SHARE, tokens: tokens - kept_tokens }, ..self.hour }
+    }
+
+    /// Like [`Self::take`], for a call that must leave the share of corrections.
+    pub(crate) fn take_routine(&mut self, import: Option<u64>, tokens: u64) -> bool {
+        let routine = self.routine();
+        if routine.lacks_room(tokens) {
+            self.is_routine_spent = true;
+            return false;
+        }
+        if routine.exceeds(routine.reserved.saturating_add(routine.reservation(tokens))) {
+            self.is_routine_blocked = true;
+            return false;
+        }
+        self.take(import, tokens)
+    }
+
+    /// Like [`Self::take_again`], for a call that must leave the share of corrections.
+    pub(crate) fn take_routine_again(&mut self, import: Option<u64>, tokens: u64, used: u64) -> bool {
+        if self.routine().lacks_room_again(tokens, used) {
+            self.is_routine_spent = true;
+            return false;
+        }
+        self.take_again(import, tokens, used)
+    }
+
+    /// Whether only corrections may be read for now. Call [`Self::is_closed`] first, which begins a new hour.
+    pub(crate) fn is_closed_to_routine(&self) -> bool {
+        self.is_routine_spent || self.is_routine_blocked
     }
 
     /// Counts a call and reserves `tokens` for it. Returns false if the hour or the import has no room.
@@ -140,8 +195,7 @@ impl Budget {
     pub fn take_again(&mut self, import: Option<u64>, tokens: u64, used: u64) -> bool {
         let mut fits = true;
         for account in self.accounts(import) {
-            let lacks_room =
-                account.lacks_room(tokens) || account.exceeds(used.saturating_add(account.reservation(tokens)));
+            let lacks_room = account.lacks_room_again(tokens, used);
             account.is_spent |= lacks_room;
             fits &= !lacks_room;
         }
@@ -161,6 +215,7 @@ impl Budget {
             account.used.tokens = account.used.tokens.saturating_add(used);
             account.is_blocked = false;
         }
+        self.is_routine_blocked = false;
     }
 
     /// Refunds an import for a call that reached no model, because an import's limit bounds its cost. The hourly limit
@@ -178,6 +233,7 @@ impl Budget {
             self.began = Hour::begin();
             self.hour.used = Amount::default();
             self.hour.is_spent = false;
+            self.is_routine_spent = false;
         }
         self.hour.is_blocked || self.hour.is_spent
     }
@@ -233,9 +289,11 @@ impl Budget {
     #[must_use]
     pub fn hour_shortage(&self) -> Option<String> {
         let Account { limit, used, .. } = self.hour;
-        self.hour.is_spent.then(|| {
+        let has_reserve = !self.hour.is_spent && self.routine().limit != limit;
+        let reserve = if has_reserve { ", and the rest is kept for corrections" } else { "" };
+        (self.hour.is_spent || self.is_routine_spent).then(|| {
             format!(
-                "{} calls and about {} tokens were used within an hour, of {} and {} allowed; jobs will \
+                "{} calls and about {} tokens were used within an hour, of {} and {} allowed{reserve}; jobs will \
                  resume automatically",
                 used.calls, used.tokens, limit.calls, limit.tokens
             )
@@ -289,6 +347,23 @@ mod tests {
         assert!(budget.take(None, 5_000) && !budget.take(None, 1));
         budget.settle(None, 5_000, 5_000);
         assert!(!budget.take(None, 1) && budget.is_closed());
+    }
+
+    #[test]
+    fn routine_calls_leave_a_fifth_of_the_calls_and_of_the_tokens() {
+        for (limit, routine_calls) in
+            [(Amount { calls: 10, tokens: u64::MAX }, 8), (Amount { calls: 100, tokens: 50_000 }, 4)]
+        {
+            let mut budget = Budget::new(limit, None, 0);
+            while budget.take_routine(None, 10_000) {
+                budget.settle(None, 10_000, 10_000);
+            }
+            assert_eq!(budget.of_hour().0.calls, routine_calls);
+            assert!(!budget.take_routine_again(None, 10_000, 0));
+            assert!(!budget.is_closed() && budget.is_closed_to_routine());
+            assert!(budget.hour_shortage().unwrap().contains("kept for corrections"));
+            assert!(budget.take(None, 10_000));
+        }
     }
 
     #[test]

@@ -43,6 +43,8 @@ pub const EXTRACTIVE: &str = "extractive";
 pub const AGENT: &str = "agent";
 /// Tells a digest's id from an episode's in a job.
 const DIGEST_PREFIX: &str = "digest:";
+/// Ends the id of a digest that has a correction.
+pub(crate) const CORRECTION_SUFFIX: &str = "-correction";
 
 /// What a reflection reads, by its id.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -108,6 +110,11 @@ impl Work {
             Some(id) => Subject::Digest(id.into()),
             None => Subject::Episode(name),
         })
+    }
+
+    /// Whether a job reads a correction. Its subject is encoded last, so most jobs need not be decoded.
+    pub(crate) fn is_correction(bytes: &[u8]) -> bool {
+        bytes.ends_with(CORRECTION_SUFFIX.as_bytes()) && Self::subject(bytes).is_some()
     }
 
     fn with_subject(bytes: &[u8]) -> Option<(Self, String)> {

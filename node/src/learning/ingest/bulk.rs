@@ -25,7 +25,7 @@ use super::{
     import_history::ImportLog,
     pipeline::{Pipeline, Report},
     prepare::{Preparation, PreparedBatch, Preparer, RawLesson, Rejected},
-    relabel::{Provenance, Relabel},
+    relabel::{Relabel, Retractions},
     transcripts::{Transcripts, Version},
     writer::Ingest,
 };
@@ -64,13 +64,10 @@ pub(crate) struct Bulk<'a> {
     tasks: BTreeSet<String>,
     /// The tasks among them that have a usable reasoning trace.
     traced: BTreeSet<String>,
-    /// The runs that have lessons already. Loaded for the first reasoning trace that is stored already.
-    decomposed: Option<Provenance>,
     transcripts: Transcripts,
     /// Stored runs, each with the key and source of the longer version that replaces it.
     continued: Vec<(RunDigest, RunDigest, String)>,
-    /// Loaded at the first relabelling.
-    provenance: Option<Provenance>,
+    retractions: Retractions<'a>,
     relabels: Vec<Relabel>,
     overruled: Vec<api::Overruled>,
     /// Whether a label table repeated a known label, which suggests that an earlier import was interrupted.
@@ -103,10 +100,9 @@ impl<'a> Bulk<'a> {
             offered: 0,
             tasks: BTreeSet::new(),
             traced: BTreeSet::new(),
-            decomposed: None,
             transcripts: Transcripts::default(),
             continued: Vec::new(),
-            provenance: None,
+            retractions: Retractions::new(ingest, bank, dry_run),
             relabels: Vec::new(),
             overruled: Vec::new(),
             repeats_labels: false,
@@ -267,6 +263,9 @@ impl<'a> Bulk<'a> {
             if self.pipeline.outcome(new).is_some() && !waiting.contains(old) {
                 notes.add(api::NoteKind::Continued, "the transcript has grown since it was imported", source);
                 erased.push(*old);
+                if self.pipeline.dry.is_none() {
+                    self.ingest.sources().continue_run(*old, *new)?;
+                }
             }
         }
         if self.pipeline.dry.is_none() {
@@ -282,14 +281,8 @@ impl<'a> Bulk<'a> {
             return Ok(());
         }
         // A corpus has more traces than `was_done` remembers. The queue is read first, so no finishing job is missed.
-        if trace::is_trace(run) {
-            let decomposed = match &mut self.decomposed {
-                Some(loaded) => loaded,
-                none => none.insert(Provenance::load(self.ingest, &self.bank)?),
-            };
-            if decomposed.cites(&run.digest()) {
-                return Ok(());
-            }
+        if trace::is_trace(run) && !self.ingest.provenance(self.bank).lessons_of_stored(&run.digest())?.is_empty() {
+            return Ok(());
         }
         for work in jobs_for_run(plan, self.bank, digest, run) {
             if !self.pipeline.was_done(&work) {
@@ -326,11 +319,7 @@ impl<'a> Bulk<'a> {
     }
 
     fn relabel(&mut self, change: Relabel) -> Result<Vec<Claim>> {
-        let provenance = match &mut self.provenance {
-            Some(provenance) => provenance,
-            none => none.insert(Provenance::load(self.ingest, &self.bank)?),
-        };
-        let claims = provenance.retract(&self.ingest.store, &change);
+        let claims = self.retractions.retract(&change)?;
         if self.overruled.len() < MAX_REPORTED {
             let withdrawn = claims.iter().filter_map(Claim::lesson_id).map(|id| id.to_string()).collect();
             let run = digest_hex(&change.run);
@@ -344,12 +333,15 @@ impl<'a> Bulk<'a> {
     pub fn finish(mut self, response: &mut api::ImportResponse, notes: &mut api::ImportNotes) -> Result<Report> {
         self.erase_continued(notes)?;
         if self.pipeline.dry.is_none() && (self.repeats_labels || !self.relabels.is_empty()) {
-            // Scan again: a model may have committed lessons under an old label during this import.
-            let mut provenance = Provenance::load(self.ingest, &self.bank)?;
-            let late = self.relabels.iter().flat_map(|change| provenance.retract(&self.ingest.store, change));
-            self.ingest.claim(&self.bank, late.collect())?;
+            // Look again: a model may have committed lessons under an old label during this import.
+            let mut retractions = Retractions::new(self.ingest, self.bank, false);
+            let mut late = Vec::new();
+            for change in &self.relabels {
+                late.extend(retractions.retract(change)?);
+            }
+            self.ingest.claim(&self.bank, late)?;
             if self.backend == Backend::Extractive {
-                self.relearn(&provenance)?;
+                self.relearn()?;
             }
         }
         self.contrast()?;
@@ -360,12 +352,12 @@ impl<'a> Bulk<'a> {
     }
 
     /// Extracts retracted lessons again from their task's other runs, matched by kind and title.
-    fn relearn(&mut self, provenance: &Provenance) -> Result<()> {
+    fn relearn(&mut self) -> Result<()> {
         let ingest = self.ingest;
         let store = &ingest.store;
         let key = |lesson: &LessonDraft| (lesson.kind, lesson.title.clone());
         let mut by_task: BTreeMap<String, BTreeSet<_>> = BTreeMap::new();
-        for (lesson, run) in &provenance.retracted {
+        for (lesson, run) in &ingest.provenance(self.bank).retracted()? {
             if let Some(row) = store.run(&run_in_bank(&self.bank, run))?
                 && self.tasks.contains(&row.task_key)
                 && let Some(lesson) = store.lesson(lesson)?

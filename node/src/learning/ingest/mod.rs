@@ -16,9 +16,11 @@ mod origins;
 mod personal;
 mod pipeline;
 mod prepare;
+mod provenance;
 mod relabel;
 mod results;
 mod signer;
+mod sources;
 mod transcripts;
 pub(crate) mod unattended;
 pub(crate) mod upload;
@@ -43,7 +45,9 @@ pub(crate) use self::{
     personal::SharedRule,
     pipeline::{Pipeline, Report},
     prepare::Rejected,
+    provenance::Provenance,
     relabel::{CORRECTED, OUTDATED, UNDONE},
+    sources::{LessonSources, Relation, SourceId},
     transcripts::is_continued,
     writer::Ingest,
 };
@@ -63,6 +67,16 @@ impl Ingest {
     /// Whether an import or its undo, rather than a person, withdrew a lesson.
     pub fn was_retracted(&self, bank: &BankId, lesson: &LessonId) -> bool {
         relabel::was_retracted(self, bank, lesson)
+    }
+
+    /// This node's lessons in a bank, by the runs that their evidence cites.
+    pub fn provenance(&self, bank: BankId) -> Provenance<'_> {
+        Provenance { ingest: self, bank }
+    }
+
+    /// The links between lessons and the runs or conversations behind them.
+    pub fn sources(&self) -> LessonSources<'_> {
+        LessonSources(self)
     }
 
     /// Starts a pipeline for runs that are already stored.
@@ -228,7 +242,7 @@ impl Ingest {
         let row = RunRow { over: old, ..archive::row(bank, digest, run) };
         if old != Outcome::Unknown && old != row.outcome {
             let change = relabel::Relabel { run: run.digest(), task: row.task_key.clone(), old, new: row.outcome };
-            self.claim(bank, relabel::Provenance::load(self, bank)?.retract(&self.store, &change))?;
+            self.claim(bank, relabel::Retractions::new(self, *bank, false).retract(&change)?)?;
         }
         let mut pipeline = self.pipeline(*bank);
         pipeline.add_row(row);

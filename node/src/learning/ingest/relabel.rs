@@ -1,11 +1,11 @@
 //! Retracts the lessons that depended on a run's outcome when the run gets a different label.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{BankId, Claim, LessonId, Outcome, RunDigest};
-use folklore_store::{bank::Store, error::ReadError, learn};
+use folklore_store::learn;
 
-use super::{extract::is_label_free, writer::Ingest};
+use super::{error::Result, extract::is_label_free, sources::SourceId, writer::Ingest};
 use crate::banks::archive;
 
 // These prefixes are stored in signed records and distinguish a retraction from a person's withdrawal. Never edit them.
@@ -26,74 +26,68 @@ pub(super) struct Relabel {
     pub new: Outcome,
 }
 
-/// This node's lessons, indexed by the runs that their evidence cites.
-#[derive(Debug, Default)]
-pub(super) struct Provenance {
-    /// Live lessons and the outcome they assumed, by the digest of a run or of a contrasted pair.
-    live: BTreeMap<RunDigest, Vec<(LessonId, Outcome)>>,
-    pub retracted: Vec<(LessonId, RunDigest)>,
+/// Finds the lessons that changes of labels invalidate.
+pub(super) struct Retractions<'a> {
+    ingest: &'a Ingest,
+    bank: BankId,
+    is_dry_run: bool,
+    /// The lessons that a returned claim withdraws.
+    retracted: BTreeSet<LessonId>,
     /// Cache of each task's run digests.
     tasks: BTreeMap<String, Vec<RunDigest>>,
 }
 
-impl Provenance {
-    /// Scans all records of a bank.
-    pub fn load(ingest: &Ingest, bank: &BankId) -> Result<Self, ReadError> {
-        let me = ingest.author();
-        // Both keep this node's latest claim: its sequence number with the assumed outcome, or with whether it retracts.
-        let mut taught = BTreeMap::new();
-        let mut withdrawn = BTreeMap::new();
-        ingest.store.for_each_record(bank, |record| match record.claim() {
-            _ if record.author() != me => {}
-            Claim::Taught { lesson_id, evidence } => {
-                if let Some(run) = evidence.run_digest {
-                    let last = taught.entry((run, *lesson_id)).or_insert((record.seq(), evidence.outcome));
-                    *last = (*last).max((record.seq(), evidence.outcome));
+impl<'a> Retractions<'a> {
+    pub fn new(ingest: &'a Ingest, bank: BankId, is_dry_run: bool) -> Self {
+        Self { ingest, bank, is_dry_run, retracted: BTreeSet::new(), tasks: BTreeMap::new() }
+    }
+
+    /// Takes back the run's support for the lessons that assumed its old label. Returns the claims that withdraw those
+    /// without other support.
+    pub fn retract(&mut self, change: &Relabel) -> Result<Vec<Claim>> {
+        let ingest = self.ingest;
+        let sources = ingest.sources();
+        let ids = [SourceId::Run(archive::run_in_bank(&self.bank, &change.run))];
+        let mut claims = Vec::new();
+        for (lesson_id, prefix) in self.invalidated(change)? {
+            let is_fix = ingest.store.lesson(&lesson_id)?.is_some_and(|lesson| is_label_free(&lesson));
+            if is_fix || self.retracted.contains(&lesson_id) {
+                continue;
+            }
+            let stays = sources.outlasts_writer(&self.bank, &lesson_id, &ids)?;
+            if !self.is_dry_run {
+                if stays {
+                    sources.ensure_writer(&self.bank, &lesson_id, &ids)?;
                 }
+                sources.take_back(&self.bank, &lesson_id, &ids)?;
             }
-            Claim::Withdrawn { lesson_id, reason } => {
-                let last = withdrawn.entry(*lesson_id).or_default();
-                *last = (record.seq(), is_retraction(reason)).max(*last);
-            }
-            _ => {}
-        })?;
-        let mut index = Self::default();
-        for ((run, lesson), (seq, outcome)) in taught {
-            let live = index.live.entry(run).or_default();
-            match withdrawn.get(&lesson) {
-                Some((later, true)) if *later > seq => index.retracted.push((lesson, run)),
-                // A person withdrew it.
-                Some((later, false)) if *later > seq => {}
-                _ => live.push((lesson, outcome)),
+            if !stays {
+                self.retracted.insert(lesson_id);
+                let reason = format!("{prefix}{}; by its label it was a {}.", change.old, change.new);
+                claims.push(Claim::Withdrawn { lesson_id, reason });
             }
         }
-        Ok(index)
+        Ok(claims)
     }
 
-    /// Whether this node has taught a lesson from the run, even one that is withdrawn now.
-    pub fn cites(&self, run: &RunDigest) -> bool {
-        self.live.contains_key(run)
-    }
-
-    /// Marks the lessons that `change` invalidates as retracted, and returns the claims that withdraw them.
-    pub fn retract(&mut self, store: &Store, change: &Relabel) -> Vec<Claim> {
-        if self.live.is_empty() {
-            return Vec::new();
-        }
-        let single = self.live.remove(&change.run).into_iter().flatten().filter(|(_, assumed)| *assumed != change.new);
-        let mut invalid: Vec<_> = single.map(|(lesson, _)| (lesson, RETRACTED_SINGLE)).collect();
+    /// The lessons that assumed the old label, each with the start of the reason for its withdrawal.
+    fn invalidated(&mut self, change: &Relabel) -> Result<Vec<(LessonId, &'static str)>> {
+        let store = &self.ingest.store;
+        let provenance = self.ingest.provenance(self.bank);
+        let single = provenance.live(&change.run, &change.run)?.into_iter();
+        let mut invalid: Vec<_> = single
+            .filter(|(_, assumed)| *assumed != change.new)
+            .map(|(lesson, _)| (lesson, RETRACTED_SINGLE))
+            .collect();
         let runs = self.tasks.entry(change.task.clone()).or_insert_with(|| {
             let keys = store.run_digests_of_task(&change.task);
             keys.iter().filter_map(|key| Some(archive::load(store, key).ok()?.0.digest())).collect()
         });
         for other in runs.iter().filter(|other| **other != change.run) {
-            let contrasts = self.live.remove(&learn::digest_together(&[change.run, *other])).into_iter().flatten();
-            invalid.extend(contrasts.map(|(lesson, _)| (lesson, RETRACTED_CONTRAST)));
+            let contrasts = provenance.live(&change.run, &learn::digest_together(&[change.run, *other]))?;
+            invalid.extend(contrasts.into_iter().map(|(lesson, _)| (lesson, RETRACTED_CONTRAST)));
         }
-        invalid.retain(|(id, _)| !matches!(store.lesson(id), Ok(Some(lesson)) if is_label_free(&lesson)));
-        self.retracted.extend(invalid.iter().map(|(lesson, _)| (*lesson, change.run)));
-        let reason = |prefix: &str| format!("{prefix}{}; by its label it was a {}.", change.old, change.new);
-        invalid.into_iter().map(|(lesson_id, prefix)| Claim::Withdrawn { lesson_id, reason: reason(prefix) }).collect()
+        Ok(invalid)
     }
 }
 
@@ -110,7 +104,7 @@ pub(super) fn was_retracted(ingest: &Ingest, bank: &BankId, lesson: &LessonId) -
     matches!(latest, Some(Claim::Withdrawn { reason, .. }) if is_retraction(reason))
 }
 
-fn is_retraction(reason: &str) -> bool {
+pub(super) fn is_retraction(reason: &str) -> bool {
     [RETRACTED_SINGLE, RETRACTED_CONTRAST, CORRECTED, UNDONE, OUTDATED].iter().any(|prefix| reason.starts_with(prefix))
 }
 

@@ -16,7 +16,9 @@ use super::{
     error::{IngestError, Result},
     imports::Imports,
     origins::Origins,
+    provenance::ProvenanceIndex,
     signer,
+    sources::SourcesState,
 };
 use crate::{
     banks::engine::{self, EngineHandle, local_bank},
@@ -38,6 +40,8 @@ pub(crate) struct Ingest {
     pub(super) induction: Arc<Induction>,
     pub(super) recent_values: Arc<Mutex<RecentValues>>,
     pub(super) origins: Arc<Origins>,
+    pub(super) provenance: Arc<ProvenanceIndex>,
+    pub(super) sources: Arc<SourcesState>,
     pub(super) library: Library,
     pub imports: Arc<Imports>,
     /// Held from reading this node's unpublished results until they are committed.
@@ -69,6 +73,8 @@ impl Ingest {
             induction,
             recent_values: Arc::default(),
             origins: Arc::new(Origins::new(home.dir())),
+            provenance: Arc::default(),
+            sources: Arc::new(SourcesState::new(home.dir())),
             library,
             imports: Arc::default(),
             publishing: Arc::default(),
@@ -220,7 +226,10 @@ impl Ingest {
             })
         };
         let replica = Replica::new(&self.store, &self.catalogue).with_analyses(analyses);
+        let new_runs = batch.runs.iter().map(|row| row.digest).filter(|run| self.store.run_outcome(run).is_none());
+        let new_runs = new_runs.collect();
         let commit = replica.commit_local(bank, batch, write)?;
+        self.provenance.note(*bank, new_runs, commit.records.iter().map(|(record, _)| record));
         if !commit.records.is_empty() {
             self.metrics.committed();
             self.metrics.usage.committed(*bank, &commit.records, self.is_import);

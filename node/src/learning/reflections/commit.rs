@@ -14,9 +14,10 @@ use folklore_store::jobs::{JobId, Settings};
 use super::{
     Reflections,
     ledger::{self, Ledger},
+    support::source_ids,
 };
 use crate::{
-    api::{Answer, ErrorCode, ReportVerdict},
+    api::{Answer, ErrorCode, ReportVerdict, SupersedeResponse},
     config::private_files as files,
     learning::{
         episodes::{Episode, ProjectLesson, Replaced, State},
@@ -25,7 +26,7 @@ use crate::{
             reflection::{Digest, Note, NoteKind, Operation, Reflection, Source, Transcript},
             worker::{Completion, ReflectionOutput},
         },
-        ingest::Reflected,
+        ingest::{Reflected, Relation},
     },
     privacy::{
         personal,
@@ -79,7 +80,7 @@ impl Reflections {
     /// Returns the lessons that were written.
     fn apply(&self, digest: &Digest, output: &ReflectionOutput) -> Answer<Vec<LessonId>> {
         // Retract first, or a new lesson could be merged into one that goes.
-        self.retract_earlier_lessons(&digest.source, &output.operations)?;
+        self.take_back_support(&digest.source, &output.operations)?;
         let mut written = Vec::new();
         for operation in &output.operations {
             match operation {
@@ -100,20 +101,22 @@ impl Reflections {
     }
 
     fn confirm(&self, source: &Source, id: &LessonId) -> Answer<()> {
-        if self.has_counted(source, id) {
-            return Ok(());
+        if !self.has_counted(source, id) {
+            match self.episodes.confirm(&source.bank, id) {
+                // It was replaced while the model was answering.
+                Err(error) if error.code == ErrorCode::NotFound => return Ok(()),
+                confirmed => confirmed?,
+            }
+            self.record(source, vec![(counted(source, id), 1)])?;
         }
-        match self.episodes.confirm(&source.bank, id) {
-            // It was replaced while the model was answering.
-            Err(error) if error.code == ErrorCode::NotFound => Ok(()),
-            confirmed => confirmed.and_then(|()| self.record(source, vec![(counted(source, id), 1)])),
-        }
+        Ok(self.ingest.sources().link(&source.bank, id, &source_ids(source), Relation::Confirmed)?)
     }
 
     /// Whether the conversation has confirmed a lesson before, or is the one that it was learned from.
     fn has_counted(&self, source: &Source, id: &LessonId) -> bool {
         let ledger = Ledger::new(self.ingest.store());
-        if ledger.get(&counted(source, id)) != 0 || source.earlier_lessons().contains(id) {
+        let is_from_run = source.earlier_lessons().contains(id) || source.shared_lessons().contains(id);
+        if is_from_run || ledger.get(&counted(source, id)) != 0 {
             return true;
         }
         // The agent and the rules do not say which conversation they taught in.
@@ -171,7 +174,7 @@ impl Reflections {
         let similar = self.episodes.closest(&source.bank, &source.projects, &note.text, MAX_COMPARED);
         lesson.counted =
             similar.iter().map(|known| known.lesson.id()).filter(|id| self.has_counted(source, id)).collect();
-        let taught = self.episodes.teach_project(lesson)?.taught;
+        let SupersedeResponse { taught, confirmed, .. } = self.episodes.teach_project(lesson)?;
         let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse::<LessonId>() else { return Ok(None) };
         let mut entries = vec![(counted(source, &id), 1)];
         // An earlier attempt at this commit may have stored it.
@@ -187,6 +190,10 @@ impl Reflections {
             }
         }
         self.record(source, entries)?;
+        if is_new || confirmed {
+            let relation = if is_new { Relation::Wrote } else { Relation::Confirmed };
+            self.ingest.sources().link(&source.bank, &id, &source_ids(source), relation)?;
+        }
         Ok(is_new.then_some(id))
     }
 
@@ -301,6 +308,7 @@ fn digest_of_episode(episode: Episode) -> Digest {
         import_stamp_ms: None,
         unreported: Vec::new(),
         correction: None,
+        run: None,
     };
     Digest { source, transcript: Transcript { steps: episode.steps, ..Transcript::default() } }
 }

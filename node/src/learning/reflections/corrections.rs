@@ -2,36 +2,57 @@
 //!
 //! The correction is part of the job's digest and not of the stored run, so no peer can fetch it.
 
-use folklore_protocol::{Claim, LessonId, RunDigest};
+use folklore_protocol::{BankId, RunDigest};
 use folklore_store::run::clean;
 
 use super::{
     Conversation, Reflections, digest_id,
+    kept_corrections::RunCorrections,
     ledger::{self, Ledger},
-    short_hash,
+    short_hash, support,
 };
 use crate::{
-    api::Answer,
+    api::{Answer, OLDEST_LEFT_OUT},
     banks::archive::run_in_bank,
     learning::{
         induction::{
-            Ask, Plan, Work,
-            reflection::{Correction, Digest, Operation, Source},
+            Ask, CORRECTION_SUFFIX, Plan, Work,
+            reflection::{Correction, Digest, Remark},
         },
-        ingest::{Backend, CORRECTED, Reflected, is_label_free},
+        ingest::{Backend, Reflected},
     },
     privacy::sanitize::{mask_prompt, redacted},
 };
 
+/// What became of a request's corrections.
+#[derive(Default)]
+pub(crate) struct QueuedCorrection {
+    pub jobs: u64,
+    /// Tells the sender that the model does not get all of the run's corrections.
+    pub warning: Option<String>,
+}
+
 impl Conversation {
-    /// Attaches a correction and the judge's `reason`, without their secrets. `runs` are the conversation's stored runs.
-    pub fn correct(&mut self, text: &str, reason: Option<&str>, runs: Vec<RunDigest>) {
-        let [text, reason] = [text, reason.unwrap_or_default()].map(|text| {
+    /// Attaches corrections, oldest first, and the judge's `reason`, without their secrets. `runs` are the
+    /// conversation's stored runs.
+    pub fn correct(&mut self, texts: &[impl AsRef<str>], reason: Option<&str>, runs: Vec<RunDigest>) {
+        let sanitize = |text: &str| {
             let mut text = redacted(clean(text).trim());
             mask_prompt(&mut text);
             text
+        };
+        let mut earlier: Vec<Remark> =
+            texts.iter().map(|text| Remark { text: sanitize(text.as_ref()), reason: String::new() }).collect();
+        let Some(mut latest) = earlier.pop() else { return };
+        latest.reason = sanitize(reason.unwrap_or_default());
+        self.digest.source.correction = Some(Correction {
+            latest,
+            earlier,
+            is_incomplete: false,
+            runs,
+            earlier_lessons: Vec::new(),
+            shared_lessons: Vec::new(),
         });
-        self.digest.source.correction = Some(Correction { text, reason, runs, earlier_lessons: Vec::new() });
     }
 }
 
@@ -47,51 +68,87 @@ impl Reflections {
     /// Prevents the ordinary reflection on a conversation whose correction is about to be queued.
     pub fn skip(&self, conversation: &Conversation) -> Answer<()> {
         let bank = conversation.digest.source.bank;
-        self.update(bank, [(ledger::covered(&bank, &conversation.identity), conversation.steps.max(1) as u64)])
-    }
-
-    /// Durably queues a corrected conversation, unless this is its latest correction. Returns the number of jobs.
-    pub fn queue_corrected(&self, plan: &Plan, mut conversation: Conversation) -> Answer<u64> {
-        // A correction is news, however old its run is.
-        conversation.digest.source.ended_ms = self.ingest.now_ms();
-        let Conversation { identity, steps, digest } = &conversation;
-        let source = &digest.source;
-        let Some(correction) = &source.correction else { return Ok(0) };
-        self.ingest.check_may_write(&source.bank)?;
         let _updating = self.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());
-        let corrected = ledger::corrected(&source.bank, identity);
-        let fingerprint = ledger::fingerprint(&correction.text);
-        if ledger.get(&corrected) == fingerprint {
-            return Ok(0);
+        support::note_reading(&mut ledger, conversation);
+        ledger.set(&ledger::covered(&bank, &conversation.identity), conversation.steps.max(1) as u64);
+        self.write(bank, &ledger.into_settings())
+    }
+
+    /// Durably queues a corrected conversation with all of its corrections, unless the request repeats the latest one.
+    pub fn queue_corrected(&self, plan: &Plan, mut conversation: Conversation) -> Answer<QueuedCorrection> {
+        // A correction is news, however old its run is.
+        conversation.digest.source.ended_ms = self.ingest.now_ms();
+        let Some(mut correction) = conversation.digest.source.correction.take() else {
+            return Ok(QueuedCorrection::default());
+        };
+        let bank = conversation.digest.source.bank;
+        let import_stamp_ms = conversation.digest.source.import_stamp_ms;
+        self.ingest.check_may_write(&bank)?;
+        let _updating = self.updating.lock();
+        let mut ledger = Ledger::new(self.ingest.store());
+        let corrected = ledger::corrected(&bank, &conversation.identity);
+        let previous = ledger.get(&corrected);
+        let fingerprint = fingerprint(&correction);
+        if previous == fingerprint {
+            return Ok(QueuedCorrection::default());
         }
-        for (key, value) in
-            [(corrected, fingerprint), (ledger::covered(&source.bank, identity), (*steps).max(1) as u64)]
-        {
-            if let Some(stamp_ms) = source.import_stamp_ms {
+        support::note_reading(&mut ledger, &conversation);
+        let covered = ledger::covered(&bank, &conversation.identity);
+        for (key, value) in [(corrected, fingerprint), (covered, conversation.steps.max(1) as u64)] {
+            if let Some(stamp_ms) = import_stamp_ms {
                 self.import_history().note(stamp_ms, &Reflected::Ledger { key, before: ledger.get(&key) })?;
             }
             ledger.set(&key, value);
         }
-        let id = digest_id(plan, &format!("{identity} {}", correction.text), digest);
-        let job = self.save_digest(plan, id.clone(), digest)?;
-        self.queue_jobs(source.bank, vec![job], ledger.into_settings())?;
+        let waiting = self.waiting_digests(&conversation.digest);
+        let mut all = match self.kept.get(&conversation)? {
+            Some(kept) => kept,
+            None => self.unkept_corrections(&waiting, previous, &correction),
+        };
+        all.join(&mut correction, import_stamp_ms);
+        self.kept.put(&conversation, &all)?;
+
+        let part = format!("{} {}", conversation.identity, correction.texts().join("\0"));
+        let id = digest_id(plan, &part, &conversation.digest) + CORRECTION_SUFFIX;
+        conversation.digest.source.correction = Some(correction.clone());
+        let job = self.save_digest(plan, id.clone(), &conversation.digest)?;
+        self.queue_jobs(bank, vec![job], ledger.into_settings())?;
         // Only now, so that a full disk does not cost the earlier correction too.
-        self.drop_earlier_jobs(&id, digest, correction)?;
-        Ok(1)
+        self.drop_digests(|other| other != id && waiting.iter().any(|it| it == other))?;
+        self.drop_induction_jobs(&bank, &correction)?;
+        Ok(QueuedCorrection { jobs: 1, warning: correction.is_incomplete.then(|| OLDEST_LEFT_OUT.into()) })
     }
 
-    /// Drops the jobs that would read the run without this correction. The answer to a running one is discarded.
-    fn drop_earlier_jobs(&self, new_id: &str, digest: &Digest, correction: &Correction) -> Answer<()> {
-        let source = &digest.source;
-        let name = short_hash(&source.conversation);
+    /// The ids of the queued digests of the same run.
+    fn waiting_digests(&self, digest: &Digest) -> Vec<String> {
+        let name = short_hash(&digest.source.conversation);
         // A session's subagents have its name, and other tasks.
         let is_same =
-            |other: Digest| other.source.bank == source.bank && other.transcript.task == digest.transcript.task;
-        self.drop_digests(|id| {
-            id != new_id && id.split('-').nth(1) == Some(&name) && self.read(id).is_ok_and(is_same)
-        })?;
-        let stored: Vec<RunDigest> = correction.runs.iter().map(|run| run_in_bank(&source.bank, run)).collect();
+            |other: Digest| other.source.bank == digest.source.bank && other.transcript.task == digest.transcript.task;
+        let ids = self.digest_jobs().into_iter().map(|(_, id)| id);
+        ids.filter(|id| id.split('-').nth(1) == Some(&name) && self.read(id).is_ok_and(is_same)).collect()
+    }
+
+    /// What is left of a run's corrections when none is kept: they have expired, or an earlier release got them.
+    ///
+    /// `previous` is the fingerprint of the last request, or zero if there was none.
+    fn unkept_corrections(&self, waiting: &[String], previous: u64, new: &Correction) -> RunCorrections {
+        if previous == 0 {
+            return RunCorrections::default();
+        }
+        match waiting.iter().find_map(|id| self.read(id).ok()?.source.correction) {
+            Some(correction) => RunCorrections::of(&correction),
+            None if new.remarks().any(|remark| ledger::fingerprint(&remark.text) == previous) => {
+                RunCorrections::default()
+            }
+            None => RunCorrections::lost(),
+        }
+    }
+
+    /// Drops the jobs that would read the run without its correction. The answer to a running one is discarded.
+    fn drop_induction_jobs(&self, bank: &BankId, correction: &Correction) -> Answer<()> {
+        let stored: Vec<RunDigest> = correction.runs.iter().map(|run| run_in_bank(bank, run)).collect();
         let reads_run = |work: Work| work.ask != Ask::Contrast && work.runs.iter().any(|run| stored.contains(run));
         for (job, _) in self.induction.jobs.list() {
             if Work::from_bytes(&job.work).is_ok_and(reads_run) {
@@ -101,45 +158,24 @@ impl Reflections {
         Ok(())
     }
 
-    /// Lists in a corrected digest the lessons that this node wrote from the same run and still teaches.
-    pub(super) fn with_earlier_lessons(&self, mut digest: Digest) -> Answer<Digest> {
-        let Source { bank, session, correction: Some(correction), .. } = &mut digest.source else { return Ok(digest) };
-        let store = self.ingest.store();
-        let mut taught = Vec::new();
-        store.for_each_record(bank, |record| {
-            if let Claim::Taught { lesson_id, evidence } = record.claim()
-                && record.author() == self.ingest.author()
-            {
-                taught.push((*lesson_id, evidence.run_digest));
-            }
-        })?;
-        let ledger = Ledger::new(store);
-        let catalogue = self.ingest.catalogue();
-        for (id, run) in taught {
-            let is_from_run = match run {
-                Some(run) => correction.runs.contains(&run),
-                None => ledger.get(&ledger::written(bank, session, &digest.transcript.task, &id)) != 0,
-            };
-            // The fix of an error holds whatever the right answer was.
-            if is_from_run
-                && catalogue.teaches(bank, &id)
-                && !correction.earlier_lessons.contains(&id)
-                && catalogue.lesson(&id)?.is_some_and(|lesson| !is_label_free(&lesson))
-            {
-                correction.earlier_lessons.push(id);
-            }
-        }
-        Ok(digest)
+    /// Deletes the corrections that are kept of a conversation.
+    pub fn erase_corrections(&self, conversation: &str) -> Answer<()> {
+        Ok(self.kept.erase(conversation)?)
     }
 
-    /// Retracts the run's earlier lessons that the model has neither confirmed nor replaced.
-    pub(super) fn retract_earlier_lessons(&self, source: &Source, operations: &[Operation]) -> Answer<()> {
-        let is_unsupported = |id: &&LessonId| {
-            operations.iter().all(|operation| operation.subject() != Some(**id))
-                && self.ingest.catalogue().teaches(&source.bank, id)
-        };
-        let retraction = |id: &LessonId| Claim::Withdrawn { lesson_id: *id, reason: CORRECTED.into() };
-        let claims = source.earlier_lessons().iter().filter(is_unsupported).map(retraction).collect();
-        Ok(self.ingest.claim(&source.bank, claims)?)
+    /// Deletes the kept corrections beyond the limits of age and number.
+    pub fn sweep_corrections(&self) -> Answer<()> {
+        Ok(self.kept.sweep()?)
     }
+
+    pub(super) fn forget_imported_corrections(&self, stamp_ms: u64) -> Answer<()> {
+        let _updating = self.updating.lock();
+        Ok(self.kept.forget_import(stamp_ms)?)
+    }
+}
+
+/// Identifies the corrections of one request.
+pub(super) fn fingerprint(correction: &Correction) -> u64 {
+    let texts: Vec<&str> = correction.remarks().map(|remark| remark.text.as_str()).collect();
+    ledger::fingerprint(&texts.join("\0"))
 }

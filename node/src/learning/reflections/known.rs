@@ -48,6 +48,7 @@ impl Reflections {
             }
         };
         show(self.among(source, source.earlier_lessons().iter().copied()), MAX_GIVEN);
+        show(self.among(source, source.shared_lessons().iter().copied()), MAX_GIVEN);
         show(self.nearest(&digest), MAX_NEAREST);
         show(self.given(source), MAX_GIVEN);
         show(self.most_confirmed(source), MAX_CONFIRMED);
@@ -75,7 +76,7 @@ impl Reflections {
     fn nearest(&self, digest: &Digest) -> Vec<Candidate> {
         let Source { bank, projects, .. } = &digest.source;
         let mut ranked = Vec::new();
-        let correction = digest.source.correction.iter().map(|correction| &correction.text);
+        let correction = digest.source.correction.iter().flat_map(|it| it.remarks().rev()).map(|remark| &remark.text);
         let queries = digest.transcript.queries();
         for query in correction.chain(&queries).take(MAX_QUERIES) {
             let query = folklore_protocol::canonical::shorten(query, MAX_QUERY_BYTES);

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 use folklore_protocol::{BankId, LessonId};
 use folklore_store::{bank::Store, jobs::Settings};
 
+use crate::learning::ingest::SourceId;
+
 /// There are 256 buckets. A full one forgets its oldest entry.
 const BUCKET_ENTRIES: usize = 1_024;
 const KEY_BYTES: usize = 8;
@@ -35,7 +37,14 @@ pub(super) fn written(bank: &BankId, session: &str, task: &str, lesson: &LessonI
     key(&format!("written {bank} {session} {lesson} {task}"))
 }
 
-/// The [`fingerprint`] of the latest correction that a transcript was queued with.
+/// Set if every lesson that reflection has written from a source is linked to that source in [`LessonSources`].
+///
+/// [`LessonSources`]: crate::learning::ingest::LessonSources
+pub(super) fn linked(source: &SourceId) -> Key {
+    key(&format!("linked {source}"))
+}
+
+/// The [`fingerprint`] of the latest request's corrections for a transcript.
 pub(super) fn corrected(bank: &BankId, transcript: &str) -> Key {
     key(&format!("corrected {bank} {transcript}"))
 }

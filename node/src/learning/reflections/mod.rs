@@ -5,9 +5,11 @@
 
 mod commit;
 mod corrections;
+mod kept_corrections;
 mod known;
 mod ledger;
 mod runs;
+mod support;
 
 use std::{
     collections::BTreeSet,
@@ -18,11 +20,11 @@ use std::{
 };
 
 use folklore_protocol::BankId;
-use folklore_store::jobs::{JobId, Settings};
+use folklore_store::jobs::{JobId, Jobs, Settings};
 use parking_lot::Mutex;
 
-use self::ledger::Ledger;
 pub(crate) use self::runs::{imported_conversation, is_unattended, transcript_of};
+use self::{kept_corrections::KeptCorrections, ledger::Ledger};
 use super::{
     episodes::Episodes,
     induction::{
@@ -48,6 +50,7 @@ pub(crate) struct Reflections {
     induction: Arc<Induction>,
     episodes: Episodes,
     plan: Option<Plan>,
+    kept: KeptCorrections,
     /// Held while the ledger is changed, and from a digest's creation until its job is queued.
     updating: Arc<Mutex<()>>,
 }
@@ -64,7 +67,8 @@ pub(crate) struct Conversation {
 impl Reflections {
     pub fn open(home: &Path, ingest: Ingest, induction: Arc<Induction>, episodes: Episodes) -> Self {
         let plan = induction.reflection_wait().and_then(|_| Plan::of(&induction.configured).ok());
-        Self { home: home.to_owned(), ingest, induction, episodes, plan, updating: Arc::default() }
+        let kept = KeptCorrections::new(home);
+        Self { home: home.to_owned(), ingest, induction, episodes, plan, kept, updating: Arc::default() }
     }
 
     /// The model for the conversations and runs of this node. `None` unless the user has turned reflection on.
@@ -89,6 +93,7 @@ impl Reflections {
             if digests.is_empty() {
                 continue;
             }
+            support::note_reading(&mut ledger, &conversation);
             let source = &conversation.digest.source;
             match source.import_stamp_ms {
                 Some(stamp_ms) => self.import_history().note(stamp_ms, &Reflected::Ledger { key, before })?,
@@ -121,7 +126,8 @@ impl Reflections {
 
     /// Adds jobs to the queue, atomically with `settings`.
     pub fn queue_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, mut settings: Settings) -> Answer<()> {
-        let queued = self.induction.jobs.queue(jobs, self.ingest.now_ms()).map_err(IngestError::from)?;
+        let queue = if jobs.iter().all(|job| Work::is_correction(job)) { Jobs::queue_urgent } else { Jobs::queue };
+        let queued = queue(&self.induction.jobs, jobs, self.ingest.now_ms()).map_err(IngestError::from)?;
         settings.extend(queued.settings());
         self.write(bank, &settings)?;
         queued.keep();
@@ -143,6 +149,7 @@ impl Reflections {
     pub fn forget_import(&self, bank: BankId, stamp_ms: u64) -> Answer<u64> {
         let is_of_import = |id: &str| self.read(id).is_ok_and(|digest| digest.source.import_stamp_ms == Some(stamp_ms));
         let dropped = self.drop_digests(is_of_import)?;
+        self.forget_imported_corrections(stamp_ms)?;
         let changes = self.import_history().reflected(stamp_ms)?.into_iter().rev().filter_map(|entry| match entry {
             Reflected::Ledger { key, before } => Some((key, before)),
             Reflected::Lesson { .. } => None,
@@ -150,8 +157,9 @@ impl Reflections {
         self.update(bank, changes).map(|()| dropped)
     }
 
-    /// Deletes a conversation's waiting digests and their jobs.
+    /// Deletes a conversation's corrections, its waiting digests and their jobs.
     pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {
+        self.erase_corrections(conversation)?;
         let name = short_hash(conversation);
         self.drop_digests(|id| id.split('-').nth(1) == Some(&name)).map(drop)
     }
@@ -223,7 +231,7 @@ fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &Conversation) -> V
     let Digest { source, transcript } = &conversation.digest;
     if let Some(correction) = &source.correction {
         let is_new = ledger.get(&ledger::corrected(&source.bank, &conversation.identity))
-            != ledger::fingerprint(&correction.text);
+            != corrections::fingerprint(correction);
         return if is_new { vec![conversation.digest.clone()] } else { Vec::new() };
     }
     let covered = ledger.get(&ledger::covered(&source.bank, &conversation.identity)) as usize;

@@ -7,6 +7,7 @@ use folklore_store::run::{Run, RunStatus, digest_hex};
 use super::{Conversation, Reflections};
 use crate::{
     api::Answer,
+    banks::archive::run_in_bank,
     formats::session_id,
     learning::{
         induction::{
@@ -55,7 +56,8 @@ impl Conversation {
 
     /// Like [`Self::of_run`], for a run that must be read, such as a corrected one.
     pub fn of_any_run(bank: BankId, run: &Run, ended_ms: u64) -> Self {
-        let digest = digest_hex(&run.digest());
+        let run_digest = run.digest();
+        let digest = digest_hex(&run_digest);
         let source = Source {
             conversation: imported_conversation(run, &digest),
             session: session_id(run).unwrap_or(&digest).to_owned(),
@@ -74,6 +76,7 @@ impl Conversation {
             import_stamp_ms: None,
             unreported: Vec::new(),
             correction: None,
+            run: Some(run_in_bank(&bank, &run_digest)),
         };
         // A session's subagents have its id, and so have the pieces of an overlong one. Their first steps differ.
         let identity = match (session_id(run), run.steps.first()) {

@@ -1,16 +1,22 @@
-//! Finds the runs and conversations on this node that a lesson was learned from.
+//! Finds the runs and conversations on this node that a lesson was learned from, and the lessons of each.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use folklore_protocol::{Claim, LessonId, RunDigest};
-use folklore_store::run::{Run, digest_hex};
+use folklore_store::{
+    run::{Run, digest_hex},
+    runs::log::RunInfo,
+};
 
 use super::History;
 use crate::{
     api::{self, Answer, RunSummary, TimeMs},
     banks::archive,
     conversations::Conversations,
-    learning::episodes::State,
+    learning::{
+        episodes::State,
+        ingest::{Relation, SourceId},
+    },
     memory::{
         briefings::main_tag,
         inbox::{live_runs, run_of, to_view},
@@ -24,7 +30,7 @@ impl History {
         let live = live_runs(&self.banks, conversations)?;
         let mut episodes = self.episodes.all()?;
         episodes.retain(|it| it.state == State::Answered(*id));
-        let mut runs = self.cited_runs(id)?;
+        let mut runs = self.origins(id, &live)?;
         runs.extend(episodes.iter().filter_map(|episode| run_of(episode, &live)).cloned());
         // The rules cite a conversation as it was at that moment, which is not stored, but they count its session.
         let recorded = conversations.all(None)?.into_iter();
@@ -38,22 +44,76 @@ impl History {
         Ok(api::LessonSources { runs, episodes })
     }
 
-    /// The finished runs that a lesson's evidence names.
-    fn cited_runs(&self, id: &LessonId) -> Answer<Vec<RunSummary>> {
-        let (recorded, mut runs) = (self.banks.view.runs(&self.banks.store), Vec::new());
+    /// The runs that a lesson's evidence names, and the runs and conversations that a reflection wrote it from.
+    fn origins(&self, id: &LessonId, live: &[RunSummary]) -> Answer<Vec<RunSummary>> {
+        let mut sources = Vec::new();
         for bank in self.banks.all().iter().filter(|bank| self.banks.catalogue.standing(id, Some(&bank.id)).is_some()) {
+            sources.extend(self.finder.ingest.sources().writers(&bank.id, id));
             for record in self.banks.catalogue.claims_page(&bank.id, id, 0, api::MAX_CLAIMS_LIMIT)?.0 {
                 let Claim::Taught { evidence, .. } = record.claim() else { continue };
-                let Some(key) = evidence.run_digest.map(|it| archive::run_in_bank(&bank.id, &it)) else { continue };
-                if self.banks.store.run_outcome(&key).is_some() && runs.len() < api::RUN_PAGE {
-                    let (summary, _) = self.archived(key)?;
-                    let info = recorded.iter().find(|run| run.ended.is_some_and(|ended| ended.digest == key));
-                    let task = summary.task.clone();
-                    runs.push(info.map_or(summary, |info| RunSummary { task, ..to_summary(info.clone()) }));
+                let Some(run) = evidence.run_digest else { continue };
+                let source = SourceId::Run(archive::run_in_bank(&bank.id, &run));
+                if sources.iter().all(|ids| !ids.contains(&source)) {
+                    sources.push(vec![source]);
                 }
             }
         }
+        let recorded = self.banks.view.runs(&self.banks.store);
+        let mut runs = Vec::new();
+        for ids in sources {
+            // A conversation that has expired may still be stored as a run.
+            let found = ids.iter().find_map(|source| self.find_source(source, live, &recorded).transpose());
+            runs.extend(found.transpose()?);
+            if runs.len() >= api::RUN_PAGE {
+                break;
+            }
+        }
         Ok(runs)
+    }
+
+    /// `None` if the source is gone, or is in a bank that the caller cannot see.
+    fn find_source(&self, source: &SourceId, live: &[RunSummary], recorded: &[RunInfo]) -> Answer<Option<RunSummary>> {
+        let SourceId::Run(key) = *source else {
+            return Ok(live.iter().find(|run| SourceId::conversation(&run.id) == *source).cloned());
+        };
+        let Some(row) = self.banks.store.run(&key)? else { return Ok(None) };
+        if self.banks.of_task(&row.task_key).is_err() {
+            return Ok(None);
+        }
+        let (summary, _) = self.archived(key)?;
+        let Some(info) = recorded.iter().find(|run| run.ended.is_some_and(|ended| ended.digest == key)) else {
+            return Ok(Some(summary));
+        };
+        Ok(Some(RunSummary { task: summary.task, ..to_summary(info.clone()) }))
+    }
+
+    /// The ids of the lessons that were written from a run or conversation. `finished` has a run's storage key.
+    pub(super) fn lessons_of(&self, summary: &RunSummary, finished: Option<(RunDigest, &Run)>) -> Answer<Vec<String>> {
+        let ingest = &self.finder.ingest;
+        let banks = self.banks.all();
+        let source = finished.map_or_else(|| SourceId::conversation(&summary.id), |(key, _)| SourceId::Run(key));
+        let mut lessons = BTreeSet::new();
+        for linked in ingest.sources().lessons_of(&source) {
+            if linked.relation == Relation::Wrote && banks.iter().any(|bank| bank.id == linked.bank) {
+                lessons.insert(linked.lesson);
+            }
+        }
+        if let Some((key, run)) = finished {
+            let digest = run.digest();
+            if let Some(bank) = banks.iter().find(|bank| archive::run_in_bank(&bank.id, &digest) == key) {
+                lessons.extend(ingest.provenance(bank.id).lessons_of_stored(&digest)?);
+            }
+        }
+        for name in [&summary.id, &summary.name] {
+            for episode in self.episodes.of_conversation(name)? {
+                if let State::Answered(id) = episode.state
+                    && banks.iter().any(|bank| bank.id == episode.bank)
+                {
+                    lessons.insert(id);
+                }
+            }
+        }
+        Ok(lessons.iter().filter(|id| self.banks.store.has_lesson(id)).map(ToString::to_string).collect())
     }
 
     /// A finished run by its storage key. An imported one has no other id, and no times.

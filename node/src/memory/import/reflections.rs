@@ -14,7 +14,7 @@ use crate::{
         reflections::Conversation,
     },
     memory::jobs::Jobs,
-    privacy::sanitize::{Redactions, redacted},
+    privacy::sanitize::{Redactions, brief, redacted},
     workspace::{coding_agents::Survey, notes, project::Project},
 };
 
@@ -108,13 +108,13 @@ impl<'a> ImportedConversations<'a> {
     }
 
     /// Returns the digest of the run as it is stored.
-    pub fn add_corrected(&mut self, run: &Run, correction: &str) -> RunDigest {
+    pub fn add_corrected(&mut self, run: &Run, corrections: &[String]) -> RunDigest {
         let mut run = run.clone();
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let digest = run.digest();
         if !self.file.opted_out {
             let mut conversation = Conversation::of_any_run(self.bank, &run, self.file.modified_ms);
-            conversation.correct(correction, run.outcome.reason.as_deref(), vec![digest]);
+            conversation.correct(corrections, run.outcome.reason.as_deref(), vec![digest]);
             self.push(conversation);
         }
         digest
@@ -167,7 +167,7 @@ impl<'a> ImportedConversations<'a> {
     }
 
     /// Queues the jobs of a committed batch. By then the bank has the lessons that the rules found in it.
-    pub fn flush(&mut self) -> Answer<()> {
+    pub fn flush(&mut self, notes: &mut api::ImportNotes) -> Answer<()> {
         if self.batch.is_empty() {
             return Ok(());
         }
@@ -184,7 +184,12 @@ impl<'a> ImportedConversations<'a> {
         }
         self.jobs.episodes.save()?;
         for corrected in self.batch.extract_if(.., |it| it.digest.source.correction.is_some()) {
-            self.queued += self.jobs.reflections.queue_corrected(&self.plan, corrected)?;
+            let task = brief(&corrected.digest.transcript.task);
+            let queued = self.jobs.reflections.queue_corrected(&self.plan, corrected)?;
+            self.queued += queued.jobs;
+            if let Some(warning) = queued.warning {
+                notes.add(api::NoteKind::PassedOver, &warning, &task);
+            }
         }
         self.queued += self.jobs.reflections.queue(&self.plan, self.bank, std::mem::take(&mut self.batch))?;
         Ok(())

@@ -94,7 +94,7 @@ impl Jobs {
         if versions.iter().all(|(_, stored)| stored.steps.len() < run.steps.len()) {
             versions.push((archive::run_in_bank(&bank, &run.digest()), run));
         }
-        conversation.correct(correction, None, versions.iter().map(|(_, run)| run.digest()).collect());
+        conversation.correct(&[correction], None, versions.iter().map(|(_, run)| run.digest()).collect());
         let mut ended = Ended::default();
         if Outcome::from(outcome.status) != Outcome::Unknown
             && let Some((digest, run)) = versions.pop()
@@ -103,7 +103,9 @@ impl Jobs {
             self.ingest.relabel(&bank, digest, &Run { outcome, ..run })?;
             ended.run = Some(digest_hex(&digest));
         }
-        ended.queued = Some(self.reflections.queue_corrected(plan, conversation)?);
+        let queued = self.reflections.queue_corrected(plan, conversation)?;
+        ended.queued = Some(queued.jobs);
+        ended.warning = queued.warning;
         Ok(ended)
     }
 

@@ -42,7 +42,7 @@ impl Runs {
             let mut conversation = Conversation::of_any_run(bank.id, &run, self.ingest.now_ms());
             conversation.mask();
             let reason = request.reason.as_deref().map(|reason| elide(reason, MAX_REASON_BYTES));
-            conversation.correct(&correction, reason.as_deref(), vec![run.digest()]);
+            conversation.correct(&[correction], reason.as_deref(), vec![run.digest()]);
             let source = &mut conversation.digest.source;
             if let Some(name) = recorded_name(&run) {
                 name.clone_into(&mut source.conversation);
@@ -50,7 +50,9 @@ impl Runs {
             // A model's verdict must not contradict the correction.
             source.outcome = request.outcome;
             source.drops_personal = !self.ingest.keeps_personal();
-            response.queued += self.reflections.queue_corrected(&plan, conversation)?;
+            let queued = self.reflections.queue_corrected(&plan, conversation)?;
+            response.queued += queued.jobs;
+            response.no_lesson.extend(queued.warning.map(|reason| api::NoLesson { run: run.source, reason }));
             response.known &= response.queued == 0;
         } else {
             tracing::warn!(run = response.name, "{NO_AUTHOR}");

@@ -60,31 +60,59 @@ pub(crate) struct Source {
     pub unreported: Vec<LessonId>,
     #[serde(default)]
     pub correction: Option<Correction>,
+    /// The storage key of a recorded or imported run. `None` for a conversation of hooks or the gateway.
+    #[serde(default)]
+    pub run: Option<RunDigest>,
 }
 
 impl Source {
-    /// The lessons that were written from a corrected run before its correction.
+    /// The lessons that rest only on the corrected run.
     pub fn earlier_lessons(&self) -> &[LessonId] {
         self.correction.as_ref().map_or(&[], |correction| &correction.earlier_lessons)
+    }
+
+    /// The lessons that the corrected run wrote or confirmed, and that have other support.
+    pub fn shared_lessons(&self) -> &[LessonId] {
+        self.correction.as_ref().map_or(&[], |correction| &correction.shared_lessons)
     }
 }
 
 /// What would have been right, according to a grader or a reviewer.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Correction {
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Remark {
     pub text: String,
     /// The judge's explanation of the outcome. May be empty.
     pub reason: String,
+}
+
+/// The corrections of one run.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Correction {
+    #[serde(flatten)]
+    pub latest: Remark,
+    /// Oldest first.
+    #[serde(default)]
+    pub earlier: Vec<Remark>,
+    /// Whether the run has had still earlier ones, which are no longer kept.
+    #[serde(default)]
+    pub is_incomplete: bool,
     /// The digests by which lessons cite the run.
     pub runs: Vec<RunDigest>,
-    /// Filled in when the job starts.
+    /// See [`Source::earlier_lessons`]. Filled in when the job starts, like `shared_lessons`.
     #[serde(skip)]
     pub earlier_lessons: Vec<LessonId>,
+    #[serde(skip)]
+    pub shared_lessons: Vec<LessonId>,
 }
 
 impl Correction {
-    pub fn texts(&self) -> [&str; 2] {
-        [&self.text, &self.reason]
+    /// Oldest first.
+    pub fn remarks(&self) -> impl DoubleEndedIterator<Item = &Remark> {
+        self.earlier.iter().chain([&self.latest])
+    }
+
+    pub fn texts(&self) -> Vec<&str> {
+        self.remarks().flat_map(|remark| [remark.text.as_str(), remark.reason.as_str()]).collect()
     }
 }
 

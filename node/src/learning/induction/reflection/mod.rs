@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
-pub(crate) use self::digest::{Correction, Digest, Source, Transcript, is_bare_message};
+pub(crate) use self::digest::{Correction, Digest, Remark, Source, Transcript, is_bare_message};
 use crate::{api::ReportVerdict, scope::StatedScope};
 
 /// The most operations that one reflection may ask for.
@@ -31,9 +31,11 @@ pub(crate) struct Reflection {
 }
 
 impl Reflection {
-    /// Confirming a corrected run's earlier lessons must leave room for new ones.
+    /// Confirming a corrected run's earlier lessons must leave room for new ones, and so must each further correction.
     fn max_operations(&self) -> usize {
-        MAX_OPERATIONS + self.digest.source.earlier_lessons().len()
+        let source = &self.digest.source;
+        let further = source.correction.as_ref().map_or(0, |correction| correction.earlier.len());
+        MAX_OPERATIONS + source.earlier_lessons().len() + further
     }
 }
 

@@ -9,6 +9,7 @@ use crate::{
     config::induction::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
     learning::induction::{
         Ask, Work, answer,
+        budget::Budget,
         check::{self, Checked},
         prompt,
         reflection::{Operation, Reflection},
@@ -62,6 +63,8 @@ pub(super) struct ModelCalls<'a> {
     pub induction: &'a Induction,
     pub model: &'a Model,
     pub work: &'a Work,
+    /// Whether the calls may use the part of the budget that is kept for corrections.
+    pub is_correction: bool,
 }
 
 impl ModelCalls<'_> {
@@ -181,7 +184,8 @@ impl ModelCalls<'_> {
         tokens: u64,
     ) -> Result<String, ModelError> {
         let limit = reservation(tokens);
-        if !self.induction.state().budget.take(self.work.import, limit) {
+        let take = if self.is_correction { Budget::take } else { Budget::take_routine };
+        if !take(&mut self.induction.state().budget, self.work.import, limit) {
             return Err(ModelError::OverBudget);
         }
         self.induction.state().used.calls += 1;
@@ -220,7 +224,8 @@ impl ModelCalls<'_> {
             // A try that never reached the service is not charged to the import.
             let import = if error.reached_nobody() { None } else { self.work.import };
             let mut state = self.induction.state();
-            let may_retry = state.budget.take_again(import, reservation(tokens), used);
+            let take_again = if self.is_correction { Budget::take_again } else { Budget::take_routine_again };
+            let may_retry = take_again(&mut state.budget, import, reservation(tokens), used);
             if may_retry {
                 state.used.calls += 1;
                 state.used.tokens += used;

@@ -94,9 +94,10 @@ struct Scheduler<H> {
 
 impl<H: JobHost> Scheduler<H> {
     /// Takes the next job that is neither in backoff nor over budget, and whose service has a free slot.
+    /// Corrections come first.
     fn next(&self) -> Option<Job> {
         let now = Instant::now();
-        let (delayed, full) = {
+        let (delayed, full, only_corrections) = {
             let mut state = self.induction.state();
             state.fetched.forget_old(now);
             state.backoffs.retain(|_, backoff| backoff.until + BACKOFF_MEMORY > now);
@@ -105,7 +106,7 @@ impl<H: JobHost> Scheduler<H> {
             }
             let backoffs = state.backoffs.iter().filter(|(_, backoff)| backoff.until > now);
             let delayed: BTreeSet<BackoffKey> = backoffs.map(|(key, _)| key.clone()).collect();
-            (delayed, state.budget.full_imports())
+            (delayed, state.budget.full_imports(), state.budget.is_closed_to_routine())
         };
         let mut slots = self.slots.lock();
         let saturated = slots.saturated(&self.induction.tuning);
@@ -126,11 +127,15 @@ impl<H: JobHost> Scheduler<H> {
                 && is_next_in_project(job)
         };
         let jobs = &self.induction.jobs;
+        let take = |is_wanted: &dyn Fn(&Job) -> bool| {
+            let correction = jobs.take(|job| Work::is_correction(&job.work) && is_wanted(job));
+            if correction.is_some() || only_corrections { correction } else { jobs.take(is_wanted) }
+        };
         let mut preferred = None;
         if !slots.yielding.is_empty() {
-            preferred = jobs.take(|job| is_ready(job) && !slots.yielding.contains(&job.id()));
+            preferred = take(&|job| is_ready(job) && !slots.yielding.contains(&job.id()));
         }
-        let job = preferred.or_else(|| jobs.take(is_ready))?;
+        let job = preferred.or_else(|| take(&is_ready))?;
         if let Ok(work) = Work::from_bytes(&job.work) {
             slots.start(job.id(), work.target);
         }
@@ -313,7 +318,9 @@ impl<H: JobHost> Scheduler<H> {
                 Ok(model) => model,
                 Err(deferred) => return JobResult::Deferred(deferred),
             };
-            match (ModelCalls { induction: &self.induction, model: &model, work }).reflect(reflection).await {
+            let is_correction = Work::is_correction(&job.work);
+            let calls = ModelCalls { induction: &self.induction, model: &model, work, is_correction };
+            match calls.reflect(reflection).await {
                 Ok(valid) => operations = valid,
                 Err(failure) => return self.classify(job, work, failure, model.retry_delay()),
             }
@@ -359,7 +366,7 @@ impl<H: JobHost> Scheduler<H> {
             tracing::info!(job = %job.id(), ask = work.ask.as_str(), "job is obsolete after relabelling");
             return JobResult::Output(Output::Runs(Box::new(JobOutput { work, drafts, judged, outcomes })));
         }
-        let calls = ModelCalls { induction: &self.induction, model: &model, work: &work };
+        let calls = ModelCalls { induction: &self.induction, model: &model, work: &work, is_correction: false };
         let wants_verdict = work.ask == Ask::Judge || work.ask == Ask::Lessons;
         if let Some(run) = runs.first_mut()
             && wants_verdict
