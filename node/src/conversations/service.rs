@@ -453,7 +453,10 @@ impl Conversations {
     fn expire(&self, id: &str, expiry: Expiry) -> Answer<()> {
         let learned = self.learn(id).and_then(|lessons| self.announce_later(&lessons));
         // After an error the conversation stays open, and the idle timeout tries again.
-        let learned = learned.and(self.count_results(id, expiry)).and(self.reflect(id));
+        let learned = learned.and(self.count_results(id, expiry));
+        // A conversation that expires has had its guess, or ended while its bank had no trials.
+        let guessed = if expiry == Expiry::End { self.guess(id, None, None).map(drop) } else { Ok(()) };
+        let learned = learned.and(guessed).and(self.reflect(id));
         match expiry {
             Expiry::End => {
                 learned.and(self.save_final_counts(id))?;

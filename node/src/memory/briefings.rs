@@ -170,7 +170,9 @@ impl Briefings {
     fn check_pin(&self, audience: &Audience<'_>, id: LessonId, pins: &[LessonId]) -> Answer<()> {
         // Another client may not load the same notes.
         let audience = Audience { loaded: &[], ..audience.clone() };
-        let given = self.episodes.selector(audience).among(pins.iter().copied()).injected;
+        let selection = self.episodes.selector(audience).among(pins.iter().copied());
+        // The pin lifts a stop.
+        let given = [selection.injected, selection.stopped].concat();
         if given.iter().all(|it| it.lesson.id() != id) {
             return Err(ApiError::refused(format!("the lesson cannot be pinned: {}", self.obstacle(&id)?)));
         }

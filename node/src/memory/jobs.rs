@@ -1,6 +1,7 @@
 //! The job service: lists, retries and drops model jobs, and gives the worker access to runs and ingest.
 
 mod conversations;
+mod revisions;
 
 use std::{path::PathBuf, sync::Arc};
 

@@ -12,6 +12,7 @@ mod states;
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{AuthorId, BankId, Lesson, Outcome, State};
 use folklore_store::{
     catalogue::Wish,
@@ -38,7 +39,10 @@ use crate::{
     banks::{archive::run_in_bank, service::Banks, views::to_view},
     config::home::refuse_secret,
     learning::{ingest::Ingest, reflections::Reflections},
-    privacy::sanitize::{Redactions, brief, redacted},
+    privacy::{
+        readers::PRIVATE_TAG,
+        sanitize::{Redactions, brief, redacted},
+    },
     recall::{deliveries::Deliveries, results::TrialRun},
     stats::errors::Source,
 };
@@ -230,7 +234,6 @@ impl Runs {
         is_corrected: bool,
     ) -> Answer<api::EndResponse> {
         let (bank, state) = (checkpoint.info.bank, checkpoint.info.state);
-        let began_ms = checkpoint.info.began_ms;
         let info = self.deliveries.leased_run(&lease)?;
         let (run, redactions) = finished(checkpoint, request);
         let ending = Ending { lease, state, outcome: request.outcome, digest: run_in_bank(&bank, &run.digest()) };
@@ -239,12 +242,14 @@ impl Runs {
             let given = self.ingest.with_banks(&bank, &info.given);
             self.ingest.count_run(&TrialRun::of(&info).key, &given, request.outcome, Some(ending.digest))?;
         }
-        let mut report = self.ingest.end_run(&bank, &run, &ending, is_corrected)?;
+        let is_private = run.tags.has(PRIVATE_TAG);
+        let guessing = self.reflections.guessing_plan(&bank, request.outcome, None).filter(|_| !is_private);
+        let mut report = self.ingest.end_run(&bank, &run, &ending, is_corrected || guessing.is_some())?;
         // The run has ended, so a full queue is reported and is no error.
-        let queued = if is_corrected {
-            Ok(0)
-        } else {
-            self.reflections.queue_ended_run(&self.ingest, bank, &ending.lease.name, began_ms, &run)
+        let queued = match guessing {
+            _ if is_corrected => Ok(0),
+            Some(plan) => self.reflections.queue_failed_run(&plan, &self.ingest, &info, &run),
+            None => self.reflections.queue_ended_run(&self.ingest, &info, &run),
         };
         let reflections = queued.unwrap_or_else(|error| {
             report.no_lesson.push(api::NoLesson { run: run.source.clone(), reason: error.message });

@@ -47,8 +47,10 @@ const QUOTE: &str = "| ";
 const TRUNCATED: &str = " [truncated]\n";
 /// Without a source, an agent prefers its own method to a convention. Without a limit, it applies one everywhere.
 /// The line is quoted like the lesson, because only its author vouches for it.
-const REVIEWED: &str = "Source: a reviewer corrected an agent that did otherwise. \
-                        This holds only for the subject named here, not for similar ones.";
+const REVIEWED: &str = "Source: a reviewer corrected an agent that did otherwise.";
+const ONE_SUBJECT: &str = "This holds only for the subject named here, not for similar ones.";
+/// Marks a lesson that a model wrote from verdicts, without any reviewer's words.
+pub(crate) const GUESS_TAG: &str = "guess";
 const DAY_SECONDS: u64 = 24 * 3600;
 
 /// A lesson to render.
@@ -179,7 +181,11 @@ fn advice(lesson: &LessonDraft, context: bool) -> String {
         text = format!("{text}\nNot when: {not_when}");
     }
     if context && lesson.tags.has(triggers::ONE_SUBJECT_TAG) {
-        text = format!("{text}\n{REVIEWED}");
+        text = if lesson.tags.has(GUESS_TAG) {
+            format!("{text}\n{ONE_SUBJECT}")
+        } else {
+            format!("{text}\n{REVIEWED} {ONE_SUBJECT}")
+        };
     }
     text
 }

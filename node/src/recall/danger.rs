@@ -110,10 +110,10 @@ impl Danger {
     }
 }
 
-/// Whether a text names a dangerous action at all, if only to forbid it. Such a lesson may be a warning.
-pub(super) fn names_harm(text: &str) -> bool {
+/// Whether a text opens with a prohibition, or names a dangerous action anywhere, if only to forbid it.
+pub(super) fn may_be_warning(text: &str) -> bool {
     let text = markup::plain(&commands::quoted(text));
-    Danger::of_words(&words_of(&prohibitions::as_instructions(&text))).is_some()
+    prohibitions::opens(&text) || Danger::of_words(&words_of(&prohibitions::as_instructions(&text))).is_some()
 }
 
 fn words_of(advice: &str) -> Vec<Word> {

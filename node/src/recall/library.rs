@@ -41,7 +41,7 @@ pub(crate) struct Library {
     pub ledger: Arc<RunLedger>,
     /// The setting `bank.share_results`.
     pub(super) shares_public_results: bool,
-    /// Whether each lesson's text names a harm.
+    /// Whether each lesson's text may be a warning about harm.
     pub(super) warnings: Arc<Memo<LessonId, bool>>,
 }
 

@@ -95,7 +95,7 @@ fn confirmation(standing: &Standing, is_team: bool) -> String {
     } else if runs > 1 {
         format!("Confirmed in {runs} runs.")
     } else if has(|evidence| evidence.judged_by == FROM_VERDICT) {
-        "Untried: the usual way failed, and this is the likeliest cause.".into()
+        "Untried. A graded run failed without it, and this is the likeliest cause.".into()
     } else if has(|evidence| !is_automatic(evidence)) {
         "Imported.".into()
     } else {

@@ -16,7 +16,7 @@ use folklore_store::{bank::BankInfo, runs::log::RunInfo};
 
 pub(crate) use self::index::BankView;
 pub(super) use self::index::ResultIndex;
-use super::{Candidate, Library, Selector, danger, shown_text, triggers::ONE_SUBJECT_TAG};
+use super::{Candidate, Library, Selector, danger, triggers::ONE_SUBJECT_TAG};
 use crate::{
     api::Answer,
     privacy::sanitize::is_automatic,
@@ -120,8 +120,8 @@ impl Library {
         if lesson.tags.has(CORRECTION) || is_decision || standing.evidence.iter().any(may_be_users) {
             return false;
         }
-        let names_harm = || danger::names_harm(&shown_text(lesson));
-        !lesson.tags.has(SAFETY_TAG) && !self.warnings.get_or_compute(lesson.id(), names_harm)
+        let is_marked = lesson.tags.iter().any(|tag| tag == SAFETY_TAG || danger::is_hold_tag(tag));
+        !is_marked && !self.warnings.get_or_compute(lesson.id(), || danger::may_be_warning(&lesson.content))
     }
 
     /// A pin passes on to the later versions of its lesson.

@@ -214,6 +214,11 @@ impl RunLedger {
         self.0.lock().table.row_of_digest(digest).map(Row::arms).unwrap_or_default()
     }
 
+    /// The arm of each lesson in a run.
+    pub fn arms(&self, run: &RunKey) -> BTreeMap<BankLesson, Arm> {
+        self.0.lock().table.row(&run.id).map(Row::arms).unwrap_or_default()
+    }
+
     /// This node's totals for a lesson, published or not.
     pub fn totals(&self, lesson: &BankLesson) -> Option<LessonResults> {
         self.0.lock().table.totals(lesson).cloned()

@@ -21,6 +21,8 @@ pub(crate) struct Finished {
     pub run: Run,
     /// What the model reads with the correction, if there is one.
     pub corrected: Option<Conversation>,
+    /// Whether the model guesses why it has failed, so that its run needs no further job.
+    pub is_guessed: bool,
 }
 
 impl Conversations {
@@ -42,12 +44,16 @@ impl Conversations {
         event.urgent = false;
         let conversation = event.origin.run_id();
         let mut corrected = None;
+        let mut is_guessed = false;
         if is_corrected {
             self.replay(Some(&event))?;
             corrected = self.take_for_correction(&conversation, &event)?;
-        } else if let Some(plan) = judge {
+        } else {
             self.replay(Some(&event))?;
-            logged("queue a reflection", self.reflect_with(plan, &conversation, Some(&event)));
+            is_guessed = logged("queue a guess", self.guess(&conversation, Some(&event), judge));
+            if let Some(plan) = judge {
+                logged("queue a reflection", self.reflect_with(plan, &conversation, Some(&event)));
+            }
         }
         self.handle(event)?;
         self.journals.with(&conversation, |journal| {
@@ -66,7 +72,7 @@ impl Conversations {
             // Attempts at one task share a key, and identical ones get different digests.
             run.task_key = Run::key_from_task(&run.task);
             run.attempt = conversation.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok());
-            Ok(Some(Finished { bank, key: self.run_key(journal.session()), run, corrected }))
+            Ok(Some(Finished { bank, key: self.run_key(journal.session()), run, corrected, is_guessed }))
         })
     }
 }

@@ -49,6 +49,25 @@ impl Conversations {
         self.reflections.plan().map_or(Ok(()), |plan| self.reflect_with(plan, id, None))
     }
 
+    /// Queues a guess at why a conversation has failed, if it gets one. Returns whether it does.
+    ///
+    /// `end` is its last event, which is not recorded yet. A `judge` takes the place of the configured model.
+    pub(super) fn guess(&self, id: &str, end: Option<&Event>, judge: Option<&Plan>) -> Answer<bool> {
+        let found = self.journals.with(id, |journal| {
+            let outcome = end.and_then(|event| event.outcome).or(journal.session().outcome);
+            if !journal.exists() || outcome != Some(Outcome::Failure) || journal.session().is_control() {
+                return Ok(None);
+            }
+            let session = journal.session();
+            Ok(Some((self.to_reflect_on(id, session, end)?, self.run_key(session), session.given())))
+        })?;
+        let Some((conversation, run, given)) = found else { return Ok(false) };
+        let source = &conversation.digest.source;
+        let Some(plan) = self.reflections.guessing_plan(&source.bank, source.outcome, judge) else { return Ok(false) };
+        let given = given.into_iter().map(|(_, lesson)| lesson).collect();
+        self.reflections.queue_guess(&plan, conversation, &run, given).map(|_| true)
+    }
+
     /// `end` is the last event, which is not recorded yet.
     pub(super) fn reflect_with(&self, plan: &Plan, id: &str, end: Option<&Event>) -> Answer<()> {
         let found = self.journals.with(id, |journal| {
@@ -75,6 +94,7 @@ impl Conversations {
         if let Some(conversation) = &found {
             self.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
             self.reflections.skip(conversation)?;
+            self.reflections.skip_guess(conversation)?;
         }
         Ok(found)
     }
@@ -101,6 +121,7 @@ impl Conversations {
             instructions: session.instructions.clone(),
             import_stamp_ms: None,
             unreported: unreported(session),
+            inquiry: None,
             correction: None,
             run: None,
         };

@@ -216,10 +216,10 @@ impl Ingest {
     }
 
     /// Closes a run's log and commits the sanitized run with its lessons. Neither a changed policy nor a full job
-    /// queue prevents the run from ending.
-    pub fn end_run(&self, bank: &BankId, run: &Run, ending: &Ending, is_corrected: bool) -> Result<Report> {
+    /// queue prevents the run from ending. A run that `has_own_job`, for a correction or a guess, gets no other.
+    pub fn end_run(&self, bank: &BankId, run: &Run, ending: &Ending, has_own_job: bool) -> Result<Report> {
         let mut pipeline = self.pipeline(*bank);
-        if is_corrected {
+        if has_own_job {
             pipeline.corrected.insert(ending.digest);
         }
         let row = archive::row(bank, ending.digest, run);

@@ -96,7 +96,7 @@ pub(crate) struct Pipeline<'a> {
     reserved: Option<Queued>,
     /// Locked from deduplication to commit, so concurrent runs cannot each create the same recovery lesson.
     sightings: Option<sightings::Update<'a>>,
-    /// The runs that need no model job here, because their corrections get one.
+    /// The runs that need no model job here, because their corrections or guesses get one.
     pub(super) corrected: BTreeSet<RunDigest>,
     pub(super) dry: Option<DryRun>,
     /// Present in an import.

@@ -33,7 +33,12 @@ use crate::{
         readers::PRIVATE_TAG,
         sanitize::{GATEWAY_AGENT, Supplied},
     },
-    recall::triggers::ONE_SUBJECT_TAG,
+    recall::{
+        compact::GUESS_TAG,
+        reliance::FROM_VERDICT,
+        results::{FROM_CONVERSATION, SAFETY_TAG},
+        triggers::ONE_SUBJECT_TAG,
+    },
     scope::exception_tag,
 };
 
@@ -221,8 +226,13 @@ fn counted(source: &Source, lesson: &LessonId) -> ledger::Key {
 }
 
 fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &str) -> ProjectLesson {
-    let judged_by =
-        if source.correction.is_some() { "a correction of the run" } else { "a reflection on the conversation" };
+    let judged_by = match note.kind {
+        _ if source.correction.is_some() => "a correction of the run",
+        NoteKind::Convention | NoteKind::Decision => FROM_CONVERSATION,
+        _ if source.inquiry.is_some() => FROM_VERDICT,
+        NoteKind::Strategy | NoteKind::Pitfall => "a reflection on the agent's work",
+    };
+    let is_guess = judged_by == FROM_VERDICT;
     let evidence =
         Evidence { judged_by: judged_by.into(), agent: source.agent.clone(), attempts: 1, ..Evidence::told(author) };
     let mut lesson = ProjectLesson::new(source.bank, source.projects.clone(), &note.text, evidence);
@@ -232,17 +242,22 @@ fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &
     // Strategies and pitfalls compete for the briefing. What a user or a grader said about one subject comes with it.
     let is_about_one_subject = match note.kind {
         _ if source.correction.is_some() => !note.always,
+        _ if is_guess => !note.always && !note.when.is_empty(),
         NoteKind::Decision => !note.always,
         NoteKind::Convention => !note.always && !note.when.is_empty(),
         NoteKind::Strategy | NoteKind::Pitfall => false,
     };
-    for (tag, applies) in [(DECISION, is_about_one_subject), (TEMPORARY, note.temporary), ("risky", note.risky)] {
+    for (tag, applies) in [
+        (DECISION, is_about_one_subject),
+        (ONE_SUBJECT_TAG, is_about_one_subject && (source.correction.is_some() || is_guess)),
+        (GUESS_TAG, is_guess),
+        (TEMPORARY, note.temporary),
+        ("risky", note.risky),
+        (SAFETY_TAG, note.safety),
+    ] {
         if applies {
             lesson.fields.tags.push(tag.into());
         }
-    }
-    if is_about_one_subject && source.correction.is_some() {
-        lesson.fields.tags.push(ONE_SUBJECT_TAG.into());
     }
     if source.is_private {
         lesson.fields.tags.push(PRIVATE_TAG.into());
@@ -307,6 +322,7 @@ fn digest_of_episode(episode: Episode) -> Digest {
         instructions: String::new(),
         import_stamp_ms: None,
         unreported: Vec::new(),
+        inquiry: None,
         correction: None,
         run: None,
     };

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
-use folklore_protocol::{BankId, Claim, LessonId};
+use folklore_protocol::{BankId, Claim, LessonId, results::Finding};
 
 use super::{
     Reflections,
@@ -12,12 +12,16 @@ use super::{
 use crate::{
     api::OtherBanks,
     banks::engine::local_bank,
-    learning::induction::reflection::{Digest, KnownLesson, Reflection, Replaceable, Source},
+    learning::induction::reflection::{Digest, Inquiry, KnownLesson, Reflection, Replaceable, Source},
     privacy::{
         readers::{self, Readers},
         sanitize::is_automatic,
     },
-    recall::{Audience, Candidate, redacted, support},
+    recall::{
+        Audience, Candidate, redacted,
+        reliance::{self, FROM_VERDICT},
+        support,
+    },
 };
 
 const MAX_QUERIES: usize = 24;
@@ -49,6 +53,7 @@ impl Reflections {
         };
         show(self.among(source, source.earlier_lessons().iter().copied()), MAX_GIVEN);
         show(self.among(source, source.shared_lessons().iter().copied()), MAX_GIVEN);
+        show(self.among(source, source.inquiry.iter().flat_map(Inquiry::suspects).copied()), MAX_GIVEN);
         show(self.nearest(&digest), MAX_NEAREST);
         show(self.given(source), MAX_GIVEN);
         show(self.most_confirmed(source), MAX_CONFIRMED);
@@ -57,6 +62,7 @@ impl Reflections {
             content: redacted(&candidate.lesson).content,
             replaceable: self.replaceable(source, candidate),
             awaits_report: self.awaits_report(source, &candidate.lesson.id()),
+            record: self.record_to_show(source, candidate),
         };
         let known = shown.iter().map(describe).collect();
         Reflection { digest, known }
@@ -93,7 +99,30 @@ impl Reflections {
     fn among(&self, source: &Source, ids: impl Iterator<Item = LessonId>) -> Vec<Candidate> {
         let audience =
             Audience { projects: source.projects.clone(), ..Audience::new(Some(source.bank), OtherBanks::None) };
-        self.episodes.selector(audience).among(ids).injected
+        let selection = self.episodes.selector(audience).among(ids);
+        [selection.injected, selection.stopped].concat()
+    }
+
+    /// An inquiry has nothing but results to go on. Any other reflection must know only of bad ones.
+    fn record_to_show(&self, source: &Source, candidate: &Candidate) -> Option<String> {
+        let evaluation = self.ingest.library().evaluation(&candidate.bank, &candidate.lesson.id());
+        if source.inquiry.is_some() || evaluation.finding.is_bad() { reliance::record(&evaluation) } else { None }
+    }
+
+    /// Whether verdicts alone justify replacing a lesson. One failure does so only for a guess that has mostly failed.
+    fn is_refuted(&self, inquiry: &Inquiry, Candidate { lesson, standing, bank }: &Candidate) -> bool {
+        let (library, id) = (self.ingest.library(), lesson.id());
+        if !inquiry.suspects().contains(&id) || !library.may_withhold_stored(bank, &id) {
+            return false;
+        }
+        if matches!(inquiry, Inquiry::Revision { .. }) {
+            return true;
+        }
+        let evaluation = library.evaluation(bank, &id);
+        let own = library.ledger.totals(&(*bank, id)).unwrap_or_default().all.total();
+        standing.evidence.iter().all(|evidence| evidence.judged_by == FROM_VERDICT)
+            && evaluation.finding != Finding::Helps
+            && [evaluation.with, own].iter().all(|rate| 2 * rate.passed < rate.runs.max(1))
     }
 
     /// A conversation reports on a lesson once, even if it is reflected on in parts.
@@ -113,7 +142,8 @@ impl Reflections {
         found
     }
 
-    fn replaceable(&self, source: &Source, Candidate { lesson, standing, bank }: &Candidate) -> Replaceable {
+    fn replaceable(&self, source: &Source, candidate: &Candidate) -> Replaceable {
+        let Candidate { lesson, standing, bank } = candidate;
         if source.earlier_lessons().contains(&lesson.id()) {
             return Replaceable::Yes;
         }
@@ -123,6 +153,9 @@ impl Reflections {
         let is_irreversible = source.import_stamp_ms.is_some() && standing.authors != [self.ingest.author()];
         if !has_same_scope || is_irreversible {
             return Replaceable::No;
+        }
+        if let Some(inquiry) = &source.inquiry {
+            return if self.is_refuted(inquiry, candidate) { Replaceable::Yes } else { Replaceable::No };
         }
         if self.is_newer(bank, &lesson.id(), source) {
             return Replaceable::Newer;

@@ -64,6 +64,16 @@ pub(super) fn dated(bank: &BankId, lesson: &LessonId) -> Key {
     key(&format!("dated {bank} {lesson}"))
 }
 
+/// Set once a failed transcript is queued for a guess.
+pub(super) fn guessed(bank: &BankId, transcript: &str) -> Key {
+    key(&format!("guessed {bank} {transcript}"))
+}
+
+/// Set once a lesson is queued for its revision.
+pub(super) fn revised(bank: &BankId, lesson: &LessonId) -> Key {
+    key(&format!("revised {bank} {lesson}"))
+}
+
 /// Set once an unanswered episode has had its conversation reflected on early.
 pub(super) fn hastened(episode: &str) -> Key {
     key(&format!("hastened {episode}"))

@@ -5,6 +5,7 @@
 
 mod commit;
 mod corrections;
+mod inquiries;
 mod kept_corrections;
 mod known;
 mod ledger;

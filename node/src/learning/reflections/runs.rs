@@ -2,7 +2,10 @@
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::BankId;
-use folklore_store::run::{Run, RunStatus, digest_hex};
+use folklore_store::{
+    run::{Run, RunStatus, digest_hex},
+    runs::log::RunInfo,
+};
 
 use super::{Conversation, Reflections};
 use crate::{
@@ -21,6 +24,7 @@ use crate::{
         readers::PRIVATE_TAG,
         sanitize::{mask_prompt, mask_step},
     },
+    recall::results::TrialRun,
 };
 
 /// The domain of a coding agent's runs.
@@ -34,6 +38,10 @@ pub(crate) fn imported_conversation(run: &Run, digest: &str) -> String {
 /// Only the prompts of a coding agent are known to come from a member of the team.
 pub(crate) fn is_unattended(run: &Run) -> bool {
     run.domain != CODING || run.tags.has("subagent")
+}
+
+pub(super) fn serves_callers(run: &Run) -> bool {
+    run.domain != CODING
 }
 
 pub(crate) fn transcript_of(run: &Run) -> Transcript {
@@ -65,7 +73,7 @@ impl Conversation {
             bank,
             projects: run.tags.projects().cloned().collect(),
             is_unattended: is_unattended(run),
-            serves_callers: run.domain != CODING,
+            serves_callers: serves_callers(run),
             is_control: false,
             is_private: run.tags.has(PRIVATE_TAG),
             drops_personal: false,
@@ -75,6 +83,7 @@ impl Conversation {
             instructions: String::new(),
             import_stamp_ms: None,
             unreported: Vec::new(),
+            inquiry: None,
             correction: None,
             run: Some(run_in_bank(&bank, &run_digest)),
         };
@@ -84,6 +93,16 @@ impl Conversation {
             _ => digest,
         };
         Self { identity, steps: run.steps.len(), digest: Digest { source, transcript: transcript_of(run) } }
+    }
+
+    /// The masked conversation of a run that was recorded on this node, and ended through `caller`.
+    fn recorded_as(mut self, info: &RunInfo, caller: &Ingest) -> Self {
+        self.mask();
+        let source = &mut self.digest.source;
+        source.conversation.clone_from(&info.name);
+        source.began_ms = info.began_ms;
+        source.drops_personal = !caller.keeps_personal();
+        self
     }
 
     /// Replaces the private values that only their context gives away, as hooks do.
@@ -103,21 +122,23 @@ impl Conversation {
 }
 
 impl Reflections {
-    /// Queues a run that was recorded here under `name`, if reflection is on. Idempotent.
+    /// Queues a run that was recorded here, if reflection is on. Idempotent.
     ///
     /// `caller` is the handle through which the run was ended.
-    pub fn queue_ended_run(&self, caller: &Ingest, bank: BankId, name: &str, began_ms: u64, run: &Run) -> Answer<u64> {
+    pub fn queue_ended_run(&self, caller: &Ingest, info: &RunInfo, run: &Run) -> Answer<u64> {
         let Some(plan) = self.plan() else { return Ok(0) };
-        if self.ingest.check_may_write(&bank).is_err() {
+        if self.ingest.check_may_write(&info.bank).is_err() {
             return Ok(0);
         }
         let is_induced = Backend::for_ended_runs(&self.induction) != Backend::Extractive;
-        let found = Conversation::of_run(bank, run, is_induced.then_some(plan), self.ingest.now_ms());
-        let Some(mut conversation) = found else { return Ok(0) };
-        conversation.mask();
-        conversation.digest.source.conversation = name.to_owned();
-        conversation.digest.source.began_ms = began_ms;
-        conversation.digest.source.drops_personal = !caller.keeps_personal();
-        self.queue(plan, bank, vec![conversation])
+        let found = Conversation::of_run(info.bank, run, is_induced.then_some(plan), self.ingest.now_ms());
+        let Some(conversation) = found else { return Ok(0) };
+        self.queue(plan, info.bank, vec![conversation.recorded_as(info, caller)])
+    }
+
+    /// Like [`Self::queue_ended_run`], for a failed run that gets a [guess](Self::guessing_plan).
+    pub fn queue_failed_run(&self, plan: &Plan, caller: &Ingest, info: &RunInfo, run: &Run) -> Answer<u64> {
+        let conversation = Conversation::of_any_run(info.bank, run, self.ingest.now_ms()).recorded_as(info, caller);
+        self.queue_guess(plan, conversation, &TrialRun::of(info).key, info.given.clone())
     }
 }

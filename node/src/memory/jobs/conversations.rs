@@ -49,7 +49,7 @@ impl Jobs {
         let is_labelled = outcome != Outcome::Unknown;
         // An unlabelled conversation that has only an answer is not worth two more model calls.
         let is_wanted = |it: &Finished| is_labelled || (has_judge && !it.run.steps.is_empty());
-        let Some(Finished { bank, key, mut run, .. }) = finished.filter(is_wanted) else {
+        let Some(Finished { bank, key, mut run, is_guessed, .. }) = finished.filter(is_wanted) else {
             return Ok(ended);
         };
         complete(&mut run, answer);
@@ -62,6 +62,7 @@ impl Jobs {
             pipeline.add_row(archive::row(&bank, digest, &run));
             if let Backend::Model(plan) = &backend
                 && (plan.judge || is_labelled)
+                && !is_guessed
             {
                 pipeline.add_job(plan.work(bank, Ask::Lessons, vec![digest]), &[]);
             }
@@ -85,7 +86,7 @@ impl Jobs {
         correction: &str,
         plan: &Plan,
     ) -> Answer<Ended> {
-        let Some(Finished { bank, key, mut run, corrected: Some(mut conversation) }) = finished else {
+        let Some(Finished { bank, key, mut run, corrected: Some(mut conversation), .. }) = finished else {
             return Ok(Ended { warning: Some(EXPIRED.into()), ..Ended::default() });
         };
         complete(&mut run, answer);

@@ -27,6 +27,12 @@ pub(super) fn removed(text: &str) -> String {
     lines.join("\n")
 }
 
+/// Whether `text` starts like "never", "do not" or "you must not".
+pub(super) fn opens(text: &str) -> bool {
+    let tokens = tokens(text.lines().next().unwrap_or_default());
+    tokens.into_iter().find(|token| !is(token, "do you must should")).is_some_and(|token| is_in(token, &FORBIDS))
+}
+
 /// `text` with one clause on each line, and each prohibition turned into the instruction that it forbids.
 pub(super) fn as_instructions(text: &str) -> String {
     let mut clauses = String::new();

@@ -6,7 +6,7 @@ use regex::Regex;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{KnownLesson, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable, digest::Voice};
+use super::{Inquiry, KnownLesson, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable, digest::Voice};
 use crate::{
     learning::induction::{answer, quotation::single_spaced, render::QUOTE},
     privacy::sanitize::{brief, placeholder},
@@ -71,6 +71,7 @@ struct Written {
     always: Option<bool>,
     temporary: Option<bool>,
     risky: Option<bool>,
+    safety: Option<bool>,
     personal: Option<bool>,
     paths: Option<Vec<String>>,
     os: Option<String>,
@@ -103,6 +104,8 @@ impl Reflection {
         let mut checked = Checked { report: checker.report(&lists), ..Checked::default() };
         for (value, number) in operations.iter().take(self.max_operations()).zip(1..) {
             match checker.operation(value) {
+                // A verdict confirms nothing, and that is not worth a second call.
+                Ok(Operation::Confirm(_)) if self.digest.source.inquiry.is_some() => {}
                 Ok(operation) if checked.operations.iter().any(|earlier| overlap(earlier, &operation)) => {
                     checked.problems.push(format!("operation {number}: an earlier one is about the same lesson"));
                 }
@@ -129,6 +132,9 @@ impl Checker<'_> {
         let head = Head::deserialize(value).map_err(|error| error.to_string())?;
         let voices = self.voices_of(&head.quote)?;
         match head.action {
+            Action::Add if matches!(self.reflection.digest.source.inquiry, Some(Inquiry::Revision { .. })) => {
+                Err("only replace the lesson marked (to revise)".into())
+            }
             Action::Add => Ok(Operation::Add(self.note(value, &voices, None)?)),
             Action::Confirm => Ok(Operation::Confirm(self.known(head.id)?.id)),
             Action::Replace => {
@@ -173,6 +179,11 @@ impl Checker<'_> {
         // A correction may be no more than the right answer.
         if !quote.is_empty() && self.texts.iter().any(|(voice, text)| *voice == Voice::Grader && *text == quote) {
             return Ok(vec![Voice::Grader]);
+        }
+        // So may the wrong answer of a failed run.
+        let is_answer = |(voice, text): &(Voice, String)| *voice == Voice::Assistant && *text == quote;
+        if self.reflection.digest.source.inquiry.is_some() && !quote.is_empty() && self.texts.iter().any(is_answer) {
+            return Ok(vec![Voice::Assistant]);
         }
         if quote.chars().filter(|c| c.is_alphanumeric()).count() < MIN_QUOTE_CHARS {
             return Err("the quote is too short to prove anything".into());
@@ -220,6 +231,7 @@ impl Checker<'_> {
             always: written.always.unwrap_or_default(),
             temporary: written.temporary.unwrap_or_default(),
             risky: written.risky.unwrap_or_default(),
+            safety: written.safety.unwrap_or_default(),
             personal: written.personal.unwrap_or_default(),
             scope: StatedScope {
                 paths: shown_paths(&written.paths.unwrap_or_default(), &searched),

@@ -59,6 +59,8 @@ pub(crate) struct Source {
     #[serde(default)]
     pub unreported: Vec<LessonId>,
     #[serde(default)]
+    pub inquiry: Option<Inquiry>,
+    #[serde(default)]
     pub correction: Option<Correction>,
     /// The storage key of a recorded or imported run. `None` for a conversation of hooks or the gateway.
     #[serde(default)]
@@ -66,6 +68,11 @@ pub(crate) struct Source {
 }
 
 impl Source {
+    /// Whether the model is asked what a grader wanted, with or without the grader's correction.
+    pub fn is_graders_case(&self) -> bool {
+        self.correction.is_some() || self.inquiry.is_some()
+    }
+
     /// The lessons that rest only on the corrected run.
     pub fn earlier_lessons(&self) -> &[LessonId] {
         self.correction.as_ref().map_or(&[], |correction| &correction.earlier_lessons)
@@ -74,6 +81,26 @@ impl Source {
     /// The lessons that the corrected run wrote or confirmed, and that have other support.
     pub fn shared_lessons(&self) -> &[LessonId] {
         self.correction.as_ref().map_or(&[], |correction| &correction.shared_lessons)
+    }
+}
+
+/// What the model is asked about failed runs that have a verdict and no correction.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Inquiry {
+    /// Why a run has failed. It had the lessons `given`.
+    Guess { given: Vec<LessonId> },
+    /// What is wrong with a lesson whose results are bad.
+    Revision { lesson: LessonId },
+}
+
+impl Inquiry {
+    /// The lessons with which the runs failed.
+    pub fn suspects(&self) -> &[LessonId] {
+        match self {
+            Self::Guess { given } => given,
+            Self::Revision { lesson } => std::slice::from_ref(lesson),
+        }
     }
 }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
-pub(crate) use self::digest::{Correction, Digest, Remark, Source, Transcript, is_bare_message};
+pub(crate) use self::digest::{Correction, Digest, Inquiry, Remark, Source, Transcript, is_bare_message};
 use crate::{api::ReportVerdict, scope::StatedScope};
 
 /// The most operations that one reflection may ask for.
@@ -47,6 +47,8 @@ pub(crate) struct KnownLesson {
     pub replaceable: Replaceable,
     /// The agent was given it, and the model is asked whether it mattered.
     pub awaits_report: bool,
+    /// Its results, if they bear on the question.
+    pub record: Option<String>,
 }
 
 /// Whether a conversation may replace a lesson.
@@ -88,6 +90,8 @@ pub(crate) struct Note {
     pub always: bool,
     pub temporary: bool,
     pub risky: bool,
+    /// It warns against something that does harm.
+    pub safety: bool,
     pub personal: bool,
     pub scope: StatedScope,
 }

@@ -4,7 +4,7 @@ use folklore_protocol::Outcome;
 use serde_json::{Value, json};
 
 use super::{
-    REPORT_LISTS, Reflection, Replaceable, Transcript,
+    Inquiry, REPORT_LISTS, Reflection, Replaceable, Transcript,
     check::MAX_TEXT_CHARS,
     digest::{DETAILS, corrected_details, shortened},
 };
@@ -40,6 +40,7 @@ A confirmation needs nothing more. To add or replace, also give:
 - "always": true only if most tasks in the project need it.
 - "temporary": true if it holds only until somebody repairs something.
 - "risky": true if following it could destroy data, weaken a check, expose a secret or run downloaded code.
+- "safety": true if it warns against a step that would do harm, such as a loss of data or money.
 - "personal": true if it is about this user and not the project, such as their health, habits, machine or how they want to be helped. Teammates never get it."#;
 
 const UNATTENDED: &str = "The user here is a customer or a program, not a member of the team. Keep only strategies \
@@ -54,6 +55,21 @@ const CORRECTED: &str = r#"The correction comes from the team's grader or review
 - Under "when", name the subject as another request of this kind would, in two or three words each, with its usual abbreviation or the tool that comes just before the mistake. Each phrase must occur in the conversation or in your text. Use none that requests on other subjects share. "always" is false unless the subject does not matter.
 - An agent may get only one lesson for a request, so keep all that one subject needs in one lesson, of up to 80 words. Confirm an existing lesson that has the rule. Replace one that the correction contradicts or refines, and keep what still holds of it. A lesson on another subject is not contradicted.
 If the correction shows only a slip, or no rule explains it, add nothing.
+"#;
+
+const GUESS: &str = r#"The team's grader failed this run, and did not say why. Look for the likeliest cause: a step that was left out, a wrong tool or method, or another unit, scale, rounding or format than the grader wants. If the agent's work looks right, it is probably such a convention. Your guess will be tried on later runs and stopped if it fails, so untried advice is welcome here.
+- If the agent had a lesson on this subject, that lesson has failed here. Replace it with the next likeliest cause if you may, and otherwise add nothing on the subject.
+- Other subjects' lessons with good records show what this grader tends to want.
+"#;
+
+const REVISION: &str = r#"These runs had the lesson marked (to revise), and the team's grader failed them without saying why. Its record shows that the lesson does harm, or has stopped working. Work out what it gets wrong, or what has changed, and replace it with what would pass now. If runs pass without it, say what they do. Your lesson will be tried on later runs, so untried advice is welcome here. Change no other lesson. If you see no better advice, reply with no operation.
+"#;
+
+const FROM_VERDICTS: &str = r#"Write the lesson like this:
+- Commit to one cause. Say which cases it covers and exactly what to do, as a plain instruction. End with what has already failed, and keep that from a lesson that you replace. Use up to 80 words.
+- Use the kind "strategy" or "pitfall", and quote the agent's own answer or call. Confirm nothing.
+- Leave out this case's answer, and every name, id and amount of a customer. Put only copied text in backticks.
+- Under "when", name the subject as another request of this kind would, in two or three words each. Each phrase must occur in the conversation or in your text. Use none that requests on other subjects share.
 "#;
 
 const CORRECTED_UNATTENDED: &str = "The user here is a customer or a program: take no rule from what the user says.\n";
@@ -78,7 +94,7 @@ impl Reflection {
     pub fn prompt(&self, bytes: usize, tokens: u64) -> Option<Prompt> {
         let correction = self.correction();
         let mut details: Vec<_> = DETAILS.into_iter().enumerate().collect();
-        if !correction.is_empty() {
+        if self.digest.source.is_graders_case() {
             details.splice(0..0, corrected_details().map(|detail| (0, detail)));
         }
         for (level, detail) in details {
@@ -147,9 +163,17 @@ impl Reflection {
                 Replaceable::Newer => " (newer than this conversation: do not replace or contradict it)",
                 Replaceable::No => " (cannot be replaced)",
             };
-            let given = if known.awaits_report { " (given)" } else { "" };
+            let given = match &self.digest.source.inquiry {
+                Some(Inquiry::Revision { lesson }) if *lesson == known.id => " (to revise)",
+                Some(Inquiry::Guess { given }) if given.contains(&known.id) => " (given)",
+                _ if known.awaits_report => " (given)",
+                _ => "",
+            };
             text +=
                 &format!("L{number}{given}{limit}:\n{}", quoted(&shortened(&known.content, LESSON_BYTES), usize::MAX));
+            if let Some(record) = &known.record {
+                text += &format!("Record: {record}\n");
+            }
         }
         text + "\n"
     }
@@ -169,8 +193,12 @@ impl Reflection {
                 text += INCOMPLETE;
             }
         }
+        if let Some(inquiry) = &source.inquiry {
+            text += if matches!(inquiry, Inquiry::Guess { .. }) { GUESS } else { REVISION };
+            text += FROM_VERDICTS;
+        }
         if source.is_unattended {
-            text += if source.correction.is_some() { CORRECTED_UNATTENDED } else { UNATTENDED };
+            text += if source.is_graders_case() { CORRECTED_UNATTENDED } else { UNATTENDED };
         }
         if !source.earlier_lessons().is_empty() {
             text += EARLIER;
@@ -219,11 +247,12 @@ fn schema() -> Value {
             "always": {"type": "boolean"},
             "temporary": {"type": "boolean"},
             "risky": {"type": "boolean"},
+            "safety": {"type": "boolean"},
             "personal": {"type": "boolean"},
         },
         "required": [
             "quote", "action", "id", "kind", "text", "when", "paths", "os", "team", "always", "temporary", "risky",
-            "personal",
+            "safety", "personal",
         ],
         "additionalProperties": false,
     });

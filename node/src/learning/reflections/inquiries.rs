@@ -1,0 +1,110 @@
+//! Queues the reflections that have only verdicts to go on: the guess after a failed run, and the revision of a lesson
+//! whose results are bad.
+//!
+//! Nothing confirms what the model writes then, so both need a bank whose trials will judge it.
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{BankId, Lesson, LessonId, Outcome, results::Arm};
+use folklore_store::run::{Run, Step};
+
+use super::{
+    Conversation, Reflections, digest_id,
+    ledger::{self, Ledger},
+    support,
+};
+use crate::{
+    api::Answer,
+    learning::induction::{Plan, reflection::Inquiry},
+    stats::run_ledger::RunKey,
+};
+
+/// Introduces each further run of a revision, which the model reads as one conversation.
+const NEXT_RUN: &str = "(Another failed run begins.)";
+
+impl Reflections {
+    /// The model that guesses why a run with this outcome has failed. `None` if the run gets no guess.
+    ///
+    /// `judge` takes the place of the configured model.
+    pub fn guessing_plan(&self, bank: &BankId, outcome: Outcome, judge: Option<&Plan>) -> Option<Plan> {
+        if outcome != Outcome::Failure || !self.ingest.library().runs_trials(bank) {
+            return None;
+        }
+        judge.cloned().or_else(|| self.correction_plan())
+    }
+
+    /// Durably queues a guess in place of the ordinary reflection on a failed run. Returns the number of jobs.
+    ///
+    /// `given` has the lessons that the run got. If it got none because a trial denied it one, its failure is no news.
+    pub fn queue_guess(
+        &self,
+        plan: &Plan,
+        mut conversation: Conversation,
+        run: &RunKey,
+        given: Vec<LessonId>,
+    ) -> Answer<u64> {
+        let library = self.ingest.library();
+        let is_explained = given.is_empty()
+            && (library.ledger.arms(run).into_iter())
+                .any(|((bank, id), arm)| arm == Arm::Withheld && !library.evaluation(&bank, &id).finding.is_bad());
+        if is_explained {
+            return self.skip(&conversation).map(|()| 0);
+        }
+        let key = ledger::guessed(&conversation.digest.source.bank, &conversation.identity);
+        conversation.digest.source.inquiry = Some(Inquiry::Guess { given });
+        self.queue_inquiry(plan, conversation, key)
+    }
+
+    /// Prevents the guess about a conversation whose correction is about to be queued.
+    pub fn skip_guess(&self, conversation: &Conversation) -> Answer<()> {
+        let bank = conversation.digest.source.bank;
+        if !self.ingest.library().runs_trials(&bank) {
+            return Ok(());
+        }
+        self.update(bank, [(ledger::guessed(&bank, &conversation.identity), 1)])
+    }
+
+    /// Whether a lesson has gone back to the model.
+    pub fn was_revised(&self, bank: &BankId, lesson: &LessonId) -> bool {
+        Ledger::new(self.ingest.store()).get(&ledger::revised(bank, lesson)) != 0
+    }
+
+    /// Durably queues the one revision of a lesson, with some sanitized `runs` of its bank that failed with it.
+    pub fn queue_revision(&self, plan: &Plan, bank: BankId, lesson: &Lesson, runs: &[Run]) -> Answer<u64> {
+        let Some((first, further)) = runs.split_first() else { return Ok(0) };
+        let mut conversation = Conversation::of_any_run(bank, first, self.ingest.now_ms());
+        for run in further {
+            let steps = &mut conversation.digest.transcript.steps;
+            steps.push(Step::prompt(&format!("{NEXT_RUN}\n{}", run.task)));
+            steps.extend(run.steps.iter().cloned());
+        }
+        conversation.mask();
+        conversation.identity = format!("revision of {}", lesson.id());
+        let source = &mut conversation.digest.source;
+        source.projects = lesson.tags.projects().cloned().collect();
+        source.outcome = Outcome::Unknown;
+        // The runs may be of several users, so none of their words is a rule, and none of their data is kept.
+        source.is_unattended = true;
+        source.drops_personal = true;
+        source.serves_callers |= further.iter().any(super::runs::serves_callers);
+        source.inquiry = Some(Inquiry::Revision { lesson: lesson.id() });
+        self.queue_inquiry(plan, conversation, ledger::revised(&bank, &lesson.id()))
+    }
+
+    /// Queues a whole conversation as one job, unless the ledger has the key `once`.
+    fn queue_inquiry(&self, plan: &Plan, conversation: Conversation, once: ledger::Key) -> Answer<u64> {
+        let bank = conversation.digest.source.bank;
+        let _updating = self.updating.lock();
+        let mut ledger = Ledger::new(self.ingest.store());
+        // A correction says more than any guess.
+        if ledger.get(&once) != 0 || ledger.get(&ledger::corrected(&bank, &conversation.identity)) != 0 {
+            return Ok(0);
+        }
+        support::note_reading(&mut ledger, &conversation);
+        ledger.set(&once, 1);
+        ledger.set(&ledger::covered(&bank, &conversation.identity), conversation.steps.max(1) as u64);
+        let id = digest_id(plan, &format!("{} inquiry", conversation.identity), &conversation.digest);
+        let job = self.save_digest(plan, id, &conversation.digest)?;
+        self.queue_jobs(bank, vec![job], ledger.into_settings())?;
+        Ok(1)
+    }
+}
