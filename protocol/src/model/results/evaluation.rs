@@ -126,6 +126,15 @@ fn decide(sites: &Sites<'_>) -> Comparison {
             return *rest;
         }
     }
+    // One source's counts, true or not, must not hide a fall that several others have seen.
+    let trend = |rest: &Comparison| rest.trend.unwrap_or(0.0);
+    if let Some((source, rest)) = others.iter().min_by(|one, other| trend(&one.1).total_cmp(&trend(&other.1)))
+        && rest.since_decline.is_some()
+        && rest.finding.is_bad()
+        && is_corroborated(rest.finding, &sites.without(*source), sites)
+    {
+        return *rest;
+    }
     let findings = || others.iter().map(|(_, rest)| rest.finding).chain([overall.finding]);
     let is_contested = findings().any(Finding::is_bad) && findings().any(|finding| finding == Finding::Helps);
     let (finding, lead) = match overall.finding {

@@ -84,6 +84,15 @@ fn an_invented_decline_does_not_count() {
 }
 
 #[test]
+fn an_invented_rise_does_not_hide_a_decline() {
+    let truth = phases(&[((8, 8), (1, 2)), ((2, 4), (1, 2))]);
+    let lie = phases(&[((0, 1_000), NONE), ((32, 32), NONE)]);
+    for mut bank in banks() {
+        assert_eq!(bank.report(1..LIAR, &truth).report([LIAR], &lie).finding(), Finding::Declined);
+    }
+}
+
+#[test]
 fn a_crowd_of_guests_never_overrules_a_member() {
     for (truth, lie, in_public, in_private) in [
         (helpful(), blame(100), Finding::Helps, Finding::Contested),
