@@ -83,7 +83,7 @@ def test_a_stopped_lesson_goes_back_to_its_author_once_with_the_runs_of_another_
     [prompt] = fleet.prompts("L1 (to revise)")
     assert CRATES in prompt
     assert "It does harm." in prompt
-    assert "Another failed run begins" in prompt
+    assert "(start of run 2)" in prompt
     assert "\n(Untried." in b.offered("crate rate")
     assert "reviewer" not in b.offered("crate rate")
     assert not b.review()
@@ -231,7 +231,7 @@ def test_rules_pins_and_warnings_are_never_withheld(fleet):
         with b.memory.run("Quote a price.", resume=False) as run:
             for subject in [*warnings, "crate rate"]:
                 run.recall(f"Quote the {subject}.")
-            assert {*lessons, pinned, taught} <= set(run.lessons)
+            assert {*lessons, pinned, taught} <= set(run.lessons), run.context.text
             denials += len(run.lessons) == len(lessons) + 2
             run.end("success")
     assert denials > 0
@@ -258,6 +258,16 @@ def test_a_failure_with_only_a_verdict_gives_a_guess_which_the_next_failure_repl
     fleet.settle()
     assert "Halve" in fleet.owner.offered("crate rate")
     assert CRATES not in fleet.owner.offered("crate rate")
+
+
+def test_a_guess_keeps_its_subject_and_loses_the_names_of_its_run(fleet):
+    text = "Give the demurrage tariff as a fraction, as for Ottilie Brandvold."
+    fleet.answer(lambda prompt: [operation("demurrage tariff", text, quote="2", kind="pitfall")])
+    fleet.owner.work("demurrage tariff for Ottilie Brandvold", always(False))
+    fleet.settle()
+    block = fleet.owner.offered("demurrage tariff")
+    assert "Give the demurrage tariff as a fraction" in block
+    assert "Brandvold" not in block
 
 
 def test_one_verdict_does_not_replace_a_lesson_from_a_correction(fleet):

@@ -3,6 +3,7 @@
 //! A run has one row, so it counts once however often it is ended or relabelled. The totals for each lesson follow from
 //! the rows. Old rows are folded into a base, after which their runs can no longer be relabelled.
 
+mod encoding;
 mod reporters;
 mod table;
 #[cfg(test)]
@@ -78,26 +79,19 @@ impl Grade {
 struct Row {
     #[serde(flatten)]
     run: RunKey,
-    /// Ascending. An open run has only the lessons that are in a trial.
-    lessons: Vec<(BankId, LessonId, Arm)>,
+    /// An open run has only the lessons that are in a trial.
+    #[serde(with = "encoding::arms")]
+    arms: BTreeMap<BankLesson, Arm>,
     /// `None` while the run is open.
     grade: Option<Grade>,
     /// The storage key of the finished run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "encoding::digest")]
     digest: Option<RunDigest>,
 }
 
 impl Row {
     fn new(run: &RunKey) -> Self {
-        Self { run: run.clone(), lessons: Vec::new(), grade: None, digest: None }
-    }
-
-    fn arms(&self) -> BTreeMap<BankLesson, Arm> {
-        self.lessons.iter().map(|&(bank, lesson, arm)| ((bank, lesson), arm)).collect()
-    }
-
-    fn set_arms(&mut self, arms: BTreeMap<BankLesson, Arm>) {
-        self.lessons = arms.into_iter().map(|((bank, lesson), arm)| (bank, lesson, arm)).collect();
+        Self { run: run.clone(), arms: BTreeMap::new(), grade: None, digest: None }
     }
 }
 
@@ -138,11 +132,10 @@ impl RunLedger {
             None if state.table.reporters.is_reporting(&run.agent) => Row::new(run),
             None => return Ok(BTreeMap::new()),
         };
-        let mut arms = row.arms();
         for (lesson, arm) in draws {
-            arms.entry(*lesson).or_insert(*arm);
+            row.arms.entry(*lesson).or_insert(*arm);
         }
-        row.set_arms(arms.clone());
+        let arms = row.arms.clone();
         state.put(row, Vec::new())?;
         Ok(arms)
     }
@@ -161,7 +154,7 @@ impl RunLedger {
     ) -> Result<Vec<Counted>, FileError> {
         let mut state = self.0.lock();
         let mut row = state.table.row(&run.id).cloned().unwrap_or_else(|| Row::new(run));
-        let mut arms = row.arms();
+        let arms = &mut row.arms;
         // The reply with a lesson may have been lost. A denied lesson may have come in another way.
         let is_open = row.grade.is_none();
         arms.retain(|lesson, arm| !is_open || *arm == Arm::Withheld || given.contains(lesson));
@@ -176,7 +169,6 @@ impl RunLedger {
         }
         let unknown = arms.keys().filter(|lesson| state.table.totals(lesson).is_none());
         let restored = unknown.filter_map(|lesson| Some(Line::Base(lesson.0, lesson.1, published(lesson)?))).collect();
-        row.set_arms(arms);
         if outcome != Outcome::Unknown || is_open {
             row.grade = Some(Grade::of(outcome));
         }
@@ -211,12 +203,12 @@ impl RunLedger {
 
     /// The arm of each lesson in the run that is stored under `digest`.
     pub fn arms_of(&self, digest: &RunDigest) -> BTreeMap<BankLesson, Arm> {
-        self.0.lock().table.row_of_digest(digest).map(Row::arms).unwrap_or_default()
+        self.0.lock().table.row_of_digest(digest).map(|row| row.arms.clone()).unwrap_or_default()
     }
 
     /// The arm of each lesson in a run.
     pub fn arms(&self, run: &RunKey) -> BTreeMap<BankLesson, Arm> {
-        self.0.lock().table.row(&run.id).map(Row::arms).unwrap_or_default()
+        self.0.lock().table.row(&run.id).map(|row| row.arms.clone()).unwrap_or_default()
     }
 
     /// This node's totals for a lesson, published or not.

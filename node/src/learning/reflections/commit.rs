@@ -273,13 +273,10 @@ fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &
     } else {
         Supplied::of(&transcript.task, &transcript.steps)
     };
-    if let Some(correction) = &source.correction {
-        lesson.supplied.read_correction(
-            &source.agent,
-            &transcript.task,
-            &transcript.steps,
-            &correction.texts().join("\n"),
-        );
+    // A verdict is a correction without words. The lesson of either is of no use without its subject.
+    if source.is_graders_case() {
+        let correction = source.correction.as_ref().map(|it| it.texts().join("\n")).unwrap_or_default();
+        lesson.supplied.read_correction(&source.agent, &transcript.task, &transcript.steps, &correction);
     }
     lesson
 }

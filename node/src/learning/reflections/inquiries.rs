@@ -5,7 +5,7 @@
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, Outcome, results::Arm};
-use folklore_store::run::{Run, Step};
+use folklore_store::run::Run;
 
 use super::{
     Conversation, Reflections, digest_id,
@@ -14,12 +14,13 @@ use super::{
 };
 use crate::{
     api::Answer,
-    learning::induction::{Plan, reflection::Inquiry},
+    learning::induction::{
+        Plan,
+        reflection::{Inquiry, Transcript},
+    },
+    privacy::sanitize::GATEWAY_AGENT,
     stats::run_ledger::RunKey,
 };
-
-/// Introduces each further run of a revision, which the model reads as one conversation.
-const NEXT_RUN: &str = "(Another failed run begins.)";
 
 impl Reflections {
     /// The model that guesses why a run with this outcome has failed. `None` if the run gets no guess.
@@ -72,10 +73,8 @@ impl Reflections {
     pub fn queue_revision(&self, plan: &Plan, bank: BankId, lesson: &Lesson, runs: &[Run]) -> Answer<u64> {
         let Some((first, further)) = runs.split_first() else { return Ok(0) };
         let mut conversation = Conversation::of_any_run(bank, first, self.ingest.now_ms());
-        for run in further {
-            let steps = &mut conversation.digest.transcript.steps;
-            steps.push(Step::prompt(&format!("{NEXT_RUN}\n{}", run.task)));
-            steps.extend(run.steps.iter().cloned());
+        if !further.is_empty() {
+            conversation.digest.transcript = joined(runs);
         }
         conversation.mask();
         conversation.identity = format!("revision of {}", lesson.id());
@@ -86,6 +85,9 @@ impl Reflections {
         source.is_unattended = true;
         source.drops_personal = true;
         source.serves_callers |= further.iter().any(super::runs::serves_callers);
+        if runs.iter().any(|run| run.agent == GATEWAY_AGENT) {
+            source.agent = GATEWAY_AGENT.into();
+        }
         source.inquiry = Some(Inquiry::Revision { lesson: lesson.id() });
         self.queue_inquiry(plan, conversation, ledger::revised(&bank, &lesson.id()))
     }
@@ -107,4 +109,18 @@ impl Reflections {
         self.queue_jobs(bank, vec![job], ledger.into_settings())?;
         Ok(1)
     }
+}
+
+/// Several runs as one conversation: their numbered tasks, and then the steps of each.
+fn joined(runs: &[Run]) -> Transcript {
+    let mut transcript = Transcript::default();
+    for (run, number) in runs.iter().zip(1..) {
+        transcript.task += &format!("(task of run {number}) {}\n", run.task);
+        let mut steps = run.steps.clone();
+        if let Some(first) = steps.first_mut() {
+            first.think = format!("(start of run {number}) {}", first.think);
+        }
+        transcript.steps.extend(steps);
+    }
+    transcript
 }

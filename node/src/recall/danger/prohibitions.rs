@@ -29,7 +29,7 @@ pub(super) fn removed(text: &str) -> String {
 
 /// Whether `text` starts like "never", "do not" or "you must not".
 pub(super) fn opens(text: &str) -> bool {
-    let tokens = tokens(text.lines().next().unwrap_or_default());
+    let tokens = tokens(text.trim_start().lines().next().unwrap_or_default());
     tokens.into_iter().find(|token| !is(token, "do you must should")).is_some_and(|token| is_in(token, &FORBIDS))
 }
 

@@ -98,7 +98,7 @@ impl Table {
             Line::Run(row) => {
                 let (earlier, counted) = self.store(row.clone());
                 match earlier.filter(|earlier| earlier.grade.is_some()) {
-                    Some(earlier) => self.recount(&earlier.arms().into_keys().chain(row.arms().into_keys()).collect()),
+                    Some(earlier) => self.recount(&earlier.arms.into_keys().chain(row.arms.into_keys()).collect()),
                     None => count(&mut self.totals, &row, |_| true),
                 }
                 counted
@@ -113,7 +113,7 @@ impl Table {
         {
             count(&mut self.base, &row, |_| true);
         }
-        let in_rows: BTreeSet<BankLesson> = self.rows.values().flat_map(|row| row.arms().into_keys()).collect();
+        let in_rows: BTreeSet<BankLesson> = self.rows.values().flat_map(|row| row.arms.keys().copied()).collect();
         let mut base = Vec::from_iter(&self.base);
         base.sort_by_key(|(lesson, results)| (in_rows.contains(lesson), results.runs()));
         let excess = base.iter().take(base.len().saturating_sub(MAX_BASE_LESSONS));
@@ -152,7 +152,7 @@ impl Table {
     fn count_run(&mut self, row: &Row) -> Vec<Counted> {
         let Some(grade) = row.grade else { return Vec::new() };
         let mut banks: BTreeMap<BankId, Vec<LessonId>> = BTreeMap::new();
-        for (bank, lesson, _) in &row.lessons {
+        for (bank, lesson) in row.arms.keys() {
             banks.entry(*bank).or_default().push(*lesson);
         }
         let is_graded = grade != Grade::Ungraded;
@@ -183,8 +183,8 @@ impl Table {
 /// Adds an ended run to the totals of its lessons.
 fn count(totals: &mut BTreeMap<BankLesson, LessonResults>, row: &Row, is_wanted: impl Fn(&BankLesson) -> bool) {
     let Some(grade) = row.grade else { return };
-    for &(bank, lesson, arm) in row.lessons.iter().filter(|(bank, lesson, _)| is_wanted(&(*bank, *lesson))) {
-        let results = totals.entry((bank, lesson)).or_default();
+    for (&lesson, &arm) in row.arms.iter().filter(|(lesson, _)| is_wanted(lesson)) {
+        let results = totals.entry(lesson).or_default();
         results.count(arm, grade.has_passed());
         if let Some(digest) = row.digest
             && grade == Grade::Failed

@@ -57,7 +57,7 @@ const CORRECTED: &str = r#"The correction comes from the team's grader or review
 If the correction shows only a slip, or no rule explains it, add nothing.
 "#;
 
-const GUESS: &str = r#"The team's grader failed this run, and did not say why. Look for the likeliest cause: a step that was left out, a wrong tool or method, or another unit, scale, rounding or format than the grader wants. If the agent's work looks right, it is probably such a convention. Your guess will be tried on later runs and stopped if it fails, so untried advice is welcome here.
+const GUESS: &str = r#"The team's grader failed this run, and did not say why. Look for the likeliest cause: a step that was left out, a wrong tool or method, or another unit, scale, rounding or format than the grader wants. Check the agent's work first. If it has a slip, such as in arithmetic, add nothing. If it is right, the cause is probably such a convention. Your guess will be tried on later runs and stopped if it fails, so untried advice is welcome here.
 - If the agent had a lesson on this subject, that lesson has failed here. Replace it with the next likeliest cause if you may, and otherwise add nothing on the subject.
 - Other subjects' lessons with good records show what this grader tends to want.
 "#;
