@@ -119,31 +119,33 @@ impl BankIndex {
         for id in checkpoint.records {
             index.add(&store.record(&id).ok()??);
         }
-        index.continues(&store.record_ids(bank)).then_some(index)
+        index.unread(store, bank).map(|_| index)
     }
 
-    /// Whether `ids` start with the records that have been read.
-    fn continues(&self, ids: &[RecordId]) -> bool {
-        ids.get(..self.read).is_some_and(|read| read.last() == self.last.as_ref())
+    /// The records after those that have been read. `None` if the bank no longer starts with those.
+    fn unread(&self, store: &Store, bank: &BankId) -> Option<Vec<RecordId>> {
+        let Some(before_last) = self.read.checked_sub(1) else { return Some(store.record_ids(bank)) };
+        let ids = store.record_ids_after(bank, before_last);
+        let (last, unread) = ids.split_first()?;
+        (Some(*last) == self.last).then(|| unread.to_vec())
     }
 
     fn catch_up(&mut self, store: &Store, bank: &BankId) -> Answer<()> {
-        let ids = store.record_ids(bank);
-        if !self.continues(&ids) {
+        let unread = self.unread(store, bank).unwrap_or_else(|| {
             *self = Self::default();
-        }
-        let unread = &ids[self.read..];
-        if unread.len() > ids.len() / FULL_PASS_RATIO {
+            store.record_ids(bank)
+        });
+        if unread.len() > (self.read + unread.len()) / FULL_PASS_RATIO {
             store.for_each_record(bank, |record| self.add(record))?;
         } else {
-            for id in unread {
+            for id in &unread {
                 if let Some(record) = store.record(id)? {
                     self.add(&record);
                 }
             }
         }
-        self.read = ids.len();
-        self.last = ids.last().copied();
+        self.read += unread.len();
+        self.last = unread.last().copied().or(self.last);
         if self.read >= self.saved + CHECKPOINT_RECORDS {
             self.save(store, bank);
         }

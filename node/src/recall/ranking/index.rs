@@ -107,7 +107,7 @@ impl Ranking {
             self.stale.extend(self.tagged.iter().map(|id| (Urgency::Recheck, *id)));
             self.records_seen = stored.min(indexed as usize);
         } else if stored > self.records_seen && !self.tagged.is_empty() {
-            for id in store.record_ids(&self.bank).iter().skip(self.records_seen) {
+            for id in &store.record_ids_after(&self.bank, self.records_seen) {
                 let Some(record) = store.record(id)? else { continue };
                 let reported = totals_in(record.claim()).into_iter().map(|(lesson, _)| lesson);
                 let named = reported.chain(record.claim().lesson_id()).filter(|lesson| self.tagged.contains(lesson));

@@ -114,6 +114,12 @@ impl Index {
         rows.iter().filter_map(|row| self.records.at(*row))
     }
 
+    /// A bank's records in arrival order, without the first `skipped`.
+    pub fn records_after(&self, bank: &BankId, skipped: usize) -> impl Iterator<Item = (u64, RecordId)> {
+        let rows = self.bank(bank).and_then(|bank| bank.records.get(skipped..)).unwrap_or_default();
+        rows.iter().filter_map(|row| self.records.at(*row))
+    }
+
     /// Moves some older rows of each table from the heap to scratch files in `dir`. Returns whether there were any.
     pub fn spill(&mut self, dir: &Path) -> bool {
         let own = self.banks.iter_mut().flat_map(|bank| bank.own.values_mut()).map(|own| own.spill(dir));

@@ -288,6 +288,13 @@ impl Store {
         self.index().records_of(bank, 0..self.0.queue.durable()).map(|(_, id)| id).collect()
     }
 
+    /// Like [`Self::record_ids`], without the first `skipped`. The time that it takes does not grow with those.
+    pub fn record_ids_after(&self, bank: &BankId, skipped: usize) -> Vec<RecordId> {
+        let durable = self.0.queue.durable();
+        let index = self.index();
+        index.records_after(bank, skipped).take_while(|(arrival, _)| *arrival < durable).map(|(_, id)| id).collect()
+    }
+
     /// Calls `f` with each record of a bank, in arrival order. Skips records that arrive during the call.
     pub fn for_each_record(&self, bank: &BankId, f: impl FnMut(&Record)) -> Result<(), ReadError> {
         self.for_each_record_in(bank, 0..self.durable(), f)
