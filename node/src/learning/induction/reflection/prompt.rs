@@ -66,7 +66,7 @@ const REVISION: &str = r#"These runs had the lesson marked (to revise), and the 
 "#;
 
 const FROM_VERDICTS: &str = r#"Write the lesson like this:
-- Commit to one cause. Say which cases it covers and exactly what to do, as a plain instruction. End with what has already failed, and keep that from a lesson that you replace. Use up to 80 words.
+- Commit to one cause. Say which cases it covers and exactly what to do, as a plain instruction. Do not call it a guess: its readers are told. End with what has already failed, and keep that from a lesson that you replace. Use up to 80 words.
 - Use the kind "strategy" or "pitfall", and quote the agent's own answer or call. Confirm nothing.
 - Leave out this case's answer, and every name, id and amount of a customer. Put only copied text in backticks.
 - Under "when", name the subject as another request of this kind would, in two or three words each. Each phrase must occur in the conversation or in your text. Use none that requests on other subjects share.
