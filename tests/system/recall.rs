@@ -196,7 +196,7 @@ fn a_compact_block_keeps_its_budget_and_its_quoting() {
         assert!(block.trim_end().chars().count() <= budget, "{block}");
         assert_eq!(block.contains("[truncated]"), budget < 2_000, "{block}");
         let framing: Vec<&str> = block.lines().filter(|line| !line.starts_with("| ")).collect();
-        let [header, label, "END FOLKLORE"] = framing[..] else { panic!("{block}") };
+        let [header, label, "(Written by a person.)", "END FOLKLORE"] = framing[..] else { panic!("{block}") };
         assert!(header.starts_with("BEGIN FOLKLORE") && !block.contains(['<', '>']), "{block}");
         assert_eq!(node.show(label.trim_matches(['[', ']']))["lesson"]["id"], id);
     }

@@ -26,7 +26,7 @@ use crate::{
     stats::errors::ErrorHistory,
 };
 
-/// The size of a briefing's lessons in characters. With its frame, that is about 400 tokens.
+/// The size of a briefing's lessons in characters. With its frame and remarks, that is about 470 tokens.
 const BRIEFING_CHARS: usize = 1_450;
 /// The part of that size which is reserved for pitfalls, if there are any.
 const PITFALL_CHARS: usize = BRIEFING_CHARS / 2;

@@ -98,6 +98,8 @@ fn confirmation(standing: &Standing, is_team: bool) -> String {
         "Untried. A graded run failed without it, and this is the likeliest cause.".into()
     } else if has(|evidence| !is_automatic(evidence)) {
         "Imported.".into()
+    } else if runs == 0 {
+        "Written by an agent.".into()
     } else {
         "From one run.".into()
     }

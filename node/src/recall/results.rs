@@ -27,6 +27,8 @@ use crate::{
 pub(crate) const SAFETY_TAG: &str = "safety";
 /// `judged_by` of a reflection's lesson that may record what the user said. Stored, so never reword it.
 pub(crate) const FROM_CONVERSATION: &str = "a reflection on the conversation";
+/// `induced_by` of a lesson that `tidy` merged or reworded. Its original may have been a person's. Stored too.
+pub(crate) const TIDY_AUTHOR: &str = "tidy";
 
 /// A run for which lessons are selected.
 pub(crate) struct TrialRun<'a> {
@@ -115,7 +117,9 @@ impl Library {
         // What a model has made of a grader's correction is filed as a decision, but nobody decided it.
         let is_decision = lesson.tags.has(DECISION) && !lesson.tags.has(ONE_SUBJECT_TAG);
         let may_be_users = |evidence: &Evidence| {
-            !is_automatic(evidence) || (evidence.judged_by == FROM_CONVERSATION && lesson.kind != LessonKind::Pitfall)
+            !is_automatic(evidence)
+                || evidence.induced_by == TIDY_AUTHOR
+                || (evidence.judged_by == FROM_CONVERSATION && lesson.kind != LessonKind::Pitfall)
         };
         if lesson.tags.has(CORRECTION) || is_decision || standing.evidence.iter().any(may_be_users) {
             return false;

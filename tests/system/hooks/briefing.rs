@@ -15,7 +15,7 @@ use crate::hooks::{
 };
 
 #[test]
-fn the_costliest_errors_fill_about_400_tokens_at_every_site() {
+fn the_costliest_errors_fill_the_briefing_at_every_site() {
     let (mut a, mut b) = (Node::new("a"), Node::new("b"));
     let link = Link::between(&mut a, &mut b);
     let bank = join(&a, &b);
@@ -36,7 +36,9 @@ fn the_costliest_errors_fill_about_400_tokens_at_every_site() {
     for reply in [agent(&a, &at_a).prompt("Rename a button"), agent(&b, &at_b).prompt("Rename a button")] {
         let block = reply.gives("stock table").context();
         assert_eq!(block.matches("coupon table").count(), 1, "two sites' lessons take one place: {block}");
-        assert!((1_200..=1_600).contains(&block.len()), "{}", block.len());
+        let lessons = block.split_inclusive('\n').filter(|line| line.starts_with(['[', '|']));
+        assert!((1_100..=1_450).contains(&lessons.map(str::len).sum::<usize>()), "{block}");
+        assert!(block.len() <= 1_900, "{block}");
     }
 }
 

@@ -44,15 +44,19 @@ fn run_in(node: &Node, folder: &str, args: &[&str]) -> String {
 
 #[test]
 fn a_lesson_that_outlives_its_script_has_a_warning_until_it_is_corrected() {
+    const BY_AGENT: &str = "(Written by an agent.)";
     let node = Node::started("a");
     let agent = seeded_clone(&node);
     let id = &teach(&agent, &[SEED])[..16];
     let before = given(&node, "loom");
-    assert!(before.contains(&format!("own docs outrank them)\n[{id}]\n| {SEED}\nEND FOLKLORE")), "{before}");
+    assert!(
+        before.contains(&format!("own docs outrank them)\n[{id}]\n| {SEED}\n{BY_AGENT}\nEND FOLKLORE")),
+        "{before}"
+    );
 
     agent.set_up("git rm -qf scripts/seed.sh");
     let warning = format!("{WARNING} If the note is outdated, correct it: `folklore teach --supersedes {id} NOTE`.");
-    assert_eq!(given(&node, "loom"), before.replace("END FOLKLORE", &format!("{warning}\nEND FOLKLORE")));
+    assert_eq!(given(&node, "loom"), before.replace(BY_AGENT, &format!("{warning}\n{BY_AGENT}")));
     assert!(run_in(&node, "loom", &["show", id]).contains(WARNING));
     assert!(run_in(&node, "loom", &["why"]).contains(WARNING));
 

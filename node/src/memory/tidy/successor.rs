@@ -18,17 +18,14 @@ use crate::{
         personal::{PERSONAL_TAG, is_personal, scope_tags},
         sanitize::redacted_passages,
     },
-    recall::{is_hold_tag, support, triggers},
+    recall::{is_hold_tag, results::TIDY_AUTHOR, support, triggers},
     scope,
     workspace::notes,
 };
 
-/// The author in a successor's evidence. It is stored in signed records, so never edit it.
-const AUTHOR: &str = "tidy";
-
 /// Whether a pass wrote the lesson with this evidence.
 pub(in crate::memory) fn is_tidied(evidence: &[Evidence]) -> bool {
-    evidence.iter().any(|it| it.induced_by == AUTHOR)
+    evidence.iter().any(|it| it.induced_by == TIDY_AUTHOR)
 }
 
 pub(super) struct Successor {
@@ -61,7 +58,7 @@ impl Successor {
         fields.tags.extend(pass.episodes.review_tags(&new_words(&fields, old)));
 
         let reports: u64 = old.iter().map(|entry| support(&entry.standing)).sum();
-        let evidence = Evidence { attempts: u32::try_from(reports).unwrap_or(u32::MAX), ..Evidence::told(AUTHOR) };
+        let evidence = Evidence { attempts: u32::try_from(reports).unwrap_or(u32::MAX), ..Evidence::told(TIDY_AUTHOR) };
         let lesson = pass.ingest.preview(&first.bank, Draft { fields, evidence: evidence.clone() })?;
         if lesson.tags.len() == MAX_TAGS {
             return Err(ApiError::bad_request("it has no room for another tag: merge fewer lessons, or keep it"));
