@@ -85,7 +85,7 @@ impl LessonQuery {
 pub(crate) enum LessonOrder {
     Newest,
     Oldest,
-    /// Most often given first.
+    /// Most often given first, at all sites together.
     Given,
     /// Most often rated `helped` first.
     Helped,
@@ -129,12 +129,18 @@ pub(crate) struct ListedLesson {
     pub project: Option<String>,
     /// How often this node gave it or a copy to an agent.
     pub given: u64,
+    /// The runs of other nodes that got it or a copy, as far as they have published them.
+    #[serde(default)]
+    pub given_elsewhere: u64,
     /// The `helped` ratings of it and its copies.
     pub helped: u64,
     /// The `hurt` ratings of it and its copies.
     pub hurt: u64,
     /// The danger for which it waits for `approve`. Agents do not get it until then, whatever its state.
     pub held: Option<String>,
+    /// Whether agents no longer get it, because graded runs have shown that it hurts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stopped: bool,
     /// Whether it is personal, and so stays on this node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,
@@ -147,7 +153,8 @@ pub(crate) struct ListedLesson {
 /// A member of a bank.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Author {
-    /// The name under which it joined the team or was invited, if any. Untrusted.
+    /// The name under which it joined the team or was invited, if any. In `lessons` and in a trail, it may be the name
+    /// that the node announces. Untrusted.
     pub name: Option<String>,
     /// Node id.
     pub node: String,

@@ -44,6 +44,7 @@ pub mod ticket;
 mod tidy;
 mod time;
 mod tokens;
+mod trail;
 mod transfer;
 mod upload;
 pub(crate) mod version;
@@ -84,6 +85,7 @@ pub use supersede::{SupersedeEffect, SupersedeRequest, SupersedeResponse, Supers
 pub(crate) use tidy::*;
 pub use time::{ParseTimeError, TimeMs};
 pub(crate) use tokens::*;
+pub(crate) use trail::*;
 pub(crate) use transfer::*;
 pub(crate) use upload::*;
 pub(crate) use why::*;

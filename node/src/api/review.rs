@@ -86,6 +86,9 @@ pub(crate) struct ReviewItem {
     /// Whether agents no longer get it, because it hurts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stopped: bool,
+    /// What a person can do about `finding`, with commands in backticks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
 }
 
 /// A lesson's part in a conflict. Teaching one lesson that supersedes all parties settles it.
@@ -147,6 +150,9 @@ pub(crate) struct DetailedShow {
     /// By project tag, the names in the lesson that its author's checkout had, spelled as in `context`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub anchors: BTreeMap<String, Vec<String>>,
+    /// Its cause, its arrival and its results. Absent from a daemon of an earlier release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trail: Option<super::LessonTrail>,
 }
 
 /// Why a lesson has its state on this node.

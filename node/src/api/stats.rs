@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::TimeMs;
+use super::{LessonRanking, TimeMs};
 
 pub(crate) const DEFAULT_STATS_DAYS: u64 = 30;
 /// The longest period that can be reported, and therefore how long counts are kept.
@@ -36,6 +36,9 @@ pub(crate) struct Stats {
     /// Null if `hooks.control_share` is 0 and the period has no conversation from a time when it was not.
     #[serde(default)]
     pub control: Option<ControlComparison>,
+    /// Which lessons earn their tokens. Absent from a daemon of an earlier release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ranking: Option<LessonRanking>,
 }
 
 /// Counts for a period.

@@ -1,9 +1,10 @@
 //! Types for `hook/why`, which explains what became of a conversation's errors.
 
+use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::TimeMs;
+use super::{TimeMs, schema};
 
 /// Request body of `hook/why`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -39,7 +40,17 @@ pub(crate) struct ConversationReport {
     pub turn_open: bool,
     /// Events whose reply came too late for the agent.
     pub late_replies: usize,
+    /// The outcome that was reported for it, if any.
+    #[serde(default)]
+    #[schemars(with = "Option<schema::Outcome>")]
+    pub outcome: Option<Outcome>,
     pub given: Vec<GivenLesson>,
+    /// Lessons that it would have got, but for a trial or because they are stopped.
+    #[serde(default)]
+    pub withheld: Vec<LessonInBank>,
+    /// Lessons that a model wrote from it, or from its correction.
+    #[serde(default)]
+    pub learned: Vec<LessonInBank>,
     /// Lessons about its errors or its project that it would not be given now. At most 20.
     #[serde(default)]
     pub set_aside: Vec<SetAsideLesson>,
@@ -61,10 +72,21 @@ pub(crate) struct LessonName {
     pub title: String,
 }
 
+/// A lesson with the bank in which a conversation met it.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct LessonInBank {
+    pub lesson: LessonName,
+    /// Bank id.
+    pub bank: String,
+}
+
 /// A lesson that was selected for a conversation.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct GivenLesson {
     pub lesson: LessonName,
+    /// Id of the bank that it came from.
+    #[serde(default)]
+    pub bank: Option<String>,
     /// The step that it answered. Null in a briefing.
     pub step: Option<u32>,
     pub subagent: Option<String>,

@@ -8,6 +8,7 @@ pub(crate) mod blocking;
 pub mod engine;
 pub(crate) mod handovers;
 pub(crate) mod members;
+pub(crate) mod names;
 pub(crate) mod peer_query;
 pub(crate) mod peers;
 pub(crate) mod remote_runs;

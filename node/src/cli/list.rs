@@ -159,6 +159,7 @@ fn row(lesson: &ListedLesson) -> Vec<String> {
     let LessonSummary { id, title, state, .. } = &lesson.summary;
     let marks = [
         lesson.held.as_ref().map(|_| "[held] ".to_owned()),
+        lesson.stopped.then(|| "[stopped] ".to_owned()),
         lesson.personal.then(|| "[personal] ".to_owned()),
         lesson.replaced_by.as_ref().map(|_| "[replaced] ".to_owned()),
         (*state == LessonState::Disputed).then(|| "[disputed] ".to_owned()),
@@ -171,7 +172,10 @@ fn row(lesson: &ListedLesson) -> Vec<String> {
         format!("{:.10}", lesson.date.to_string()),
         project.to_owned(),
         author(&lesson.author),
-        lesson.given.to_string(),
+        match lesson.given_elsewhere {
+            0 => lesson.given.to_string(),
+            elsewhere => format!("{} (+{elsewhere} elsewhere)", lesson.given),
+        },
         marks.into_iter().flatten().chain([title.clone()]).collect(),
     ]
 }

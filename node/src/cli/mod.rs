@@ -67,6 +67,7 @@ mod team;
 mod tests;
 mod tidy;
 mod token;
+mod trail;
 mod ui;
 mod up;
 mod upload;

@@ -1,8 +1,9 @@
-//! `folklore show`: print a lesson and its claims.
+//! `folklore show`: print a lesson, its trail and its claims.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use clap::Args;
+use folklore_protocol::Outcome;
 
 use super::{
     Context,
@@ -79,17 +80,23 @@ impl Here {
     }
 }
 
-/// By lesson id, the warnings that `show` would print for these lessons.
-pub(super) async fn warnings(ids: Vec<String>, context: &mut Context) -> Answer<BTreeMap<String, String>> {
+/// Fetches lessons without their claims. Each has an id, and perhaps a bank.
+pub(super) async fn fetch(lessons: Vec<(String, Option<String>)>, context: &mut Context) -> Answer<Vec<DetailedShow>> {
     let client = context.client()?;
-    let mut lessons = Vec::new();
-    for id in ids {
-        // An erased lesson cannot be shown, and needs no warning.
-        if let Ok(answer) = client.post("show", &ShowRequest { id, limit: 0, offset: 0 }).await {
-            lessons.push(typed(&answer)?);
+    let mut shown = Vec::new();
+    for (id, bank) in lessons {
+        let request = DetailedShowRequest { request: ShowRequest { id, limit: 0, offset: 0 }, bank, why: false };
+        // An erased lesson cannot be shown.
+        if let Ok(answer) = client.post("show", &request).await {
+            shown.push(typed(&answer)?);
         }
     }
-    Ok(Here::find(context).map(|here| here.lack_notices(&lessons)).unwrap_or_default())
+    Ok(shown)
+}
+
+/// By lesson id, the warnings that `show` would print for these lessons.
+pub(super) fn warnings(lessons: &[DetailedShow], context: &Context) -> BTreeMap<String, String> {
+    Here::find(context).map(|here| here.lack_notices(lessons)).unwrap_or_default()
 }
 
 /// A node without a name keeps its whole id, which commands such as `bank remove` take.
@@ -99,17 +106,21 @@ fn member(node: &str, members: &[Author]) -> String {
 }
 
 fn text(
-    DetailedShow { shown: response, members, reports, held, replaced_by, .. }: &DetailedShow,
+    DetailedShow { shown: response, members, reports, held, replaced_by, trail, .. }: &DetailedShow,
     warning: &str,
 ) -> String {
     let authors: Vec<_> = response.authors.iter().map(|node| member(node, members)).collect();
     let lesson = &response.lesson.fields;
     let reports = if reports.is_empty() { String::new() } else { reports.to_string() };
+    let state = match trail {
+        Some(trail) if trail.stopped && held.is_none() => "stopped: graded runs show that it hurts".to_owned(),
+        _ => state(&response.standing, held.as_deref()),
+    };
     let about = fields(&[
         ("id", &response.lesson.id),
         ("bank", &response.bank),
         ("taught by", &authors.join(", ")),
-        ("state", &state(&response.standing, held.as_deref())),
+        ("state", &state),
         ("reports", &reports),
         ("replaced by", replaced_by.as_deref().unwrap_or_default()),
         ("warning", warning),
@@ -124,17 +135,19 @@ fn text(
         let left = response.total.saturating_sub(next as u64);
         claims.push_str(&format!("\n  {} more: --offset {next}", count(left, "claim")));
     }
+    let trail = trail.as_ref().map(|trail| super::trail::text(trail) + "\n\n").unwrap_or_default();
     format!(
-        "{} [{}]\n{about}\n\n{}\n\nclaims (times are the authors' own clocks)\n{claims}",
+        "{} [{}]\n{about}\n\n{}\n\n{trail}claims (times are the authors' own clocks)\n{claims}",
         lesson.title, lesson.kind, lesson.content
     )
 }
 
-fn explanation(why: &TrustExplanation, DetailedShow { members, replaced_by, .. }: &DetailedShow) -> String {
+fn explanation(why: &TrustExplanation, DetailedShow { members, replaced_by, trail, .. }: &DetailedShow) -> String {
     let injected = match &why.held {
         Some(danger) => format!("no: it {danger}; see 'folklore review'"),
         None if why.injectable => "yes".into(),
         None if replaced_by.is_some() => "no: a correction replaces it".into(),
+        None if trail.as_ref().is_some_and(|trail| trail.stopped) => "no: its results have stopped it".into(),
         None => "no: it needs the backing of this node, a curator or a trusted member".into(),
     };
     let row = |vote: &VoteInfo| {
@@ -157,7 +170,10 @@ fn claim_text(claim: &ClaimView, members: &[Author]) -> String {
     if let Some(evidence) = &claim.evidence {
         // A directly taught lesson has no run.
         let runs = (evidence.attempts > 0).then(|| count(evidence.attempts.into(), "run"));
-        let mut parts = Vec::from_iter(runs.map(|runs| format!("{} of {runs}", evidence.outcome)));
+        let mut parts = Vec::from_iter(runs.map(|runs| match evidence.outcome {
+            Outcome::Unknown => format!("from {runs}"),
+            outcome => format!("{outcome} of {runs}"),
+        }));
         let judge = match evidence.judged_by.strip_prefix(folklore_protocol::claim::CREDIT_PREFIX) {
             Some(author) => ("first taught by", author),
             None => ("judged by", evidence.judged_by.as_str()),

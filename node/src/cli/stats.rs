@@ -3,7 +3,7 @@
 use clap::Args;
 
 use super::{
-    Context,
+    Context, trail,
     words::{count, indent, len, short_id, table, with_lines},
 };
 use crate::api::{
@@ -28,14 +28,21 @@ pub(super) async fn run(args: StatsArgs, context: &mut Context) -> Answer<u8> {
 }
 
 fn text(stats: &Stats) -> String {
-    match &stats.control {
-        Some(comparison) if stats.totals == UsageCounts::default() && stats.top_errors.is_empty() => {
-            control_text(comparison)
-        }
-        Some(comparison) => format!("{}\n\n{}", control_text(comparison), usage_text(stats)),
-        None if stats.totals.given == 0 => usage_text(stats),
-        None => format!("{}\n\n{CONTROL_HINT}", usage_text(stats)),
+    let is_active = stats.totals != UsageCounts::default();
+    let mut sections = Vec::from_iter(stats.control.as_ref().map(control_text));
+    if is_active || !stats.top_errors.is_empty() || stats.control.is_none() {
+        sections.push(usage_text(stats));
     }
+    // A node that has nothing yet needs an agent first.
+    if let Some(ranking) = &stats.ranking
+        && (is_active || !ranking.earning.is_empty() || !ranking.costing.is_empty())
+    {
+        sections.extend(trail::ranking(ranking));
+    }
+    if stats.control.is_none() && stats.totals.given > 0 {
+        sections.push(CONTROL_HINT.to_owned());
+    }
+    sections.join("\n\n")
 }
 
 fn control_text(comparison: &ControlComparison) -> String {

@@ -6,13 +6,13 @@ use clap::Args;
 use serde::Serialize;
 
 use super::{
-    Context, doctor,
+    Context, doctor, show, trail,
     words::{count, indent, short_hash, short_id, table, with_lines},
 };
 use crate::{
     api::{
-        Answer, ApiError, Check, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonName, Reason,
-        RequestReport, SetAsideLesson, SetAsideReason, WhyRequest, WhyResponse,
+        Answer, ApiError, Check, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName,
+        LessonTrail, Reason, RequestReport, SetAsideLesson, SetAsideReason, WhyRequest, WhyResponse,
     },
     interfaces::client::typed,
     learning::episodes::MAX_REQUESTS,
@@ -41,7 +41,13 @@ struct Report {
     /// By lesson id, what the checkout now lacks of the names in the given lessons.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     outdated: BTreeMap<String, String>,
+    /// The trails of the lessons that it was given, was denied or gave rise to.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    trails: Trails,
 }
+
+/// By lesson id.
+type Trails = BTreeMap<String, LessonTrail>;
 
 pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context: &mut Context) -> Answer<u8> {
     let here = || std::env::current_dir().map_err(|error| ApiError::failed(format!("no working directory: {error}")));
@@ -50,13 +56,18 @@ pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context:
     let WhyResponse { conversation } = typed(&context.client()?.post("hook/why", &request).await?)?;
     let hooks = if context.remote()?.is_none() { Some(doctor::hooks::check(&context.data()?).await) } else { None };
     let opted_out = project.is_some_and(|project| project.opted_out);
-    let given = conversation.iter().flat_map(|it| &it.given).map(|it| it.lesson.id.clone()).collect();
-    let outdated = super::show::warnings(given, context).await?;
-    context.show_own(&Report { project: request.project, opted_out, hooks, conversation, outdated }, text)
+    let given = conversation.iter().flat_map(|it| &it.given).map(|it| (it.lesson.id.clone(), it.bank.clone()));
+    let mut lessons = show::fetch(given.collect(), context).await?;
+    let outdated = show::warnings(&lessons, context);
+    let others = conversation.iter().flat_map(|it| it.withheld.iter().chain(&it.learned));
+    let others = others.map(|it| (it.lesson.id.clone(), Some(it.bank.clone())));
+    lessons.extend(show::fetch(others.collect(), context).await?);
+    let trails = lessons.into_iter().filter_map(|it| Some((it.shown.lesson.id, it.trail?))).collect();
+    context.show_own(&Report { project: request.project, opted_out, hooks, conversation, outdated, trails }, text)
 }
 
 fn text(report: &Report) -> String {
-    let mut parts = Vec::from_iter(report.conversation.iter().flat_map(conversation));
+    let mut parts = Vec::from_iter(report.conversation.iter().flat_map(|it| conversation(it, &report.trails)));
     if parts.is_empty() {
         let project = report.project.as_ref().map_or_else(String::new, |name| format!(" in {name}"));
         parts.push(format!("No conversation{project} is on record."));
@@ -89,17 +100,27 @@ fn no_events(hooks: Option<&[Check]>) -> String {
     with_lines(state.to_owned(), lines) + "\n'folklore why --any-project' looks beyond this project."
 }
 
-fn conversation(report: &ConversationReport) -> Vec<String> {
+fn conversation(report: &ConversationReport, trails: &Trails) -> Vec<String> {
     let ConversationReport { id, agent, project, task, touched, steps, .. } = report;
     let (id, steps) = (short_hash(id), count((*steps).into(), "step"));
     let head = format!("Conversation {id} of {agent} in {project}: {steps}, the last at {touched}");
     let head = with_lines(head, (!task.is_empty()).then(|| format!("Task: {task}")));
+    let head = with_lines(head, report.outcome.map(|outcome| format!("Outcome: {outcome}")));
     let asked = match report.requests.as_slice() {
         [] => "Nothing.".to_owned(),
         requests => table(requests.iter().map(request)),
     };
     let section = |title: &str, body: String| format!("{title}\n{}", indent(&body, "  "));
     let mut parts = vec![head, section("Given", given(report))];
+    for (title, lessons) in [("Withheld", &report.withheld), ("Learned", &report.learned)] {
+        if !lessons.is_empty() {
+            let names: Vec<_> = lessons.iter().map(|LessonInBank { lesson, .. }| name(lesson)).collect();
+            parts.push(section(title, names.join("\n")));
+        }
+    }
+    if !trails.is_empty() {
+        parts.push(section("Results at all sites", records(trails)));
+    }
     let mut rows: Vec<String> = report.set_aside.iter().map(set_aside).collect();
     for it in &report.out_of_scope {
         let reason = SetAsideReason::OutOfScope;
@@ -121,6 +142,11 @@ fn conversation(report: &ConversationReport) -> Vec<String> {
     }
     parts.extend([section("Asked", asked), section("Errors", errors(report))]);
     parts
+}
+
+fn records(trails: &Trails) -> String {
+    let rows = table(trails.iter().map(|(id, trail)| vec![short_id(id).to_owned(), trail::record(trail)]));
+    rows + "\n'folklore show ID' has a lesson's source, and each site's results."
 }
 
 fn set_aside(SetAsideLesson { lesson, reason, detail, folded, stopped }: &SetAsideLesson) -> String {
@@ -155,7 +181,7 @@ fn set_aside(SetAsideLesson { lesson, reason, detail, folded, stopped }: &SetAsi
 }
 
 fn given(report: &ConversationReport) -> String {
-    let row = |GivenLesson { lesson, step, subagent, state, phrase }: &GivenLesson| {
+    let row = |GivenLesson { lesson, step, subagent, state, phrase, .. }: &GivenLesson| {
         let when = step.map_or("briefing".to_owned(), |step| format!("step {step}"));
         let state = match state {
             GivenState::Injected => "injected",
@@ -170,6 +196,7 @@ fn given(report: &ConversationReport) -> String {
     };
     let lessons = match report.given.as_slice() {
         [] if report.control => "Nothing: it is in the control group, which gets no lessons.".to_owned(),
+        [] if !report.withheld.is_empty() => "Nothing.".to_owned(),
         [] => {
             "Nothing. 'folklore recall --explain TEXT' shows how near each lesson comes to a task or an error.".into()
         }

@@ -4,11 +4,13 @@ mod copies;
 mod erasure;
 mod feedback;
 mod listing;
+mod ranking;
 mod readers;
 mod removal;
 mod room;
 mod scope;
 mod teach;
+mod trail;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,6 +27,7 @@ use folklore_store::{
 };
 
 pub(super) use self::removal::reworded;
+use self::trail::RunLookup;
 use crate::{
     api::{self, Answer, ApiError, ForBank, InBank, MIN_ID_PREFIX},
     banks::{
@@ -227,7 +230,7 @@ impl Lessons {
         Ok(InBank { response, bank: Some(bank.into()) })
     }
 
-    pub fn show(&self, request: api::DetailedShowRequest) -> Answer<api::DetailedShow> {
+    pub fn show(&self, request: api::DetailedShowRequest, runs: Option<RunLookup<'_>>) -> Answer<api::DetailedShow> {
         let api::DetailedShowRequest { request, bank, why } = request;
         let shown = self.read(&request, bank.as_deref())?;
         let id = self.resolve(&shown.lesson.id)?;
@@ -249,7 +252,9 @@ impl Lessons {
         };
         let anchors = self.anchors_by_project(&id, &bank)?;
         let reports = self.ingest.library().reports(&bank.id)?.total(id, &roster);
-        Ok(api::DetailedShow { members: members.collect(), reports, held, replaced_by, shown, why, anchors })
+        // A caller that wants no claims wants no runs either, and finding those lists all conversations.
+        let trail = Some(self.trail(&bank, &id, if request.limit > 0 { runs } else { None })?);
+        Ok(api::DetailedShow { members: members.collect(), reports, held, replaced_by, shown, why, anchors, trail })
     }
 
     fn anchors_by_project(&self, id: &LessonId, bank: &BankInfo) -> Answer<BTreeMap<String, Vec<String>>> {

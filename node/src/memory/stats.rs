@@ -30,6 +30,7 @@ impl Services {
             error.fix = Some(KnownFix { id: id.to_string(), title: redacted(&lesson.title) });
             error.fix_held = approvals.holds(&lesson).is_some();
         }
+        stats.ranking = Some(self.lessons.ranking(request.bank.as_deref())?);
         Ok(stats)
     }
 }

@@ -4,6 +4,7 @@
 //! once they are published.
 
 mod index;
+pub(crate) mod wording;
 
 use std::collections::BTreeSet;
 
@@ -29,6 +30,8 @@ pub(crate) const SAFETY_TAG: &str = "safety";
 pub(crate) const FROM_CONVERSATION: &str = "a reflection on the conversation";
 /// `induced_by` of a lesson that `tidy` merged or reworded. Its original may have been a person's. Stored too.
 pub(crate) const TIDY_AUTHOR: &str = "tidy";
+/// `judged_by` of a lesson that a model wrote from a correction. Stored, so never reword it.
+pub(crate) const FROM_CORRECTION: &str = "a correction of the run";
 
 /// A run for which lessons are selected.
 pub(crate) struct TrialRun<'a> {

@@ -19,7 +19,7 @@ use crate::{
         service::Banks,
         views::{to_claim, voice_name},
     },
-    recall::{Approvals, Library, reliance, shown_text},
+    recall::{Approvals, Library, reliance, results::wording, shown_text},
 };
 
 const PARTIAL_SCAN: Duration = Duration::from_millis(100);
@@ -128,13 +128,15 @@ impl Review {
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
         reasons.extend(conflict.as_ref().map(conflict_reason));
         reasons.extend(results.as_ref().and_then(reliance::record));
+        let stopped = self.is_stopped(bank, id);
         Ok(Some(api::ReviewItem {
             id: id.to_string(),
             bank: bank.into(),
             reason: reasons.join("; "),
             conflict,
             finding: results.as_ref().map(|it| it.finding.as_str().into()),
-            stopped: self.is_stopped(bank, id),
+            stopped,
+            remedy: results.as_ref().and_then(|it| wording::remedy(it.finding, stopped, id)),
             text: shown_text(&lesson),
             approved,
             actions: actions.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name.into()).collect(),

@@ -9,6 +9,7 @@ mod install;
 mod reports;
 mod runs;
 mod support;
+mod trail;
 
 use std::fs;
 

@@ -82,11 +82,12 @@ export interface LessonRef {
   project: string | null;
 }
 
-export interface ListedLesson extends LessonRef, Record<"given" | "helped" | "hurt", number> {
+export interface ListedLesson extends LessonRef, Record<"given" | "given_elsewhere" | "helped" | "hurt", number> {
   kind: string;
   domain: string;
   state: string;
   held: string | null;
+  stopped?: boolean;
   replaced_by: string | null;
   date: string;
   author: Author;
@@ -126,6 +127,58 @@ export interface Claim {
   evidence?: { outcome: string; attempts: number; judged_by: string; induced_by: string; agent: string };
 }
 
+export type GradedRuns = Record<"passed" | "runs", number>;
+
+export interface Origin {
+  site: Author;
+  cause: string;
+  from_run: boolean;
+  runs: Run[] | null;
+  written: string;
+  arrived: string | null;
+}
+
+export interface SiteResults {
+  site: Author;
+  uses: number;
+  with: GradedRuns;
+  without: GradedRuns;
+  unpublished: number;
+  counts: boolean;
+}
+
+export interface Trail {
+  origin: Origin | null;
+  finding: string;
+  stopped: boolean;
+  summary: string;
+  record: string | null;
+  trial: { summary: string };
+  remedy: string | null;
+  sites: SiteResults[];
+  total_sites: number;
+  notes: string[];
+}
+
+export interface RankedLesson {
+  id: string;
+  bank: string;
+  title: string;
+  uses: number;
+  tokens_per_use: number;
+  since_decline: boolean;
+  with: GradedRuns;
+  without: GradedRuns;
+  finding: string;
+  stopped: boolean;
+}
+
+export interface LessonRanking {
+  earning: RankedLesson[];
+  costing: RankedLesson[];
+  hint: string | null;
+}
+
 export interface ShownLesson {
   lesson: Lesson;
   standing: Standing;
@@ -134,6 +187,7 @@ export interface ShownLesson {
   total: number;
   bank: string;
   replaced_by?: string;
+  trail: Trail;
   why: { summary: string; injectable: boolean; held: string | null; votes: { node: string; vote: string }[] };
 }
 
@@ -179,6 +233,9 @@ export interface ReviewItem {
   text: string;
   actions: Decision[];
   conflict?: { kind: ConflictKind; others: string[]; by: string };
+  finding?: string;
+  stopped?: boolean;
+  remedy?: string;
 }
 
 export interface Run {
@@ -312,7 +369,13 @@ export interface Routes {
   status: [null, { node: string; version: string; banks: Bank[] }];
   stats: [
     InBank<{ days: number }>,
-    { totals: Counts; days: Day[]; top_errors: RepeatedError[]; control: ControlComparison | null },
+    {
+      totals: Counts;
+      days: Day[];
+      top_errors: RepeatedError[];
+      control: ControlComparison | null;
+      ranking: LessonRanking;
+    },
   ];
   cure: [
     InBank<{ error: string; tag: string }>,
@@ -346,7 +409,10 @@ export interface Routes {
   review: [InBank<Page & { allow_partial: true }>, { lessons: ReviewItem[]; total: number; partial: boolean }];
   tidy: [InBank<{ project: string }>, TidyWork];
   "runs/recent": [InBank<{ finished: boolean; offset: number }>, { runs: Run[]; total: number }];
-  "runs/show": [{ id: string; offset: number }, { run: Run; steps: Step[]; total: number; given: string[] }];
+  "runs/show": [
+    { id: string; offset: number },
+    { run: Run; steps: Step[]; total: number; given: string[]; lessons: string[] },
+  ];
   jobs: [null, { jobs: Job[]; waiting: number; failed: number; error: string | null }];
   "jobs/retry": [{ id: string }, object];
   "jobs/drop": [{ id: string }, object];

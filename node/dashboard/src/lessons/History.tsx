@@ -1,12 +1,14 @@
-import type { ShownLesson } from "../api/types";
+import type { Author, ShownLesson } from "../api/types";
 import { authorName, plural } from "../format";
 import { lessonHref } from "../router";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
 import { Facts } from "../ui/Facts";
 
-export function History({ shown: { claims, members, bank } }: { shown: ShownLesson }) {
-  const names = new Map(members.map((member) => [member.node, authorName(member)]));
+export function History({ shown: { claims, members, bank, trail } }: { shown: ShownLesson }) {
+  const sites = [...trail.sites, ...(trail.origin ? [trail.origin] : [])].map(({ site }) => site);
+  const nameOf = (member: Author) => member.name ?? sites.find((site) => site.node === member.node)?.name ?? null;
+  const names = new Map(members.map((member) => [member.node, authorName({ ...member, name: nameOf(member) })]));
   return (
     <ol class="rows">
       {claims

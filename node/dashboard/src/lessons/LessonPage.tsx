@@ -1,6 +1,5 @@
 import { useState } from "preact/hooks";
 import { bankName, useNode } from "../api/node";
-import { may } from "../api/session";
 import type { Lesson } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { projectOf } from "../format";
@@ -14,6 +13,7 @@ import { PAGE, Pager } from "../ui/Pager";
 import { History } from "./History";
 import { LessonActions } from "./LessonActions";
 import { Reputation } from "./Reputation";
+import { FindingBadge, Results } from "./Results";
 import { Sources } from "./Sources";
 import { TeachResult } from "./TeachResult";
 import { splitTriggers } from "./triggers";
@@ -26,6 +26,7 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
   const lead = query.data && (
     <>
       <Badge state={query.data.lesson.kind} />
+      {query.data.trail.finding !== "untried" && <FindingBadge {...query.data.trail} />}
       <span>in bank {bankName(banks, query.data.bank)}</span>
       {project && <a href={href("briefings", { project })}>{project}</a>}
     </>
@@ -41,7 +42,8 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
               <Advice lesson={shown.lesson} />
               <Reputation shown={shown} />
             </div>
-            {may("admin", "node") && <Sources id={shown.lesson.id} />}
+            {shown.trail.origin && <Sources id={shown.lesson.id} origin={shown.trail.origin} />}
+            <Results trail={shown.trail} />
             <Card title="Evidence and history">
               <History shown={shown} />
               <Pager offset={offset} total={shown.total} onChange={setOffset} />

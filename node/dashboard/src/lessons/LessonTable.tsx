@@ -57,9 +57,17 @@ export function LessonTable({ lessons, selected, onSelect }: Props) {
             <td>
               <Ago time={lesson.date} />
             </td>
-            <td>{use(lesson)}</td>
             <td>
-              <StateBadge state={lesson.state} held={lesson.held} replacedBy={lesson.replaced_by} />
+              {use(lesson)}
+              {lesson.given_elsewhere > 0 && <p class="meta">{number(lesson.given_elsewhere)} at other sites</p>}
+            </td>
+            <td>
+              <StateBadge
+                state={lesson.state}
+                held={lesson.held}
+                replacedBy={lesson.replaced_by}
+                stopped={lesson.stopped}
+              />
             </td>
           </tr>
         ))}
@@ -68,7 +76,11 @@ export function LessonTable({ lessons, selected, onSelect }: Props) {
   );
 }
 
-function use({ given, helped, hurt }: ListedLesson): string {
-  const counts = Object.entries({ given, helped, hurt }).filter(([, count]) => count > 0);
-  return counts.map(([name, count]) => `${name} ${number(count)}`).join(", ") || "unused";
+/** Other sites publish their uses in batches, so a lesson may have been used without this node knowing. */
+function use(lesson: ListedLesson): string {
+  const { helped, hurt } = lesson;
+  const counts = Object.entries({ given: lesson.given + lesson.given_elsewhere, helped, hurt }).filter(
+    ([, count]) => count > 0,
+  );
+  return counts.map(([name, count]) => `${name} ${number(count)}`).join(", ") || "no known use";
 }

@@ -5,9 +5,12 @@ import { Card } from "../ui/Card";
 import { Facts } from "../ui/Facts";
 import { StateBadge } from "./StateBadge";
 
-export function Reputation({ shown: { standing, why, replaced_by, bank } }: { shown: ShownLesson }) {
+export function Reputation({ shown: { standing, why, replaced_by, bank, trail } }: { shown: ShownLesson }) {
   return (
-    <Card title="Reputation" aside={<StateBadge state={standing.state} held={why.held} replacedBy={replaced_by} />}>
+    <Card
+      title="Reputation"
+      aside={<StateBadge state={standing.state} held={why.held} replacedBy={replaced_by} stopped={trail.stopped} />}
+    >
       {replaced_by && (
         <p class="notice info">
           Agents get <a href={lessonHref(replaced_by, bank)}>its correction</a> instead.
@@ -17,7 +20,8 @@ export function Reputation({ shown: { standing, why, replaced_by, bank } }: { sh
         <p class="notice warn">Held until approved: it {why.held}. Agents are not given it automatically.</p>
       ) : (
         <p>
-          {sentence(why.summary)} Agents {why.injectable ? "can be" : "are not"} given it automatically.
+          {sentence(why.summary)} Agents {why.injectable ? "can be" : "are not"} given it automatically
+          {trail.stopped && ", because of its results"}.
         </p>
       )}
       <Facts
@@ -28,7 +32,7 @@ export function Reputation({ shown: { standing, why, replaced_by, bank } }: { sh
           Disputed: number(standing.disputed),
         }}
       />
-      <p class="meta">Each member counts once, with its latest rating.</p>
+      <p class="meta">Each member counts once, with its latest rating. Graded runs count apart, under Results.</p>
     </Card>
   );
 }

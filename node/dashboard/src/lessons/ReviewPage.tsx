@@ -11,9 +11,11 @@ import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 import { Page } from "../ui/Page";
 import { PAGE, Pager } from "../ui/Pager";
+import { Prose } from "../ui/Prose";
 import { ConflictItem } from "./ConflictItem";
 import { conflictsIn } from "./conflicts";
 import { DecisionButton } from "./DecisionButton";
+import { FindingBadge } from "./Results";
 import { TidyQueue } from "./TidyQueue";
 
 export function ReviewPage() {
@@ -22,7 +24,7 @@ export function ReviewPage() {
   return (
     <Page
       title="What needs a decision?"
-      lead="Lessons that look dangerous, disagree, are disputed or wait for a curator, and lessons not yet written."
+      lead="Lessons that look dangerous, have bad results, disagree, are disputed or wait for a curator, and lessons not yet written."
     >
       <Card title="Review queue">
         <Loaded query={queue}>
@@ -42,7 +44,9 @@ export function ReviewPage() {
                     items={lessons}
                   />
                 ))}
-                {lessons.map((item) => !item.conflict && <Item key={item.bank + item.id} item={item} />)}
+                {lessons.map(
+                  (item) => (item.finding || !item.conflict) && <Item key={item.bank + item.id} item={item} />,
+                )}
               </ul>
               <Pager offset={offset} total={total} onChange={setOffset} />
             </>
@@ -55,19 +59,32 @@ export function ReviewPage() {
   );
 }
 
-function Item({ item: { id, bank, bank_name, reason, text, actions } }: { item: ReviewItem }) {
+function Item({ item }: { item: ReviewItem }) {
+  const { id, bank, bank_name, reason, text, actions, finding, stopped, remedy } = item;
   return (
     <li class="stack tight">
       <div class="heading">
-        <strong>{sentence(reason)}</strong>
+        {finding ? (
+          <span>
+            <FindingBadge finding={finding} stopped={stopped} />
+          </span>
+        ) : (
+          <strong>{sentence(reason)}</strong>
+        )}
         <span class="meta">in bank {bank_name}</span>
       </div>
       <pre>{text}</pre>
+      {finding && <p>{sentence(reason)}</p>}
+      {remedy && (
+        <p>
+          <Prose text={remedy} />
+        </p>
+      )}
       <div class="actions">
         {actions.map((decision) => (
           <DecisionButton key={decision} decision={decision} id={id} bank={bank} text={text} />
         ))}
-        <a href={lessonHref(id, bank)}>Evidence and history</a>
+        <a href={lessonHref(id, bank)}>{finding ? "Results at each site" : "Evidence and history"}</a>
       </div>
     </li>
   );

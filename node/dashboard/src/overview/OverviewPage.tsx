@@ -9,6 +9,7 @@ import { Page } from "../ui/Page";
 import { ActivityChart } from "./ActivityChart";
 import { ControlGroup, ControlGroupOff } from "./ControlGroup";
 import { DailyTable } from "./DailyTable";
+import { Ranking } from "./Ranking";
 import { RepeatedErrors } from "./RepeatedErrors";
 import { Totals } from "./Totals";
 
@@ -27,10 +28,11 @@ export function OverviewPage() {
   return (
     <Page title="Is it helping?" lead="What this node learned and gave to agents." actions={periods}>
       <Loaded query={stats}>
-        {({ totals, days, top_errors, control }) => (
+        {({ totals, days, top_errors, control, ranking }) => (
           <>
             {control && <ControlGroup comparison={control} />}
             <Totals totals={totals} />
+            <Ranking ranking={ranking} />
             <Card title="Lessons per day">
               {Object.values(totals).some(Boolean) ? (
                 <>

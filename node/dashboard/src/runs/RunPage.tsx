@@ -6,8 +6,8 @@ import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 import { Page } from "../ui/Page";
 import { Pager } from "../ui/Pager";
-import { GivenLessons } from "./GivenLessons";
 import { RunFacts } from "./RunFacts";
+import { RunLessons } from "./RunLessons";
 import { StepItem } from "./StepItem";
 
 export function RunPage({ id }: { id: string }) {
@@ -20,13 +20,14 @@ export function RunPage({ id }: { id: string }) {
       lead={query.data && <RunFacts run={query.data.run} />}
     >
       <Loaded query={query}>
-        {({ run, steps, total, given }) => (
+        {({ run, steps, total, given, lessons }) => (
           <>
             <Card title="Task" aside={<samp class="meta">{run.name}</samp>}>
               <p class="verbatim">{run.task || "No prompt was recorded."}</p>
               <p class="meta">Lessons from it go to bank {bankName(banks, run.bank)}.</p>
             </Card>
-            {given.length > 0 && <GivenLessons ids={given} />}
+            {given.length > 0 && <RunLessons title="Lessons given" ids={given} />}
+            {lessons.length > 0 && <RunLessons title="Lessons learned" ids={lessons} />}
             <Card
               title="Steps"
               aside={total < run.steps && <span class="meta">Only the latest {total} are shown</span>}

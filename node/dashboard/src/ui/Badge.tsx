@@ -1,8 +1,8 @@
 const TONES = {
-  good: ["trusted", "success", "helped", "endorsed", "in-sync", "reachable"],
+  good: ["trusted", "success", "helped", "endorsed", "in-sync", "reachable", "helps"],
   info: ["active", "running", "syncing", "taught", "query-only", "pinned"],
-  warn: ["disputed", "partial", "held", "behind", "quarantined", "missing"],
-  bad: ["withdrawn", "failure", "failed", "hurt", "cut-off", "refused", "split"],
+  warn: ["disputed", "partial", "held", "behind", "quarantined", "missing", "declined", "contested"],
+  bad: ["withdrawn", "failure", "failed", "hurt", "cut-off", "refused", "split", "hurts"],
 };
 
 /** The CSS class for a state of a lesson, run, job, bank or peer. */
@@ -10,6 +10,7 @@ export function tone(state: string): string {
   return Object.entries(TONES).find(([, states]) => states.includes(state))?.[0] ?? "";
 }
 
-export function Badge({ state }: { state: string }) {
-  return <span class={`badge ${tone(state)}`}>{state.replace("-", " ")}</span>;
+/** `like` names the state whose colour it takes. */
+export function Badge({ state, like = state }: { state: string; like?: string }) {
+  return <span class={`badge ${tone(like)}`}>{state.replace("-", " ")}</span>;
 }

@@ -73,7 +73,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["mailboxes.json"], "the git remotes that banks sync with, and each team's projects")
         .erased_by("`bank leave`"),
     copied(&["projects"], "the folders and former names of projects"),
-    copied(&["stats.json"], "usage counts, and the lines and commands of frequent errors")
+    copied(&["stats.json"], "usage counts, when lessons arrived, and the lines and commands of frequent errors")
         .erased_by("`runs drop`, `import --undo`")
         .expires("after 90 days, or when full"),
     HomeFile::new(&["store"], Backup::Dumped, "lessons, records, runs, jobs and search indexes")

@@ -9,17 +9,21 @@ use std::{
 };
 
 use folklore_fixes::{Analysis, Cause, Dismissal, ToolKind};
-use folklore_protocol::{BankId, LessonId, Verdict};
+use folklore_protocol::{BankId, LessonId, Verdict, results::Arm};
 use folklore_store::run::{Step, one_line, shorten};
 
 use super::Conversations;
 use crate::{
     api::{
-        Answer, ApiError, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonName, OutOfScopeLesson,
-        Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest, WhyResponse,
+        Answer, ApiError, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName,
+        OutOfScopeLesson, Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest,
+        WhyResponse,
     },
     conversations::session::{Context, Offer, PROMPT_ACTION, Session},
-    learning::episodes::{Episode, State, Watch, trial::Trial},
+    learning::{
+        episodes::{Episode, State, Watch, trial::Trial},
+        ingest::{Relation, SourceId},
+    },
     recall::{Audience, Place, redacted},
     workspace::project,
 };
@@ -84,6 +88,10 @@ impl Conversations {
             .map(|it| OutOfScopeLesson { lesson: it.lesson, scope: it.detail })
             .collect();
         let errors = occurrences.into_iter().map(|it| self.error(session, it, &episodes, &requests));
+        let arms = self.ingest.library().ledger.arms(&self.run_key(session)).into_iter();
+        let withheld = arms.filter(|(_, arm)| *arm == Arm::Withheld).map(|(lesson, _)| lesson).collect();
+        let linked = self.ingest.sources().lessons_of(&SourceId::conversation(&run.id)).into_iter();
+        let learned = linked.filter(|it| it.relation == Relation::Wrote).map(|it| (it.bank, it.lesson)).collect();
         Ok(ConversationReport {
             id: run.id.clone(),
             agent: run.agent.clone(),
@@ -95,13 +103,21 @@ impl Conversations {
             control: session.is_control(),
             turn_open: session.unlearned > 0,
             late_replies: session.lost_reply_count(),
+            outcome: session.outcome,
             given,
+            withheld: self.in_banks(withheld, only),
+            learned: self.in_banks(learned, only),
             set_aside,
             out_of_scope,
             rules_left_out: self.rules_left_out(session, only),
             errors: errors.collect(),
             requests,
         })
+    }
+
+    fn in_banks(&self, mut lessons: Vec<(BankId, LessonId)>, only: Option<BankId>) -> Vec<LessonInBank> {
+        lessons.retain(|(bank, _)| only.is_none_or(|only| only == *bank));
+        lessons.iter().map(|(bank, id)| LessonInBank { lesson: self.name(id), bank: bank.to_string() }).collect()
     }
 
     fn given(&self, subagent: Option<&str>, context: &Context, offer: &Offer) -> GivenLesson {
@@ -116,6 +132,7 @@ impl Conversations {
         };
         GivenLesson {
             lesson: self.name(&offer.lesson),
+            bank: Some(offer.bank.to_string()),
             step: (!is_briefing).then_some(offer.step),
             subagent: subagent.map(String::from),
             state,

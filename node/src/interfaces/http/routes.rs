@@ -64,7 +64,7 @@ fn lessons() -> Vec<Route> {
         post("/v1/context", ReadBank, "Select lessons for a prompt", context).body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/teach", WriteLessons, "Store a lesson", |s, q| s.lessons.teach(Some(&s.conversations), q))
             .body_limit(MAX_TEACH_BYTES),
-        post("/v1/show", ReadBank, "Show a lesson and its claims", |s, q| s.lessons.show(q)),
+        post("/v1/show", ReadBank, "Show a lesson and its claims", show),
         post("/v1/list", ReadBank, "List lessons", |s, q| s.lessons.list(q)),
         post("/v1/lessons", ReadBank, "Filter and sort lessons, with dates, authors and use", |s, q| {
             s.lessons.browse(&q)
@@ -399,6 +399,13 @@ async fn induce_answer(s: Authorized, request: api::InduceAnswerRequest) -> Answ
 fn error_sources(s: &Authorized) -> Vec<Source> {
     let sources = [(Source::Query, ReadSteps), (Source::Run, ReadSteps), (Source::Conversation, ReadConversations)];
     sources.into_iter().filter(|it| s.require(it.1).is_ok()).map(|(source, _)| source).collect()
+}
+
+fn show(s: &Authorized, request: api::DetailedShowRequest) -> Answer<api::DetailedShow> {
+    if s.require(ReadConversations).is_err() {
+        return s.lessons.show(request, None);
+    }
+    s.lessons.show(request, Some(&|id| Ok(s.history.sources(&s.conversations, id)?.runs)))
 }
 
 fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {

@@ -36,7 +36,7 @@ use crate::{
     recall::{
         compact::GUESS_TAG,
         reliance::FROM_VERDICT,
-        results::{FROM_CONVERSATION, SAFETY_TAG},
+        results::{FROM_CONVERSATION, FROM_CORRECTION, SAFETY_TAG},
         triggers::ONE_SUBJECT_TAG,
     },
     scope::exception_tag,
@@ -227,7 +227,7 @@ fn counted(source: &Source, lesson: &LessonId) -> ledger::Key {
 
 fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &str) -> ProjectLesson {
     let judged_by = match note.kind {
-        _ if source.correction.is_some() => "a correction of the run",
+        _ if source.correction.is_some() => FROM_CORRECTION,
         NoteKind::Convention | NoteKind::Decision => FROM_CONVERSATION,
         _ if source.inquiry.is_some() => FROM_VERDICT,
         NoteKind::Strategy | NoteKind::Pitfall => "a reflection on the agent's work",

@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, Claim, Lesson, LessonId, Record, State};
+use folklore_protocol::{BankId, Claim, Lesson, LessonId, Record, Standing, State};
 use folklore_store::{
     bank::BankInfo,
     catalogue::{Listed, Wish},
@@ -16,7 +16,10 @@ use folklore_store::{
 use super::Lessons;
 use crate::{
     api::{self, Answer, ApiError, LESSON_WINDOW, LessonOrder, LessonQuery, OtherBanks, TimeMs},
-    banks::views::{to_author, to_summary},
+    banks::{
+        names::SiteNames,
+        views::{to_author, to_summary},
+    },
     privacy::{personal::PERSONAL_TAG, sanitize::redacted},
     recall::Audience,
     workspace::project,
@@ -65,6 +68,7 @@ impl Lessons {
             LessonOrder::Id => self.rows_by_id(query, options, &banks)?,
             _ => self.rows_in_window(query, &options, &banks)?,
         };
+        self.name_authors(&mut rows, &banks);
         let projects: BTreeSet<_> = rows.iter().flat_map(|row| projects(&row.listed.lesson)).collect();
         let projects = projects.into_iter().take(MAX_FILTER_VALUES).map(redacted).collect();
         let authors: BTreeSet<_> = rows.iter().map(|row| &row.author).collect();
@@ -170,7 +174,7 @@ impl Lessons {
         Ok((found, older))
     }
 
-    fn recallable(&self, bank: &BankId, id: &LessonId) -> Answer<Option<Listed>> {
+    pub(super) fn recallable(&self, bank: &BankId, id: &LessonId) -> Answer<Option<Listed>> {
         let catalogue = &self.banks.catalogue;
         match catalogue.standing(id, Some(bank)) {
             None | Some((_, State::Withdrawn | State::Quarantined, _)) => Ok(None),
@@ -179,35 +183,44 @@ impl Lessons {
         }
     }
 
-    /// Dates a lesson by the earliest teaching that its author has not taken back.
     fn row<'a>(&self, listed: Listed, bank: &'a BankInfo) -> Answer<Option<Row<'a>>> {
+        let Some(first) = self.first_teaching(bank, &listed.lesson.id(), &listed.standing)? else { return Ok(None) };
+        let mut author = to_author(&self.banks.roster(bank), &first.author(), &self.banks.me);
+        if let Some(credited) = credited_author(&first) {
+            author = api::Author { name: Some(credited), own: false, ..author };
+        }
+        Ok(Some(Row { listed, bank, date: TimeMs(first.fields().at_ms), author }))
+    }
+
+    /// The earliest teaching that its author has not taken back, or else any teaching.
+    pub(super) fn first_teaching(&self, bank: &BankInfo, id: &LessonId, standing: &Standing) -> Answer<Option<Record>> {
         let catalogue = &self.banks.catalogue;
-        let id = listed.lesson.id();
         let roster = self.banks.roster(bank);
-        let (records, _) = catalogue.claims_page(&bank.id, &id, 0, DATED_CLAIMS)?;
+        let (records, _) = catalogue.claims_page(&bank.id, id, 0, DATED_CLAIMS)?;
         let is_in_force = |taught: &&Record| {
             let takes_back = |later: &Record| {
                 matches!(later.claim(), Claim::Withdrawn { .. })
                     && later.author() == taught.author()
                     && later.seq() > taught.seq()
             };
-            taught.claim().body().is_some()
-                && listed.standing.authors.contains(&roster.role(&taught.author()).current_key)
-                && !records.iter().any(takes_back)
-        };
-        let credit = |record: &Record| match record.claim() {
-            Claim::Taught { evidence, .. } => evidence.credited_author().map(redacted),
-            _ => None,
+            standing.authors.contains(&roster.role(&taught.author()).current_key) && !records.iter().any(takes_back)
         };
         // The author's own record comes before that of a member who brought the lesson along from an earlier team.
-        let origin = |record: &Record| (credit(record), record.fields().at_ms, record.author());
-        let first = records.iter().filter(is_in_force).map(origin).min();
-        let first = first.or_else(|| catalogue.teaching(&id, Some(&bank.id)).as_ref().map(origin));
-        Ok(first.map(|(credited, at_ms, key)| {
-            let signer = to_author(&roster, &key, &self.banks.me);
-            let author = if credited.is_some() { api::Author { name: credited, own: false, ..signer } } else { signer };
-            Row { listed, bank, date: TimeMs(at_ms), author }
-        }))
+        let order = |record: &&Record| (credited_author(record), record.fields().at_ms, record.author());
+        let teachings = || records.iter().filter(|record| record.claim().body().is_some());
+        let first = teachings().filter(is_in_force).min_by_key(order).cloned();
+        let first = first.or_else(|| catalogue.teaching(id, Some(&bank.id)));
+        Ok(first.or_else(|| teachings().min_by_key(order).cloned()))
+    }
+
+    /// Gives the authors that have no name in their bank the one that their node announces.
+    fn name_authors(&self, rows: &mut [Row<'_>], banks: &[BankInfo]) {
+        for bank in banks {
+            let names = SiteNames::new(&self.banks, bank);
+            for row in rows.iter_mut().filter(|row| row.bank.id == bank.id && row.author.name.is_none()) {
+                row.author.name = row.author.node.parse().ok().and_then(|key| names.of(&key).name);
+            }
+        }
     }
 
     fn passes(&self, row: &Row<'_>, query: &LessonQuery) -> bool {
@@ -220,7 +233,10 @@ impl Lessons {
         query.since.is_none_or(|since| row.date >= since)
             && query.until.is_none_or(|until| row.date < until)
             && query.state.is_none_or(|wanted| wanted == *state)
-            && query.author.as_deref().is_none_or(|wanted| self.has_author(row, wanted))
+            && query
+                .author
+                .as_deref()
+                .is_none_or(|wanted| is_called(&row.author, wanted) || self.has_author(row, wanted))
             && query.text.as_deref().is_none_or(has_words)
             && query.held.is_none_or(|held| held == self.held(lesson).is_some())
     }
@@ -282,7 +298,9 @@ impl Lessons {
         match order {
             LessonOrder::Newest | LessonOrder::Id => {}
             LessonOrder::Oldest => groups.reverse(),
-            LessonOrder::Given => groups.sort_by_cached_key(|group| Reverse(self.given(group))),
+            LessonOrder::Given => {
+                groups.sort_by_cached_key(|group| Reverse(self.given(group) + self.given_elsewhere(group)))
+            }
             LessonOrder::Helped => groups.sort_by_cached_key(|group| Reverse(ratings(group).0)),
             LessonOrder::Hurt => groups.sort_by_cached_key(|group| Reverse(ratings(group).1)),
             LessonOrder::Project => groups.sort_by_cached_key(|group| {
@@ -301,6 +319,17 @@ impl Lessons {
         ids(group).iter().map(|id| self.ingest.usage().times_given(id)).sum()
     }
 
+    fn given_elsewhere(&self, group: &[Row<'_>]) -> u64 {
+        let mut uses = 0;
+        for Row { listed, bank, .. } in group {
+            let sites = self.sites(&bank.id, &listed.lesson.id());
+            let sites = sites.inspect_err(|error| tracing::warn!(%error, "cannot read a lesson's results"));
+            let others = sites.into_iter().flatten().filter(|site| site.member != self.banks.me);
+            uses += others.map(|site| site.results.uses()).sum::<u64>();
+        }
+        uses
+    }
+
     fn describe(&self, group: &[Row<'_>]) -> api::ListedLesson {
         let Row { listed, bank, date, author } = &group[0];
         let (helped, hurt) = ratings(group);
@@ -311,13 +340,22 @@ impl Lessons {
             author: author.clone(),
             project: projects(&listed.lesson).next().map(redacted),
             given: self.given(group),
+            given_elsewhere: self.given_elsewhere(group),
             helped,
             hurt,
             held: self.held(&listed.lesson),
+            stopped: self.is_stopped(&bank.id, &listed.lesson.id()),
             personal: group.iter().all(|row| row.listed.lesson.tags.has(PERSONAL_TAG)),
             replaced_by: self.replaced_by(bank.id, listed.lesson.id()),
             copies: ids(group).iter().filter(|id| **id != listed.lesson.id()).map(ToString::to_string).collect(),
         }
+    }
+}
+
+fn credited_author(record: &Record) -> Option<String> {
+    match record.claim() {
+        Claim::Taught { evidence, .. } => evidence.credited_author().map(redacted),
+        _ => None,
     }
 }
 

@@ -66,6 +66,12 @@ impl BankView<'_> {
         index.evaluations.get(lesson).cloned().unwrap_or_default()
     }
 
+    /// The lessons that have results, ascending.
+    pub fn evaluations(&mut self) -> Vec<(LessonId, Evaluation)> {
+        let lessons: Vec<LessonId> = self.index.results.lessons().collect();
+        lessons.into_iter().map(|lesson| (lesson, self.evaluation(&lesson))).collect()
+    }
+
     /// The lessons that hurt, have declined or are contested, ascending.
     pub fn troubled(&mut self) -> Vec<(LessonId, Evaluation)> {
         while let Some(lesson) = self.index.stale.first().copied() {

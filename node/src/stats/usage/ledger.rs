@@ -1,11 +1,11 @@
-//! The contents of `stats.json`: daily counts per bank, frequent errors and given lessons, all in bounded space.
+//! The contents of `stats.json`: daily counts per bank, frequent errors, and given and received lessons, all bounded.
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use folklore_protocol::BankId;
 use serde::{Deserialize, Serialize};
 
-use super::given::GivenCounts;
+use super::{arrivals::Arrivals, given::GivenCounts};
 use crate::{
     api::{DailyUsage, MAX_STATS_DAYS, TimeMs, UsageCounts},
     stats::{
@@ -24,6 +24,8 @@ pub(in crate::stats) struct Ledger {
     pub errors: ErrorOccurrences,
     #[serde(default)]
     pub(super) given: GivenCounts,
+    #[serde(default)]
+    pub(super) arrivals: Arrivals,
 }
 
 impl Ledger {

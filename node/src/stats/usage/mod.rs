@@ -3,6 +3,7 @@
 //! Events update a bounded `Ledger` in memory, which is saved in the background. Counting therefore never waits for
 //! the disk, and reporting never scans a bank.
 
+mod arrivals;
 mod control;
 mod fix_cache;
 mod given;
@@ -21,7 +22,7 @@ use std::{
 
 use folklore_fixes::{Analysis, ErrorSignature};
 use folklore_formats::{EXPORTED, IMPORTED, session_id};
-use folklore_protocol::{Admission, BankId, Claim, Lesson, LessonId, Record, Verdict};
+use folklore_protocol::{Admission, BankId, Claim, Lesson, LessonId, Record, RecordId, Verdict};
 use folklore_store::{replica::Commit, run::Run};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -126,19 +127,25 @@ impl Usage {
         self.add(bank, counts);
     }
 
-    /// Counts the new lessons among other nodes' records.
+    /// Counts the new lessons among other nodes' records, and notes when they arrived.
     pub fn received(&self, bank: BankId, commit: &Commit<Vec<Admission>>) {
         let indexed = commit.outcome.iter().filter(|result| matches!(result, Admission::Stored | Admission::Known));
         let stored = indexed.zip(&commit.records).filter(|(result, _)| **result == Admission::Stored);
         let mut counts = UsageCounts::default();
         for (_, (record, _)) in stored {
             if let Claim::Taught { evidence, .. } = record.claim() {
+                self.update(|ledger| ledger.arrivals.add(&record.id(), TimeMs::now()));
                 counts.received += 1;
                 counts.received_imports += u64::from([IMPORTED, EXPORTED].contains(&evidence.induced_by.as_str()));
             }
         }
         self.fixes.invalidate();
         self.add(bank, counts);
+    }
+
+    /// When a record that teaches a lesson reached this node, if that is still known.
+    pub fn arrival_of(&self, record: &RecordId) -> Option<TimeMs> {
+        self.ledger.lock().arrivals.get(record)
     }
 
     /// Counts a prompt block. Its lessons share its size equally.

@@ -19,7 +19,7 @@ impl Usage {
         self.ledger.lock().errors.ranking(&Scope { period, banks: &banks, sources, projects })
     }
 
-    /// The last `days` days of `banks`, with the error lines of `sources`. The errors lack their fixes.
+    /// The last `days` days of `banks`, with the error lines of `sources`. It lacks the ranking and the fixes.
     pub fn report(&self, banks: &[BankId], days: u64, sources: &[Source]) -> Answer<Stats> {
         if !(1..=MAX_STATS_DAYS).contains(&days) {
             return Err(ApiError::bad_request(format!("days is 1 to {MAX_STATS_DAYS}")));
@@ -32,6 +32,6 @@ impl Usage {
         let errors = ledger.errors.ranking(&Scope { period, banks: &banks, sources, projects: &[] });
         let top_errors = errors.into_iter().take(MAX_TOP_ERRORS).map(|counted| counted.error).collect();
         let totals = days.iter().fold(UsageCounts::default(), |sum, day| sum.plus(day.counts));
-        Ok(Stats { totals, days, top_errors, control })
+        Ok(Stats { totals, days, top_errors, control, ranking: None })
     }
 }

@@ -5,10 +5,10 @@ import { Card } from "../ui/Card";
 import { PAGE, Pager } from "../ui/Pager";
 import { Prose } from "../ui/Prose";
 
-export function GivenLessons({ ids }: { ids: string[] }) {
+export function RunLessons({ title, ids }: { title: string; ids: string[] }) {
   const [offset, setOffset] = useState(0);
   return (
-    <Card title="Lessons given">
+    <Card title={title}>
       <ul class="rows">
         {ids.slice(offset, offset + PAGE).map((id) => (
           <li key={id}>

@@ -1,0 +1,218 @@
+//! A lesson's trail: its cause, its arrival, each site's results, and what they show.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use folklore_protocol::{
+    AuthorId, BankId, Claim, Evidence, LessonId, Outcome, Voice,
+    results::{Evaluation, Finding, LessonResults},
+};
+use folklore_store::bank::BankInfo;
+
+use super::Lessons;
+use crate::{
+    api::{self, Answer, MAX_TRAIL_SITES, OtherBanks, TimeMs},
+    banks::names::SiteNames,
+    privacy::sanitize::is_automatic,
+    recall::{
+        Audience, reliance,
+        results::{FROM_CONVERSATION, FROM_CORRECTION, TIDY_AUTHOR, wording},
+    },
+};
+
+/// Finds the runs behind a lesson. Only a caller that may read conversations has one.
+pub(crate) type RunLookup<'a> = &'a dyn Fn(&LessonId) -> Answer<Vec<api::RunSummary>>;
+
+/// One node's totals for a lesson.
+pub(super) struct Site {
+    pub member: AuthorId,
+    pub results: LessonResults,
+    unpublished: u64,
+    /// False for a guest of a public bank.
+    pub counts: bool,
+}
+
+impl Lessons {
+    pub(super) fn trail(
+        &self,
+        bank: &BankInfo,
+        id: &LessonId,
+        runs: Option<RunLookup<'_>>,
+    ) -> Answer<api::LessonTrail> {
+        let names = SiteNames::new(&self.banks, bank);
+        let evaluation = self.ingest.library().read_results(&bank.id, |mut view| view.evaluation(id))?;
+        let trial = self.trial(bank, id, &evaluation)?;
+        let stopped = evaluation.is_stopped() && !trial.exempt;
+        let sites = self.sites(&bank.id, id)?;
+        let mut notes = self.caveats(bank, &sites);
+        let mut origin = self.origin(bank, id, &names)?;
+        if let Some((origin, find)) = origin.as_mut().zip(runs) {
+            match find(id) {
+                Ok(runs) => origin.runs = Some(runs),
+                Err(error) => notes.push(format!("The runs behind it cannot be read: {error}")),
+            }
+        }
+        let is_current = self.banks.catalogue.standing(id, Some(&bank.id)).is_some_and(|(.., it)| !it.withdrawn);
+        Ok(api::LessonTrail {
+            origin,
+            finding: evaluation.finding.as_str().into(),
+            stopped,
+            summary: wording::summary(evaluation.finding, stopped).into(),
+            record: reliance::record(&evaluation),
+            remedy: if is_current { remedy(bank, id, evaluation.finding, &trial, &sites) } else { None },
+            trial,
+            total_sites: sites.len(),
+            sites: sites.iter().take(MAX_TRAIL_SITES).map(|site| describe(site, &names)).collect(),
+            notes,
+        })
+    }
+
+    /// The nodes that have used or withheld a lesson, in the order of a trail.
+    pub(super) fn sites(&self, bank: &BankId, id: &LessonId) -> Answer<Vec<Site>> {
+        let library = self.ingest.library();
+        let me = self.banks.me;
+        let mut sites: BTreeMap<AuthorId, Site> = library.read_results(bank, |view| {
+            let site = |(member, results): (AuthorId, &LessonResults)| {
+                let is_guest = view.is_public && view.roster.role(&member).voice == Voice::Unvouched;
+                (member, Site { member, results: results.clone(), unpublished: 0, counts: !is_guest })
+            };
+            view.results().by_member(id, view.roster).into_iter().map(site).collect()
+        })?;
+        if let Some(results) = library.ledger.totals(&(*bank, *id)) {
+            let published = sites.get(&me).map_or(0, |site| site.results.runs());
+            let unpublished = results.runs().saturating_sub(published);
+            let is_guest =
+                library.read_results(bank, |it| it.is_public && it.roster.role(&me).voice == Voice::Unvouched)?;
+            sites.insert(me, Site { member: me, results, unpublished, counts: !is_guest });
+        }
+        let mut sites: Vec<Site> = sites.into_values().filter(|site| site.results.runs() > 0).collect();
+        sites.sort_by_key(|site| (site.member != me, !site.counts, Reverse(site.results.runs())));
+        Ok(sites)
+    }
+
+    /// Whether results keep a lesson from this node's agents.
+    pub(super) fn is_stopped(&self, bank: &BankId, id: &LessonId) -> bool {
+        self.ingest.library().evaluation(bank, id).is_stopped() && self.may_withhold(bank, id)
+    }
+
+    /// As in a selection, a pin on this node protects its lesson too.
+    fn may_withhold(&self, bank: &BankId, id: &LessonId) -> bool {
+        let selector = self.episodes.selector(Audience::new(Some(*bank), OtherBanks::None));
+        let is_unpinned = |pins: Vec<LessonId>| pins.into_iter().all(|pin| selector.latest_version(pin) != *id);
+        self.ingest.library().may_withhold_stored(bank, id) && self.review.approvals.pins().all().is_ok_and(is_unpinned)
+    }
+
+    fn trial(&self, bank: &BankInfo, id: &LessonId, evaluation: &Evaluation) -> Answer<api::TrialStatus> {
+        let library = self.ingest.library();
+        let on = library.decisions(bank)?.trials.is_on;
+        let exempt = !self.may_withhold(&bank.id, id);
+        let is_withdrawn = self.banks.catalogue.standing(id, Some(&bank.id)).is_none_or(|(.., it)| it.withdrawn);
+        let switch = if on { "Trials are on" } else { "Trials are off" };
+        let (withheld_share, summary) = if is_withdrawn {
+            (0.0, format!("{switch}. The lesson is withdrawn, and takes no part in any."))
+        } else if exempt {
+            (
+                0.0,
+                format!(
+                    "{switch}. It is never withheld, because it is a person's word, a pin or a warning about harm."
+                ),
+            )
+        } else if evaluation.is_stopped() {
+            (1.0, format!("{switch}. It is withheld from all runs."))
+        } else if !on {
+            (0.0, format!("{switch}, so it is withheld from no run."))
+        } else if !library.shares_results(&bank.id) {
+            (0.0, format!("{switch}, but this node takes no part in them."))
+        } else {
+            let share = evaluation.withheld_share();
+            (share, format!("{switch}. It is now withheld from {:.0}% of graded runs.", 100.0 * share))
+        };
+        Ok(api::TrialStatus { on, exempt, withheld_share, summary })
+    }
+
+    fn caveats(&self, bank: &BankInfo, sites: &[Site]) -> Vec<String> {
+        let mut notes = Vec::new();
+        if sites.iter().any(|site| site.unpublished > 0) {
+            notes.push(if self.ingest.library().shares_results(&bank.id) {
+                "Results are published in batches. Runs count for the finding once they are published."
+            } else if bank.is_public() {
+                "This node's runs do not count for the finding. It tells a public bank about them only with the \
+                 setting `bank.share_results`, and if it may write there."
+            } else {
+                "This node's runs do not count for the finding, because it may not write to the bank."
+            });
+        }
+        if sites.iter().any(|site| !site.counts) {
+            notes.push("Anyone can be a guest of a public bank, so guests' results are not in the lesson's record.");
+        }
+        if self.banks.catalogue.query_only(&bank.id).is_some() {
+            notes.push("This node only queries the bank. A member that stores it has the other sites' results.");
+        }
+        notes.into_iter().map(String::from).collect()
+    }
+
+    fn origin(&self, bank: &BankInfo, id: &LessonId, names: &SiteNames<'_>) -> Answer<Option<api::LessonOrigin>> {
+        let Some((.., standing)) = self.banks.catalogue.standing(id, Some(&bank.id)) else { return Ok(None) };
+        let Some(record) = self.first_teaching(bank, id, &standing)? else { return Ok(None) };
+        let Claim::Taught { evidence, .. } = record.claim() else { return Ok(None) };
+        let site = names.of(&record.author());
+        let (cause, from_run) = cause(evidence);
+        Ok(Some(api::LessonOrigin {
+            cause,
+            from_run,
+            runs: None,
+            written: TimeMs(record.fields().at_ms),
+            arrived: if site.own { None } else { self.ingest.usage().arrival_of(&record.id()) },
+            site,
+        }))
+    }
+}
+
+fn describe(site: &Site, names: &SiteNames<'_>) -> api::SiteResults {
+    api::SiteResults {
+        site: names.of(&site.member),
+        uses: site.results.uses(),
+        with: site.results.all.total().into(),
+        without: site.results.withheld.total().into(),
+        unpublished: site.unpublished,
+        counts: site.counts,
+    }
+}
+
+fn remedy(
+    bank: &BankInfo,
+    id: &LessonId,
+    finding: Finding,
+    trial: &api::TrialStatus,
+    sites: &[Site],
+) -> Option<String> {
+    if let Some(remedy) = wording::remedy(finding, !trial.exempt, id) {
+        return Some(remedy);
+    }
+    let is_graded = |site: &Site| site.results.runs() > u64::from(site.results.ungraded);
+    if !sites.is_empty() && !sites.iter().any(is_graded) {
+        Some(format!("To get results, {}.", wording::HOW_TO_GRADE))
+    } else if finding == Finding::Undecided && !trial.on && !trial.exempt {
+        Some(format!("To compare runs with and without it, {}.", wording::how_to_start_trials(bank)))
+    } else {
+        None
+    }
+}
+
+/// What a lesson was learned from, and whether that is a run. No text of its author enters it.
+fn cause(evidence: &Evidence) -> (String, bool) {
+    let has_run = evidence.attempts > 0 || evidence.run_digest.is_some();
+    let (cause, from_run) = match evidence.judged_by.as_str() {
+        _ if ["imported", "exported"].contains(&evidence.induced_by.as_str()) => ("an import", false),
+        _ if evidence.induced_by == TIDY_AUTHOR => ("a tidy pass", false),
+        FROM_CORRECTION => ("a corrected run", true),
+        FROM_CONVERSATION | "the user" => ("a conversation", true),
+        reliance::FROM_VERDICT => ("a failed run", true),
+        _ if !is_automatic(evidence) && evidence.run_digest.is_none() => ("a person", false),
+        _ if !has_run => ("an agent", false),
+        _ if evidence.attempts > 1 => return (format!("{} runs", evidence.attempts), true),
+        _ if evidence.outcome == Outcome::Failure => ("a failed run", true),
+        _ if evidence.outcome == Outcome::Success => ("a successful run", true),
+        _ => ("a run", true),
+    };
+    (cause.into(), from_run)
+}
