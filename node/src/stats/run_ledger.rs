@@ -201,11 +201,6 @@ impl RunLedger {
         self.sync(outcome, counted)
     }
 
-    /// The arm of each lesson in the run that is stored under `digest`.
-    pub fn arms_of(&self, digest: &RunDigest) -> BTreeMap<BankLesson, Arm> {
-        self.0.lock().table.row_of_digest(digest).map(|row| row.arms.clone()).unwrap_or_default()
-    }
-
     /// The arm of each lesson in a run.
     pub fn arms(&self, run: &RunKey) -> BTreeMap<BankLesson, Arm> {
         self.0.lock().table.row(&run.id).map(|row| row.arms.clone()).unwrap_or_default()
