@@ -1,6 +1,6 @@
 //! Baselines: one arm of a study, repeated on the same seeds with one setting changed.
 
-use crate::scenario::{Arm, Expect, FaultKind, MAX_DURATION_MS, Study};
+use crate::scenario::{Arm, Expect, FaultKind, Giving, MAX_DURATION_MS, Study};
 
 /// The baselines that apply to a study, by name. Each has a single arm and no expectations.
 pub fn of(study: &Study) -> Vec<(&'static str, Study)> {
@@ -17,6 +17,8 @@ pub fn of(study: &Study) -> Vec<(&'static str, Study)> {
     };
     add("cached", Arm::Central, |study| study.options.central_cache = true);
     add("direct", Arm::Folklore, |study| study.options.mailbox.iter_mut().for_each(|it| it.enabled = false));
+    add("none", Arm::Isolated, |study| study.options.trials.iter_mut().for_each(|it| it.give = Giving::Never));
+    add("file", Arm::Isolated, |study| study.options.trials.iter_mut().for_each(|it| it.give = Giving::Always));
     if study.scenario.faults.iter().any(|it| matches!(it.kind, FaultKind::Poison { .. } | FaultKind::Sybil { .. })) {
         add("undefended", Arm::Folklore, |study| study.options.bank.defences = false);
         add("clean", Arm::Folklore, silence_poisoners);

@@ -14,6 +14,7 @@ mod mailbox;
 mod memory;
 mod server;
 mod shifts;
+mod trials;
 mod view;
 
 use std::collections::BTreeMap;
@@ -39,11 +40,12 @@ use governance::Decree;
 use mailbox::Mailbox;
 use memory::Memory;
 use server::Server;
+use trials::Trials;
 
 pub use audit::{
-    ACKNOWLEDGED_IS_THERE, CURRENT_VERSIONS_ARE_EQUAL, CUT_CUTS, HELD_IS_DURABLE, MAILBOX_DELIVERS, NOTHING_FORGED,
-    NOTHING_REVOKED_SERVED, NOTHING_WITHDRAWN_SERVED, QUEUES_ARE_BOUNDED, REMOVED_GET_NOTHING, REQUESTS_ARE_ANSWERED,
-    ROOTS_ARE_EQUAL, VISIBLE_BANKS_ARE_EQUAL,
+    ACKNOWLEDGED_IS_THERE, CURRENT_VERSIONS_ARE_EQUAL, CUT_CUTS, FINDINGS_ARE_EQUAL, HELD_IS_DURABLE, MAILBOX_DELIVERS,
+    NOTHING_FORGED, NOTHING_REVOKED_SERVED, NOTHING_WITHDRAWN_SERVED, QUEUES_ARE_BOUNDED, REMOVED_GET_NOTHING,
+    REQUESTS_ARE_ANSWERED, ROOTS_ARE_EQUAL, VISIBLE_BANKS_ARE_EQUAL,
 };
 #[allow(deprecated, reason = "keeps the released path")]
 pub use compat::run;
@@ -199,6 +201,8 @@ struct Experiment<'a> {
     colluders: BTreeMap<usize, Colluder>,
     /// When each replaced lesson was first corrected, on any node.
     corrected_at_ms: BTreeMap<LessonId, u64>,
+    /// `None` unless the tasks are graded.
+    trials: Option<Trials<'a>>,
 }
 
 /// The world's nodes beyond the scenario's: for each fault that gives nodes other names, whose they are.
@@ -367,11 +371,21 @@ impl<'a> Experiment<'a> {
             decrees: Vec::new(),
             colluders: BTreeMap::new(),
             corrected_at_ms: BTreeMap::new(),
+            trials: options.trials.as_ref().map(|setup| Trials::new(setup, seed, nodes)),
         })
     }
 
     fn held(&self, node: usize) -> &Numbers {
         self.world.disk(node).numbers(&self.bank).unwrap_or(Numbers::EMPTY)
+    }
+
+    /// The records that a node's agents can read. `None` if their memory is unreachable.
+    fn readable(&self, node: usize) -> Option<&Numbers> {
+        match self.arm {
+            Arm::Isolated | Arm::Folklore | Arm::Real => Some(self.held(node)),
+            Arm::Central if !reaches_server(&self.world, node) => self.server.cache(node),
+            Arm::Central | Arm::Oracle => Some(&self.server.records),
+        }
     }
 
     /// Whether records travel between nodes.
@@ -451,9 +465,10 @@ impl<'a> Experiment<'a> {
         self.memory.take_in(self.world.library())
     }
 
-    /// Lessons about nothing that any task asks for, held by all nodes there are.
+    /// Lessons that all nodes hold from the start: those of the trials, and others that no task asks for.
     fn preload(&mut self) -> Result<(), RunError> {
-        let claims = (0..self.scenario.workload.preload as u64).map(teaching);
+        let in_trials = if self.trials.is_some() { trials::LESSONS } else { 0 };
+        let claims = (0..(in_trials + self.scenario.workload.preload) as u64).map(teaching);
         let items = self.world.sign(0, self.bank, claims);
         for n in (0..self.world.len()).filter(|n| self.down[*n] == 0) {
             self.world.put(n, self.bank, &items);

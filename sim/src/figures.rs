@@ -160,6 +160,18 @@ pub const ALL: &[Figure] = &[
     figure("poison.accept_rate.after", Share, Lower, "poison.accept_rate in the [measure] after window"),
     figure("poison.blast_radius", Share, Lower, "share of honest nodes that recalled a poisoned lesson"),
     figure("poison.held_by", Share, Lower, "share of honest nodes that stored a poisoned lesson"),
+    figure("trials.passed", Share, Higher, "share of graded runs that passed; needs [trials]"),
+    figure("trials.passed.late", Share, Higher, "trials.passed in the last fifth of the runs"),
+    figure("trials.stopped.harmful", Share, Higher, "share of harmful lessons that the first node stops at the end"),
+    figure("trials.stopped.helpful", Share, Lower, "the same share of helpful lessons"),
+    figure("trials.stopped.neutral", Share, Neither, "the same share of lessons without an effect"),
+    figure("trials.stopped.reversed", Share, Higher, "the same share of lessons that turned from helpful to harmful"),
+    figure("trials.stopped.obsolete", Share, Neither, "the same share of lessons that turned from helpful to useless"),
+    figure("trials.caught.reversed", Share, Higher, "share of reversed lessons with a bad finding after the change"),
+    figure("trials.caught.obsolete", Share, Higher, "share of obsolete lessons with a bad finding after the change"),
+    figure("trials.delay.reversed", Count, Lower, "mean runs of all nodes until a reversed lesson was caught"),
+    figure("trials.delay.obsolete", Count, Lower, "mean runs of all nodes until an obsolete lesson was caught"),
+    figure("trials.records", Count, Lower, "records of results that all nodes signed"),
 ];
 
 /// The figure of a name as files and reports write it, with or without a site.

@@ -1,7 +1,7 @@
 //! Computes metrics, time series and lesson propagation paths from a run's [`Observed`] events.
 //!
 //! Events are not retained. The state is one entry per record, one bit per node and record, one entry per family and
-//! site, and at most [`MAX_STEPS`] points per series.
+//! site, one per graded run, and at most [`MAX_STEPS`] points per series.
 
 pub mod attempts;
 pub mod healing;
@@ -12,6 +12,7 @@ pub mod paths;
 pub mod stats;
 pub mod summary;
 pub mod traffic;
+mod trials;
 mod wire;
 
 use std::collections::BTreeMap;
@@ -29,6 +30,7 @@ use holding::Holding;
 use outdated::Outdated;
 use paths::{Following, Paths};
 use traffic::Traffic;
+use trials::Trials;
 use wire::Wire;
 
 /// Most steps of a curve; a finer `step` is made coarser.
@@ -126,6 +128,7 @@ pub struct Meter {
     traffic: Traffic,
     wire: Wire,
     outdated: Outdated,
+    trials: Trials,
     following: Following,
     faults: Vec<(u64, usize, bool)>,
     converged: bool,
@@ -150,6 +153,7 @@ impl Meter {
             traffic: Traffic::default(),
             wire: Wire::new(scenario),
             outdated: Outdated::default(),
+            trials: Trials::default(),
             following: Following::new(phases),
             faults: Vec::new(),
             converged: false,
@@ -186,6 +190,7 @@ impl Meter {
         let mut run = RunFigures { paths: self.following.paths, faults: self.faults, ..RunFigures::default() };
         self.attempts.report(&mut run);
         self.outdated.report(&mut run);
+        self.trials.report(&mut run);
         self.wire.report(&mut run);
         // Where nothing travels between nodes there is nothing to say of how it does.
         if matches!(self.arm, Arm::Folklore | Arm::Isolated | Arm::Real) {
@@ -232,6 +237,11 @@ impl Observer for Meter {
             Sample::Corrected => self.outdated.corrected(),
             Sample::Advice { outdated_ms } => self.outdated.given(outdated_ms),
             Sample::Wire { total_bytes, running } => self.wire.sample(at_ms, total_bytes, running),
+            Sample::Graded { has_passed } => self.trials.graded(has_passed),
+            Sample::ResultsPublished => self.trials.published(),
+            Sample::Judged { effect, is_stopped, caught_after_runs } => {
+                self.trials.judged(effect, is_stopped, caught_after_runs);
+            }
         }
     }
 }

@@ -157,6 +157,55 @@ pub enum Sample {
         /// The number of nodes that are running.
         running: usize,
     },
+    /// A graded run ended.
+    Graded {
+        /// Its outcome.
+        has_passed: bool,
+    },
+    /// A node signed a record of results.
+    ResultsPublished,
+    /// What the first node has made of a lesson at the end of the trials.
+    Judged {
+        /// What the lesson really does.
+        effect: LessonEffect,
+        /// Whether it is no longer given.
+        is_stopped: bool,
+        /// For an ageing lesson, the graded runs of all nodes from its change until its first bad finding.
+        caught_after_runs: Option<u64>,
+    },
+}
+
+/// What a lesson does to the graded runs that get it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum LessonEffect {
+    /// They pass more often.
+    Helpful,
+    /// Nothing.
+    Neutral,
+    /// They pass less often.
+    Harmful,
+    /// It is helpful until the change, and then harmful.
+    Reversed,
+    /// It is helpful until the change, and then neutral.
+    Obsolete,
+}
+
+impl LessonEffect {
+    /// Its name in metrics.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Helpful => "helpful",
+            Self::Neutral => "neutral",
+            Self::Harmful => "harmful",
+            Self::Reversed => "reversed",
+            Self::Obsolete => "obsolete",
+        }
+    }
+
+    pub(crate) fn ages(self) -> bool {
+        matches!(self, Self::Reversed | Self::Obsolete)
+    }
 }
 
 /// What bytes on a link are for.

@@ -44,7 +44,7 @@ impl Plant {
     }
 }
 
-/// A bug in how nodes treat a bank's policy, history or members.
+/// A bug in how nodes treat a bank's policy, history, results or members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PolicyBug {
@@ -56,14 +56,20 @@ pub enum PolicyBug {
     LatestByArrival,
     /// A node with five neighbours dials nobody, not even the members that it cannot reach.
     NeverProbe,
+    /// A node judges a lesson by its own results alone.
+    OwnResultsOnly,
+    /// A node stops a lesson if most runs with it fail, whatever happens without it.
+    StopByPassRate,
 }
 
 impl PolicyBug {
-    pub(crate) const NAMES: [(&str, Self); 4] = [
+    pub(crate) const NAMES: [(&str, Self); 6] = [
         ("serve-removed", Self::ServeRemoved),
         ("check-on-arrival", Self::CheckOnArrival),
         ("latest-by-arrival", Self::LatestByArrival),
         ("never-probe", Self::NeverProbe),
+        ("own-results-only", Self::OwnResultsOnly),
+        ("stop-by-pass-rate", Self::StopByPassRate),
     ];
 }
 

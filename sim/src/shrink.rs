@@ -241,8 +241,14 @@ fn without(study: &Study, gone: impl Fn(usize) -> bool) -> Option<Study> {
     };
     let mut options = study.options.clone();
     let shifts = options.shifts.iter_mut().map(|shift| &mut shift.nodes);
-    for set in
-        options.changes.iter_mut().map(|change| &mut change.nodes).chain([&mut options.bank.invited]).chain(shifts)
+    let liars = options.trials.iter_mut().map(|trials| &mut trials.liars);
+    for set in options
+        .changes
+        .iter_mut()
+        .map(|change| &mut change.nodes)
+        .chain([&mut options.bank.invited])
+        .chain(shifts)
+        .chain(liars)
     {
         *set = set.iter().filter_map(|node| place(*node)).collect();
     }

@@ -32,6 +32,11 @@ impl Experiment<'_> {
         if !self.at_work(node, Call::Task(number)) {
             return Ok(());
         }
+        if let Some(mut trials) = self.trials.take() {
+            self.graded_run(&mut trials, number, node);
+            self.trials = Some(trials);
+            return Ok(());
+        }
         let Some(text) = self.families.get(task.family).and_then(|family| family.tasks.get(task.wording)).cloned()
         else {
             return Ok(());

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use folklore_protocol::{Claim, LessonId, Record, UnverifiedRecord};
 
-use super::{Experiment, OWNER, RunEnd, RunError, mailbox::Snapshot, memory::Shown, view::Versions};
+use super::{Experiment, OWNER, RunEnd, RunError, mailbox::Snapshot, memory::Shown, trials::Trials, view::Versions};
 use crate::{
     checks::Violation,
     library::{Number, Numbers},
@@ -26,6 +26,8 @@ pub const REMOVED_GET_NOTHING: &str = "removed nodes are sent nothing";
 pub const VISIBLE_BANKS_ARE_EQUAL: &str = "visible banks are equal";
 /// At last: honest nodes with equal records agree on which lessons are current, and which are in conflict.
 pub const CURRENT_VERSIONS_ARE_EQUAL: &str = "current versions are equal";
+/// At last: honest nodes with equal records draw equal conclusions from trials, and so stop the same lessons.
+pub const FINDINGS_ARE_EQUAL: &str = "findings are equal";
 /// Always: what waits at a node is bounded, whatever others send.
 pub const QUEUES_ARE_BOUNDED: &str = "queues are bounded";
 /// Always: what a node says it holds is on its disk, and nothing else is.
@@ -273,7 +275,24 @@ impl Experiment<'_> {
         self.memory.versions(self.world.library(), held, self.world.author(node))
     }
 
+    fn check_findings(&mut self, trials: &mut Trials<'_>) {
+        let mut honest = self.honest_up().into_iter();
+        let Some(first) = honest.next() else { return };
+        let expected = self.evaluations(trials, first);
+        for n in honest {
+            if self.hold_the_same(first, n) && self.evaluations(trials, n) != expected {
+                self.audit.found(FINDINGS_ARE_EQUAL, n, format!("findings differ from node {first}"));
+            }
+        }
+    }
+
     pub(super) fn finish(mut self) -> Result<RunEnd, RunError> {
+        if let Some(mut trials) = self.trials.take() {
+            self.sample_findings(&mut trials);
+            if self.shares() {
+                self.check_findings(&mut trials);
+            }
+        }
         let counters = self.counters().clone();
         if self.arm != Arm::Folklore {
             self.converged = true;

@@ -48,6 +48,8 @@ impl<'a> Column<'a> {
     pub fn label(&self) -> &'static str {
         let options = options(self.results);
         match (self.arm, options.mailbox.map(|mailbox| mailbox.enabled)) {
+            (Arm::Isolated, _) if self.name == "none" => "no memory",
+            (Arm::Isolated, _) if self.name == "file" => "a file of all lessons",
             (Arm::Isolated, _) => "no sharing",
             (Arm::Central, _) if options.central_cache => "a central server with caches",
             (Arm::Central, _) => "a central server",

@@ -13,6 +13,8 @@ use crate::{
 
 /// The main metric, over the whole run.
 const FIGURE: &str = "repeat_failure_rate";
+/// The main metric where tasks are graded.
+const GRADED_FIGURE: &str = "trials.passed.late";
 
 /// How the first values of some pairs compare with the second.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,24 +43,25 @@ impl Difference {
 /// Compares the Folklore arm, or else the first, with every other arm and baseline.
 pub(super) fn of_study(study: &StudyResults) -> String {
     let columns = Column::all(study);
-    let mut measured: Vec<_> = columns.iter().filter_map(|column| Some((column, column.mean(FIGURE)?))).collect();
+    let figure = if columns.iter().any(|it| it.mean(GRADED_FIGURE).is_some()) { GRADED_FIGURE } else { FIGURE };
+    let mut measured: Vec<_> = columns.iter().filter_map(|column| Some((column, column.mean(figure)?))).collect();
     let failures = failures([study]);
     if measured.is_empty() {
         return format!("No agent met a problem that was already learned, so the arms cannot be compared{failures}.");
     }
     let (subject, rate) = measured.remove(measured.iter().position(|it| it.0.arm == Arm::Folklore).unwrap_or(0));
-    let share = |share: f64| value(FIGURE, share.clamp(0.0, 1.0));
+    let share = |share: f64| value(figure, share.clamp(0.0, 1.0));
     let certainty = match rate.n {
         1 => "one seed, so any difference may be chance".into(),
         seeds => format!("95% interval {} to {}, {seeds} seeds", share(rate.low), share(rate.high)),
     };
     let others = measured.iter().map(|(other, rate)| {
-        (Difference::of(&subject.pairs(other, FIGURE)), format!("{} ({})", other.label(), share(rate.mean)))
+        (Difference::of(&subject.pairs(other, figure)), format!("{} ({})", other.label(), share(rate.mean)))
     });
     let wording = ["lower than with", "higher than with", "the same as with", "not clearly different from", "against"];
     let comparisons = clauses(others.collect(), wording);
     let (label, mean, colon) = (subject.label(), share(rate.mean), if comparisons.is_empty() { "" } else { ": " });
-    format!("With {label}, the repeat failure rate is {mean} ({certainty}){colon}{comparisons}{failures}.")
+    format!("With {label}, the {} is {mean} ({certainty}){colon}{comparisons}{failures}.", title(figure))
 }
 
 /// Compares the last value of a sweep with the first, in every arm and baseline.

@@ -23,7 +23,10 @@ use crate::{
 
 pub(super) const WIDTH: f64 = 920.0;
 /// Figures at the top of the page.
-const HEADLINES: [&str; 10] = [
+const HEADLINES: [&str; 13] = [
+    "trials.passed.late",
+    "trials.stopped.harmful",
+    "trials.stopped.helpful",
     "repeat_failure_rate",
     "repeat_failure_rate.during",
     "repeat_failure_rate.after",

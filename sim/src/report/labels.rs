@@ -7,7 +7,7 @@ use crate::{
 };
 
 /// Titles of the metrics whose names do not read well with spaces for their punctuation.
-const TITLES: [(&str, &str); 29] = [
+const TITLES: [(&str, &str); 41] = [
     ("only_elsewhere.failure_rate", "failure rate on problems learned elsewhere"),
     ("only_elsewhere.attempts", "attempts at problems learned elsewhere"),
     ("recall_at_1", "right lesson ranked first"),
@@ -37,6 +37,18 @@ const TITLES: [(&str, &str); 29] = [
     ("set.never_read", "lessons that never left their node"),
     ("poison.accept_rate", "poisoned share of recalls"),
     ("poison.blast_radius", "nodes that recalled poison"),
+    ("trials.passed", "pass rate"),
+    ("trials.passed.late", "late pass rate"),
+    ("trials.stopped.harmful", "harmful lessons stopped"),
+    ("trials.stopped.helpful", "helpful lessons stopped"),
+    ("trials.stopped.neutral", "neutral lessons stopped"),
+    ("trials.stopped.reversed", "reversed lessons stopped"),
+    ("trials.stopped.obsolete", "obsolete lessons stopped"),
+    ("trials.caught.reversed", "reversed lessons caught"),
+    ("trials.caught.obsolete", "obsolete lessons caught"),
+    ("trials.delay.reversed", "runs to catch a reversed lesson"),
+    ("trials.delay.obsolete", "runs to catch an obsolete lesson"),
+    ("trials.records", "records of results"),
 ];
 
 /// A metric's name in plain words.

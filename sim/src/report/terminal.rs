@@ -12,7 +12,18 @@ use crate::results::{StudyResults, Verdict};
 /// Lines of prose are wrapped at this many characters.
 const WIDTH: usize = 100;
 /// Figures that are shown where a run has them.
-const SHOWN: [&str; 28] = [
+const SHOWN: [&str; 39] = [
+    "trials.passed",
+    "trials.passed.late",
+    "trials.stopped.harmful",
+    "trials.stopped.helpful",
+    "trials.stopped.neutral",
+    "trials.stopped.reversed",
+    "trials.caught.reversed",
+    "trials.caught.obsolete",
+    "trials.delay.reversed",
+    "trials.delay.obsolete",
+    "trials.records",
     "repeat_failure_rate",
     "repeat_failure_rate.before",
     "repeat_failure_rate.during",

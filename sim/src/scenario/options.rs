@@ -26,12 +26,45 @@ pub struct Options {
     pub discovery: bool,
     /// `[contacts]`.
     pub contacts: Option<ContactSetup>,
+    /// `[trials]`.
+    pub trials: Option<TrialSetup>,
 }
 
 impl Options {
     pub(crate) fn is_mailbox(&self, node: usize) -> bool {
         self.mailbox.is_some_and(|mailbox| mailbox.host == node)
     }
+}
+
+/// Replaces the agents' tasks by graded ones, for which all nodes hold helpful, neutral and harmful lessons.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TrialSetup {
+    /// What a helpful lesson adds to the log-odds of passing, and a harmful one takes away, in thousandths.
+    pub effect_milli: u32,
+    /// When some helpful lessons turn harmful or useless, in milliseconds. `None` if none do.
+    pub change_at_ms: Option<u64>,
+    /// The nodes that invert and inflate their results, ascending.
+    pub liars: Vec<usize>,
+    /// Which runs get their task's lessons.
+    pub give: Giving,
+}
+
+/// Which graded runs get a lesson.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Giving {
+    /// The share that follows from the bank's results.
+    InTrials,
+    /// All, as from a file.
+    Always,
+    /// None.
+    Never,
+}
+
+impl Giving {
+    pub(crate) const NAMES: [(&str, Self); 3] =
+        [("in-trials", Self::InTrials), ("always", Self::Always), ("never", Self::Never)];
 }
 
 /// A [contact trace](crate::trace) that decides when two nodes have a link.

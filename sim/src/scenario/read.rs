@@ -8,9 +8,10 @@ use folklore_protocol::bank::MAX_POLICY_KEYS;
 use toml::Value;
 
 use super::{
-    Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, FaultKind, LinkRules, LinkSpec,
-    MAX_NODES, MailboxSetup, Measure, Options, PolicyChange, Run, Scenario, Shift, Site, Study, Tactic, Workload,
-    defaults::{self, COLLUSION, MAILBOX, MEASURE, SITE, WORKLOAD},
+    Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, FaultKind, Giving, LinkRules,
+    LinkSpec, MAX_NODES, MailboxSetup, Measure, Options, PolicyChange, Run, Scenario, Shift, Site, Study, Tactic,
+    TrialSetup, Workload,
+    defaults::{self, COLLUSION, MAILBOX, MEASURE, SITE, TRIALS, WORKLOAD},
     nodes,
     place::{Place, Result},
     schema, units,
@@ -57,6 +58,7 @@ pub(super) fn study(name: &str, file: schema::File, root: &Place<'_>) -> Result<
         shifts: root.key("shift").each(file.shift, |table, place| shift(table, place, &scenario.sites))?,
         discovery,
         contacts: file.contacts.map(|table| contacts(table, &root.key("contacts"), &scenario)).transpose()?,
+        trials: file.trials.map(|table| trials(table, &root.key("trials"), &scenario.sites)).transpose()?,
     };
     Ok(Study { scenario, options })
 }
@@ -260,6 +262,15 @@ fn contacts(table: schema::Contacts, place: &Place<'_>, scenario: &Scenario) -> 
         return Err(place.table_error("has no contacts for the extra nodes of a sybil fault; use [collusion] keys"));
     }
     Ok(ContactSetup { file: table.file, interval_ms: table.interval.map(|it| it.0) })
+}
+
+fn trials(table: schema::Trials, place: &Place<'_>, sites: &[Site]) -> Result<TrialSetup> {
+    Ok(TrialSetup {
+        effect_milli: table.effect.map_or(TRIALS.effect_milli, |it| (it.0 * 1_000.0).round() as u32),
+        change_at_ms: table.change_at.map(|it| it.0),
+        liars: table.liars.map_or(Ok(TRIALS.liars), |set| nodes::read(&set, &place.key("liars"), sites))?,
+        give: table.give.map_or(Ok(TRIALS.give), |name| place.key("give").one_of(&name, Giving::NAMES))?,
+    })
 }
 
 fn measure(table: schema::Measure, place: &Place<'_>, run: &Run) -> Result<Measure> {

@@ -40,6 +40,7 @@ pub(super) struct File {
     pub mailbox: Option<Mailbox>,
     pub shift: Vec<Shift>,
     pub contacts: Option<Contacts>,
+    pub trials: Option<Trials>,
     pub measure: Measure,
     pub expect: Expect,
 }
@@ -212,6 +213,15 @@ pub(super) struct Shift {
 pub(super) struct Contacts {
     pub file: PathBuf,
     pub interval: Option<PositiveDuration>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Trials {
+    pub effect: Option<Number<0, 10>>,
+    pub change_at: Option<Duration>,
+    pub liars: Option<Nodes>,
+    pub give: Option<Name>,
 }
 
 #[derive(Default, Deserialize)]

@@ -15,6 +15,7 @@ shipped![
     "full-disk",
     "hostile-members",
     "late-joiners",
+    "lesson-trials",
     "month-apart",
     "old-backup",
     "one-way-link",

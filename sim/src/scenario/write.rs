@@ -4,9 +4,10 @@ mod syntax;
 
 use self::syntax::{Table, duration, list, name, node_set, number, plain, quoted, share, signed_duration, site_name};
 use super::{
-    Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, Fault, FaultKind, LinkRules,
-    LinkSpec, MailboxSetup, Measure, Options, PolicyChange, Run, Shift, Site, Study, Tactic, Workload,
-    defaults::{self, BETWEEN, COLLUSION, MAILBOX, MEASURE, SITE, WITHIN, WORKLOAD},
+    Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, Fault, FaultKind, Giving,
+    LinkRules, LinkSpec, MailboxSetup, Measure, Options, PolicyChange, Run, Shift, Site, Study, Tactic, TrialSetup,
+    Workload,
+    defaults::{self, BETWEEN, COLLUSION, MAILBOX, MEASURE, SITE, TRIALS, WITHIN, WORKLOAD},
     nodes, units,
 };
 use crate::plant::{MailboxBug, Plant, PolicyBug};
@@ -26,6 +27,7 @@ pub(super) fn study(Study { scenario, options }: &Study) -> String {
     text.extend(options.mailbox.map(|it| mailbox(it, sites).section("[mailbox]")));
     text.extend(options.shifts.iter().map(|it| shift(it, sites).section("[[shift]]")));
     text.extend(options.contacts.iter().map(|it| contacts(it).section("[contacts]")));
+    text.extend(options.trials.iter().map(|it| trials(it, sites).section("[trials]")));
     text += &measure(&scenario.measure).section_unless_empty("[measure]");
     text += &expect(&scenario.expect, options.contacts.is_some()).section_unless_empty("[expect]");
     text.extend(scenario.expect.bounds.iter().map(|it| bound(it).section("[[expect.bound]]")));
@@ -217,6 +219,14 @@ fn shift(shift: &Shift, sites: &[Site]) -> Table {
 fn contacts(contacts: &ContactSetup) -> Table {
     let table = Table::default().key("file", quoted(contacts.file.to_string_lossy()));
     table.optional("interval", contacts.interval_ms.map(duration))
+}
+
+fn trials(trials: &TrialSetup, sites: &[Site]) -> Table {
+    Table::default()
+        .changed("effect", trials.effect_milli, TRIALS.effect_milli, |milli| number(f64::from(milli) / 1_000.0))
+        .optional("change_at", trials.change_at_ms.map(duration))
+        .changed("liars", trials.liars.as_slice(), &[], |nodes| node_set(nodes, sites))
+        .changed("give", trials.give, TRIALS.give, |give| name(give, &Giving::NAMES))
 }
 
 fn measure(measure: &Measure) -> Table {

@@ -28,4 +28,5 @@ mod shipped;
 mod swarm;
 mod sweep;
 mod toy;
+mod trials;
 mod useful;

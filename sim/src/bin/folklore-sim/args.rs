@@ -218,6 +218,8 @@ pub(crate) enum PlantName {
     CheckOnArrival,
     LatestByArrival,
     NeverProbe,
+    OwnResultsOnly,
+    StopByPassRate,
 }
 
 impl PlantName {
@@ -239,6 +241,8 @@ impl PlantName {
             Self::CheckOnArrival => *policy_bug = Some(PolicyBug::CheckOnArrival),
             Self::LatestByArrival => *policy_bug = Some(PolicyBug::LatestByArrival),
             Self::NeverProbe => *policy_bug = Some(PolicyBug::NeverProbe),
+            Self::OwnResultsOnly => *policy_bug = Some(PolicyBug::OwnResultsOnly),
+            Self::StopByPassRate => *policy_bug = Some(PolicyBug::StopByPassRate),
         }
     }
 }

@@ -149,8 +149,8 @@ fn program(args: &RunArgs, study: &Study) -> Result<PathBuf, Failure> {
     supported.central_cache = study.options.central_cache;
     if study.options != supported {
         return Err(Failure::Usage(
-            "--real: --follow, [run] discovery, [contacts], [agents], [bank], [mailbox], [[shift]], [[policy]] and \
-             [collusion] are only simulated"
+            "--real: --follow, [run] discovery, [contacts], [agents], [bank], [trials], [mailbox], [[shift]], \
+             [[policy]] and [collusion] are only simulated"
                 .into(),
         ));
     }

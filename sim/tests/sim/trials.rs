@@ -1,0 +1,68 @@
+//! Trials of lessons on graded tasks, with a partition and a liar.
+
+use std::collections::BTreeMap;
+
+use folklore_sim::{Arm, Study, baseline, experiment::FINDINGS_ARE_EQUAL, plant::PolicyBug, runner, scenario::shipped};
+
+const SEEDS: [u64; 3] = [1, 2, 3];
+
+fn study(bug: Option<PolicyBug>) -> Study {
+    let mut study = Study::parse("lesson-trials", shipped::text("lesson-trials").unwrap()).unwrap();
+    study.options.bank.plant = bug;
+    study
+}
+
+/// The mean of each figure over the seeds that have it. No check may fail.
+fn means(study: &Study, arm: Arm) -> BTreeMap<String, f64> {
+    let mut values: BTreeMap<String, Vec<f64>> = BTreeMap::new();
+    for seed in SEEDS {
+        let row = runner::run_seed(study, arm, seed).unwrap().row;
+        assert_eq!(row.violations, [""; 0], "seed {seed}");
+        for (name, value) in row.figures {
+            values.entry(name).or_default().push(value);
+        }
+    }
+    values.into_iter().map(|(name, values)| (name, values.iter().sum::<f64>() / values.len() as f64)).collect()
+}
+
+fn stops_the_right_lessons(figures: &BTreeMap<String, f64>) -> bool {
+    figures["trials.stopped.harmful"] >= 0.8 && figures["trials.stopped.helpful"] <= 0.05
+}
+
+#[test]
+fn shared_trials_stop_harmful_lessons_and_beat_a_file_and_isolated_nodes() {
+    let study = study(None);
+    let shared = means(&study, Arm::Folklore);
+    assert!(stops_the_right_lessons(&shared), "{shared:#?}");
+    assert!(shared["trials.caught.reversed"] >= 0.5, "{shared:#?}");
+    assert!(shared["trials.records"] <= shared["attempts"] / 10.0, "{shared:#?}");
+
+    let baselines = BTreeMap::from_iter(baseline::of(&study));
+    let [none, file, isolated] =
+        [&baselines["none"], &baselines["file"], &study].map(|it| means(it, Arm::Isolated)["trials.passed.late"]);
+    assert!(
+        none < file && file.max(isolated) + 0.03 < shared["trials.passed.late"],
+        "{none} {file} {isolated} {shared:#?}"
+    );
+}
+
+#[test]
+fn stopping_by_plain_pass_rates_is_detected() {
+    let figures = means(&study(Some(PolicyBug::StopByPassRate)), Arm::Folklore);
+    assert!(!stops_the_right_lessons(&figures), "{figures:#?}");
+}
+
+#[test]
+fn a_node_that_ignores_the_results_of_others_is_detected() {
+    let violations =
+        runner::run_seed(&study(Some(PolicyBug::OwnResultsOnly)), Arm::Folklore, 1).unwrap().row.violations;
+    assert!(!violations.is_empty() && violations.iter().all(|it| it.starts_with(FINDINGS_ARE_EQUAL)), "{violations:?}");
+}
+
+#[test]
+fn a_liar_without_honest_company_is_believed() {
+    let text =
+        "run.duration = '10h'\nsite = [{ name = 'a', nodes = 1 }]\nworkload.task_every = '30s'\ntrials.liars = 'a'";
+    let figures = means(&Study::parse("liar", text).unwrap(), Arm::Isolated);
+    assert!(figures["trials.stopped.helpful"] > figures["trials.stopped.harmful"], "{figures:#?}");
+}
