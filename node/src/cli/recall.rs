@@ -558,7 +558,7 @@ mod tests {
     fn a_prompt_block_is_bounded_and_says_what_it_left_out() {
         let mut long = hit();
         long.lesson.fields.content = "c".repeat(7000);
-        let block = prompt(&vec![long; 10], None);
+        let block = prompt(&vec![long.into(); 10], None);
         assert!(block.len() <= MAX_PROMPT_BYTES + 100, "{}", block.len());
         assert!(block.contains("(8 more lessons left out"), "{}", &block[block.len() - 100..]);
     }

@@ -36,6 +36,7 @@ mod ranking;
 mod relevance;
 pub(crate) mod reliance;
 pub(crate) mod reports;
+mod result_index;
 pub(crate) mod results;
 pub(crate) mod review;
 mod scoping;

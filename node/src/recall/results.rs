@@ -3,7 +3,6 @@
 //! The rule is in [`folklore_protocol::results`]. It reads the bank's records alone, so a node's own runs count only
 //! once they are published.
 
-mod index;
 pub(crate) mod wording;
 
 use std::collections::BTreeSet;
@@ -15,11 +14,10 @@ use folklore_protocol::{
 };
 use folklore_store::{bank::BankInfo, runs::log::RunInfo};
 
-pub(crate) use self::index::BankView;
-pub(super) use self::index::ResultIndex;
-use super::{Candidate, Library, Selector, danger, triggers::ONE_SUBJECT_TAG};
+pub(crate) use super::result_index::BankView;
+use super::{Candidate, Library, Selection, Selector, danger, triggers::ONE_SUBJECT_TAG};
 use crate::{
-    api::Answer,
+    api::{Answer, short_id},
     privacy::sanitize::is_automatic,
     stats::run_ledger::{BankLesson, RunKey},
 };
@@ -161,5 +159,29 @@ impl Selector<'_> {
         self.library.is_open_to_trials(lesson, standing)
             && !self.library.is_pinned_in(bank, &id)
             && self.approvals.pins().all().is_ok_and(|pins| pins.into_iter().all(|pin| self.latest_version(pin) != id))
+    }
+}
+
+impl Selection {
+    /// Drops the lessons that a trial denies to `run`, and those that do not fit. Returns how many were denied.
+    ///
+    /// Only a lesson that fits enters its trial, so that the runs with and without it are alike.
+    pub fn withhold(&mut self, library: &Library, run: &TrialRun<'_>, budget: usize) -> usize {
+        if self.in_trials.is_empty() && self.stopped.is_empty() {
+            return 0;
+        }
+        self.render(budget);
+        let in_trials = self.injected.iter().filter(|it| self.in_trials.contains(&it.lesson.id()));
+        let withheld = library.withhold(run, in_trials.chain(&self.stopped).map(|it| (it.bank, it.lesson.id())));
+        let selected = self.injected.len();
+        self.injected.retain(|it| !withheld.contains(&it.lesson.id()));
+        for label in withheld.iter().map(|id| format!(" [{}]", short_id(&id.to_string()))) {
+            // A note must not name a lesson that the agent does not get.
+            self.conflicts.retain(|_, note| {
+                *note = note.replace(&label, "");
+                note.contains(" [")
+            });
+        }
+        selected - self.injected.len()
     }
 }

@@ -9,11 +9,8 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Standing};
 use folklore_store::sameness::{Profile, identity};
 
-use super::{Library, approval::redacted, compact, danger::Danger, results::TrialRun};
-use crate::{
-    api::{Reliance, short_id},
-    workspace::project::anchors,
-};
+use super::{approval::redacted, compact, danger::Danger};
+use crate::{api::Reliance, workspace::project::anchors};
 
 /// The default size of a block in characters.
 pub(crate) const BUDGET: usize = 2 * compact::DEFAULT_BUDGET;
@@ -84,28 +81,6 @@ impl Selection {
             let shares_error = lesson.tags.errors().any(|tag| other.lesson.tags.has(tag));
             shares_error || Profile::of(&other.lesson).advice() == profile.advice()
         })
-    }
-
-    /// Drops the lessons that a trial denies to `run`, and those that do not fit. Returns how many were denied.
-    ///
-    /// Only a lesson that fits enters its trial, so that the runs with and without it are alike.
-    pub fn withhold(&mut self, library: &Library, run: &TrialRun<'_>, budget: usize) -> usize {
-        if self.in_trials.is_empty() && self.stopped.is_empty() {
-            return 0;
-        }
-        self.render(budget);
-        let in_trials = self.injected.iter().filter(|it| self.in_trials.contains(&it.lesson.id()));
-        let withheld = library.withhold(run, in_trials.chain(&self.stopped).map(|it| (it.bank, it.lesson.id())));
-        let selected = self.injected.len();
-        self.injected.retain(|it| !withheld.contains(&it.lesson.id()));
-        for label in withheld.iter().map(|id| format!(" [{}]", short_id(&id.to_string()))) {
-            // A note must not name a lesson that the agent does not get.
-            self.conflicts.retain(|_, note| {
-                *note = note.replace(&label, "");
-                note.contains(" [")
-            });
-        }
-        selected - self.injected.len()
     }
 
     /// Renders the block for the model and drops the lessons that do not fit.

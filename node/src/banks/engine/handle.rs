@@ -6,15 +6,18 @@ use std::{
 };
 
 use folklore_protocol::{
-    AuthorId, BankId, Event, Lesson, Record, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
+    AuthorId, BankId, Event, Lesson, LessonId, Record, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
     attempts::TaskName, message::MAX_NEAR, run_log::RunKey,
 };
 use folklore_store::error::WriteError;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Answers, BankPeers, BankPresence, Clock, Observations, Snapshot, StoppedLessons, TaskAnswers, TaskNames};
+use super::{Answers, BankPeers, BankPresence, Clock, Observations, Snapshot, TaskAnswers, TaskNames};
 use crate::api::ApiError;
+
+/// Lists the lessons of a bank that its results have stopped. Blocks.
+pub(crate) type StoppedLessons = dyn Fn(&BankId) -> Vec<LessonId> + Send + Sync;
 
 /// The reference is weak, because the function holds a handle, which would keep the engine from stopping.
 pub(super) type StoppedSlot = Arc<Mutex<Option<Weak<StoppedLessons>>>>;

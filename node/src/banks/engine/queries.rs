@@ -5,14 +5,11 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use folklore_protocol::{BankId, LessonId, QueryEffect, QueryEvent, Search, SearchOutcome, Ticket};
+use folklore_protocol::{BankId, QueryEffect, QueryEvent, Search, SearchOutcome, Ticket};
 use folklore_store::catalogue::Catalogue;
 
-use super::{Command, Engine, EngineHandle, Stopped, TaskResult, requests::Waiter};
+use super::{Command, Engine, EngineHandle, Stopped, StoppedLessons, TaskResult, requests::Waiter};
 use crate::stats::metrics::Direction;
-
-/// Lists the lessons of a bank that its results have stopped. Blocks.
-pub(crate) type StoppedLessons = dyn Fn(&BankId) -> Vec<LessonId> + Send + Sync;
 
 impl EngineHandle {
     /// Keeps stopped lessons out of the answers to query-only members, which have no results to judge them by.

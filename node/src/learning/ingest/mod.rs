@@ -17,8 +17,10 @@ mod personal;
 mod pipeline;
 mod prepare;
 mod provenance;
+mod provenance_index;
 mod relabel;
 mod results;
+mod retraction;
 mod signer;
 mod sources;
 mod transcripts;
@@ -46,7 +48,7 @@ pub(crate) use self::{
     pipeline::{Pipeline, Report},
     prepare::Rejected,
     provenance::Provenance,
-    relabel::{CORRECTED, OUTDATED, UNDONE},
+    retraction::{CORRECTED, OUTDATED, UNDONE},
     sources::{LessonSources, Relation, SourceId},
     transcripts::is_continued,
     writer::Ingest,

@@ -5,15 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::{BankId, Claim, LessonId, Outcome, RunDigest};
 use folklore_store::learn;
 
-use super::{error::Result, extract::is_label_free, sources::SourceId, writer::Ingest};
+use super::{
+    error::Result,
+    extract::is_label_free,
+    retraction::{RETRACTED_CONTRAST, RETRACTED_SINGLE, UNDONE, is_retraction},
+    sources::SourceId,
+    writer::Ingest,
+};
 use crate::banks::archive;
-
-// These prefixes are stored in signed records and distinguish a retraction from a person's withdrawal. Never edit them.
-const RETRACTED_SINGLE: &str = "Its run was held to be a ";
-const RETRACTED_CONTRAST: &str = "One of its runs was held to be a ";
-pub(crate) const CORRECTED: &str = "Its run was corrected later.";
-pub(crate) const UNDONE: &str = "Its import was undone.";
-pub(crate) const OUTDATED: &str = "The note that it was imported from no longer says so.";
 
 /// A change of a run's outcome.
 #[derive(Debug)]
@@ -102,10 +101,6 @@ pub(super) fn was_retracted(ingest: &Ingest, bank: &BankId, lesson: &LessonId) -
     });
     let latest = own.max_by_key(|record| record.seq()).map(|record| record.claim());
     matches!(latest, Some(Claim::Withdrawn { reason, .. }) if is_retraction(reason))
-}
-
-pub(super) fn is_retraction(reason: &str) -> bool {
-    [RETRACTED_SINGLE, RETRACTED_CONTRAST, CORRECTED, UNDONE, OUTDATED].iter().any(|prefix| reason.starts_with(prefix))
 }
 
 /// Whether a lesson is withdrawn only because imports were undone, here or by other members.

@@ -2,16 +2,15 @@
 //!
 //! The links are settings of the store. They hold only hashes, and are never replicated.
 
-use std::{fmt, path::Path};
+use std::fmt;
 
 use data_encoding::HEXLOWER;
 use folklore_protocol::{BankId, Claim, LessonId, RunDigest, canonical};
 use folklore_store::{bank::MAX_SETTING_BYTES, jobs::Settings};
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{error::Result, writer::Ingest};
-use crate::{privacy::sanitize::is_automatic, recall::Pins};
+use crate::privacy::sanitize::is_automatic;
 
 /// The confirmations of a lesson that get a link. Later ones show only in its published count.
 const MAX_CONFIRMATIONS: usize = 24;
@@ -72,18 +71,6 @@ impl Link {
 
     fn is_of(&self, ids: &[SourceId]) -> bool {
         self.ids.iter().any(|id| ids.contains(id))
-    }
-}
-
-/// What all handles of a node share.
-pub(super) struct SourcesState {
-    updating: Mutex<()>,
-    pins: Pins,
-}
-
-impl SourcesState {
-    pub fn new(home: &Path) -> Self {
-        Self { updating: Mutex::default(), pins: Pins::of_home(home) }
     }
 }
 
@@ -196,10 +183,8 @@ impl LessonSources<'_> {
 
     /// A pin follows its lesson's replacements. If the pins cannot be read, the lesson may be among them.
     fn is_pinned(&self, bank: &BankId, lesson: &LessonId) -> bool {
-        let pins = &self.0.sources.pins;
         let Some(info) = self.0.store.banks().into_iter().find(|info| info.id == *bank) else { return false };
-        let local = pins.projects().and_then(|projects| pins.of(&projects));
-        let (Ok(local), Ok(decisions)) = (local, self.0.library.decisions(&info)) else {
+        let (Ok(local), Ok(decisions)) = (self.0.pins.all(), self.0.library.decisions(&info)) else {
             tracing::warn!(%lesson, "cannot read the pins, so a lesson whose run was corrected stays");
             return true;
         };
@@ -209,7 +194,7 @@ impl LessonSources<'_> {
 
     /// Changes a lesson's links, and lists the lesson for each of their sources.
     fn update(&self, bank: &BankId, lesson: &LessonId, change: impl FnOnce(&mut Vec<Link>)) -> Result<()> {
-        let _updating = self.0.sources.updating.lock();
+        let _updating = self.0.linking.lock();
         let before = self.links(bank, lesson);
         let mut links = before.clone();
         change(&mut links);

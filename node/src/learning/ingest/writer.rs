@@ -16,16 +16,15 @@ use super::{
     error::{IngestError, Result},
     imports::Imports,
     origins::Origins,
-    provenance::ProvenanceIndex,
+    provenance_index::ProvenanceIndex,
     signer,
-    sources::SourcesState,
 };
 use crate::{
     banks::engine::{self, EngineHandle, local_bank},
     config::home::Home,
     learning::induction::Induction,
     privacy::sanitize::RecentValues,
-    recall::Library,
+    recall::{Library, Pins},
     stats::{metrics::Metrics, usage::Usage},
 };
 
@@ -41,7 +40,10 @@ pub(crate) struct Ingest {
     pub(super) recent_values: Arc<Mutex<RecentValues>>,
     pub(super) origins: Arc<Origins>,
     pub(super) provenance: Arc<ProvenanceIndex>,
-    pub(super) sources: Arc<SourcesState>,
+    /// Held while the links between a lesson and its sources change.
+    pub(super) linking: Arc<Mutex<()>>,
+    /// This node's pins, for reading only.
+    pub(super) pins: Pins,
     pub(super) library: Library,
     pub imports: Arc<Imports>,
     /// Held from reading this node's unpublished results until they are committed.
@@ -74,7 +76,8 @@ impl Ingest {
             recent_values: Arc::default(),
             origins: Arc::new(Origins::new(home.dir())),
             provenance: Arc::default(),
-            sources: Arc::new(SourcesState::new(home.dir())),
+            linking: Arc::default(),
+            pins: Pins::of_home(home.dir()),
             library,
             imports: Arc::default(),
             publishing: Arc::default(),

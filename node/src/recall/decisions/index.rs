@@ -20,7 +20,7 @@ use crate::{
     banks::{engine::local_bank, handovers::Handovers},
     recall::{
         reports::Reports,
-        results::{BankView, ResultIndex},
+        result_index::{BankView, ResultIndex},
     },
 };
 

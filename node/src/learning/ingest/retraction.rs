@@ -1,0 +1,12 @@
+//! The reasons with which this node withdraws a lesson by itself.
+
+// These prefixes are stored in signed records and distinguish a retraction from a person's withdrawal. Never edit them.
+pub(super) const RETRACTED_SINGLE: &str = "Its run was held to be a ";
+pub(super) const RETRACTED_CONTRAST: &str = "One of its runs was held to be a ";
+pub(crate) const CORRECTED: &str = "Its run was corrected later.";
+pub(crate) const UNDONE: &str = "Its import was undone.";
+pub(crate) const OUTDATED: &str = "The note that it was imported from no longer says so.";
+
+pub(super) fn is_retraction(reason: &str) -> bool {
+    [RETRACTED_SINGLE, RETRACTED_CONTRAST, CORRECTED, UNDONE, OUTDATED].iter().any(|prefix| reason.starts_with(prefix))
+}
