@@ -1,4 +1,4 @@
-"""Two sites learn Formula in graded runs, with trials. Site B then does the test set in three arms."""
+"""Two sites learn Formula in graded runs, with trials. Fresh agents then do the test set in four arms."""
 
 import argparse
 import logging
@@ -7,14 +7,13 @@ import shutil
 from pathlib import Path
 
 from ...agent_benchmark import command
-from ..benchmark import ARMS
 from ..formula import read_questions
 from ..models import add_model_arguments, choose_models
-from .experiment import Experiment
+from .experiment import ALL_ARMS, TRIALS_OFF, Experiment
 from .plan import AGENTS_AFTER_CHANGE, AGENTS_BEFORE_CHANGE, SETTINGS
 from .report import report
 
-STAGES = ["train", *ARMS]
+STAGES = ["train", *ALL_ARMS]
 
 
 def waves(text: str) -> list[int]:
@@ -46,9 +45,9 @@ def main() -> None:
         waves_after_change=arguments.waves_after_change,
         together=arguments.together,
     )
-    if {"train", "file", "folklore"} & set(arguments.stages):
+    if {"train", "file", "folklore", TRIALS_OFF} & set(arguments.stages):
         experiment.train(arguments.setting)
-    experiment.evaluate(arguments.setting, [arm for arm in ARMS if arm in arguments.stages])
+    experiment.evaluate(arguments.setting, [arm for arm in ALL_ARMS if arm in arguments.stages])
     print(report(experiment.questions, experiment.folder, arguments.setting))
 
 

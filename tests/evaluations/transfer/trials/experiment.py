@@ -1,6 +1,5 @@
 """Runs the stages of each setting. Results stay in a folder, so that a repeated command resumes."""
 
-import json
 import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
@@ -9,10 +8,10 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from ...agent_benchmark.sites import Node
-from ..benchmark import TEST, TRAINING, Arm, Attempt
+from ...agent_benchmark.sites import BANK, Node
+from ..benchmark import ARMS, TEST, TRAINING, Arm, Attempt
 from ..chat import Chat, ask_together, text_of
-from ..driver import NOTES, current_lessons, save_attempt, save_lessons, side_by_side, unfinished, write_whole
+from ..driver import NOTES, current_lessons, save_attempt, save_lessons, side_by_side, unfinished
 from ..formula import Question, connect, opening
 from ..locks import lock_any
 from ..models import Models
@@ -22,7 +21,8 @@ from .sites import copy_homes, create_sites, learning_sites, lone_site, settle
 
 logger = logging.getLogger(__package__)
 
-COUNTS = "counts.json"
+TRIALS_OFF = "trials-off"
+ALL_ARMS = {**ARMS, TRIALS_OFF: "Folklore, with trials off after training"}
 
 
 class Stage(NamedTuple):
@@ -67,8 +67,6 @@ class Experiment:
             ):
                 self._train_in_waves(setting, a, b)
                 lessons = current_lessons(b)
-                counts = {"written": b.bank()["lessons"], "current": len(lessons)}
-            write_whole(folder / COUNTS, json.dumps(counts))
             save_lessons(folder, lessons)
 
     def evaluate(self, setting: str, arms: Sequence[str]) -> None:
@@ -84,19 +82,24 @@ class Experiment:
                 if name == "file":
                     arm = Arm(notes=(self.folder / setting / NOTES).read_text())
                 elif name == "folklore":
-                    arm = Arm(node=stack.enter_context(self._site_b(setting)))
+                    arm = Arm(node=stack.enter_context(self._trained_site(setting, "b")))
+                elif name == TRIALS_OFF:
+                    # Site A has the same records as site B, and owns the bank.
+                    owner = stack.enter_context(self._trained_site(setting, "a"))
+                    owner.cli("bank", "policy", BANK, "--trials", "off")
+                    arm = Arm(node=owner)
                 agents += [
                     partial(self._do_batch, stage, number, batch, arm) for number, batch in enumerate(batches, 1)
                 ]
             side_by_side(agents)
 
     @contextmanager
-    def _site_b(self, setting: str) -> Iterator[Node]:
-        """A copy of site B as training left it. The original stays as it is, for the change to start from."""
-        home = self.folder / setting / "b-test"
+    def _trained_site(self, setting: str, name: str) -> Iterator[Node]:
+        """A copy of a site as training left it. The original stays as it is, for the change to start from."""
+        home = self.folder / setting / f"{name}-test"
         with lock_any([home.with_suffix(".lock")]):
             if not home.exists():
-                copy_homes(self.folder / setting / "sites/b", home)
+                copy_homes(self.folder / setting / "sites" / name, home)
             with lone_site(self.program, home) as node:
                 yield node
 
@@ -120,7 +123,7 @@ class Experiment:
             side_by_side(agents[:size])
             agents = agents[size:]
             settle(a, b)
-            logger.info("%s: wave %d is over, and %d lessons have been written", setting, wave, b.bank()["lessons"])
+            logger.info("%s: wave %d is over, and the bank has %d lessons", setting, wave, b.bank()["lessons"])
 
     def _do_batch(self, stage: Stage, number: int, batch: list[str], arm: Arm) -> None:
         with lock_any([stage.results / f"agent-{number}.lock"]):

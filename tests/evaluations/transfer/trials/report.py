@@ -5,12 +5,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from statistics import fmean
 
-from ..benchmark import ARMS, Attempt
+from ..benchmark import Attempt
 from ..chat import text_of
-from ..driver import NOTES, read_attempts
+from ..driver import LESSONS, NOTES, read_attempts
 from ..formula import Question
 from ..report import CHARS_PER_TOKEN, lead_over_agents, markdown, share_over_agents
-from .experiment import COUNTS, results_of
+from .experiment import ALL_ARMS, results_of
 from .plan import CHANGE, Grader, evaluation_batches, grader_of
 
 
@@ -18,7 +18,7 @@ def report(questions: Mapping[str, Question], folder: Path, setting: str) -> str
     """An arm that has not done all of the tasks is left out."""
     batches = evaluation_batches(questions)
     tasks = {task for batch in batches for task in batch}
-    found = {arm: read_attempts(results_of(folder, setting, arm)) for arm in ARMS}
+    found = {arm: read_attempts(results_of(folder, setting, arm)) for arm in ALL_ARMS}
     by_arm = {arm: attempts for arm, attempts in found.items() if attempts.keys() >= tasks}
     grader = grader_of(questions, setting)
     # Grading anew lets the arm without memory serve every setting.
@@ -35,7 +35,7 @@ def report(questions: Mapping[str, Question], folder: Path, setting: str) -> str
         changed = [[task for task in batch if grader.has_changed(questions[task])] for batch in batches]
         if any(changed):
             parts += [changes(grader), table(changed, solved, chars)]
-    if (folder / setting / COUNTS).exists():
+    if (folder / setting / LESSONS).exists():
         parts.append(lesson_counts(folder / setting, by_arm.get("folklore")))
     return "\n\n".join(parts)
 
@@ -49,7 +49,7 @@ def table(batches: list[list[str]], solved: dict[str, dict[str, bool]], chars: d
         if arm != "folklore" and "folklore" in by_agent:
             lead = lead_over_agents(by_agent["folklore"], grades)
         tokens = fmean(chars[arm][task] for batch in batches for task in batch) / CHARS_PER_TOKEN
-        rows.append([ARMS[arm], count, share_over_agents(grades), lead, f"{tokens:,.0f}"])
+        rows.append([ALL_ARMS[arm], count, share_over_agents(grades), lead, f"{tokens:,.0f}"])
     return markdown(rows)
 
 
@@ -64,9 +64,9 @@ def formula_name(preamble: str) -> str:
 
 
 def lesson_counts(folder: Path, folklore_arm: Mapping[str, Attempt] | None) -> str:
-    counts = json.loads((folder / COUNTS).read_text())
-    replaced = counts["written"] - counts["current"]
-    text = f"Lessons: {counts['written']} written, {replaced} replaced or withdrawn, {counts['current']} in the file"
+    lessons = [entry["lesson"] for entry in json.loads((folder / LESSONS).read_text())]
+    replacements = sum(any(tag.startswith("supersedes:") for tag in lesson["tags"]) for lesson in lessons)
+    text = f"Lessons: {len(lessons)} in the file, {replacements} of them replacements"
     if folklore_arm is not None:
         given = {lesson for attempt in folklore_arm.values() for lesson in attempt.lessons}
         text += f", {len(given)} given in the test"

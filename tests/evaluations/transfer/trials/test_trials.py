@@ -7,11 +7,11 @@ import pytest
 
 from ...agent_benchmark.intervals import over_agents
 from ...agent_benchmark.model import ModelError
-from ..benchmark import ARMS, TRAINING
+from ..benchmark import TRAINING
 from ..chat import Chat, Json
 from ..driver import read_attempts
 from ..formula import Question
-from .experiment import Experiment
+from .experiment import ALL_ARMS, Experiment
 from .plan import CHANGE, CORRECTIONS, VERDICTS, Grader, evaluation_batches, grader_of, training_batches
 from .report import report
 from .scripted import KILN, LESSON, scripted_model
@@ -74,11 +74,11 @@ def test_training_resumes_and_the_change_starts_from_its_sites(tmp_path: Path) -
         experiment.train(CORRECTIONS)
     experiment.train(CHANGE)
     for _ in range(2):
-        experiment.evaluate(CORRECTIONS, list(ARMS))
+        experiment.evaluate(CORRECTIONS, list(ALL_ARMS))
         experiment.evaluate(CHANGE, ["none", "file"])
 
     agents = [label for label in opened if "agent" in label]
-    assert len(agents) == 10 + 1 + 2 + 4 * 4, "training, one repeat, the change, and four arms of four questions"
+    assert len(agents) == 10 + 1 + 2 + 5 * 4, "training, one repeat, the change, and five arms of four questions"
     training = read_attempts(tmp_path / CORRECTIONS / TRAINING).values()
     assert all(attempt.solved == (LESSON in attempt.memory) == bool(attempt.lessons) for attempt in training)
     assert all(attempt.solved != bool(attempt.correction) for attempt in training)
@@ -88,5 +88,6 @@ def test_training_resumes_and_the_change_starts_from_its_sites(tmp_path: Path) -
     assert "| no memory | 0 of 4 | 0.0 (0 to 0) |" in tables
     assert "| all lessons in a file | 4 of 4 | 100.0 (100 to 100) |" in tables
     assert "| Folklore |" in tables
-    assert "Lessons: 1 written, 0 replaced or withdrawn, 1 in the file" in tables
+    assert "Lessons: 1 in the file, 0 of them replacements" in tables
+    assert "| Folklore, with trials off after training | 4 of 4 |" in tables
     assert "| all lessons in a file | 4 of 4 |" in report(questions, tmp_path, CHANGE)
