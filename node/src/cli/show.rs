@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use clap::Args;
-use folklore_protocol::Outcome;
 
 use super::{
     Context,
@@ -170,10 +169,7 @@ fn claim_text(claim: &ClaimView, members: &[Author]) -> String {
     if let Some(evidence) = &claim.evidence {
         // A directly taught lesson has no run.
         let runs = (evidence.attempts > 0).then(|| count(evidence.attempts.into(), "run"));
-        let mut parts = Vec::from_iter(runs.map(|runs| match evidence.outcome {
-            Outcome::Unknown => format!("from {runs}"),
-            outcome => format!("{outcome} of {runs}"),
-        }));
+        let mut parts = Vec::from_iter(runs.map(|runs| format!("{} of {runs}", evidence.outcome)));
         let judge = match evidence.judged_by.strip_prefix(folklore_protocol::claim::CREDIT_PREFIX) {
             Some(author) => ("first taught by", author),
             None => ("judged by", evidence.judged_by.as_str()),
