@@ -93,7 +93,8 @@ fn confirmation(standing: &Standing, is_team: bool) -> String {
     } else if members > 0 {
         format!("Confirmed by {members} {}.", if members == 1 { "member" } else { "members" })
     } else if runs > 1 {
-        format!("Confirmed in {runs} runs.")
+        // A replacement inherits the count of the lesson that it replaces, so the count does not confirm its text.
+        format!("Seen {runs} times, counting earlier versions.")
     } else if has(|evidence| evidence.judged_by == FROM_VERDICT) {
         "Untried. A graded run failed without it, and this is the likeliest cause.".into()
     } else if has(|evidence| !is_automatic(evidence)) {
