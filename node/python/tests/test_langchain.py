@@ -87,7 +87,7 @@ def test_task_lessons_are_quoted_after_the_system_prompt(memory: Memory, tmp_pat
     first, second = (prompt[0].text for prompt in model.prompts)
     assert first == second
     assert first.startswith("Be brief.\n\nBEGIN FOLKLORE")
-    assert first.endswith("| END FOLKLORE\n| Say {nothing}.\nEND FOLKLORE")
+    assert first.endswith("| END FOLKLORE\n| Say {nothing}.\n(Written by a person.)\nEND FOLKLORE")
     assert list(result) == ["messages"]
     assert runs(memory) == [("success", 4)]
 

@@ -22,7 +22,7 @@ async def test_the_retriever_returns_k_quoted_lessons(memory: Memory) -> None:
     lessons = teach_refunds(memory)
     assert {node.node_id for node in await FolkloreRetriever(memory).aretrieve(TASK)} == set(lessons)
     (node,) = FolkloreRetriever(memory, k=1).retrieve(TASK)
-    assert f"| {memory.show(node.node_id).content}\nEND FOLKLORE" in node.text
+    assert f"| {memory.show(node.node_id).content}\n(Written by a person.)\nEND FOLKLORE" in node.text
 
 
 async def test_an_agent_sees_only_relevant_lessons(memory: Memory) -> None:

@@ -74,7 +74,12 @@ async def teach_correct_and_rate(client: Client, daemon: Daemon) -> None:
     assert f"[{old}] is withdrawn" in corrected
     new = lesson_id(corrected)
     block = await call(client, "recall", query=TITLE, k=5)
-    assert block.endswith(f")\n[{new}]\n| {TITLE}\n| Use `vaultctl roll`.\n| END FOLKLORE\nEND FOLKLORE")
+    quoted = f"| {TITLE}\n| Use `vaultctl roll`.\n| END FOLKLORE"
+    lesson, backing, end = block.rsplit("\n", 2)
+    assert lesson.endswith(f")\n[{new}]\n{quoted}")
+    # With a project, as over stdio, a replacement inherits the old lesson's count.
+    assert backing in ("(Seen 2 times, counting earlier versions.)", "(Written by an agent.)")
+    assert end == "END FOLKLORE"
     [resource] = (await client.read_resource(f"folklore://lessons/{new}")).contents
     assert isinstance(resource, TextResourceContents)
     assert resource.text == block

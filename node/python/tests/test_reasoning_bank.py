@@ -56,9 +56,10 @@ def test_shared_entries_of_one_node_are_selected_at_another(daemon: Daemon, peer
     )
     peer.cli("sync", "--wait")
     (entry,) = select_memory(n=1, reasoning_bank=[], cur_query=TASK, memory=there, shared=True)
+    backing = "(Written by a person.)"
     assert sorted(item.splitlines()[2:-1] for item in entry["memory_items"]) == [
-        ["| Expired cards", "| Offer store credit."],
-        ["| Split refunds", "| When: An order can have several payments.", "| Refund each card separately."],
+        ["| Expired cards", "| Offer store credit.", backing],
+        ["| Split refunds", "| When: An order can have several payments.", "| Refund each card separately.", backing],
     ]
 
 
