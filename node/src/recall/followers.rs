@@ -44,8 +44,7 @@ impl<'a> FollowerView<'a> {
         if !assessment.is_some_and(|it| it.injectable(true)) {
             return Ok(None);
         }
-        let library = self.selector.library;
-        if library.evaluation(&self.bank.id, id).is_stopped() && library.may_withhold_stored(&self.bank.id, id) {
+        if self.selector.library.is_stopped(&self.bank.id, id) {
             return Ok(None);
         }
         let is_harmless = |lesson: &Lesson| self.selector.approvals.inherent_danger(lesson).is_none();

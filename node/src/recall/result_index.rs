@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_protocol::{
-    LessonId, Record, RecordId, Roster,
+    AuthorId, LessonId, Record, RecordId, Roster, Voice,
     results::{BankResults, Evaluation, Finding},
 };
 
@@ -50,6 +50,11 @@ pub(crate) struct BankView<'a> {
 impl BankView<'_> {
     pub fn results(&self) -> &BankResults {
         &self.index.results
+    }
+
+    /// Whether a member is a guest of a public bank, whose results are not in a lesson's record.
+    pub fn is_guest(&self, member: &AuthorId) -> bool {
+        self.is_public && self.roster.role(member).voice == Voice::Unvouched
     }
 
     pub fn evaluation(&mut self, lesson: &LessonId) -> Evaluation {

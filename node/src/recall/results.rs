@@ -73,6 +73,11 @@ impl Library {
         Ok(harmful.map(|(id, _)| id).filter(|id| self.may_withhold_stored(bank, id)).collect())
     }
 
+    /// Whether [`Self::stopped`] has a lesson.
+    pub fn is_stopped(&self, bank: &BankId, id: &LessonId) -> bool {
+        self.evaluation(bank, id).is_stopped() && self.may_withhold_stored(bank, id)
+    }
+
     /// Whether results may keep a stored lesson from agents: it is open to trials, and no curator has pinned it.
     pub fn may_withhold_stored(&self, bank: &BankId, id: &LessonId) -> bool {
         let Some((.., standing)) = self.catalogue.standing(id, Some(bank)) else { return false };
@@ -115,7 +120,7 @@ impl Library {
 
     /// Whether a model or the extractor wrote a lesson that is neither a person's word nor a warning about harm.
     fn is_open_to_trials(&self, lesson: &Lesson, standing: &Standing) -> bool {
-        // What a model has made of a grader's correction is filed as a decision, but nobody decided it.
+        // A model's lesson from a grader's correction has the decision tag, but it is not a user's decision.
         let is_decision = lesson.tags.has(DECISION) && !lesson.tags.has(ONE_SUBJECT_TAG);
         let may_be_users = |evidence: &Evidence| {
             !is_automatic(evidence)
@@ -136,7 +141,7 @@ impl Library {
         pinned.any(|lesson| lesson == *id || self.catalogue.current_versions(bank, &lesson).contains(id))
     }
 
-    fn bank_info(&self, bank: &BankId) -> Option<BankInfo> {
+    pub fn bank_info(&self, bank: &BankId) -> Option<BankInfo> {
         self.store.banks().into_iter().find(|info| info.id == *bank)
     }
 }
@@ -158,7 +163,12 @@ impl Selector<'_> {
         let id = lesson.id();
         self.library.is_open_to_trials(lesson, standing)
             && !self.library.is_pinned_in(bank, &id)
-            && self.approvals.pins().all().is_ok_and(|pins| pins.into_iter().all(|pin| self.latest_version(pin) != id))
+            && self.lacks_local_pin(&id)
+    }
+
+    /// Whether no pin of this node leads to a lesson. False if the pins cannot be read.
+    pub fn lacks_local_pin(&self, id: &LessonId) -> bool {
+        self.approvals.pins().all().is_ok_and(|pins| pins.into_iter().all(|pin| self.latest_version(pin) != *id))
     }
 }
 

@@ -99,10 +99,6 @@ impl Review {
         assessed.filter(|(_, it)| it.state == State::Unproven && !it.backed)
     }
 
-    fn is_stopped(&self, bank: &BankInfo, id: &LessonId) -> bool {
-        self.library.evaluation(&bank.id, id).is_stopped() && self.library.may_withhold_stored(&bank.id, id)
-    }
-
     fn curates(&self, bank: &BankInfo) -> bool {
         self.banks.roster(bank).role(&self.banks.me).curator
     }
@@ -128,7 +124,7 @@ impl Review {
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
         reasons.extend(conflict.as_ref().map(conflict_reason));
         reasons.extend(results.as_ref().and_then(reliance::record));
-        let stopped = self.is_stopped(bank, id);
+        let stopped = self.library.is_stopped(&bank.id, id);
         Ok(Some(api::ReviewItem {
             id: id.to_string(),
             bank: bank.into(),
@@ -164,7 +160,9 @@ impl Review {
             summary: assessment.basis.to_string(),
             weight: assessment.weight,
             backed: assessment.backed,
-            injectable: held.is_none() && assessment.injectable(bank.is_public()) && !self.is_stopped(&bank, id),
+            injectable: held.is_none()
+                && assessment.injectable(bank.is_public())
+                && !self.library.is_stopped(&bank.id, id),
             held: held.map(|held| held.reason),
             votes: assessment.votes.iter().take(limit).map(describe).collect::<Answer<_>>()?,
             total_votes: assessment.votes.len(),

@@ -1,5 +1,6 @@
 //! Counts ended runs for their lessons, and publishes the totals when they are due.
 
+use folklore_fixes::tags::Tags;
 use folklore_formats::session_id;
 use folklore_protocol::{
     BankId, LessonId, Outcome, RunDigest,
@@ -46,7 +47,7 @@ impl Ingest {
     /// Lets the label of an imported transcript count for the lessons that hooks gave its conversation.
     pub(super) fn link_transcript(&self, digest: RunDigest, run: &Run) {
         // A subagent's transcript has the session's id, but not its outcome.
-        let Some(session) = session_id(run).filter(|_| !run.tags.iter().any(|tag| tag == "subagent")) else { return };
+        let Some(session) = session_id(run).filter(|_| !run.tags.has("subagent")) else { return };
         if let Err(error) = self.library.ledger.link_session(session, digest) {
             tracing::warn!(%error, "an imported run will not count for the lessons that it got");
         }

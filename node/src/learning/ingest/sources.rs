@@ -78,7 +78,7 @@ impl Link {
 pub(crate) struct LessonSources<'a>(pub(super) &'a Ingest);
 
 impl LessonSources<'_> {
-    /// Notes that a source supports a lesson. A lesson that is written anew loses its earlier links.
+    /// Notes that a source supports a lesson. A link to a new writer replaces the lesson's earlier links.
     pub fn link(&self, bank: &BankId, lesson: &LessonId, ids: &[SourceId], relation: Relation) -> Result<()> {
         self.update(bank, lesson, |links| {
             if relation == Relation::Wrote {
@@ -183,7 +183,7 @@ impl LessonSources<'_> {
 
     /// A pin follows its lesson's replacements. If the pins cannot be read, the lesson may be among them.
     fn is_pinned(&self, bank: &BankId, lesson: &LessonId) -> bool {
-        let Some(info) = self.0.store.banks().into_iter().find(|info| info.id == *bank) else { return false };
+        let Some(info) = self.0.library.bank_info(bank) else { return false };
         let (Ok(local), Ok(decisions)) = (self.0.pins.all(), self.0.library.decisions(&info)) else {
             tracing::warn!(%lesson, "cannot read the pins, so a lesson whose run was corrected stays");
             return true;

@@ -2,8 +2,9 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use folklore_formats::{EXPORTED, IMPORTED};
 use folklore_protocol::{
-    AuthorId, BankId, Claim, Evidence, LessonId, Outcome, Voice,
+    AuthorId, BankId, Claim, Evidence, LessonId, Outcome,
     results::{Evaluation, Finding, LessonResults},
 };
 use folklore_store::bank::BankInfo;
@@ -72,16 +73,14 @@ impl Lessons {
         let me = self.banks.me;
         let mut sites: BTreeMap<AuthorId, Site> = library.read_results(bank, |view| {
             let site = |(member, results): (AuthorId, &LessonResults)| {
-                let is_guest = view.is_public && view.roster.role(&member).voice == Voice::Unvouched;
-                (member, Site { member, results: results.clone(), unpublished: 0, counts: !is_guest })
+                (member, Site { member, results: results.clone(), unpublished: 0, counts: !view.is_guest(&member) })
             };
             view.results().by_member(id, view.roster).into_iter().map(site).collect()
         })?;
         if let Some(results) = library.ledger.totals(&(*bank, *id)) {
             let published = sites.get(&me).map_or(0, |site| site.results.runs());
             let unpublished = results.runs().saturating_sub(published);
-            let is_guest =
-                library.read_results(bank, |it| it.is_public && it.roster.role(&me).voice == Voice::Unvouched)?;
+            let is_guest = library.read_results(bank, |view| view.is_guest(&me))?;
             sites.insert(me, Site { member: me, results, unpublished, counts: !is_guest });
         }
         let mut sites: Vec<Site> = sites.into_values().filter(|site| site.results.runs() > 0).collect();
@@ -97,8 +96,7 @@ impl Lessons {
     /// As in a selection, a pin on this node protects its lesson too.
     fn may_withhold(&self, bank: &BankId, id: &LessonId) -> bool {
         let selector = self.episodes.selector(Audience::new(Some(*bank), OtherBanks::None));
-        let is_unpinned = |pins: Vec<LessonId>| pins.into_iter().all(|pin| selector.latest_version(pin) != *id);
-        self.ingest.library().may_withhold_stored(bank, id) && self.review.approvals.pins().all().is_ok_and(is_unpinned)
+        self.ingest.library().may_withhold_stored(bank, id) && selector.lacks_local_pin(id)
     }
 
     fn trial(&self, bank: &BankInfo, id: &LessonId, evaluation: &Evaluation) -> Answer<api::TrialStatus> {
@@ -202,7 +200,7 @@ fn remedy(
 fn cause(evidence: &Evidence) -> (String, bool) {
     let has_run = evidence.attempts > 0 || evidence.run_digest.is_some();
     let (cause, from_run) = match evidence.judged_by.as_str() {
-        _ if ["imported", "exported"].contains(&evidence.induced_by.as_str()) => ("an import", false),
+        _ if [IMPORTED, EXPORTED].contains(&evidence.induced_by.as_str()) => ("an import", false),
         _ if evidence.induced_by == TIDY_AUTHOR => ("a tidy pass", false),
         FROM_CORRECTION => ("a corrected run", true),
         FROM_CONVERSATION | "the user" => ("a conversation", true),
