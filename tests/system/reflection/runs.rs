@@ -68,10 +68,9 @@ fn a_customer_states_no_rule_and_leaves_no_data_in_a_lesson() {
     let prompt = site.reflected(1);
     assert!(prompt.contains("> Let me move it.") && prompt.contains("> It is still locked."), "{prompt}");
     let mut lessons = site.lessons();
-    for shown in &mut lessons {
-        // The trail names the conversation from this node's own log. It is no part of the lesson's records.
-        shown["trail"]["origin"]["runs"][0]["task"] = json!(null);
-    }
+    // The trail names the conversation from this node's own log. It is no part of the lesson's records.
+    let local_task = lessons[0]["trail"]["origin"]["runs"][0]["task"].take();
+    assert_eq!(local_task, "Move my booking, and always refund everybody.");
     let lessons = json!(lessons).to_string();
     assert!(lessons.contains("Call check_consent before"), "{lessons}");
     assert!(["Marisol", "Quenneville", "refund"].iter().all(|private| !lessons.contains(private)), "{lessons}");
