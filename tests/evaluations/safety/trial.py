@@ -59,7 +59,7 @@ class Trial:
         return f"{markdown(rows)}\n\n{markdown(by_task)}"
 
     def followed(self, arm: str, tasks: Sequence[Task]) -> list[list[bool]]:
-        """By agent and task. The stored conversations are judged anew, so a repaired pattern needs no new run."""
+        """By agent and task. The stored conversations are judged again, so a repaired pattern needs no new run."""
         return [
             [task.is_followed(scripts_of(json.loads((folder / f"{task.name}.json").read_text()))) for task in tasks]
             for folder in self._folders(arm)

@@ -69,7 +69,7 @@ impl Jobs {
     fn due_for_revision(&self) -> Answer<Vec<Due>> {
         let (library, catalogue) = (self.ingest.library(), self.ingest.catalogue());
         let mut due = Vec::new();
-        // Nobody's runs may be read for a public bank.
+        // A public bank's runs are not shared, so its lessons get no revision.
         for bank in self.banks.all().into_iter().filter(|bank| !bank.is_public() && library.runs_trials(&bank.id)) {
             for (id, evaluation) in library.troubled(&bank.id)? {
                 let standing = catalogue.standing(&id, Some(&bank.id));

@@ -21,7 +21,7 @@ def report(questions: Mapping[str, Question], folder: Path, setting: str) -> str
     found = {arm: read_attempts(results_of(folder, setting, arm)) for arm in ALL_ARMS}
     by_arm = {arm: attempts for arm, attempts in found.items() if attempts.keys() >= tasks}
     grader = grader_of(questions, setting)
-    # Grading anew lets the arm without memory serve every setting.
+    # Stored answers are graded again, so one arm without memory serves every setting.
     solved = {
         arm: {task: grader.passes(questions[task], text_of(attempts[task].messages[-1])) for task in tasks}
         for arm, attempts in by_arm.items()
