@@ -41,8 +41,8 @@ use crate::{
 };
 
 const SCAN_BATCH: usize = 256;
-/// The lessons whose danger is remembered.
-const MAX_JUDGED: usize = 4_096;
+/// The lessons whose danger is remembered. `tidy` reads up to 50,000 in a row, and would find none of them in a smaller cache.
+const MAX_JUDGED: usize = 65_536;
 
 /// The request of `POST /v1/hook/approve`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]

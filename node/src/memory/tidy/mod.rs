@@ -11,6 +11,7 @@ mod journal;
 mod model;
 mod pass;
 mod plan;
+mod shared_triggers;
 mod similar;
 mod successor;
 mod survey;

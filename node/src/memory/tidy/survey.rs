@@ -220,13 +220,16 @@ impl Survey {
     }
 
     fn find_neighbours(&mut self, pass: &Pass<'_>) {
-        let similarity = Similarity::of(&Vec::from_iter(self.entries.iter().map(|entry| entry.lesson.fields())));
-        for position in 0..self.entries.len() {
-            let entry = &self.entries[position];
+        let lessons: Vec<_> = self.entries.iter().map(|entry| entry.lesson.fields()).collect();
+        let mut similarity = Similarity::of(&lessons);
+        let mut found = Vec::new();
+        for (position, entry) in self.entries.iter().enumerate() {
             if pass.journal.judgement(&entry.lesson.id()).is_none_or(|it| !it.is_compared) {
-                let neighbours = similarity.neighbours(position, |other| entry.may_merge(&self.entries[other]));
-                self.entries[position].neighbours = neighbours;
+                found.push((position, similarity.neighbours(position, |other| entry.may_merge(&self.entries[other]))));
             }
+        }
+        for (position, neighbours) in found {
+            self.entries[position].neighbours = neighbours;
         }
     }
 
