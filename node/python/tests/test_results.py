@@ -73,6 +73,32 @@ def test_a_harmful_lesson_stops_on_every_node_and_one_for_hard_tasks_stays(fleet
     assert c.record("crate rate").endswith("It does harm.")
 
 
+def test_a_pin_on_one_node_lifts_a_stop_on_each_of_its_routes_and_nowhere_else(fleet):
+    harmful = fleet.learn("crate rate", CRATES)
+    b = fleet.join()
+    b.work_until("crate rate", fails_with(CRATES), lambda: CRATES not in b.offered("crate rate"))
+    fleet.sync()
+
+    def stopped_by_route(site):
+        [listed] = site.daemon.cli("list")["lessons"]
+        begun = site.daemon.cli("begin", "Quote the crate rate.")
+        return {
+            "context": CRATES not in site.offered("crate rate"),
+            "recall": CRATES not in json.dumps(site.daemon.cli("recall", "Quote the crate rate.")["hits"]),
+            "resume": CRATES not in json.dumps(site.daemon.cli("resume", begun["run"])),
+            "review": site.review()[harmful].get("stopped", False),
+            "list": listed.get("stopped", False),
+            "show": site.daemon.cli("show", harmful)["trail"]["stopped"],
+        }
+
+    assert all(stopped_by_route(fleet.owner).values())
+    fleet.owner.daemon.cli("pin", harmful, "--project", PROJECT, "--local")
+    routes = stopped_by_route(fleet.owner)
+    assert not any(routes.values()), routes
+    assert all(stopped_by_route(b).values())
+    assert CRATES not in fleet.join("--query-only").offered("crate rate")
+
+
 def test_a_stopped_lesson_goes_back_to_its_author_once_with_the_runs_of_another_site(fleet):
     fleet.learn("crate rate", CRATES)
     b = fleet.join()

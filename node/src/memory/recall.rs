@@ -21,7 +21,7 @@ use crate::{
     learning::episodes::Episodes,
     privacy::sanitize::redacted,
     recall::{
-        Approvals, Audience, Library,
+        Approvals, Audience, Library, Recipients,
         deliveries::Deliveries,
         embedders::{Embedders, to_embedder},
         network_recall::{Gathered, Plan, Policy, Responses},
@@ -208,7 +208,7 @@ impl Recall {
     fn stopped(&self, only: Option<BankId>) -> Answer<Vec<LessonId>> {
         let mut stopped = Vec::new();
         for bank in self.banks.all().iter().filter(|bank| only.is_none_or(|only| only == bank.id)) {
-            stopped.extend(self.library.stopped(&bank.id)?);
+            stopped.extend(self.library.stopped(&bank.id, Recipients::ThisNode)?);
         }
         Ok(stopped)
     }
@@ -217,9 +217,8 @@ impl Recall {
     fn withhold(&self, lease: &Lease, recalled: &mut Recalled) -> Answer<()> {
         let run = self.deliveries.leased_run(lease)?;
         if self.library.runs_trials(&run.bank) {
-            let pinned = self.approvals.pins().all()?;
             let mut ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
-            ids.retain(|id| !pinned.contains(id) && self.library.may_withhold_stored(&run.bank, id));
+            ids.retain(|id| self.library.may_withhold(&run.bank, id, Recipients::ThisNode));
             let withheld = self.library.withhold(&TrialRun::of(&run), ids.into_iter().map(|id| (run.bank, id)));
             recalled.hits.retain(|hit| !withheld.contains(&hit.lesson.id()));
         }

@@ -43,7 +43,7 @@ use crate::{
         readers::PRIVATE_TAG,
         sanitize::{Redactions, brief, redacted},
     },
-    recall::{deliveries::Deliveries, results::TrialRun},
+    recall::{Recipients, deliveries::Deliveries, results::TrialRun},
     stats::errors::Source,
 };
 
@@ -328,7 +328,7 @@ impl Runs {
         let in_answer: BTreeSet<&str> =
             hits.iter().flat_map(|hit| hit.also.iter().chain([&hit.lesson.id])).map(String::as_str).collect();
         let catalogue = &self.banks.catalogue;
-        let stopped = self.ingest.library().stopped(&info.bank)?;
+        let stopped = self.ingest.library().stopped(&info.bank, Recipients::ThisNode)?;
         let mut given = Vec::new();
         for id in info.given.iter().rev().filter(|id| !stopped.contains(id)) {
             let is_live =

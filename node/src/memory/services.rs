@@ -38,7 +38,7 @@ use crate::{
     },
     network::NetworkHandle,
     recall::{
-        Approvals,
+        Approvals, Recipients,
         deliveries::Deliveries,
         embedders::Embedders,
         review::{Conflicts, Review},
@@ -103,7 +103,8 @@ impl Shared {
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
         let ingest = Ingest::new(&parts.home, key, store, catalogue, engine, metrics, induction.clone());
         let library = ingest.library().clone();
-        let stopped: Arc<StoppedLessons> = Arc::new(move |bank| library.stopped(bank).unwrap_or_default());
+        let stopped: Arc<StoppedLessons> =
+            Arc::new(move |bank| library.stopped(bank, Recipients::OtherNodes).unwrap_or_default());
         parts.engine.exclude_from_searches(&stopped);
         let accepts_curators = parts.home.config().bank.accept_approvals;
         let approvals = Approvals::new(parts.home.dir(), ingest.library().clone(), accepts_curators);

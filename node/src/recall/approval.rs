@@ -96,7 +96,6 @@ pub(crate) struct Approvals {
     taught_by_agent: LessonSet,
     /// Held lessons that the user has been told about.
     announced: LessonSet,
-    pins: Pins,
     scan: Arc<Mutex<Scan>>,
     /// By lesson, and by whether it was written automatically.
     judged: Arc<Memo<(LessonId, bool), Option<Danger>>>,
@@ -122,7 +121,6 @@ impl Approvals {
             refused: LessonSet(dir.join("refused")),
             taught_by_agent: LessonSet(dir.join("taught-by-agent")),
             announced: LessonSet(dir.join("announced-held")),
-            pins: Pins::of_home(home),
             scan: Arc::default(),
             judged: Arc::new(Memo::new(MAX_JUDGED)),
             findings,
@@ -139,7 +137,7 @@ impl Approvals {
 
     /// The lessons that a person has pinned to the briefings of this node.
     pub(crate) fn pins(&self) -> &Pins {
-        &self.pins
+        &self.library.pins
     }
 
     /// Why the lesson must not be injected, if so.

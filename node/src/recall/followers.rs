@@ -3,7 +3,7 @@
 use folklore_protocol::{AuthorId, Lesson, LessonId, State, Tally, Viewer};
 use folklore_store::bank::BankInfo;
 
-use super::{Approvals, Audience, Library, Selector};
+use super::{Approvals, Audience, Library, Recipients, Selector};
 use crate::api::{Answer, OtherBanks};
 
 /// A key that has made no claim.
@@ -44,7 +44,7 @@ impl<'a> FollowerView<'a> {
         if !assessment.is_some_and(|it| it.injectable(true)) {
             return Ok(None);
         }
-        if self.selector.library.is_stopped(&self.bank.id, id) {
+        if self.selector.library.is_stopped(&self.bank.id, id, Recipients::OtherNodes) {
             return Ok(None);
         }
         let is_harmless = |lesson: &Lesson| self.selector.approvals.inherent_danger(lesson).is_none();

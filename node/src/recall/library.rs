@@ -12,6 +12,7 @@ use folklore_store::{
 
 use super::{
     decisions::{DecisionIndex, Decisions},
+    local_pins::Pins,
     path_index::PathIndex,
     sightings::LessonSightings,
 };
@@ -38,6 +39,7 @@ pub(crate) struct Library {
     pub sightings: Arc<LessonSightings>,
     paths: PathIndex,
     pub(super) decisions: DecisionIndex,
+    pub(super) pins: Pins,
     pub ledger: Arc<RunLedger>,
     /// The setting `bank.share_results`.
     pub(super) shares_public_results: bool,
@@ -56,6 +58,7 @@ impl Library {
             sightings,
             decisions: DecisionIndex::default(),
             paths: PathIndex::default(),
+            pins: Pins::of_home(home.dir()),
             ledger: Arc::new(RunLedger::open(home.dir())),
             shares_public_results: home.config().bank.share_results,
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),

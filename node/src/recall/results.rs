@@ -31,6 +31,15 @@ pub(crate) const TIDY_AUTHOR: &str = "tidy";
 /// `judged_by` of a lesson that a model wrote from a correction. Stored, so never reword it.
 pub(crate) const FROM_CORRECTION: &str = "a correction of the run";
 
+/// Whose agents a lesson may be kept from. That decides which pins protect it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Recipients {
+    /// The curators' pins count, and this node's own.
+    ThisNode,
+    /// Only the curators' pins count.
+    OtherNodes,
+}
+
 /// A run for which lessons are selected.
 pub(crate) struct TrialRun<'a> {
     pub key: RunKey,
@@ -68,21 +77,26 @@ impl Library {
     }
 
     /// The lessons of a bank that its results have stopped.
-    pub fn stopped(&self, bank: &BankId) -> Answer<Vec<LessonId>> {
-        let harmful = self.troubled(bank)?.into_iter().filter(|(_, evaluation)| evaluation.is_stopped());
-        Ok(harmful.map(|(id, _)| id).filter(|id| self.may_withhold_stored(bank, id)).collect())
+    pub fn stopped(&self, bank: &BankId, recipients: Recipients) -> Answer<Vec<LessonId>> {
+        let troubled = self.troubled(bank)?.into_iter().map(|(id, _)| id);
+        Ok(troubled.filter(|id| self.is_stopped(bank, id, recipients)).collect())
     }
 
-    /// Whether [`Self::stopped`] has a lesson.
-    pub fn is_stopped(&self, bank: &BankId, id: &LessonId) -> bool {
-        self.evaluation(bank, id).is_stopped() && self.may_withhold_stored(bank, id)
+    /// Whether results have shown that a lesson hurts, so that the recipients do not get it.
+    pub fn is_stopped(&self, bank: &BankId, id: &LessonId, recipients: Recipients) -> bool {
+        self.evaluation(bank, id).is_stopped() && self.may_withhold(bank, id, recipients)
     }
 
-    /// Whether results may keep a stored lesson from agents: it is open to trials, and no curator has pinned it.
-    pub fn may_withhold_stored(&self, bank: &BankId, id: &LessonId) -> bool {
+    /// Whether results may keep a stored lesson from the recipients.
+    pub fn may_withhold(&self, bank: &BankId, id: &LessonId, recipients: Recipients) -> bool {
         let Some((.., standing)) = self.catalogue.standing(id, Some(bank)) else { return false };
-        let lesson = self.catalogue.lesson(id).ok().flatten();
-        lesson.is_some_and(|lesson| self.is_open_to_trials(&lesson, &standing)) && !self.is_pinned_in(bank, id)
+        let Ok(Some(lesson)) = self.catalogue.lesson(id) else { return false };
+        !self.is_exempt(&Candidate { lesson, bank: *bank, standing }, recipients)
+    }
+
+    /// Whether no trial and no stop may keep a lesson from the recipients.
+    fn is_exempt(&self, Candidate { lesson, bank, standing }: &Candidate, recipients: Recipients) -> bool {
+        !self.is_open_to_trials(lesson, standing) || self.is_pinned(bank, &lesson.id(), recipients)
     }
 
     /// Whether this node tells a bank about its runs. Strangers can read a public bank, so that takes consent.
@@ -134,11 +148,27 @@ impl Library {
         !is_marked && !self.warnings.get_or_compute(lesson.id(), || danger::may_be_warning(&lesson.content))
     }
 
-    /// A pin passes on to the later versions of its lesson.
-    fn is_pinned_in(&self, bank: &BankId, id: &LessonId) -> bool {
-        let Some(decisions) = self.bank_info(bank).and_then(|info| self.decisions(&info).ok()) else { return false };
-        let mut pinned = decisions.pins.iter().map(|pin| pin.lesson);
-        pinned.any(|lesson| lesson == *id || self.catalogue.current_versions(bank, &lesson).contains(id))
+    /// A pin passes on to the later versions of its lesson. If the pins cannot be read, any lesson counts as pinned.
+    pub fn is_pinned(&self, bank: &BankId, id: &LessonId, recipients: Recipients) -> bool {
+        let leads_to_lesson = |pin: &LessonId| pin == id || self.catalogue.current_versions(bank, pin).contains(id);
+        match self.pinned_lessons(bank, recipients) {
+            Ok(pinned) => pinned.iter().any(leads_to_lesson),
+            Err(error) => {
+                tracing::warn!(%error, lesson = %id, "cannot read the pins, so the lesson counts as pinned");
+                true
+            }
+        }
+    }
+
+    fn pinned_lessons(&self, bank: &BankId, recipients: Recipients) -> Answer<Vec<LessonId>> {
+        let mut pinned = Vec::new();
+        if let Some(info) = self.bank_info(bank) {
+            pinned.extend(self.decisions(&info)?.pins.iter().map(|pin| pin.lesson));
+        }
+        if recipients == Recipients::ThisNode {
+            pinned.extend(self.pins.all()?);
+        }
+        Ok(pinned)
     }
 
     pub fn bank_info(&self, bank: &BankId) -> Option<BankInfo> {
@@ -149,26 +179,16 @@ impl Library {
 impl Selector<'_> {
     /// Whether results have shown that a lesson hurts, so that the audience does not get it.
     pub(super) fn is_stopped(&self, candidate: &Candidate) -> bool {
-        self.library.evaluation(&candidate.bank, &candidate.lesson.id()).is_stopped() && self.may_withhold(candidate)
+        self.library.evaluation(&candidate.bank, &candidate.lesson.id()).is_stopped()
+            && !self.library.is_exempt(candidate, Recipients::ThisNode)
     }
 
     /// Notes the selected lessons that a trial may withhold.
     pub(super) fn note_trials(&mut self) {
-        let is_in_trial = |it: &&Candidate| self.library.runs_trials(&it.bank) && self.may_withhold(it);
+        let is_in_trial =
+            |it: &&Candidate| self.library.runs_trials(&it.bank) && !self.library.is_exempt(it, Recipients::ThisNode);
         let in_trials = self.selection.injected.iter().filter(is_in_trial).map(|it| it.lesson.id()).collect();
         self.selection.in_trials = in_trials;
-    }
-
-    fn may_withhold(&self, Candidate { lesson, bank, standing }: &Candidate) -> bool {
-        let id = lesson.id();
-        self.library.is_open_to_trials(lesson, standing)
-            && !self.library.is_pinned_in(bank, &id)
-            && self.lacks_local_pin(&id)
-    }
-
-    /// Whether no pin of this node leads to a lesson. False if the pins cannot be read.
-    pub fn lacks_local_pin(&self, id: &LessonId) -> bool {
-        self.approvals.pins().all().is_ok_and(|pins| pins.into_iter().all(|pin| self.latest_version(pin) != *id))
     }
 }
 

@@ -19,7 +19,7 @@ use crate::{
         service::Banks,
         views::{to_claim, voice_name},
     },
-    recall::{Approvals, Library, reliance, results::wording, shown_text},
+    recall::{Approvals, Library, Recipients, reliance, results::wording, shown_text},
 };
 
 const PARTIAL_SCAN: Duration = Duration::from_millis(100);
@@ -124,7 +124,7 @@ impl Review {
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
         reasons.extend(conflict.as_ref().map(conflict_reason));
         reasons.extend(results.as_ref().and_then(reliance::record));
-        let stopped = self.library.is_stopped(&bank.id, id);
+        let stopped = self.library.is_stopped(&bank.id, id, Recipients::ThisNode);
         Ok(Some(api::ReviewItem {
             id: id.to_string(),
             bank: bank.into(),
@@ -162,7 +162,7 @@ impl Review {
             backed: assessment.backed,
             injectable: held.is_none()
                 && assessment.injectable(bank.is_public())
-                && !self.library.is_stopped(&bank.id, id),
+                && !self.library.is_stopped(&bank.id, id, Recipients::ThisNode),
             held: held.map(|held| held.reason),
             votes: assessment.votes.iter().take(limit).map(describe).collect::<Answer<_>>()?,
             total_votes: assessment.votes.len(),

@@ -10,7 +10,7 @@ use folklore_store::{bank::MAX_SETTING_BYTES, jobs::Settings};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{error::Result, writer::Ingest};
-use crate::privacy::sanitize::is_automatic;
+use crate::{privacy::sanitize::is_automatic, recall::Recipients};
 
 /// The confirmations of a lesson that get a link. Later ones show only in its published count.
 const MAX_CONFIRMATIONS: usize = 24;
@@ -163,7 +163,7 @@ impl LessonSources<'_> {
             || is_taught_by_person
             || overrules_others
             || self.published_runs(bank, lesson)? > links.len()
-            || self.is_pinned(bank, lesson))
+            || self.0.library.is_pinned(bank, lesson, Recipients::ThisNode))
     }
 
     /// A lower bound on the lesson's writer and confirmations on this node, which includes those without a link.
@@ -179,17 +179,6 @@ impl LessonSources<'_> {
             }
         }
         Ok(runs)
-    }
-
-    /// A pin follows its lesson's replacements. If the pins cannot be read, the lesson may be among them.
-    fn is_pinned(&self, bank: &BankId, lesson: &LessonId) -> bool {
-        let Some(info) = self.0.library.bank_info(bank) else { return false };
-        let (Ok(local), Ok(decisions)) = (self.0.pins.all(), self.0.library.decisions(&info)) else {
-            tracing::warn!(%lesson, "cannot read the pins, so a lesson whose run was corrected stays");
-            return true;
-        };
-        let mut pinned = local.into_iter().chain(decisions.pins.iter().map(|pin| pin.lesson));
-        pinned.any(|id| id == *lesson || self.0.catalogue.current_versions(bank, &id).contains(lesson))
     }
 
     /// Changes a lesson's links, and lists the lesson for each of their sources.

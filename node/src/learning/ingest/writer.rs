@@ -24,7 +24,7 @@ use crate::{
     config::home::Home,
     learning::induction::Induction,
     privacy::sanitize::RecentValues,
-    recall::{Library, Pins},
+    recall::Library,
     stats::{metrics::Metrics, usage::Usage},
 };
 
@@ -42,8 +42,6 @@ pub(crate) struct Ingest {
     pub(super) provenance: Arc<ProvenanceIndex>,
     /// Held while the links between a lesson and its sources change.
     pub(super) linking: Arc<Mutex<()>>,
-    /// This node's pins, for reading only.
-    pub(super) pins: Pins,
     pub(super) library: Library,
     pub imports: Arc<Imports>,
     /// Held from reading this node's unpublished results until they are committed.
@@ -77,7 +75,6 @@ impl Ingest {
             origins: Arc::new(Origins::new(home.dir())),
             provenance: Arc::default(),
             linking: Arc::default(),
-            pins: Pins::of_home(home.dir()),
             library,
             imports: Arc::default(),
             publishing: Arc::default(),

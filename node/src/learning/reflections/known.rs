@@ -18,7 +18,7 @@ use crate::{
         sanitize::is_automatic,
     },
     recall::{
-        Audience, Candidate, redacted,
+        Audience, Candidate, Recipients, redacted,
         reliance::{self, FROM_VERDICT},
         support,
     },
@@ -112,7 +112,7 @@ impl Reflections {
     /// Whether verdicts alone justify replacing a lesson. One failure does so only for a guess that has mostly failed.
     fn is_refuted(&self, inquiry: &Inquiry, Candidate { lesson, standing, bank }: &Candidate) -> bool {
         let (library, id) = (self.ingest.library(), lesson.id());
-        if !inquiry.suspects().contains(&id) || !library.may_withhold_stored(bank, &id) {
+        if !inquiry.suspects().contains(&id) || !library.may_withhold(bank, &id, Recipients::OtherNodes) {
             return false;
         }
         if matches!(inquiry, Inquiry::Revision { .. }) {

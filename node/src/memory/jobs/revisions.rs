@@ -16,8 +16,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::Jobs;
 use crate::{
-    activity::Pacer, api::Answer, banks::archive, learning::induction::Plan, privacy::readers::PRIVATE_TAG,
-    recall::results::BankView, timing,
+    activity::Pacer,
+    api::Answer,
+    banks::archive,
+    learning::induction::Plan,
+    privacy::readers::PRIVATE_TAG,
+    recall::{Recipients, results::BankView},
+    timing,
 };
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
@@ -77,7 +82,7 @@ impl Jobs {
                 if is_own
                     && evaluation.finding.is_bad()
                     && !self.reflections.was_revised(&bank.id, &id)
-                    && library.may_withhold_stored(&bank.id, &id)
+                    && library.may_withhold(&bank.id, &id, Recipients::OtherNodes)
                     && let Some(lesson) = catalogue.lesson(&id)?
                 {
                     due.push(Due { failures: self.failures(&bank, &id)?, bank: bank.clone(), lesson });

@@ -21,7 +21,7 @@ use crate::{
         views::{to_author, to_summary},
     },
     privacy::{personal::PERSONAL_TAG, sanitize::redacted},
-    recall::Audience,
+    recall::{Audience, Recipients},
     workspace::project,
 };
 
@@ -344,7 +344,7 @@ impl Lessons {
             helped,
             hurt,
             held: self.held(&listed.lesson),
-            stopped: self.is_stopped(&bank.id, &listed.lesson.id()),
+            stopped: self.ingest.library().is_stopped(&bank.id, &listed.lesson.id(), Recipients::ThisNode),
             personal: group.iter().all(|row| row.listed.lesson.tags.has(PERSONAL_TAG)),
             replaced_by: self.replaced_by(bank.id, listed.lesson.id()),
             copies: ids(group).iter().filter(|id| **id != listed.lesson.id()).map(ToString::to_string).collect(),

@@ -12,7 +12,7 @@ use super::Lessons;
 use crate::{
     api::{self, Answer, MAX_RANKED_LESSONS, RankedLesson},
     privacy::sanitize::redacted,
-    recall::{compact, results::wording},
+    recall::{Recipients, compact, results::wording},
 };
 
 /// The lessons that are read for each list: those with the most graded runs.
@@ -90,7 +90,7 @@ impl Lessons {
                 with: with.into(),
                 without: without.into(),
                 finding: evaluation.finding.as_str().into(),
-                stopped: self.is_stopped(&bank.id, &id),
+                stopped: self.ingest.library().is_stopped(&bank.id, &id, Recipients::ThisNode),
             });
             if ranked.len() == MAX_CANDIDATES {
                 break;

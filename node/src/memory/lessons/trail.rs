@@ -11,11 +11,11 @@ use folklore_store::bank::BankInfo;
 
 use super::Lessons;
 use crate::{
-    api::{self, Answer, MAX_TRAIL_SITES, OtherBanks, TimeMs},
+    api::{self, Answer, MAX_TRAIL_SITES, TimeMs},
     banks::names::SiteNames,
     privacy::sanitize::is_automatic,
     recall::{
-        Audience, reliance,
+        Recipients, reliance,
         results::{FROM_CONVERSATION, FROM_CORRECTION, TIDY_AUTHOR, wording},
     },
 };
@@ -42,7 +42,7 @@ impl Lessons {
         let names = SiteNames::new(&self.banks, bank);
         let evaluation = self.ingest.library().read_results(&bank.id, |mut view| view.evaluation(id))?;
         let trial = self.trial(bank, id, &evaluation)?;
-        let stopped = evaluation.is_stopped() && !trial.exempt;
+        let stopped = self.ingest.library().is_stopped(&bank.id, id, Recipients::ThisNode);
         let sites = self.sites(&bank.id, id)?;
         let mut notes = self.caveats(bank, &sites);
         let mut origin = self.origin(bank, id, &names)?;
@@ -88,21 +88,10 @@ impl Lessons {
         Ok(sites)
     }
 
-    /// Whether results keep a lesson from this node's agents.
-    pub(super) fn is_stopped(&self, bank: &BankId, id: &LessonId) -> bool {
-        self.ingest.library().evaluation(bank, id).is_stopped() && self.may_withhold(bank, id)
-    }
-
-    /// As in a selection, a pin on this node protects its lesson too.
-    fn may_withhold(&self, bank: &BankId, id: &LessonId) -> bool {
-        let selector = self.episodes.selector(Audience::new(Some(*bank), OtherBanks::None));
-        self.ingest.library().may_withhold_stored(bank, id) && selector.lacks_local_pin(id)
-    }
-
     fn trial(&self, bank: &BankInfo, id: &LessonId, evaluation: &Evaluation) -> Answer<api::TrialStatus> {
         let library = self.ingest.library();
         let on = library.decisions(bank)?.trials.is_on;
-        let exempt = !self.may_withhold(&bank.id, id);
+        let exempt = !library.may_withhold(&bank.id, id, Recipients::ThisNode);
         let is_withdrawn = self.banks.catalogue.standing(id, Some(&bank.id)).is_none_or(|(.., it)| it.withdrawn);
         let switch = if on { "Trials are on" } else { "Trials are off" };
         let (withheld_share, summary) = if is_withdrawn {
