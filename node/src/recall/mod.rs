@@ -33,6 +33,7 @@ mod pins;
 mod prompt_injection;
 mod ranked;
 mod ranking;
+mod record_cursor;
 mod relevance;
 pub(crate) mod reliance;
 pub(crate) mod reports;

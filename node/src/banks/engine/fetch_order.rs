@@ -26,14 +26,14 @@ struct Order {
 
 impl Order {
     fn catch_up(&mut self, store: &Store, bank: &BankId) -> Result<(), ReadError> {
-        let ids = store.record_ids(bank);
-        let from = self.read.max(ids.len().saturating_sub(MAX_ORDERED));
-        for id in ids.get(from..).unwrap_or_default() {
+        let from = self.read.max(store.record_count(bank).saturating_sub(MAX_ORDERED));
+        let ids = store.record_ids_after(bank, from);
+        for id in &ids {
             if let Some(record) = store.record(id)? {
                 self.by_author.entry(record.author()).or_default().insert((record.seq(), *id));
             }
         }
-        self.read = ids.len();
+        self.read = from + ids.len();
         // Bound memory by dropping the older half of the largest author's records.
         while self.by_author.values().map(BTreeSet::len).sum::<usize>() > 2 * MAX_ORDERED {
             let Some(most) = self.by_author.values_mut().max_by_key(|own| own.len()) else { break };

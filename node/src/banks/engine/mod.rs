@@ -32,8 +32,8 @@ use std::{
 };
 
 use folklore_protocol::{
-    Admission, AuthorId, BankId, Capabilities, Config, Effect, Event, Incoming, Node, QueryEvent, RecordId, Ticket,
-    run_log::RunKey,
+    Admission, AuthorId, BankId, Capabilities, Config, Effect, Event, Incoming, Known, Node, QueryEvent, RecordId,
+    Ticket, run_log::RunKey,
 };
 use folklore_store::{bank::Store, catalogue::Catalogue, replica::Replica, runs::log::RunId};
 use parking_lot::Mutex;
@@ -137,6 +137,7 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
         members_files: MembersFiles::new(),
         metrics: parts.metrics,
         fetch_order: Arc::default(),
+        local_records: BTreeMap::new(),
         task_names: Arc::clone(&task_names),
         transfers: Arc::default(),
         restored_runs: BTreeSet::new(),
@@ -171,6 +172,8 @@ struct Engine {
     members_files: MembersFiles,
     metrics: Arc<Metrics>,
     fetch_order: Arc<FetchOrder>,
+    /// The local bank's record ids as of the latest snapshot.
+    local_records: BTreeMap<BankId, Known>,
     task_names: Arc<TaskNames>,
     /// Finished runs that peers are fetching.
     transfers: Arc<RunTransfers>,

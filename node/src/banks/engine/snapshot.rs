@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{AuthorId, BankId, Known, Root, Time};
+use folklore_protocol::{AuthorId, BankId, Root, Time};
 
 use super::{Engine, local_bank::is_local};
 use crate::network;
@@ -92,7 +92,10 @@ impl Engine {
         }
         // The protocol does not know the local bank.
         for bank in self.store.banks().into_iter().filter(is_local) {
-            let mut known = Known::holding(self.store.record_ids(&bank.id));
+            let known = self.local_records.entry(bank.id).or_default();
+            for id in self.store.record_ids_after(&bank.id, known.held_len()) {
+                known.hold(id);
+            }
             let (root, records) = (known.held_root(), known.held_len());
             banks.insert(bank.id, BankView { known_root: root, held_root: root, records, missing: 0 });
         }

@@ -12,7 +12,13 @@ use folklore_protocol::{BankId, Basis, LessonId, State};
 use super::order::{Entry, Order, Section, Tier};
 use crate::{
     api::Answer,
-    recall::{Library, relevance::briefing_score, reports::totals_in, support},
+    recall::{
+        Library,
+        record_cursor::{Changes, RecordCursor},
+        relevance::briefing_score,
+        reports::totals_in,
+        support,
+    },
 };
 
 /// After more new records than this, all lessons are ranked again, which can be done in the background.
@@ -30,12 +36,11 @@ pub(super) struct Ranking {
     tagged: HashSet<LessonId>,
     /// The lessons whose place is unknown or outdated. The last is ranked first.
     stale: BTreeSet<(Urgency, LessonId)>,
-    /// The catalogue's revision and the bank's edition when changes were last looked for.
+    /// The catalogue's revision when changes were last looked for.
     revision: Option<u64>,
-    edition: u64,
     /// The catalogue's lessons and the bank's records that had arrived by then.
     lessons_seen: usize,
-    records_seen: usize,
+    records_seen: RecordCursor,
 }
 
 /// Orders the work so that the top of a large ranking is right long before the rest.
@@ -59,9 +64,8 @@ impl Ranking {
             tagged: HashSet::new(),
             stale: BTreeSet::new(),
             revision: None,
-            edition: 0,
             lessons_seen: 0,
-            records_seen: 0,
+            records_seen: RecordCursor::default(),
         }
     }
 
@@ -99,26 +103,21 @@ impl Ranking {
 
     fn follow_records(&mut self, library: &Library) -> Answer<()> {
         let Library { store, catalogue, .. } = library;
-        let edition = catalogue.edition(&self.bank);
-        let indexed: u64 = catalogue.authors(&self.bank).values().map(|usage| usage.records).sum();
-        let stored = store.record_count(&self.bank);
-        let is_few = stored.checked_sub(self.records_seen).is_some_and(|new| new <= MAX_FOLLOWED_RECORDS);
-        if edition != self.edition || !is_few {
-            self.stale.extend(self.tagged.iter().map(|id| (Urgency::Recheck, *id)));
-            self.records_seen = stored.min(indexed as usize);
-        } else if stored > self.records_seen && !self.tagged.is_empty() {
-            for id in &store.record_ids_after(&self.bank, self.records_seen) {
-                let Some(record) = store.record(id)? else { continue };
-                let reported = totals_in(record.claim()).into_iter().map(|(lesson, _)| lesson);
-                let named = reported.chain(record.claim().lesson_id()).filter(|lesson| self.tagged.contains(lesson));
-                self.stale.extend(named.map(|lesson| (Urgency::First, lesson)));
+        // The cursor stays where it was if a read fails.
+        let mut cursor = self.records_seen;
+        match cursor.advance(store, catalogue, &self.bank, MAX_FOLLOWED_RECORDS) {
+            Changes::Unknown => self.stale.extend(self.tagged.iter().map(|id| (Urgency::Recheck, *id))),
+            Changes::Records(_) if self.tagged.is_empty() => {}
+            Changes::Records(ids) => {
+                for id in &ids {
+                    let Some(record) = store.record(id)? else { continue };
+                    let reported = totals_in(record.claim()).into_iter().map(|(lesson, _)| lesson);
+                    let named = reported.chain(record.claim().lesson_id()).filter(|it| self.tagged.contains(it));
+                    self.stale.extend(named.map(|lesson| (Urgency::First, lesson)));
+                }
             }
         }
-        // A record is stored before it is indexed. While one is in between, the new records must be read once more.
-        if indexed as usize >= stored {
-            self.records_seen = stored;
-        }
-        self.edition = edition;
+        self.records_seen = cursor;
         Ok(())
     }
 

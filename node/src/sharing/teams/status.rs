@@ -54,8 +54,10 @@ fn members(
 ) -> Answer<Vec<TeamMember>> {
     // The team does not know a node that has never checked in.
     let is_follower = is_following && !heard.contains_key(&banks.me);
-    let (roster, ids) = (banks.roster(bank), banks.store.record_ids(&bank.id));
-    let recent = ids.iter().rev().take(RECENT_RECORDS).map(|id| banks.store.record(id));
+    let roster = banks.roster(bank);
+    let older = banks.store.record_count(&bank.id).saturating_sub(RECENT_RECORDS);
+    let ids = banks.store.record_ids_after(&bank.id, older);
+    let recent = ids.iter().map(|id| banks.store.record(id));
     let recent: Vec<_> = recent.filter_map(Result::transpose).collect::<Result<_, _>>()?;
     for record in recent.iter().chain(roster.records()) {
         let time = heard.entry(roster.role(&record.author()).current_key).or_insert(TimeMs(0));
