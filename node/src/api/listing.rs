@@ -141,6 +141,9 @@ pub(crate) struct ListedLesson {
     /// Whether agents no longer get it, because graded runs have shown that it hurts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stopped: bool,
+    /// Present if `review` lists it, or one of its copies, for a conflict.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub conflict: Option<super::Conflict>,
     /// Whether it is personal, and so stays on this node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,

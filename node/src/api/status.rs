@@ -20,10 +20,13 @@ pub(crate) struct StatusResponse {
     /// messages. Null for a token that is limited to one bank.
     #[serde(default)]
     pub wire_traffic: Option<super::Traffic>,
+    /// The number of lessons that `review` lists for a conflict, in the banks that the caller sees.
+    #[serde(default)]
+    pub lessons_in_conflict: u64,
 }
 
 impl From<Status> for StatusResponse {
     fn from(status: Status) -> Self {
-        Self { status, commit: Build::current().commit, wire_traffic: None }
+        Self { status, commit: Build::current().commit, wire_traffic: None, lessons_in_conflict: 0 }
     }
 }

@@ -152,7 +152,9 @@ fn text(page: &LessonPage, query: &LessonQuery) -> String {
             format!("{rows}\n{}", footer(page.lessons.len(), total, page.next))
         }
     };
-    with_lines(listed, older)
+    let has_conflicts = page.lessons.iter().any(|lesson| lesson.conflict.is_some());
+    let conflicts = has_conflicts.then(|| "'folklore review' shows what each [conflict] is about".to_owned());
+    with_lines(listed, older.into_iter().chain(conflicts))
 }
 
 fn row(lesson: &ListedLesson) -> Vec<String> {
@@ -160,6 +162,7 @@ fn row(lesson: &ListedLesson) -> Vec<String> {
     let marks = [
         lesson.held.as_ref().map(|_| "[held] ".to_owned()),
         lesson.stopped.then(|| "[stopped] ".to_owned()),
+        lesson.conflict.as_ref().map(|_| "[conflict] ".to_owned()),
         lesson.personal.then(|| "[personal] ".to_owned()),
         lesson.replaced_by.as_ref().map(|_| "[replaced] ".to_owned()),
         (*state == LessonState::Disputed).then(|| "[disputed] ".to_owned()),

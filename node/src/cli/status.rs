@@ -13,7 +13,7 @@ pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     Ok(code)
 }
 
-pub(super) fn text(StatusResponse { status: s, commit, wire_traffic }: &StatusResponse) -> String {
+pub(super) fn text(StatusResponse { status: s, commit, wire_traffic, lessons_in_conflict }: &StatusResponse) -> String {
     let commit = commit.as_ref().map(|commit| format!("commit {commit}, ")).unwrap_or_default();
     let listening = if s.listening.is_empty() { "nowhere".to_owned() } else { s.listening.join("\n") };
     let about = fields(&[
@@ -30,6 +30,7 @@ pub(super) fn text(StatusResponse { status: s, commit, wire_traffic }: &StatusRe
         ("embedder", &format!("{} {} ({} dimensions)", s.embedder.name, s.embedder.revision, s.embedder.dim)),
         ("service", &s.embedding.as_ref().map(embedding).unwrap_or_default()),
         ("jobs", &format!("{} waiting, {} failed", s.jobs.waiting, s.jobs.failed)),
+        ("conflicts", &conflicts(*lessons_in_conflict)),
         ("model", &s.induction.as_ref().map(induction).unwrap_or_default()),
         ("traffic", &traffic(s.traffic, *wire_traffic)),
         ("secrets", &format!("rule set {}", s.redaction.rules_version)),
@@ -41,6 +42,10 @@ pub(super) fn text(StatusResponse { status: s, commit, wire_traffic }: &StatusRe
     let section = |rows: &str| indent(if rows.is_empty() { "none" } else { rows }, "  ");
     let peers = peers::listing(&s.peers, &s.network.dialing);
     format!("{about}\nbanks\n{}\npeers\n{}", section(&banks), section(&peers))
+}
+
+fn conflicts(lessons: u64) -> String {
+    if lessons == 0 { String::new() } else { format!("{}: see 'folklore review'", count(lessons, "lesson")) }
 }
 
 fn traffic(messages: Traffic, wire: Option<Traffic>) -> String {

@@ -20,6 +20,7 @@ use crate::{
     learning::induction::Induction,
     network::{NetworkHandle, Route},
     recall::embedders::Embedders,
+    recall::review::Review,
     sharing::mailbox::Mailboxes,
     stats::metrics::{self, BankSample, HealthSample, MAX_BANK_LABELS, Metrics, bank_label},
 };
@@ -32,6 +33,7 @@ pub(crate) struct Admin {
     pub(super) peers: Arc<Peers>,
     pub(super) embedders: Arc<Embedders>,
     pub(super) jobs: Arc<Jobs>,
+    pub(super) review: Arc<Review>,
     pub(super) mailboxes: Arc<Mailboxes>,
     pub(super) http: SocketAddr,
     pub(super) opening: Opening,
@@ -45,6 +47,8 @@ impl Admin {
 
     pub fn status_response(&self) -> Answer<api::StatusResponse> {
         let mut response = api::StatusResponse::from(self.status()?);
+        response.lessons_in_conflict =
+            self.banks.all().iter().map(|bank| self.review.in_conflict(bank).len() as u64).sum();
         if self.banks.view.bank.is_none() {
             let count = self.network.wire_count();
             response.wire_traffic = Some(api::Traffic { bytes_in: count.bytes_in, bytes_out: count.bytes_out });

@@ -220,7 +220,7 @@ impl Services {
             inbox: wire!(Inbox: banks, episodes),
             history: wire!(History: banks, runs, states, finder, episodes, reflections),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
-            admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, jobs, mailboxes, http, opening, verifying),
+            admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, jobs, review, mailboxes, http, opening, verifying),
             episodes: episodes.clone(),
             reflections: reflections.clone(),
             ingest: ingest.clone(),

@@ -20,6 +20,8 @@ mod findings;
 mod folding;
 mod followers;
 mod freshness;
+#[cfg(test)]
+mod growth_tests;
 mod guidance;
 mod lesson_use;
 mod library;

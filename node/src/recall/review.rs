@@ -1,6 +1,7 @@
 //! The review service: lessons that wait for a person's decision, and the reasons behind a lesson's state.
 
 mod conflicts;
+mod suspects;
 
 use std::{
     collections::BTreeMap,
@@ -11,8 +12,8 @@ use std::{
 use folklore_protocol::{Assessment, LessonId, State, Vote, results::Evaluation};
 use folklore_store::bank::BankInfo;
 
-pub(crate) use self::conflicts::Conflicts;
 use self::conflicts::Party;
+pub(crate) use self::conflicts::{Conflicts, Parties};
 use crate::{
     api::{self, Answer, ApiError, CONTRIBUTION_TAG, ConflictKind, short_id},
     banks::{
@@ -74,10 +75,8 @@ impl Review {
                 waiting.entry(id).or_default().undecided = Some(assessment);
             }
         }
-        for (id, party) in self.conflicts.of(&self.banks.catalogue, &bank.id).iter() {
-            if decides || party.kind == ConflictKind::Rivals {
-                waiting.entry(*id).or_default().party = Some(party.clone());
-            }
+        for (id, party) in self.parties(bank, decides) {
+            waiting.entry(id).or_default().party = Some(party);
         }
         // A follower can do nothing about the lessons of a public bank.
         if decides || !bank.is_public() {
@@ -89,6 +88,26 @@ impl Review {
         waiting
             .sort_by_key(|(id, it)| it.party.iter().flat_map(|party| &party.others).fold(*id, |min, id| min.min(*id)));
         Ok(waiting)
+    }
+
+    /// The lessons of a bank that the queue lists for a conflict.
+    pub fn in_conflict(&self, bank: &BankInfo) -> Parties {
+        self.parties(bank, self.curates(bank))
+    }
+
+    /// Any member can settle rival corrections. The other conflicts are for a node that `decides`.
+    fn parties(&self, bank: &BankInfo, decides: bool) -> Parties {
+        let parties = self.conflicts.of(&self.banks.store, &self.banks.catalogue, &bank.id);
+        let listed = parties.iter().filter(|(_, party)| decides || party.kind == ConflictKind::Rivals);
+        listed.map(|(id, party)| (*id, party.clone())).collect()
+    }
+
+    pub fn describe_conflict(&self, bank: &BankInfo, id: &LessonId, party: &Party) -> api::Conflict {
+        api::Conflict {
+            kind: party.kind,
+            others: party.others.iter().map(ToString::to_string).collect(),
+            by: self.library.byline(&bank.id, id).unwrap_or_default(),
+        }
     }
 
     /// The lessons that guests have shared with a public bank, and that agents do not get until a curator agrees.
@@ -115,11 +134,7 @@ impl Review {
             ("dispute", self.banks.roster(bank).may_write(&self.banks.me)),
             ("withdraw", curates),
         ];
-        let conflict = party.as_ref().map(|party| api::Conflict {
-            kind: party.kind,
-            others: party.others.iter().map(ToString::to_string).collect(),
-            by: self.library.byline(&bank.id, id).unwrap_or_default(),
-        });
+        let conflict = party.as_ref().map(|party| self.describe_conflict(bank, id, party));
         let mut reasons = Vec::from_iter(danger.map(|held| held.reason));
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
         reasons.extend(conflict.as_ref().map(conflict_reason));

@@ -1,5 +1,7 @@
 //! Rival corrections, and lessons that only read like opposites.
 
+use std::collections::BTreeSet;
+
 use folklore_tests::node::text;
 use serde_json::json;
 
@@ -14,6 +16,19 @@ fn limit(rows: u32) -> String {
 fn rule(member: &Member, rule: &str) -> serde_json::Value {
     let bank = member.node.default_bank();
     member.node.json(["teach", "--bank", &bank, "--project", PROJECT, rule])
+}
+
+/// Checks that `list` and `status` mark exactly the lessons that `review` lists for a conflict.
+fn assert_marked(member: &Member, count: usize) {
+    let listing = member.node.json(["list"]);
+    let marked = listing["lessons"].as_array().unwrap().iter().filter(|it| !it["conflict"].is_null());
+    let marked =
+        Vec::from_iter(marked.map(|it| (text(&it["id"]), text(&it["conflict"]["kind"]))).collect::<BTreeSet<_>>());
+    assert_eq!((marked.len(), marked), (count, member.conflicts()));
+    assert_eq!(member.node.json(["status"])["lessons_in_conflict"], count);
+    assert_eq!(member.node.run(["list"]).stdout.matches("  [conflict] ").count(), count);
+    let line = format!("{count} lessons: see 'folklore review'");
+    assert_eq!(member.node.run(["status"]).stdout.contains(&line), count > 0);
 }
 
 #[test]
@@ -36,6 +51,7 @@ fn rivals_are_given_together_and_marked_until_one_lesson_replaces_both() {
     for member in [owner, ann, bob] {
         assert_eq!((member.advice(PHRASE), member.briefing()), (advice.clone(), advice.clone()));
         assert_eq!(member.conflicts(), parties);
+        assert_marked(member, 2);
     }
     let hit = &owner.node.recall(&json!({"task": limit(50)}))["hits"][0];
     assert_eq!((text(&hit["lesson"]["id"]), text(&hit["rivals"][0]["id"])), (at_bob.clone(), at_ann.clone()));
@@ -46,6 +62,7 @@ fn rivals_are_given_together_and_marked_until_one_lesson_replaces_both() {
         let advice = member.advice(PHRASE);
         assert!(advice.matches("Send at most").count() == 1 && advice.contains(&limit(200)), "{advice}");
         assert!(!advice.to_lowercase().contains("conflict") && member.conflicts().is_empty(), "{advice}");
+        assert_marked(member, 0);
     }
 }
 
@@ -71,10 +88,27 @@ fn opposite_rules_that_were_taught_apart_are_marked_until_a_curator_decides() {
     meet(&[owner, ann]);
     assert_eq!(ann.briefing().matches("May conflict with").count(), 2);
     assert_eq!(Vec::from_iter(owner.conflicts().into_iter().map(|(_, kind)| kind)), ["opposites"; 2]);
+    assert_marked(owner, 2);
     for id in &ids {
         owner.node.json(["endorse", id]);
     }
     assert_eq!(owner.conflicts(), []);
+    assert_marked(owner, 0);
+}
+
+#[test]
+fn the_marks_of_opposites_follow_each_write() {
+    let [owner] = &team(["owner"]);
+    let first = owner.note(PHRASE, &limit(500), &[]);
+    assert_marked(owner, 0);
+    let second = owner.note(PHRASE, &limit(200), &[]);
+    assert_marked(owner, 2);
+    let third = owner.note(PHRASE, &limit(50), &[]);
+    assert_marked(owner, 3);
+    owner.node.json(["withdraw", &third]);
+    assert_marked(owner, 2);
+    owner.note(PHRASE, &limit(100), &[&first, &second]);
+    assert_marked(owner, 0);
 }
 
 #[test]

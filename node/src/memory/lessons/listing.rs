@@ -21,7 +21,7 @@ use crate::{
         views::{to_author, to_summary},
     },
     privacy::{personal::PERSONAL_TAG, sanitize::redacted},
-    recall::{Audience, Recipients},
+    recall::{Audience, Recipients, review::Parties},
     workspace::project,
 };
 
@@ -86,7 +86,8 @@ impl Lessons {
                 (groups.into_iter().skip(query.offset).take(query.limit).collect(), total)
             }
         };
-        let lessons = page.iter().map(|group| self.describe(group)).collect();
+        let conflicts = banks.iter().map(|bank| (bank.id, self.review.in_conflict(bank))).collect();
+        let lessons = page.iter().map(|group| self.describe(group, &conflicts)).collect();
         let next = Some(query.offset.saturating_add(query.limit)).filter(|end| *end < total);
         Ok(api::LessonPage { lessons, total: total as u64, next, unsearched: unsearched as u64, projects, authors })
     }
@@ -330,7 +331,15 @@ impl Lessons {
         uses
     }
 
-    fn describe(&self, group: &[Row<'_>]) -> api::ListedLesson {
+    /// The conflict of a lesson, or else of one of its copies.
+    fn conflict(&self, group: &[Row<'_>], conflicts: &BTreeMap<BankId, Parties>) -> Option<api::Conflict> {
+        group.iter().find_map(|Row { listed, bank, .. }| {
+            let id = listed.lesson.id();
+            Some(self.review.describe_conflict(bank, &id, conflicts.get(&bank.id)?.get(&id)?))
+        })
+    }
+
+    fn describe(&self, group: &[Row<'_>], conflicts: &BTreeMap<BankId, Parties>) -> api::ListedLesson {
         let Row { listed, bank, date, author } = &group[0];
         let (helped, hurt) = ratings(group);
         api::ListedLesson {
@@ -345,6 +354,7 @@ impl Lessons {
             hurt,
             held: self.held(&listed.lesson),
             stopped: self.ingest.library().is_stopped(&bank.id, &listed.lesson.id(), Recipients::ThisNode),
+            conflict: self.conflict(group, conflicts),
             personal: group.iter().all(|row| row.listed.lesson.tags.has(PERSONAL_TAG)),
             replaced_by: self.replaced_by(bank.id, listed.lesson.id()),
             copies: ids(group).iter().filter(|id| **id != listed.lesson.id()).map(ToString::to_string).collect(),

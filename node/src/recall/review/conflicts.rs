@@ -2,65 +2,106 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use folklore_fixes::tags::{CORRECTION, FOLDS_PREFIX, TRIGGERS, Tags};
 use folklore_protocol::{Assessment, BankId, Basis, Lesson, LessonId, State};
-use folklore_store::{catalogue::Catalogue, sameness::Profile};
+use folklore_store::{bank::Store, catalogue::Catalogue};
 use parking_lot::Mutex;
 
-use crate::{
-    api::ConflictKind,
-    recall::{
-        conflicts::{has_same_advice, share_scope},
-        triggers,
-    },
-};
+use super::suspects::Suspects;
+use crate::{api::ConflictKind, recall::conflicts::has_same_advice};
 
-/// The latest rules, and the latest lessons with phrases, that are examined for opposites.
-const MAX_EXAMINED: usize = 2_000;
-/// The latest rules of one project, or lessons for one phrase, that are compared with each other.
-const MAX_COMPARED: usize = 64;
+/// The rivals, the latest rules of one project, or the latest lessons for one phrase, that are compared with each other.
+pub(super) const MAX_COMPARED: usize = 64;
 
 /// A lesson's part in a conflict.
 #[derive(Clone)]
-pub(super) struct Party {
+pub(crate) struct Party {
     pub kind: ConflictKind,
     /// The lessons that it is to be compared with, ascending.
     pub others: Vec<LessonId>,
 }
 
-pub(super) type Parties = BTreeMap<LessonId, Party>;
+pub(crate) type Parties = BTreeMap<LessonId, Party>;
 
-/// Keeps each bank's conflicts until the catalogue changes, because the dashboard asks for them every few seconds.
+/// Keeps each bank's conflicts up to date, because `list`, `status` and the dashboard ask for them all the time.
 #[derive(Default)]
-pub(crate) struct Conflicts(Mutex<BTreeMap<BankId, (u64, Arc<Parties>)>>);
+pub(crate) struct Conflicts(Mutex<BTreeMap<BankId, BankConflicts>>);
+
+#[derive(Default)]
+struct BankConflicts {
+    suspects: Suspects,
+    /// The catalogue's revision for which `parties` holds.
+    revision: Option<u64>,
+    parties: Arc<Parties>,
+}
 
 impl Conflicts {
-    pub(super) fn of(&self, catalogue: &Catalogue, bank: &BankId) -> Arc<Parties> {
-        let revision = catalogue.revision();
-        if let Some((_, parties)) = self.0.lock().get(bank).filter(|(known, _)| *known == revision) {
-            return Arc::clone(parties);
+    pub(in crate::recall) fn of(&self, store: &Store, catalogue: &Catalogue, bank: &BankId) -> Arc<Parties> {
+        let mut banks = self.0.lock();
+        let known = banks.entry(*bank).or_default();
+        let revision = Some(catalogue.revision());
+        if known.revision == revision {
+            return Arc::clone(&known.parties);
         }
-        let mut search = Search { catalogue, bank, parties: Parties::new() };
+        let reads = store.watch_reads();
+        let mut contenders = Contenders { catalogue, bank, read: BTreeMap::new() };
+        known.suspects.update(store, &mut contenders);
+        let mut search = Search { contenders, parties: Parties::new() };
         search.add_rivals();
-        search.add_lookalikes_and_opposites();
+        search.add_lookalikes(&known.suspects);
+        search.add_opposites(&known.suspects);
         let parties = Arc::new(search.parties);
-        self.0.lock().insert(*bank, (revision, Arc::clone(&parties)));
+        known.parties = Arc::clone(&parties);
+        known.revision = revision;
+        if let Err(error) = reads.check() {
+            tracing::warn!(%error, "some conflicts may be missing; the next request searches again");
+            banks.remove(bank);
+        }
         parties
     }
 }
 
+/// Reads the lessons that are current and visible in a bank, and that no curator disputes. Each is read once.
+pub(super) struct Contenders<'a> {
+    pub catalogue: &'a Catalogue,
+    pub bank: &'a BankId,
+    read: BTreeMap<LessonId, Option<Lesson>>,
+}
+
+impl Contenders<'_> {
+    pub fn get(&mut self, id: &LessonId) -> Option<Lesson> {
+        let read = || {
+            let Assessment { state, basis, .. } = self.catalogue.assess(self.bank, id)?;
+            let is_out = matches!(
+                (state, basis),
+                (State::Withdrawn | State::Quarantined, _) | (State::Disputed, Basis::Curator)
+            );
+            if is_out { None } else { self.catalogue.lesson(id).ok()? }
+        };
+        self.read.entry(*id).or_insert_with(read).clone()
+    }
+
+    fn has(&mut self, id: &LessonId) -> bool {
+        self.get(id).is_some()
+    }
+
+    fn is_endorsed(&self, id: &LessonId) -> bool {
+        self.catalogue.standing(id, Some(self.bank)).is_some_and(|(.., standing)| standing.endorsed_by_curator)
+    }
+}
+
 struct Search<'a> {
-    catalogue: &'a Catalogue,
-    bank: &'a BankId,
+    contenders: Contenders<'a>,
     parties: Parties,
 }
 
 impl Search<'_> {
     fn add_rivals(&mut self) {
-        for group in self.catalogue.conflicts(self.bank) {
-            let lessons: Vec<Lesson> = group.iter().filter_map(|id| self.contender(id)).take(MAX_COMPARED).collect();
+        let Contenders { catalogue, bank, .. } = self.contenders;
+        for group in catalogue.conflicts(bank) {
+            let lessons: Vec<Lesson> =
+                group.iter().filter_map(|id| self.contenders.get(id)).take(MAX_COMPARED).collect();
             for one in &lessons {
-                let rivals = self.catalogue.rivals(self.bank, &one.id());
+                let rivals = catalogue.rivals(bank, &one.id());
                 for other in lessons.iter().filter(|other| rivals.contains(&other.id()) && !has_same_advice(one, other))
                 {
                     self.add(ConflictKind::Rivals, one.id(), other.id());
@@ -69,48 +110,25 @@ impl Search<'_> {
         }
     }
 
-    fn add_lookalikes_and_opposites(&mut self) {
-        // By project, and by phrase unless they are rules.
-        let mut groups: BTreeMap<(Option<String>, Option<String>), Vec<Lesson>> = BTreeMap::new();
-        for tag in [CORRECTION, TRIGGERS] {
-            let latest = self.catalogue.tagged_ids(&[tag]).into_iter().rev().take(MAX_EXAMINED);
-            for lesson in latest.filter_map(|id| self.contender(&id)).collect::<Vec<_>>() {
-                self.add_lookalikes(&lesson);
-                let project = lesson.tags.projects().next().cloned();
-                let phrases = match tag {
-                    CORRECTION => vec![None],
-                    _ => triggers::phrases(&lesson).map(|phrase| Some(triggers::comparable(phrase))).collect(),
-                };
-                for phrase in phrases {
-                    groups.entry((project.clone(), phrase)).or_default().push(lesson.clone());
-                }
-            }
-        }
-        for group in groups.values().filter(|group| group.len() > 1) {
-            self.add_opposites(&group[..group.len().min(MAX_COMPARED)]);
-        }
-    }
-
-    fn add_lookalikes(&mut self, correction: &Lesson) {
-        for prefix in correction.tags.iter().filter_map(|tag| tag.strip_prefix(FOLDS_PREFIX)) {
-            if let Ok(id) = self.catalogue.find(prefix)
-                && self.contender(&id).is_some()
-                && !self.is_endorsed(&id)
+    fn add_lookalikes(&mut self, suspects: &Suspects) {
+        for (prefix, correction) in suspects.folds() {
+            if let Ok(id) = self.contenders.catalogue.find(prefix)
+                && self.contenders.has(correction)
+                && self.contenders.has(&id)
+                && !self.contenders.is_endorsed(&id)
             {
-                self.add(ConflictKind::Folded, id, correction.id());
+                self.add(ConflictKind::Folded, id, *correction);
             }
         }
     }
 
     /// A curator who endorses both lessons has decided that they agree.
-    fn add_opposites(&mut self, lessons: &[Lesson]) {
-        let profiles: Vec<_> = lessons.iter().map(|lesson| (lesson, Profile::of(lesson))).collect();
-        for (at, (one, profile)) in profiles.iter().enumerate() {
-            for (other, _) in profiles[..at].iter().filter(|(_, other)| profile.may_contradict(other)) {
-                if share_scope(one, other) && (!self.is_endorsed(&one.id()) || !self.is_endorsed(&other.id())) {
-                    self.add(ConflictKind::Opposites, one.id(), other.id());
-                    self.add(ConflictKind::Opposites, other.id(), one.id());
-                }
+    fn add_opposites(&mut self, suspects: &Suspects) {
+        for (one, other) in suspects.opposites() {
+            let are_current = self.contenders.has(&one) && self.contenders.has(&other);
+            if are_current && !(self.contenders.is_endorsed(&one) && self.contenders.is_endorsed(&other)) {
+                self.add(ConflictKind::Opposites, one, other);
+                self.add(ConflictKind::Opposites, other, one);
             }
         }
     }
@@ -121,17 +139,5 @@ impl Search<'_> {
         if let (true, Err(at)) = (party.kind == kind, party.others.binary_search(&other)) {
             party.others.insert(at, other);
         }
-    }
-
-    /// A lesson that is current and visible in the bank, and that no curator disputes.
-    fn contender(&self, id: &LessonId) -> Option<Lesson> {
-        let Assessment { state, basis, .. } = self.catalogue.assess(self.bank, id)?;
-        let is_out =
-            matches!((state, basis), (State::Withdrawn | State::Quarantined, _) | (State::Disputed, Basis::Curator));
-        if is_out { None } else { self.catalogue.lesson(id).ok()? }
-    }
-
-    fn is_endorsed(&self, id: &LessonId) -> bool {
-        self.catalogue.standing(id, Some(self.bank)).is_some_and(|(.., standing)| standing.endorsed_by_curator)
     }
 }
