@@ -60,6 +60,8 @@ for (const [screen, options] of Object.entries(SCREENS)) {
 test("possible opposites are replaced by a new text", async ({ ui, daemon }) => {
   await note(daemon, "Send at most 200 invoices in one batch.", { when: "batch too large" });
   await note(daemon, "Send at most 50 invoices in one batch.", { when: "batch too large" });
+  await open(ui, "Lessons");
+  await expect(ui.getByRole("table").getByText("conflict", { exact: true })).toHaveCount(2);
   await open(ui, "Review");
   await expect(card(ui, "Review queue").getByRole("listitem")).toHaveText([/^Possible opposites/]);
   await button(ui, "Write a new text").click();

@@ -20,3 +20,22 @@ test("review shows what awaits the tidy pass, until a pass has settled it", asyn
   await ui.reload();
   await expect(queue).toContainText("Nothing awaits the pass");
 });
+
+test("review surveys a large bank only when the user asks", async ({ ui, daemon }) => {
+  const tags = [`project:${project}`];
+  const lesson = (n: number) => ({ kind: "strategy", title: `Port ${n}`, content: `Shop${n} uses port ${n}.`, tags });
+  await Promise.all(Array.from({ length: 501 }, (_, n) => daemon.post("teach", lesson(n))));
+  const surveys: string[] = [];
+  ui.on("request", (request) => {
+    if (request.url().endsWith("/tidy")) surveys.push(request.url());
+  });
+  await ui.reload();
+  await open(ui, "Review");
+  const queue = card(ui, "Awaiting the tidy pass");
+  const check = queue.getByRole("button", { name: "Check 501 lessons" });
+  await expect(check).toBeVisible();
+  expect(surveys).toHaveLength(0);
+  await check.click();
+  await expect(queue).toContainText(/To settle|Nothing awaits the pass/);
+  expect(surveys).toHaveLength(1);
+});

@@ -88,6 +88,7 @@ export interface ListedLesson extends LessonRef, Record<"given" | "given_elsewhe
   state: string;
   held: string | null;
   stopped?: boolean;
+  conflict?: ReviewItem["conflict"];
   replaced_by: string | null;
   date: string;
   author: Author;

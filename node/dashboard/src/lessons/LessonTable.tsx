@@ -3,6 +3,7 @@ import type { ListedLesson } from "../api/types";
 import { authorName, number, plural, shortProject } from "../format";
 import { lessonHref } from "../router";
 import { Ago } from "../ui/Ago";
+import { Badge } from "../ui/Badge";
 import { Prose } from "../ui/Prose";
 import { StateBadge } from "./StateBadge";
 
@@ -67,7 +68,8 @@ export function LessonTable({ lessons, selected, onSelect }: Props) {
                 held={lesson.held}
                 replacedBy={lesson.replaced_by}
                 stopped={lesson.stopped}
-              />
+              />{" "}
+              {lesson.conflict && <Badge state="conflict" like="disputed" />}
             </td>
           </tr>
         ))}

@@ -9,6 +9,9 @@ import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 
+/** The survey reads every lesson, so with more than this many it waits until the user asks for it. */
+const MAX_SURVEYED_UNASKED = 500;
+
 /** What `folklore tidy` would show a model, for one project at a time. */
 export function TidyQueue() {
   const projects = useProjects().data ?? [];
@@ -33,6 +36,19 @@ export function TidyQueue() {
 }
 
 function ProjectQueue({ project }: { project: string }) {
+  const { banks, bank } = useNode();
+  const [isAsked, setAsked] = useState(false);
+  const surveyed = banks.filter((it) => (bank ? it.id === bank : !it.public));
+  const lessons = surveyed.reduce((sum, it) => sum + it.lessons, 0);
+  if (isAsked || lessons <= MAX_SURVEYED_UNASKED) return <Survey project={project} />;
+  return (
+    <p>
+      <button onClick={() => setAsked(true)}>Check {plural(lessons, "lesson")}</button>
+    </p>
+  );
+}
+
+function Survey({ project }: { project: string }) {
   // Each request searches the checkout, so it is not repeated.
   const query = useQuery("tidy", { project, bank: useNode().bank }, { live: false });
   return (
