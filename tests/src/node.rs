@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 use crate::{
     PATIENCE, Ran,
-    command::{KilledOnDrop, bare, call},
+    command::{KilledOnDrop, bare, call, finish, folklore},
     door::Door,
     program::program,
     until,
@@ -105,6 +105,15 @@ impl Node {
     /// The same with something on stdin.
     pub fn run_with<S: Into<OsString>>(&self, args: impl IntoIterator<Item = S>, stdin: &str) -> Ran {
         call(&self.data, args, Some(stdin))
+    }
+
+    /// Calls a verb that must succeed, without `--json`. Returns stdout and then stderr.
+    #[track_caller]
+    pub fn printed(&self, args: &[&str], stdin: Option<&str>) -> String {
+        let mut command = folklore(args);
+        command.arg("--data").arg(&self.data);
+        let ran = finish(command, stdin).ok();
+        ran.stdout + &ran.stderr
     }
 
     /// The answer of a verb that must succeed.

@@ -56,6 +56,7 @@ mod secrets;
 #[cfg(unix)]
 mod service;
 mod sets;
+mod spelling;
 mod stats;
 mod takeover;
 mod tidy;

@@ -66,6 +66,8 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
         judged_by: given.judged_by,
         ..Evidence::told(if id.is_some() { EXPORTED } else { IMPORTED })
     };
+    let LessonDraft { title, applies_when, not_when, content, task, .. } = &line.fields;
+    parts.check_spelling("", [title, applies_when, not_when, content, task].map(String::as_str));
     parts.0.push((String::new(), Part::Lesson(Box::new(line.fields), Box::new(evidence))));
     Ok(())
 }

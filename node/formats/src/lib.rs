@@ -63,6 +63,7 @@ mod script;
 mod session;
 mod skillrl;
 mod spans;
+mod spelling;
 mod split;
 #[doc(hidden)]
 pub mod steps;
@@ -85,6 +86,8 @@ pub use notes::{ImportNote, ImportNotes, NoteKind};
 pub use outcomes::{Outcomes, OutcomesError};
 pub use parts::{BankLesson, IMPORTED};
 pub use reasoning_traces::REASONING_TRACE;
+#[doc(hidden)]
+pub use spelling::dropped_characters;
 pub use split::MAX_VALUE_BYTES;
 pub use walk::{Found, MAX_WALK_DEPTH, MAX_WALK_FILES, expand};
 #[doc(hidden)]

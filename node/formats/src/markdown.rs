@@ -179,6 +179,7 @@ impl Assembler for NoteBytes {
         if is_json(&self.0) {
             return;
         }
+        parts.check_spelling("", std::str::from_utf8(&self.0));
         match self.split(&mut |text| *text = redact(text, Classes::ALL).text.into_owned()) {
             Err(error) => parts.skip("", error),
             Ok(notes) => parts.0.extend(notes.into_iter().map(|note| match note.is_personal {
@@ -258,7 +259,8 @@ impl NoteBytes {
             Some(skill) if is_skill => format!("{}/{name}", shorten_unredacted(skill, MAX_SKILL_NAME_BYTES)),
             _ => name,
         };
-        Ok(Contents { source, front, passages, notes, documents })
+        let is_respelled = !crate::dropped_characters(std::str::from_utf8(&self.0)).is_empty();
+        Ok(Contents { source, front, passages, notes, documents, is_respelled })
     }
 }
 

@@ -4,6 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 const MAX_EXAMPLES: usize = 3;
+const RESPELLED: &str =
+    "imported without invisible characters, such as the joiners of Persian words and emoji, which a lesson cannot hold";
 
 /// What a note counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -24,6 +26,9 @@ pub enum NoteKind {
     Outdated,
     /// Lessons and runs that were kept from the readers of the import's bank, such as another project's.
     Withheld,
+    /// Lessons and note files that were imported without their invisible characters. It is sent only as `exact_kind`.
+    #[schemars(skip)]
+    Respelled,
 }
 
 /// Occurrences with the same kind and reason.
@@ -55,6 +60,12 @@ impl ImportNotes {
     pub fn add(&mut self, kind: NoteKind, reason: &str, example: &str) {
         let examples = vec![folklore_store::run::one_line(example)];
         self.merge(Self(vec![ImportNote { kind, reason: reason.to_owned(), count: 1, examples }]));
+    }
+
+    /// Counts a lesson or a note file that had [invisible characters](crate::dropped_characters).
+    #[doc(hidden)]
+    pub fn add_respelled(&mut self, example: &str) {
+        self.add(NoteKind::Respelled, RESPELLED, example);
     }
 
     #[doc(hidden)]

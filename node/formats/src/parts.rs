@@ -6,7 +6,10 @@ use folklore_protocol::{
 };
 use folklore_store::run::{Run, Step, clean, one_line, shorten_unredacted};
 
-use crate::error::{ItemError, Parsed};
+use crate::{
+    dropped_characters,
+    error::{ItemError, Parsed},
+};
 
 /// What a lesson that came from another system's bank carries as `induced_by`: it was not drawn here.
 pub const IMPORTED: &str = "imported";
@@ -27,6 +30,8 @@ pub(super) enum Part {
     Run(Box<Run>),
     Lesson(Box<LessonDraft>, Box<Evidence>),
     Skipped(ItemError),
+    /// Says that a lesson or a note file had invisible characters.
+    Respelled,
 }
 
 /// The results, each with its name inside the item (`run 2`); an empty name is the item itself.
@@ -47,8 +52,17 @@ impl Parts {
     }
 
     pub(super) fn lesson(&mut self, name: impl Into<String>, lesson: RawLesson<'_>) {
+        let name = name.into();
+        self.check_spelling(&name, [lesson.title, lesson.applies_when, &lesson.content, lesson.task]);
         let (fields, evidence) = lesson.into_draft();
-        self.0.push((name.into(), Part::Lesson(Box::new(fields), Box::new(evidence))));
+        self.0.push((name, Part::Lesson(Box::new(fields), Box::new(evidence))));
+    }
+
+    /// Notes whether the texts of one lesson or note file lose invisible characters.
+    pub(super) fn check_spelling<'a>(&mut self, name: &str, texts: impl IntoIterator<Item = &'a str>) {
+        if !dropped_characters(texts).is_empty() {
+            self.0.push((name.to_owned(), Part::Respelled));
+        }
     }
 
     pub(super) fn skip(&mut self, name: impl Into<String>, reason: impl Into<ItemError>) {

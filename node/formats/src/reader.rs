@@ -158,6 +158,7 @@ impl<'a> Reader<'a> {
             let source = one_line(&[self.format.name, self.file, &name].join(" "));
             match made {
                 Part::Skipped(reason) => self.skip(name, reason),
+                Part::Respelled => self.notes.add_respelled(&source),
                 Part::Run(run) => self.run(*run, source),
                 Part::Lesson(fields, evidence) => match Lesson::new(*fields) {
                     Err(error) => self.skip(name, error),

@@ -386,7 +386,9 @@ def _joined(ids: str | Sequence[str] | None) -> str | None:
 
 
 def _only_id(taught: Taught) -> str:
-    """A caller that gets only the id learns from the log about lost phrases, lessons that stay, and rivals."""
+    """A caller that gets only the id learns from the log about what was lost, lessons that stay, and rivals."""
+    if taught.dropped_characters:
+        logger.warning("Lesson %s cannot hold the invisible characters %s", taught.id, taught.dropped_characters)
     if phrases := taught.ignored_phrases + taught.unstored_phrases:
         logger.warning("Lesson %s does not have the phrases %s", taught.id, phrases)
     for old in taught.superseded:

@@ -90,6 +90,8 @@ class Taught:
     """Other corrections of the same lesson. To settle the conflict, supersede these and `id` with one text."""
     folded: list[ClosestLesson] = field(default_factory=list)
     """Lessons that seem to repeat the corrected advice. Agents no longer get them unasked."""
+    dropped_characters: list[str] = field(default_factory=list)
+    """Invisible characters that the text had and a lesson cannot hold, such as `U+200C` in Persian words."""
 
 
 @dataclass(frozen=True)

@@ -56,6 +56,13 @@ def lesson_id(text: str) -> str:
 
 
 @pytest.mark.parametrize("transport", [stdio, http])
+async def test_teach_names_the_joiners_that_it_drops(daemon: Daemon, transport: Callable[..., Client]) -> None:
+    async with transport(daemon) as client:
+        reply = await call(client, "teach", content="Sign each release with 👩\u200d💻.")
+    assert "Invisible characters were dropped (U+200D)" in reply
+
+
+@pytest.mark.parametrize("transport", [stdio, http])
 @pytest.mark.parametrize(("mode", "version"), [("auto", "2026-07-28"), ("legacy", "2025-11-25")])
 async def test_every_tool(daemon: Daemon, transport: Callable[..., Client], mode: str, version: str) -> None:
     async with transport(daemon, mode=mode) as client:

@@ -53,6 +53,14 @@ def test_teach_has_a_project_only_on_request_and_logs_a_lost_phrase(
     assert "['failed']" in caplog.text
 
 
+def test_dropped_joiners_are_named_in_the_reply_or_the_log(daemon: Daemon, caplog: pytest.LogCaptureFixture) -> None:
+    memory = Memory(home=daemon.home, project=SHOP)
+    assert memory.note("Sign each release with 👩\u200d💻.").dropped_characters == ["U+200D"]
+    assert memory.note("Sign each commit with 💻.").dropped_characters == []
+    memory.teach("Labels", "Write Auf\u200clage without a ligature.")
+    assert "invisible characters ['U+200C']" in caplog.text
+
+
 def test_a_note_that_nothing_would_bring_up_or_with_too_many_phrases_is_refused(daemon: Daemon) -> None:
     memory = Memory(home=daemon.home)
     with pytest.raises(ValueError, match="a project or a phrase"):

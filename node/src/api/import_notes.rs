@@ -62,6 +62,8 @@ pub(crate) enum KnownKinds {
     First,
     /// Also `personal` and `outdated`, which scripts have been sent since 0.0.3.
     WithNoteFiles,
+    /// Also `withheld`, which `import --json` prints.
+    WithWithheld,
 }
 
 impl KnownKinds {
@@ -81,7 +83,8 @@ impl KnownKinds {
     fn nearest(self, kind: NoteKind) -> NoteKind {
         match (kind, self) {
             (NoteKind::UnreadCall | NoteKind::EmptyTask | NoteKind::Continued, _)
-            | (NoteKind::Personal | NoteKind::Outdated, Self::WithNoteFiles) => kind,
+            | (NoteKind::Personal | NoteKind::Outdated, Self::WithNoteFiles | Self::WithWithheld)
+            | (NoteKind::Withheld, Self::WithWithheld) => kind,
             (NoteKind::Withheld, Self::WithNoteFiles) => NoteKind::Personal,
             _ => NoteKind::PassedOver,
         }
@@ -113,6 +116,8 @@ mod tests {
             (NoteKind::Withheld, KnownKinds::First, "passed_over"),
             (NoteKind::Personal, KnownKinds::First, "passed_over"),
             (NoteKind::Continued, KnownKinds::First, "continued"),
+            (NoteKind::Withheld, KnownKinds::WithWithheld, "withheld"),
+            (NoteKind::Respelled, KnownKinds::WithWithheld, "passed_over"),
         ] {
             let mut notes = ImportNotes::default();
             notes.add(kind, "a reason", "AGENTS.md");

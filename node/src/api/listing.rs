@@ -239,6 +239,13 @@ pub(crate) struct EditLessonRequest {
     pub bank: Option<String>,
 }
 
+impl EditLessonRequest {
+    /// The invisible characters that the new wording would lose.
+    pub fn dropped_characters(&self) -> Vec<String> {
+        super::spelling::dropped_code_points(self.title.iter().chain([&self.content]).map(String::as_str))
+    }
+}
+
 /// Response of `lessons/edit`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct EditedLesson {

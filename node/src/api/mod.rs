@@ -35,6 +35,7 @@ mod review;
 mod runs;
 pub(crate) mod schema;
 mod shard;
+pub(crate) mod spelling;
 mod state;
 mod stats;
 mod status;

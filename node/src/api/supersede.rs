@@ -62,6 +62,16 @@ impl SupersedeRequest {
         Self { supersedes: Some(supersedes.into()), ..Self::of(lesson) }
     }
 
+    /// The invisible characters that the lesson would lose. A confirmation keeps no text, and so loses none.
+    pub(crate) fn dropped_characters(&self) -> Vec<String> {
+        if self.same_as.is_some() {
+            return Vec::new();
+        }
+        let TeachRequest { title, applies_when, not_when, content, task, domain, tags, .. } = &self.lesson;
+        let texts = [title, applies_when, not_when, content, task, domain].into_iter();
+        super::spelling::dropped_code_points(texts.chain(tags).chain(&self.when).chain(&self.paths).map(String::as_str))
+    }
+
     pub(crate) fn of(lesson: TeachRequest) -> Self {
         Self {
             lesson,
@@ -200,6 +210,9 @@ pub struct SupersedeResponse {
     /// The passages of the stored lesson in which a placeholder stands for something that was removed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) redacted_passages: Vec<String>,
+    /// Up to 8 invisible characters that the text had and a lesson cannot hold, such as `U+200C` in Persian words.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) dropped_characters: Vec<String>,
     /// After a rule, the ids of the bank's rules that the briefing has no room for. The new one may be among them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) rules_left_out: Vec<String>,
@@ -238,6 +251,7 @@ impl SupersedeResponse {
             ignored_phrases: Vec::new(),
             unstored_phrases: Vec::new(),
             redacted_passages: Vec::new(),
+            dropped_characters: Vec::new(),
             rules_left_out: Vec::new(),
             file: None,
         }

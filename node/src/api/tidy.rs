@@ -94,6 +94,13 @@ pub(crate) struct TidyChange {
     pub why: String,
 }
 
+impl TidyChange {
+    /// The invisible characters that the successor would lose.
+    pub fn dropped_characters(&self) -> Vec<String> {
+        super::spelling::dropped_code_points(self.text.iter().chain(&self.when).chain(&self.paths).map(String::as_str))
+    }
+}
+
 /// Request body of `tidy/apply`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

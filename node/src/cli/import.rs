@@ -25,8 +25,8 @@ use super::{
 use crate::{
     api::{
         Answer, ApiError, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes, ImportReport,
-        ImportRequest, ImportResponse, ImportedFile, InBank, Labels, NoLesson, NoteKind, Overruled, Redacted,
-        ResolvedBank, Shard, ShardedImportRequest, Skipped, UndoRequest, Unlabelled,
+        ImportRequest, ImportResponse, ImportedFile, InBank, KnownKinds, Labels, NoLesson, NoteKind, Overruled,
+        Redacted, ResolvedBank, SentReport, Shard, ShardedImportRequest, Skipped, UndoRequest, Unlabelled,
     },
     interfaces::client::{Client, Download},
 };
@@ -154,18 +154,23 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
         notes.iter().for_each(|note| context.out.note(&format!("folklore: {}", note_line(note))));
     } else {
         done.notes.merge(notes);
-        context.show_own(&InBank { response: done, bank: target.map(|it| it.bank) }, |InBank { response, bank }| {
-            let has_added = !dry_run && response.totals.lessons + response.totals.runs > 0;
-            let undo = bank.iter().filter(|_| has_added).map(|_| "; 'folklore import --undo' takes it back".to_owned());
-            let notes = response.notes.iter().map(|note| format!("\n  {}", note_line(note)));
-            [summary(&response.totals)]
-                .into_iter()
-                .chain(notes)
-                .chain([in_bank(bank.as_ref())])
-                .chain(undo)
-                .chain(team.filter(|_| response.totals.lessons > 0 && !personal).map(|team| team::hint(&team.bank)))
-                .collect::<String>()
-        })?;
+        let report = SentReport { totals: done.totals, notes: KnownKinds::WithWithheld.send(&done.notes) };
+        context.show_own(
+            &InBank { response: report, bank: target.map(|it| it.bank) },
+            |InBank { response, bank }| {
+                let has_added = !dry_run && response.totals.lessons + response.totals.runs > 0;
+                let undo =
+                    bank.iter().filter(|_| has_added).map(|_| "; 'folklore import --undo' takes it back".to_owned());
+                let notes = done.notes.iter().map(|note| format!("\n  {}", note_line(note)));
+                [summary(&response.totals)]
+                    .into_iter()
+                    .chain(notes)
+                    .chain([in_bank(bank.as_ref())])
+                    .chain(undo)
+                    .chain(team.filter(|_| response.totals.lessons > 0 && !personal).map(|team| team::hint(&team.bank)))
+                    .collect::<String>()
+            },
+        )?;
     }
     Ok(code)
 }
@@ -228,6 +233,7 @@ fn note_line(note: &ImportNote) -> String {
         NoteKind::Personal => ("found", "personal lesson"),
         NoteKind::Withheld => ("kept back", "item"),
         NoteKind::Outdated => ("found", "outdated lesson"),
+        NoteKind::Respelled => ("changed", "item"),
         _ => ("noted", "item"),
     };
     // A file may have several lessons.

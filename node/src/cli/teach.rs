@@ -14,7 +14,10 @@ use super::{
     words::{in_bank, len, removed, replaced, short_id, with_lines},
 };
 use crate::{
-    api::{Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SHELL_AGENT, SupersedeResponse, json},
+    api::{
+        Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SHELL_AGENT, SupersedeResponse, json,
+        spelling::{dropped_code_points, spelling_warning},
+    },
     banks::engine::local_bank,
     interfaces::{client::typed, http::MAX_TEACH_BYTES},
     learning::episodes::title,
@@ -125,11 +128,22 @@ pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
         return teach_rule(text.trim(), args, context).await;
     }
     let mut lesson = request(&text, args)?;
+    warn_if_cleaned(&text, &lesson, context);
     if !["bank", "supersedes", "same_as", "episode"].iter().any(|field| lesson.contains_key(*field)) {
         add_team(&mut lesson, context)?;
     }
     let answer = client.post("teach", &lesson).await?;
     context.show(&answer, |response| outcome(response, str::to_owned))
+}
+
+/// Names the invisible characters that were removed to make `text` readable as JSON.
+fn warn_if_cleaned(text: &str, request: &Map<String, Value>, context: &mut Context) {
+    let sent = dropped_code_points([json!(request).to_string().as_str()]);
+    let mut cleaned = dropped_code_points([text]);
+    cleaned.retain(|code_point| !sent.contains(code_point));
+    if let Some(warning) = spelling_warning(&cleaned) {
+        context.out.note(&warning);
+    }
 }
 
 /// Sends a lesson in JSON that is taught in a team's checkout to that team, as a lesson about the project. One that
@@ -288,7 +302,10 @@ fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
     let mut lesson: Map<String, Value> = match json::read(text.as_bytes()) {
         Ok(lesson) => lesson,
         Err(_) if args.episode.is_some() => Map::from_iter([("content".to_owned(), text.into())]),
-        Err(_) => json::read(unfenced(&clean(text)).as_bytes()).map_err(|error| wrong(error.to_string()))?,
+        // Cleaning is the last resort, because the daemon cannot report the characters that it removes.
+        Err(_) => json::read(unfenced(text).as_bytes())
+            .or_else(|_| json::read(unfenced(&clean(text)).as_bytes()))
+            .map_err(|error| wrong(error.to_string()))?,
     };
     for (_, tag) in [(args.temporary, "temporary"), (args.risky, "risky")].into_iter().filter(|(is_set, _)| *is_set) {
         let tags = lesson.entry("tags").or_insert(Value::Array(Vec::new()));

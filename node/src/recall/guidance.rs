@@ -3,7 +3,7 @@
 use folklore_protocol::canonical::{Lines, normalise, shorten};
 
 use super::compact::quote;
-use crate::api::{ClosestLesson, LessonState, SupersedeResponse, short_id};
+use crate::api::{ClosestLesson, LessonState, SupersedeResponse, short_id, spelling::spelling_warning};
 
 /// The part of a known lesson that is shown.
 const EXCERPT_BYTES: usize = 400;
@@ -37,6 +37,7 @@ pub(crate) fn teach_guidance(response: &SupersedeResponse, options: &OptionNames
     if !response.redacted_passages.is_empty() {
         lines.push(format!("Stored with placeholders: {}.", listed(&response.redacted_passages)));
     }
+    lines.extend(spelling_warning(&response.dropped_characters));
     if !response.ignored_phrases.is_empty() {
         lines.push(format!("Too general to be a trigger, and left out: {}.", listed(&response.ignored_phrases)));
     }

@@ -26,9 +26,9 @@ fn assert_marked(member: &Member, count: usize) {
         Vec::from_iter(marked.map(|it| (text(&it["id"]), text(&it["conflict"]["kind"]))).collect::<BTreeSet<_>>());
     assert_eq!((marked.len(), marked), (count, member.conflicts()));
     assert_eq!(member.node.json(["status"])["lessons_in_conflict"], count);
-    assert_eq!(member.node.run(["list"]).stdout.matches("  [conflict] ").count(), count);
+    assert_eq!(member.node.printed(&["list"], None).matches("  [conflict] ").count(), count);
     let line = format!("{count} lessons: see 'folklore review'");
-    assert_eq!(member.node.run(["status"]).stdout.contains(&line), count > 0);
+    assert_eq!(member.node.printed(&["status"], None).contains(&line), count > 0);
 }
 
 #[test]

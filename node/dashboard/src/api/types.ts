@@ -208,6 +208,7 @@ export interface Taught {
   merged_into: string | null;
   bank: string;
   redacted: { rule: string; count: number }[];
+  dropped_characters?: string[];
   state?: string;
   superseded?: Superseded;
   also_superseded?: Superseded[];

@@ -77,6 +77,10 @@ function warningsOf(taught: Taught): string[] {
   if (redacted.length > 0) {
     warnings.push(`Part of the text was redacted (${redacted.map((it) => it.rule).join(", ")}). Check what remains.`);
   }
+  if (taught.dropped_characters) {
+    const codePoints = taught.dropped_characters.join(", ");
+    warnings.push(`Invisible characters were dropped (${codePoints}), because a lesson cannot hold them.`);
+  }
   if (warning) warnings.push(warning);
   return warnings;
 }

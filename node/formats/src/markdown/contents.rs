@@ -32,6 +32,8 @@ pub struct Contents {
     /// One for each of `passages`.
     pub(super) notes: Vec<Note>,
     pub(super) documents: Vec<Document>,
+    /// Whether the file has invisible characters, which its lessons lack.
+    pub is_respelled: bool,
 }
 
 impl Contents {

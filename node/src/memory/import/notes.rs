@@ -225,6 +225,9 @@ impl<'a> Reader<'a> {
             self.notes.add(NoteKind::PassedOver, NO_ADVICE, &name);
             return Ok(NoteFile::NoAdvice);
         }
+        if contents.is_respelled {
+            self.notes.add_respelled(&name);
+        }
         lessons.retain(|note| options.includes_lesson(&note.fields));
         let mut admitted = Vec::new();
         let mut withheld = Vec::new();

@@ -87,6 +87,7 @@ impl Lessons {
         let unchanged = taught.all_superseded().filter(|old| old.effect == api::SupersedeEffect::Unchanged);
         taught.set_superseded(unchanged.cloned().collect());
         removed.retain(|old| old.effect == RemovalEffect::Withdrawn);
+        taught.dropped_characters = request.dropped_characters();
         Ok(api::EditedLesson { taught: self.conclude(taught, bank)?, removed, left: Vec::new() })
     }
 

@@ -28,7 +28,8 @@ impl Lessons {
     ///
     /// With `conversations`, a lesson about a project gets the bank of that project's latest conversation.
     pub fn teach(&self, conversations: Option<&Conversations>, request: SupersedeRequest) -> Answer<SupersedeResponse> {
-        let mut response = self.store_taught(conversations, request)?;
+        let dropped_characters = request.dropped_characters();
+        let mut response = SupersedeResponse { dropped_characters, ..self.store_taught(conversations, request)? };
         response.rules_left_out = self.rules_left_out(&response).unwrap_or_default();
         if !response.taught.redacted.is_empty()
             && let Ok(id) = response.taught.merged_into.as_ref().unwrap_or(&response.taught.id).parse()

@@ -11,7 +11,7 @@ use folklore_store::{
 
 use super::{journal::Intent, pass::Pass, survey::Entry};
 use crate::{
-    api::{Answer, ApiError, TidyChange, short_id},
+    api::{Answer, ApiError, TidyChange, short_id, spelling::spelling_warning},
     learning::episodes::is_history_tag,
     memory::lessons::reworded,
     privacy::{
@@ -63,7 +63,8 @@ impl Successor {
         if lesson.tags.len() == MAX_TAGS {
             return Err(ApiError::bad_request("it has no room for another tag: merge fewer lessons, or keep it"));
         }
-        let notes = notes(pass, &lesson, old, &too_general);
+        let mut notes = notes(pass, &lesson, old, &too_general);
+        notes.extend(spelling_warning(&change.dropped_characters()));
         Ok(Some(Self { lesson, evidence, notes }))
     }
 
