@@ -159,3 +159,34 @@ tests:
       - { alertname: FolkloreBankCutOff, eval_time: 20m, exp_alerts: [] }
       - { alertname: FolkloreBankSplit, eval_time: 20m, exp_alerts: [] }
       - { alertname: FolklorePeersMissing, eval_time: 20m, exp_alerts: [] }
+
+  # Node b misses only two briefings, and its jobs move. The counts of node a expire after half an hour.
+  - interval: 1m
+    input_series:
+      - { series: 'folklore_hook_events_dropped_total{instance="a", cause="queue"}', values: 0+0x4 1+0x25 0+0x5 }
+      - { series: 'folklore_hook_events_dropped_total{instance="a", cause="deadline"}', values: 0+0x4 7+0x25 0+0x5 }
+      - { series: 'folklore_briefings_missed_total{instance="a"}', values: 0+0x4 3+0x25 0+0x5 }
+      - { series: 'folklore_briefings_missed_total{instance="b"}', values: 0+0x4 2+0x31 }
+      - { series: 'folklore_induction_oldest_job_seconds{instance="a"}', values: 22000+60x19 0+0x16 }
+      - { series: 'folklore_induction_oldest_job_seconds{instance="b"}', values: 3000+0x36 }
+    alert_rule_test:
+      - { alertname: FolkloreEventsDropped, eval_time: 4m, exp_alerts: [] }
+      - alertname: FolkloreEventsDropped
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a has lost events of its agents. Run 'folklore doctor' there." }
+      - { alertname: FolkloreEventsDropped, eval_time: 33m, exp_alerts: [] }
+      - alertname: FolkloreBriefingsMissed
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a briefs its agents too late. Run 'folklore doctor' there." }
+      - { alertname: FolkloreBriefingsMissed, eval_time: 33m, exp_alerts: [] }
+      - { alertname: FolkloreModelJobsStuck, eval_time: 14m, exp_alerts: [] }
+      - alertname: FolkloreModelJobsStuck
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a has a model job that has waited for hours. Run 'folklore jobs' there." }
+      - { alertname: FolkloreModelJobsStuck, eval_time: 20m, exp_alerts: [] }

@@ -71,3 +71,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot use its model service. Run 'folklore jobs' there."
+
+      - alert: FolkloreModelJobsStuck
+        expr: folklore_induction_oldest_job_seconds > 6 * 3600
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has a model job that has waited for hours. Run 'folklore jobs' there."
+
+      - alert: FolkloreEventsDropped
+        expr: sum without (cause) (increase(folklore_hook_events_dropped_total[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has lost events of its agents. Run 'folklore doctor' there."
+
+      # increase() extrapolates, so two misses count as a little more than 2.
+      - alert: FolkloreBriefingsMissed
+        expr: increase(folklore_briefings_missed_total[15m]) > 2.5
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} briefs its agents too late. Run 'folklore doctor' there."

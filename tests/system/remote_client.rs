@@ -207,6 +207,19 @@ fn refused_uploads_say_why() {
 }
 
 #[test]
+fn a_remote_daemon_hears_once_of_the_events_that_a_hook_has_dropped() {
+    let setup = Setup::new();
+    let mut with_wrong_token = setup.command(&["hook", "claude-code"]);
+    with_wrong_token.env("FOLKLORE_TOKEN", "wrong");
+    let refused = finish(with_wrong_token, Some(&tool_event("s", "ls", None).to_string())).ok();
+    assert!(refused.stderr.contains("not recorded"), "{refused:?}");
+    for command in ["pwd", "date"] {
+        assert_eq!(setup.hook(&tool_event("s", command, None)).stderr, "");
+    }
+    assert_eq!(setup.server.door().get("health").1["load"]["dropped_events"]["remote"]["count"], 1);
+}
+
+#[test]
 fn hooks_queue_events_during_an_outage_and_learn_from_them_later() {
     let setup = Setup::new();
     let secret = format!("ghp_{}", Dice(7).text("abcdefghijkmnpqrstuvwxyzABCDEFGHJKLMN0123456789", 36));

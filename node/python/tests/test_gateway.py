@@ -11,6 +11,7 @@ import ssl
 import subprocess
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import httpx
@@ -258,6 +259,51 @@ def test_a_killed_or_hung_daemon_costs_no_request_and_no_step(daemon: Daemon, up
         agent.result("linked").end()
         assert daemon.cli("status")["pid"] != daemon.pid
         wait_for(lambda: LESSON in Conversation(url, upstream, "Build geo").ask().fail().sent[2]["content"], "a lesson")
+
+
+@unix_only
+def test_a_briefing_that_came_too_late_is_added_to_the_next_request(daemon: Daemon, upstream: Upstream) -> None:
+    rule = "Check the ledger twice before any payout."
+    daemon.cli("teach", "--all-projects", rule)
+    with gateway(daemon, upstream.url, wait_ms=3000) as url:
+        os.kill(daemon.pid, signal.SIGSTOP)
+        try:
+            agent = Conversation(url, upstream, "Build geo", Run="late").ask()
+        finally:
+            os.kill(daemon.pid, signal.SIGCONT)
+        assert rule not in json.dumps(agent.sent)
+        wait_for(lambda: load_of(daemon)["missed_briefings"]["count"] == 1, "the report of the miss")
+        # This shows that the gateway waits for the daemon again.
+        wait_for(lambda: rule in json.dumps(Conversation(url, upstream, "Build", Run="other").ask().sent), "a briefing")
+        assert rule in agent.result("listed").sent[2]["content"]
+        assert json.dumps(agent.result("linked").sent).count(rule) == 1
+
+
+@unix_only
+def test_events_that_the_gateway_cannot_queue_are_counted(daemon: Daemon, upstream: Upstream) -> None:
+    (daemon.home / "hooks").mkdir(exist_ok=True)
+    for spool in ("spool", "spool-newer"):
+        (daemon.home / "hooks" / spool).touch()
+    with gateway(daemon, upstream.url) as url:
+        os.kill(daemon.pid, signal.SIGKILL)
+        Conversation(url, upstream, "Build geo", Run="dropped").ask()
+        wait_for(lambda: (daemon.home / "hooks/losses/queue").exists(), "the drop")
+        notice = wait_for(lambda: successor_of(daemon), "the daemon that the gateway starts")
+        health = HTTP.get(f"http://{notice['http']}/v1/health", headers={"Authorization": f"Bearer {notice['token']}"})
+        assert health.json()["load"]["dropped_events"]["queue"]["count"] == 1
+
+
+def load_of(daemon: Daemon) -> Json:
+    load: Json = HTTP.get(f"{daemon.url}/v1/health", headers=daemon.headers).json()["load"]
+    return load
+
+
+def successor_of(daemon: Daemon) -> Json | None:
+    with suppress(FileNotFoundError):
+        notice: Json = json.loads((daemon.home / "daemon.json").read_text())
+        if notice["pid"] != daemon.pid:
+            return notice
+    return None
 
 
 def test_a_stalled_upstream_and_a_client_that_leaves_affect_no_other_request(url: str, upstream: Upstream) -> None:

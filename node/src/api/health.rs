@@ -1,4 +1,6 @@
-//! The replication health of each bank.
+//! The replication health of each bank, and the node's load.
+
+use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,6 +16,34 @@ pub(crate) struct NetworkHealth {
     pub banks: Vec<BankHealth>,
     /// Ids that two running nodes appear to use. May include this node's.
     pub duplicate_identities: Vec<String>,
+    /// Whether the node keeps up with its agents. Earlier releases do not report it.
+    #[serde(default)]
+    pub load: Option<LoadHealth>,
+}
+
+/// What a node has lost or delayed.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct LoadHealth {
+    /// The events that hooks and gateways could not deliver or queue, by cause. A count returns to 0 after a day without
+    /// a drop.
+    pub dropped_events: BTreeMap<String, Incidents>,
+    /// The briefings that did not reach their agent when they were due. The count returns to 0 after an hour without one.
+    pub missed_briefings: Incidents,
+    /// The events that wait in the spool.
+    pub queued_events: u64,
+    /// The age of the oldest model job that is waiting or running. Null if there is none.
+    pub oldest_job_seconds: Option<u64>,
+    /// What is wrong, each with a remedy. Empty if the node keeps up.
+    pub problems: Vec<String>,
+}
+
+/// How often something has happened.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Incidents {
+    /// The number of times.
+    pub count: u64,
+    /// The latest time. Null if the count is 0.
+    pub latest: Option<TimeMs>,
 }
 
 /// How well a bank is replicating.

@@ -15,7 +15,9 @@ use crate::{
         self,
         home::{Home, HomeError, HomeLock},
     },
+    conversations::Losses,
     interfaces::client::{self, Client, outdated::Outdated},
+    memory::check_losses,
 };
 
 /// Timeout of `--verify`. Allows for a million records on a slow disk.
@@ -45,6 +47,11 @@ pub(super) async fn run(args: DoctorArgs, context: &mut Context) -> Answer<u8> {
     }
     if let Ok(dir) = context.data() {
         checks.extend(hooks::check(&dir).await);
+        // The home's own daemon reports these, if it answers.
+        let is_remote = context.remote()?.is_some();
+        let mut losses = check_losses(&Losses::new(&dir));
+        losses.retain(|loss| is_remote || checks.iter().all(|check| check.name != loss.name));
+        checks.extend(losses);
     }
     if let Some(drift) = super::team::drift(context) {
         // A fork stays in that state for good.

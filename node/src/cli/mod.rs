@@ -396,7 +396,7 @@ impl Context {
 
 fn run(args: impl IntoIterator<Item = OsString>, launch: up::BoxedLaunch, context: &mut Context) -> u8 {
     let args: Vec<OsString> = recall::with_diversity_joined(args.into_iter().collect());
-    let matches = Cli::command().try_get_matches_from(&args);
+    let matches = hook::try_parse(&args).map_or_else(|| Cli::command().try_get_matches_from(&args), Ok);
     let (cli, matches) = match matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
         Ok(parsed) => parsed,
         Err(error) => {

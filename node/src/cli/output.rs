@@ -62,8 +62,13 @@ impl Output {
         self.failed.take().map_or(Ok(()), Err)
     }
 
+    /// Whether some output has not reached its reader.
+    pub(super) fn is_broken(&self) -> bool {
+        self.closed || self.failed.is_some()
+    }
+
     fn write(&mut self, text: &str) {
-        if self.closed || self.failed.is_some() {
+        if self.is_broken() {
             return;
         }
         match self.out.write_all(text.as_bytes()).and_then(|()| self.out.flush()) {

@@ -80,6 +80,9 @@ pub(crate) struct Event {
     /// lessons for their paths, and are never recorded. Without these and `origin.os`, they are read from the action.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) files: Vec<String>,
+    /// How many events a client on another machine has dropped since it last said so. The daemon adds them to its health.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) dropped: Option<u64>,
 }
 
 /// The conversation that an event belongs to.
@@ -195,6 +198,7 @@ impl Event {
             instructions: String::new(),
             operator: None,
             files: Vec::new(),
+            dropped: None,
         }
     }
 
@@ -253,6 +257,7 @@ impl Event {
     pub(crate) fn without_workplace(&self) -> Self {
         let mut plain = self.clone();
         plain.files.clear();
+        plain.dropped = None;
         plain.read_only = false;
         plain.origin.os = None;
         plain

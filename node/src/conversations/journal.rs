@@ -7,13 +7,14 @@
 //! conversation's lock.
 
 use std::{
+    collections::HashMap,
     fs,
     path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use folklore_os::{Replacement, file};
@@ -30,7 +31,12 @@ const OPEN: &str = "open.jsonl";
 const ENDED: &str = "ended.jsonl";
 /// A journal that has grown by this much is replaced by a snapshot, which holds only the recent steps.
 const COMPACT_AFTER_BYTES: u64 = 16 * 1024 * 1024;
-const CACHED_JOURNALS: usize = 64;
+/// This many journals stay loaded whatever their size. Loading one parses all its steps again, which an agent that
+/// takes turns with hundreds of others would otherwise pay for at every event.
+const MIN_CACHED_JOURNALS: usize = 64;
+const MAX_CACHED_JOURNALS: usize = 512;
+/// Bounds the files of the cached journals, beyond [`MIN_CACHED_JOURNALS`].
+const MAX_CACHED_BYTES: u64 = 128 * 1024 * 1024;
 const CACHED_WATCHES: usize = 8;
 
 /// The locks of one conversation, in the order in which they are taken.
@@ -41,11 +47,13 @@ struct Slot {
     journal: Mutex<Option<Journal>>,
 }
 
+type Slots = HashMap<String, (Arc<Slot>, Instant)>;
+
 /// All journals of a home, with a bounded cache of loaded ones.
 pub(super) struct Journals {
     dir: PathBuf,
-    /// By id, least recently used first. This lock is never held across a wait.
-    slots: Mutex<Vec<(String, Arc<Slot>)>>,
+    /// By id, each with the time of its latest use. Every event takes this lock, so it is held only briefly.
+    slots: Mutex<Slots>,
 }
 
 /// What the file system says about a journal.
@@ -110,12 +118,16 @@ impl Journals {
     /// A slot that is in use is never evicted, so a conversation has only one.
     fn slot(&self, id: &str) -> Arc<Slot> {
         let mut slots = self.slots.lock();
-        let slot = slots.iter().position(|(other, _)| other == id).map_or_else(Arc::default, |at| slots.remove(at).1);
-        slots.push((id.to_owned(), slot.clone()));
-        let is_idle = |slot: &Arc<Slot>| Arc::strong_count(slot) == 1;
-        slots.retain(|(_, slot)| !is_idle(slot) || slot.journal.lock().is_some());
-        let excess = slots.len().saturating_sub(CACHED_JOURNALS);
-        slots.extract_if(.., |(_, slot)| is_idle(slot)).take(excess).for_each(drop);
+        if let Some((slot, used)) = slots.get_mut(id) {
+            *used = Instant::now();
+            return slot.clone();
+        }
+        let slot = Arc::<Slot>::default();
+        slots.insert(id.to_owned(), (slot.clone(), Instant::now()));
+        let evicted = evict(&mut slots);
+        // Freeing a journal takes long enough to hold up other conversations.
+        drop(slots);
+        drop(evicted);
         slot
     }
 
@@ -127,6 +139,36 @@ impl Journals {
         };
         Ok(files::list(&self.dir)?.iter().filter_map(describe).collect())
     }
+}
+
+/// Removes the idle slots that hold no journal, and the least recently used ones beyond the cache's limits.
+fn evict(slots: &mut Slots) -> Vec<Arc<Slot>> {
+    if slots.len() <= MIN_CACHED_JOURNALS {
+        return Vec::new();
+    }
+    let idle = slots.iter().filter(|(_, (slot, _))| Arc::strong_count(slot) == 1);
+    let size = |slot: &Slot| slot.journal.lock().as_ref().map(|journal| journal.bytes);
+    let mut idle: Vec<_> = idle.map(|(id, (slot, used))| (*used, size(slot), id)).collect();
+    let mut count = slots.len() - idle.iter().filter(|(_, size, _)| size.is_none()).count();
+    let mut bytes: u64 = idle.iter().filter_map(|(_, size, _)| *size).sum();
+    let is_full =
+        |count, bytes| count > MAX_CACHED_JOURNALS || (count > MIN_CACHED_JOURNALS && bytes > MAX_CACHED_BYTES);
+    if is_full(count, bytes) {
+        idle.sort_unstable();
+    }
+    let mut evicted = Vec::new();
+    for (_, size, id) in idle {
+        match size {
+            Some(_) if !is_full(count, bytes) => continue,
+            Some(size) => {
+                count -= 1;
+                bytes -= size;
+            }
+            None => {}
+        }
+        evicted.push(id.clone());
+    }
+    evicted.iter().filter_map(|id| slots.remove(id)).map(|(slot, _)| slot).collect()
 }
 
 /// Replaces a long journal by a snapshot. That holds acknowledged steps, so it is synced before it takes their place.

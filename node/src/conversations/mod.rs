@@ -10,6 +10,7 @@ mod ending;
 mod event;
 pub(crate) mod first_format;
 mod journal;
+mod losses;
 mod outages;
 pub(crate) mod receipts;
 mod retention;
@@ -19,6 +20,7 @@ mod spool;
 
 pub(crate) use ending::{Ended, Ending, Judge};
 pub(crate) use event::{Event, Kind, MAX_EVENT_BYTES, Origin, Reply, Visit, digest};
+pub(crate) use losses::{DropCause, Losses};
 pub(crate) use service::{Conversations, finish::Finished};
 pub(crate) use spool::{Spool, Spooled};
 

@@ -33,6 +33,7 @@ use super::{
     event::{Event, Kind, Origin, Reply},
     files::HOOKS_DIR,
     journal::{Journal, JournalFile, Journals},
+    losses::{DropCause, Losses},
     outages::{HealthSource, Outages},
     receipts::ReceiptLog,
     retention::Expiry,
@@ -74,6 +75,7 @@ pub(crate) struct Conversations {
     backlog: Backlog,
     summaries: Mutex<listing::SummaryCache>,
     spool: Spool,
+    losses: Losses,
     /// The spool's files that are recorded, and wait for their journal's sync.
     replaying: Mutex<HashSet<PathBuf>>,
     /// Whether the banks were searched for rules from prompts since the start.
@@ -109,6 +111,7 @@ impl Conversations {
             has_searched_rules: AtomicBool::new(false),
             unused_local_bank,
             spool: Spool::new(home),
+            losses: Losses::new(home),
             settings,
             outages: Outages::new(health),
             approvals: episodes.approvals().clone(),
@@ -146,6 +149,9 @@ impl Conversations {
         }
         if let Some(operator) = event.operator.take() {
             self.ingest.note_operator(self.bank_of(&event.origin), &operator);
+        }
+        if let Some(events) = event.dropped.take() {
+            self.losses.add_dropped(DropCause::Remote, events);
         }
         event.redact();
         let conversation = event.origin.run_id();
@@ -198,8 +204,12 @@ impl Conversations {
             append(journal, event, vec![Entry::Missing { event: event.id.clone(), needs: event.missing.clone() }])?;
         }
         let (mut reply, entries) = self.inject(journal.session(), event, call);
+        let has_text = reply.context.is_some();
         self.keep_context(event, &mut reply, &entries);
         append(journal, event, entries)?;
+        if has_text && reply.context.is_none() {
+            self.take_back_reply(journal, event)?;
+        }
         Ok(reply)
     }
 
@@ -271,8 +281,12 @@ impl Conversations {
 
     /// Records the spooled events: all of them, or those of the conversation that `next` continues.
     fn replay(&self, next: Option<&Event>) -> Answer<()> {
+        self.replay_events(next, next.is_some_and(|event| event.urgent))
+    }
+
+    /// If `is_urgent`, the syncs and the learning are left to the background task, where the events share their syncs.
+    fn replay_events(&self, next: Option<&Event>, is_urgent: bool) -> Answer<()> {
         let only = next.map(|event| event.origin.run_id());
-        let is_urgent = next.is_some_and(|event| event.urgent);
         self.spool.for_each(next.map(|event| &event.origin), |mut spooled, path| {
             self.route_to_team(&mut spooled.event.origin);
             let id = spooled.event.origin.run_id();
@@ -301,11 +315,26 @@ impl Conversations {
     fn record_queued(&self, journal: &mut Journal, Spooled { event, reply_lost }: &Spooled) -> Answer<FollowUp> {
         let follow_up = self.record(journal, event, tool_call(event).as_ref())?;
         if *reply_lost && !event.unawaited && journal.exists() && event.kind != Kind::SessionEnd {
-            self.announce_later(journal.session().announced_by(&event.id))?;
-            self.unannounce_held(journal.session(), event)?;
-            append(journal, event, vec![Entry::ReplyLost { event: event.id.clone() }])?;
+            self.take_back_reply(journal, event)?;
         }
         Ok(follow_up)
+    }
+
+    /// Notes that the agent has not seen the reply to `event`, so that a later reply carries what this one had.
+    fn take_back_reply(&self, journal: &mut Journal, event: &Event) -> Answer<()> {
+        let subagent = event.subagent.as_deref();
+        let context = journal.session().context(subagent);
+        let asks_for_briefing =
+            matches!(event.kind, Kind::Prompt { .. } | Kind::SubagentStart { .. } | Kind::Compacted);
+        let was_briefing = context.briefed_by.as_ref().map_or(asks_for_briefing, |by| *by == event.id);
+        let is_first_miss = was_briefing && !context.missed_briefing && !journal.session().is_reply_lost(&event.id);
+        self.announce_later(journal.session().announced_by(&event.id))?;
+        self.unannounce_held(journal.session(), event)?;
+        append(journal, event, vec![Entry::ReplyLost { event: event.id.clone() }])?;
+        if is_first_miss {
+            self.losses.add_missed_briefing();
+        }
+        Ok(())
     }
 
     /// The audience for which a conversation's lessons are selected, as if it had been given none yet.

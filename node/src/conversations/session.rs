@@ -79,6 +79,8 @@ pub(super) struct Session {
 pub(super) struct Context {
     /// The event that was answered with the briefing.
     pub briefed_by: Option<String>,
+    /// A reply was lost while it had no briefing, so its next event of any kind is to bring one.
+    pub missed_briefing: bool,
     /// Whether the client has compacted it.
     pub compacted: bool,
     /// By [`folklore_store::sameness::identity`].
@@ -334,7 +336,9 @@ impl Session {
                 self.note_recorded(event, at_ms);
             }
             Entry::Briefed { event, loaded } => {
-                self.context_mut(subagent).briefed_by = Some(event);
+                let context = self.context_mut(subagent);
+                context.briefed_by = Some(event);
+                context.missed_briefing = false;
                 if subagent.is_none() {
                     self.loaded = loaded;
                 }
@@ -348,7 +352,9 @@ impl Session {
             }
             Entry::Announced { event, lessons } => self.announced = (event, lessons),
             Entry::ReplyLost { event } => {
-                self.context_mut(subagent).take_back(&event);
+                let context = self.context_mut(subagent);
+                context.take_back(&event);
+                context.missed_briefing = context.briefed_by.is_none();
                 push_bounded(&mut self.lost_replies, event, REMEMBERED_EVENTS);
             }
             Entry::Missing { event, needs } => {
@@ -397,6 +403,7 @@ impl Session {
     pub fn context(&self, subagent: Option<&str>) -> &Context {
         static NEW: Context = Context {
             briefed_by: None,
+            missed_briefing: false,
             compacted: false,
             offers: BTreeMap::new(),
             invitations: Vec::new(),

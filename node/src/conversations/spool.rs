@@ -12,6 +12,7 @@ use super::{
     event::{Event, Origin},
     files::{self, FileError, HOOKS_DIR},
     first_format,
+    losses::{DropCause, Losses},
 };
 use crate::api::Answer;
 
@@ -57,8 +58,8 @@ impl Spool {
         Self(home.join(HOOKS_DIR).join(format!("outbox-{destination}")))
     }
 
-    /// Redacts and stores an event that happened at `time`.
-    pub fn push(&self, mut spooled: Spooled, time: SystemTime) -> Result<(), FileError> {
+    /// Redacts and stores an event that happened at `time`. Returns its file, which the caller syncs.
+    pub fn push(&self, mut spooled: Spooled, time: SystemTime) -> Result<PathBuf, FileError> {
         spooled.event = spooled.event.without_workplace();
         spooled.event.redact();
         spooled.event.urgent = false;
@@ -70,10 +71,14 @@ impl Spool {
             if waiting >= MAX_EVENTS {
                 return Err(io::Error::other(format!("{MAX_EVENTS} events are waiting; run `folklore up`")));
             }
-            // Renamed before the sync, which the client's deadline may cut short.
-            files::stage(&path, &serde_json::to_vec(&spooled)?)?.commit_unsynced()?.sync_all()?;
-            files::sync_parents(&path)
+            files::stage(&path, &serde_json::to_vec(&spooled)?)?.commit_unsynced()?;
+            Ok(path)
         })
+    }
+
+    /// The number of events that wait for the home's daemon.
+    pub fn count(&self) -> usize {
+        [self, &self.newer_formats()].iter().map(|spool| spool.names().map_or(0, |names| names.len())).sum()
     }
 
     /// Passes each event, oldest first, to `record`, which deletes its file when it is done. Stops at the first error.
@@ -111,7 +116,12 @@ impl Spool {
 
     /// Returns `None` if the event is damaged or another process has removed it.
     pub fn read(&self, name: &str) -> Result<Option<Spooled>, FileError> {
-        let dropped = |error: &serde_json::Error| tracing::warn!(path = ?self.0.join(name), %error, "dropping a damaged hook event");
+        let dropped = |error: &serde_json::Error| {
+            tracing::warn!(path = ?self.0.join(name), %error, "dropping a damaged hook event");
+            if let Some(home) = self.0.ancestors().nth(2) {
+                Losses::new(home).add_dropped(DropCause::Queue, 1);
+            }
+        };
         Ok(self.parse(name)?.and_then(|parsed| parsed.inspect_err(dropped).ok()))
     }
 

@@ -4,6 +4,7 @@ pub(crate) mod advice;
 mod doctor;
 mod fleet;
 mod health;
+mod load;
 mod recovery;
 mod secrets;
 
@@ -12,6 +13,7 @@ use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 use folklore_store::redact::RULES_VERSION;
 use parking_lot::Mutex;
 
+pub(crate) use self::load::check_losses;
 pub use self::recovery::Opening;
 use super::jobs::Jobs;
 use crate::{
@@ -149,6 +151,7 @@ impl Admin {
         Ok(HealthSample {
             banks: banks.into_iter().filter_map(sample).take(MAX_BANK_LABELS).collect(),
             duplicate_identities: duplicate_identities.len() as u64,
+            load: self.load(),
             writable: self.banks.store.writable().is_ok(),
             store_bytes: self.banks.store.upkeep().file_bytes,
         })

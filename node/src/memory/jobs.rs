@@ -64,6 +64,14 @@ impl Jobs {
         }
     }
 
+    /// When the oldest job was queued that waits for a model, and not for a person.
+    pub fn oldest_waiting(&self) -> Option<api::TimeMs> {
+        let held = self.induction.held_imports();
+        let jobs = self.induction.jobs.list();
+        let waiting = jobs.iter().filter(|(job, _)| !job.has_failed() && !is_held(job, &held));
+        waiting.map(|(job, _)| job.queued_ms).min().map(api::TimeMs)
+    }
+
     pub fn induction_info(&self) -> Option<api::InductionInfo> {
         let induction = &self.induction;
         let progress = induction.progress();

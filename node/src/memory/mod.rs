@@ -31,7 +31,11 @@ use tokio_util::sync::CancellationToken;
 
 use self::services::Shared;
 pub use self::{admin::Opening, services::Parts};
-pub(crate) use self::{admin::advice, import::ImportOptions, services::Services};
+pub(crate) use self::{
+    admin::{advice, check_losses},
+    import::ImportOptions,
+    services::Services,
+};
 use crate::{
     api::{self, Answer, ApiError, ticket::Ticket},
     banks::{service::Banks, visibility::View},

@@ -15,6 +15,7 @@ mod invitation;
 mod locking;
 mod operator;
 mod outcomes;
+mod overload;
 mod phrase_matching;
 mod privacy;
 mod prose;

@@ -97,6 +97,8 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["hooks/fired-*"], "marks that a client has called its hook").erased_by("`uninstall`"),
     copied(&["hooks/failure-*", "hooks/stopped"], "a hook's last failure, and the mark that `down` leaves")
         .expires("when they no longer hold"),
+    left_out(&["hooks/losses"], "counts of dropped events and missed briefings")
+        .expires("a count, a day after its last drop or an hour after its last miss"),
     copied(&["episodes/records"], "episodes")
         .erased_by("`runs drop`, `import --undo`")
         .expires("with their conversation, or after 30 days"),

@@ -47,7 +47,11 @@ impl Conversations {
             Kind::Compacted => Some(session.task.as_str()),
             // The client had no event for the start, or its reply was lost.
             Kind::Tool { .. } if event.subagent.is_some() || context.compacted => Some(""),
-            Kind::Tool { .. } => is_sandbox.then_some(session.task.as_str()),
+            // The reply to the prompt was late, or the prompt was queued or dropped.
+            Kind::Tool { .. } if is_sandbox || context.missed_briefing || !session.task.is_empty() => {
+                Some(session.task.as_str())
+            }
+            Kind::Tool { .. } => None,
             Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd => return Default::default(),
         };
         if is_sandbox && let Some(bank) = audience.bank {

@@ -94,9 +94,8 @@ impl Batch {
     /// Adds an event whose reply the request waits for.
     pub fn push_awaited(&mut self, id: String, kind: Kind, tools: impl FnOnce() -> Vec<String>) -> PendingText {
         let mut event = self.event(id, kind);
-        if !matches!(event.kind(), Kind::Tool { .. }) {
-            event.tools = tools();
-        }
+        // Any reply may carry the briefing, if an earlier one was late.
+        event.tools = tools();
         let (sender, text) = oneshot::channel();
         self.events.push((event, Some(sender)));
         text

@@ -97,9 +97,10 @@ impl Exchange {
             if self.additions.values().flatten().all(|known| known.text != new.text) {
                 self.additions.entry(at).or_default().push(new);
                 self.has_new_text = true;
+                // The daemon counts the text as given, so it must be kept even if the client leaves during the next wait.
+                self.update(|conversation| conversation.history.additions = self.additions.clone());
             }
         }
-        self.update(|conversation| conversation.history.additions = self.additions.clone());
     }
 
     /// Notes that the request went without its thinking up to `signature`, as all later ones then must.

@@ -31,7 +31,7 @@ use crate::{
 const MAX_BACKLOG_BYTES: usize = 64 * 1024 * 1024;
 /// The memory of an event, apart from its text.
 const EVENT_BYTES: usize = 1024;
-/// Concurrent calls to the daemon. The daemon refuses more than 256.
+/// Concurrent calls to the daemon. It works on 128 events at a time.
 const MAX_CALLS: usize = 64;
 /// Concurrent ends of runs. They are slow, and must leave room for the calls that requests wait for.
 const MAX_ENDINGS: usize = 2;
@@ -82,6 +82,7 @@ impl Recorder {
         let room = self.backlog.clone().try_acquire_many_owned(bytes.try_into().unwrap_or(u32::MAX));
         if room.is_err() {
             tracing::warn!(events = batch.events.len(), "dropping events, because too many wait for the daemon");
+            self.relay.count_dropped(batch.events.len());
             batch.events.clear();
         }
         let this = self.clone();

@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use super::progress::Progress;
 use crate::{
     conversations::Reply,
     workspace::{
@@ -28,7 +29,7 @@ use crate::{
 pub(super) use report::Report;
 use state::StateFile;
 use translation::Translation;
-use visits::Place;
+pub(super) use visits::Place;
 
 /// A hook's input. Fields that no dialect reads, such as Cursor's `user_email`, go no further.
 pub(super) struct Input<'a> {
@@ -126,7 +127,12 @@ impl Agent {
 
 impl Input<'_> {
     /// What has happened since the previous hook call, in order. `project` is that of the working directory.
-    pub fn reports(&self, home: &Path, project: &Project) -> Result<Vec<(Report, Place)>, MissingField> {
+    pub fn reports(
+        &self,
+        home: &Path,
+        project: &Project,
+        progress: &Progress,
+    ) -> Result<Vec<(Report, Place)>, MissingField> {
         let mut file = StateFile::lock(home, self.agent, self.session);
         let mut translation = Translation::new(self, &mut file.state);
         match self.agent {
@@ -141,6 +147,7 @@ impl Input<'_> {
                 translation.add_payload()
             }
         }?;
+        progress.omit(translation.excess());
         let reports = translation.finish();
         let reports = file.state.itinerary.assign(reports, project, self.folders.first().unwrap_or(&project.root));
         file.save();

@@ -3,23 +3,24 @@
 use std::{
     io::{self, Read},
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use serde_json::Value;
-use tokio::time::Instant;
 
 use super::{
-    agent::{Input, Report},
+    agent::{Input, Place, Report},
     client_error::ClientError,
     deferred::{Daemon, Deferred},
     delivery::{Delivery, Sender},
     failures::FailureLog,
+    progress::Progress,
     sandbox::{Sandbox, Source, brief_copilot_at_start},
+    starvation::Deadline,
 };
 use crate::{
     api::json::strip_bom,
-    conversations::{Event, Kind, Origin, Reply, digest},
+    conversations::{DropCause, Event, Kind, Origin, Reply, digest},
     interfaces::client::remote::Remote,
     recall::{CorrectWith, warn_of_lost_anchors},
     scope::Os,
@@ -36,6 +37,8 @@ use crate::{
 const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
 /// How long to wait for the daemon. Codex allows one second at the end of a session.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(800);
+/// How long after its creation a process that is starved of CPU time waits for the daemon. The rest is for spooling.
+const STARVED_REPLY_AGE: Duration = Duration::from_millis(2_800);
 /// How long the checkout may be searched for the names in lessons, within [`REPLY_TIMEOUT`].
 const SEARCH_LIMIT: Duration = Duration::from_millis(300);
 /// The folder that an agent was started in. Its opt-out still holds after a `cd`.
@@ -56,27 +59,38 @@ pub(crate) fn run(
     options: &Options,
     home: &Path,
     input: &[u8],
-    start: std::time::Instant,
+    start: Instant,
+    progress: &Progress,
 ) -> Result<Option<Value>, ClientError> {
-    let start = Instant::from_std(start);
     let json = parse_json(input)?;
     if let Some(approval) = agent.approve(&json) {
         return Ok(Some(approval));
     }
     let Some(input) = agent.parse(&json)? else { return Ok(None) };
     let Some(project) = project(&input)? else { return Ok(None) };
+    progress.begin(home, &input);
     let mut sandbox = None;
     if let Some(bank) = options.sandbox_teams.bank_of(&project) {
-        let Some(entered) = Sandbox::enter(home, bank, &input, options.source, start) else { return Ok(None) };
+        let Some(entered) = Sandbox::enter(home, bank, &input, options.source, start.into()) else { return Ok(None) };
         sandbox = Some(entered);
     }
     let mut deferred = Deferred::new(Daemon { home, remote: options.remote.as_ref() }, sandbox.is_some());
-    let events = events(agent, options.bank.as_deref(), home, &input, &project, sandbox.is_some(), &mut deferred)?;
+    let reports = input.reports(home, &project, progress)?;
+    let mut events = events(reports, options.bank.as_deref(), &input, &project, sandbox.is_some(), &mut deferred)?;
+    let lost_replies = progress.track(&events.iter().map(|(event, _)| event).collect::<Vec<_>>());
+    events.splice(..0, lost_replies.into_iter().map(|event| (event, project.clone())));
     if events.is_empty() {
         return Ok(None);
     }
-    let delivery = Delivery::new(Sender::Hook, home, options.remote.as_ref())?;
-    let deadline = sandbox.as_ref().map_or(start + deferred.spent + timing::wait(REPLY_TIMEOUT), Sandbox::deadline);
+    let delivery = Delivery::new(Sender::Hook(progress.clone()), home, options.remote.as_ref())
+        .inspect_err(|_| progress.drop_all(DropCause::Refused))?;
+    let usual = start + deferred.spent + timing::wait(REPLY_TIMEOUT);
+    let deadline = match &sandbox {
+        Some(sandbox) => Deadline::fixed(sandbox.deadline().into_std()),
+        // Clients allow less time at the end of a session.
+        None if input.ends_session() => Deadline::fixed(usual),
+        None => Deadline::extensible(usual, start, STARVED_REPLY_AGE),
+    };
     let reply = reply_with_notices(&delivery, home, &project, events, sandbox.as_ref(), deadline);
     let reply = deferred.add_results(reply)?;
     let log = FailureLog::new(home, agent);
@@ -88,18 +102,18 @@ pub(crate) fn run(
     Ok(input.output(&reply))
 }
 
-/// The events that `input` reports, each with the project that it happened in.
+/// The events for the `reports` of `input`, each with the project that it happened in.
 fn events(
-    agent: Agent,
+    reports: Vec<(Report, Place)>,
     bank: Option<&str>,
-    home: &Path,
     input: &Input<'_>,
     project: &Project,
     is_sandbox: bool,
     deferred: &mut Deferred<'_>,
 ) -> Result<Vec<(Event, Project)>, ClientError> {
+    let agent = input.agent;
     let mut events = Vec::new();
-    for (mut report, place) in input.reports(home, project)? {
+    for (mut report, place) in reports {
         let folder = input.folders.first().unwrap_or(&project.root);
         let folder = folder.join(native(report.directory.as_deref().unwrap_or_default()));
         if let Kind::Tool { action, observation } = &mut report.kind {
@@ -147,7 +161,7 @@ fn reply_with_notices(
     project: &Project,
     events: Vec<(Event, Project)>,
     sandbox: Option<&Sandbox>,
-    deadline: Instant,
+    deadline: Deadline,
 ) -> Result<Reply, ClientError> {
     let is_start = events.iter().any(|(event, _)| event.kind == Kind::SessionStart);
     let has_prompt = events.iter().any(|(event, _)| matches!(event.kind, Kind::Prompt { .. }));
@@ -163,7 +177,7 @@ fn reply_with_notices(
     if let Some(sandbox) = sandbox {
         notices.extend(runtime.block_on(sandbox.fetch(delivery)));
     }
-    let reply = deliver_all(events, deadline, |event| runtime.block_on(delivery.deliver(event, deadline)));
+    let reply = deliver_all(events, deadline.usual, |event| runtime.block_on(delivery.deliver(event, deadline)));
     if let Some(sandbox) = sandbox {
         notices.extend(runtime.block_on(sandbox.push(delivery)));
     }

@@ -3,7 +3,10 @@
 use std::io;
 
 use super::{agent::MissingField, files::FileError};
-use crate::interfaces::client::{detach::DetachError, remote::RemoteError};
+use crate::{
+    conversations::DropCause,
+    interfaces::client::{detach::DetachError, remote::RemoteError},
+};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ClientError {
@@ -25,4 +28,17 @@ pub(crate) enum ClientError {
     Start(#[from] DetachError),
     #[error(transparent)]
     Io(#[from] io::Error),
+}
+
+impl ClientError {
+    /// Why an event is lost if its delivery ends with this error. `None` if it is queued.
+    pub fn drop_cause(&self) -> Option<DropCause> {
+        match self {
+            Self::Queued(_) => None,
+            Self::Spool(_) | Self::Start(_) | Self::Io(_) => Some(DropCause::Queue),
+            Self::TooLong(_) | Self::Json(_) | Self::Field(_) | Self::Rejected(_) | Self::Remote(_) => {
+                Some(DropCause::Refused)
+            }
+        }
+    }
 }

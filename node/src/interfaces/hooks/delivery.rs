@@ -2,16 +2,25 @@
 
 use std::{
     path::{Path, PathBuf},
-    time::{Duration, SystemTime},
+    pin::pin,
+    time::{Duration, Instant, SystemTime},
 };
 
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{sleep, timeout_at};
 
-use super::{cached_client::CachedClient, client_error::ClientError, older_daemon, outcome::Outcome, queue::Queue};
+use super::{
+    cached_client::CachedClient,
+    client_error::ClientError,
+    older_daemon,
+    outcome::Outcome,
+    progress::{Drops, Fate, Progress},
+    queue::Queue,
+    starvation::Deadline,
+};
 use crate::{
     api::ApiError,
     config::environment::STARTED_BY_HOOK,
-    conversations::{Event, Reply, Spooled},
+    conversations::{DropCause, Event, Losses, Reply, Spooled},
     interfaces::client::{
         CallError, Client, detach,
         remote::{Remote, RemoteError},
@@ -21,9 +30,9 @@ use crate::{
 const START_POLL: Duration = Duration::from_millis(20);
 
 /// The kind of process that has events to deliver.
-#[derive(Clone, Copy)]
 pub(super) enum Sender {
-    Hook,
+    /// A hook counts its drops when it ends.
+    Hook(Progress),
     Relay,
 }
 
@@ -38,17 +47,26 @@ enum Target {
 pub(super) struct Delivery {
     home: PathBuf,
     target: Target,
+    progress: Progress,
 }
 
 impl Delivery {
     /// Delivers to `remote`, or else to the daemon of `home`.
     pub fn new(sender: Sender, home: &Path, remote: Option<&Remote>) -> Result<Self, RemoteError> {
-        let target = match (remote, sender) {
+        let target = match (remote, &sender) {
             (Some(remote), _) => Target::Remote(remote.clone(), Client::remote(remote)?),
-            (None, Sender::Hook) => Target::Local,
+            (None, Sender::Hook(_)) => Target::Local,
             (None, Sender::Relay) => Target::CachedLocal(CachedClient::new(home)),
         };
-        Ok(Self { home: home.to_owned(), target })
+        let progress = match sender {
+            Sender::Hook(progress) => progress,
+            Sender::Relay => Progress::default(),
+        };
+        Ok(Self { home: home.to_owned(), target, progress })
+    }
+
+    pub fn drops(&self) -> Drops {
+        Drops::new(&self.home, !self.is_local())
     }
 
     pub fn is_local(&self) -> bool {
@@ -56,17 +74,26 @@ impl Delivery {
     }
 
     /// Returns the daemon's reply, or [`ClientError::Queued`] if there is none by `deadline`.
-    pub async fn deliver(&self, mut event: Event, deadline: Instant) -> Result<Reply, ClientError> {
+    pub async fn deliver(&self, mut event: Event, deadline: Deadline) -> Result<Reply, ClientError> {
         let time = SystemTime::now();
         let queue = match &self.target {
             Target::Local | Target::CachedLocal(_) => Queue::Spool { home: self.home.clone() },
             Target::Remote(_, client) => {
                 // No secret may leave this machine.
                 event.redact();
+                event.dropped = Some(Losses::new(&self.home).take_unreported()).filter(|events| *events > 0);
                 Queue::remote(&self.home, client, event.bank())
             }
         };
         let mut reply = self.post_or_queue(&event, time, &queue, deadline).await;
+        match reply.as_ref().map_err(ClientError::drop_cause) {
+            Ok(_) => self.progress.note(&event.id, Fate::Answered),
+            Err(Some(cause)) => self.progress.note(&event.id, Fate::Dropped(cause)),
+            Err(None) => {}
+        }
+        if let (Err(_), Some(events)) = (&reply, event.dropped) {
+            Losses::new(&self.home).add_unreported(events);
+        }
         if matches!(self.target, Target::Local) {
             older_daemon::handle_outdated(&self.home, &event.kind, reply.as_mut().ok());
         }
@@ -78,7 +105,7 @@ impl Delivery {
         event: &Event,
         time: SystemTime,
         queue: &Queue,
-        deadline: Instant,
+        deadline: Deadline,
     ) -> Result<Reply, ClientError> {
         let mut is_queued = false;
         let mut has_started = false;
@@ -91,7 +118,7 @@ impl Delivery {
                 Outcome::NeedsStart => {}
             }
             if !is_queued {
-                queue.push(Spooled { event: event.clone(), reply_lost: false }, time).await?;
+                queue.push(Spooled { event: event.clone(), reply_lost: false }, time, &self.progress).await?;
                 is_queued = true;
             }
             // Another daemon may be stopping, so keep trying until this process has started one.
@@ -100,17 +127,17 @@ impl Delivery {
                 invocation.variables.insert(STARTED_BY_HOOK.into(), "1".into());
                 has_started = invocation.spawn(&self.home, None)?.is_some();
             }
-            if Instant::now() + START_POLL >= deadline {
+            if Instant::now() + START_POLL >= deadline.usual {
                 let log = detach::log_path(&self.home);
                 return Err(ClientError::Queued(format!("the daemon is not ready (see {})", log.display())));
             }
             sleep(START_POLL).await;
         };
-        queue.push(Spooled { event: event.clone(), reply_lost: true }, time).await?;
+        queue.push(Spooled { event: event.clone(), reply_lost: true }, time, &self.progress).await?;
         Err(ClientError::Queued(reason))
     }
 
-    async fn attempt(&self, event: &Event, queue: &Queue, deadline: Instant) -> Result<Outcome, ClientError> {
+    async fn attempt(&self, event: &Event, queue: &Queue, deadline: Deadline) -> Result<Outcome, ClientError> {
         let Some(client) = self.client() else {
             return Ok(match self.target {
                 Target::Local => Outcome::NeedsStart,
@@ -121,10 +148,14 @@ impl Delivery {
         if matches!(self.target, Target::Local) && !detach::is_active(&self.home)? {
             return Ok(Outcome::NeedsStart);
         }
-        match timeout_at(deadline, self.flush_and_post(&client, queue, event)).await {
-            Ok(outcome) => outcome,
-            Err(_) => Ok(Outcome::late(&client)),
+        let mut post = pin!(self.flush_and_post(&client, queue, event));
+        let mut outcome = timeout_at(deadline.usual.into(), &mut post).await;
+        if outcome.is_err()
+            && let Some(extended) = deadline.extended()
+        {
+            outcome = timeout_at(extended.into(), &mut post).await;
         }
+        outcome.unwrap_or_else(|_| Ok(Outcome::late(&client)))
     }
 
     /// Posts what waits in the outboxes, and then `event`. Concurrent hooks may post a waiting event twice; the daemon
@@ -136,7 +167,10 @@ impl Delivery {
                 if let Some(waiting) = outbox.read(&name)? {
                     match self.post(client, &Event { replayed: true, ..waiting.event }).await {
                         Outcome::Answered(_) => {}
-                        Outcome::Invalid(reason) => tracing::warn!(reason, "dropping a queued hook event"),
+                        Outcome::Invalid(reason) => {
+                            tracing::warn!(reason, "dropping a queued hook event");
+                            self.drops().add(DropCause::Refused, 1);
+                        }
                         // The live event is still sent, since it may be for another bank.
                         Outcome::Denied(_) => break,
                         outage => return Ok(outage),

@@ -2,7 +2,8 @@
 //!
 //! `client` handles one hook call, and `agent` turns its JSON into the neutral events of [`crate::conversations`].
 //! `relay` takes the events of a long-running process, such as the gateway. Both hand them to `delivery`, which posts
-//! each to a local or remote daemon and, depending on the `outcome`, leaves it in a `queue`.
+//! each to a local or remote daemon and, depending on the `outcome`, leaves it in a `queue`. `progress` accounts
+//! for what reaches neither.
 
 mod agent;
 mod cached_client;
@@ -13,15 +14,19 @@ mod delivery;
 mod failures;
 mod older_daemon;
 mod outcome;
+mod progress;
 mod queue;
 mod relay;
 mod sandbox;
+mod starvation;
 mod throttle;
 
 pub(crate) use client_error::ClientError;
 pub(crate) use deferred::{Call, Daemon};
 pub(crate) use failures::FailureLog;
+pub(crate) use progress::{Drops, Ending, Progress};
 pub(crate) use relay::{Context, Relay};
 pub(crate) use sandbox::Source;
+pub(crate) use starvation::Deadline;
 
 use crate::config::private_files as files;

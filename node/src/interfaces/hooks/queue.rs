@@ -6,7 +6,11 @@ use std::{
     time::SystemTime,
 };
 
-use super::{client_error::ClientError, files::FileError};
+use super::{
+    client_error::ClientError,
+    files::{self, FileError},
+    progress::{Fate, Progress},
+};
 use crate::{
     config::home::Home,
     conversations::{Spool, Spooled, digest},
@@ -46,20 +50,27 @@ impl Queue {
     }
 
     /// Stores an event that happened at `time`, without blocking the runtime.
-    pub async fn push(&self, mut spooled: Spooled, time: SystemTime) -> Result<(), ClientError> {
+    pub async fn push(&self, mut spooled: Spooled, time: SystemTime, progress: &Progress) -> Result<(), ClientError> {
         // A system prompt is never written to disk.
         spooled.event.operator = None;
         let queue = self.clone();
-        let write = move || match queue {
-            Self::Spool { home } => push_to_spool(&home, spooled, time),
-            Self::Outboxes { of_token, of_bank } => of_bank.unwrap_or(of_token).push(spooled, time),
+        let progress = progress.clone();
+        let write = move || -> Result<(), FileError> {
+            let id = spooled.event.id.clone();
+            let path = match queue {
+                Self::Spool { home } => push_to_spool(&home, spooled, time),
+                Self::Outboxes { of_token, of_bank } => of_bank.unwrap_or(of_token).push(spooled, time),
+            }?;
+            // The hook's deadline may cut the sync short, which does not lose the event.
+            progress.note(&id, Fate::Queued);
+            files::sync(&path)
         };
         tokio::task::spawn_blocking(write).await.map_err(io::Error::other)??;
         Ok(())
     }
 }
 
-fn push_to_spool(home: &Path, mut spooled: Spooled, time: SystemTime) -> Result<(), FileError> {
+fn push_to_spool(home: &Path, mut spooled: Spooled, time: SystemTime) -> Result<PathBuf, FileError> {
     // An outdated daemon cannot read the fields for reflection, and would leave the whole event to its successor.
     if Outdated::find(home).is_some() {
         spooled.event.drop_context();

@@ -19,12 +19,13 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{
     delivery::{Delivery, Sender},
     older_daemon,
+    starvation::Deadline,
     throttle::Throttle,
 };
 use crate::{
     api::{Answer, ErrorCode},
     conversations::{
-        Ended, Ending, Event, Reply,
+        DropCause, Ended, Ending, Event, Reply,
         receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
     },
     interfaces::client::{CallError, remote::Remote},
@@ -114,8 +115,21 @@ impl Relay {
     }
 
     async fn deliver(&self, event: Event) -> Option<Reply> {
-        let result = self.delivery.deliver(event, Instant::now() + CALL_TIMEOUT).await;
-        result.inspect_err(|error| self.warn(error)).ok()
+        let deadline = Deadline::fixed(std::time::Instant::now() + CALL_TIMEOUT);
+        let error = match self.delivery.deliver(event, deadline).await {
+            Ok(reply) => return Some(reply),
+            Err(error) => error,
+        };
+        self.warn(&error);
+        if let Some(cause) = error.drop_cause() {
+            self.delivery.drops().add(cause, 1);
+        }
+        None
+    }
+
+    /// Counts events that the gateway has given up on.
+    pub fn count_dropped(&self, events: usize) {
+        self.delivery.drops().add(DropCause::Gateway, events);
     }
 
     /// `None` if the daemon has not stored the end.
@@ -142,6 +156,7 @@ impl Relay {
             }
             if began.elapsed() > END_PATIENCE {
                 self.warn(&"cannot end a run: the daemon does not answer");
+                self.count_dropped(1);
                 return None;
             }
             sleep(RETRY_INTERVAL).await;

@@ -12,7 +12,7 @@ use std::{
 use folklore_os::{lock, private};
 use tokio::time::{Instant, timeout_at};
 
-use super::{agent::Input, delivery::Delivery, files::HOOKS_DIR};
+use super::{agent::Input, delivery::Delivery, files::HOOKS_DIR, starvation::Deadline};
 use crate::{
     api::{Answer, ApiError, MailboxList, MailboxRequest, MailboxStatus},
     conversations::{Event, Kind, digest},
@@ -87,7 +87,7 @@ impl Sandbox {
         }
         let deadline = self.start + timing::wait(FETCH_TIMEOUT);
         // This starts the daemon. If that fails, so does the delivery of the real event, which reports it.
-        delivery.deliver(Event::probe(None, false), deadline).await.ok()?;
+        delivery.deliver(Event::probe(None, false), Deadline::fixed(deadline.into_std())).await.ok()?;
         let problem = match timeout_at(deadline, self.call(delivery, "team/sync")).await {
             Ok(Ok(mailbox)) => mailbox.problem?,
             Ok(Err(error)) => error.message,

@@ -11,6 +11,8 @@ use crate::api::{Answer, ApiError};
 
 /// Maximum number of concurrent calls per listener. Further calls get status 503.
 pub(super) const MAX_CALLS: usize = 256;
+/// The calls that agents' events may take. Further events wait, so that they cannot crowd out a `teach` or `doctor`.
+const MAX_CALLS_IN_TURN: usize = MAX_CALLS / 2;
 
 /// The calls in flight on one listener.
 #[derive(Clone)]
@@ -18,11 +20,23 @@ pub(super) struct Calls {
     pub tasks: TaskTracker,
     pub stop: CancellationToken,
     slots: Arc<Semaphore>,
+    turns: Arc<Semaphore>,
 }
 
 impl Calls {
     pub fn new(stop: CancellationToken) -> Self {
-        Self { tasks: TaskTracker::new(), stop, slots: Arc::new(Semaphore::new(MAX_CALLS)) }
+        let slots = Arc::new(Semaphore::new(MAX_CALLS));
+        Self { tasks: TaskTracker::new(), stop, slots, turns: Arc::new(Semaphore::new(MAX_CALLS_IN_TURN)) }
+    }
+
+    /// Like [`Self::run`], after a wait for one of [`MAX_CALLS_IN_TURN`]. A client that leaves meanwhile cancels its call.
+    pub async fn run_in_turn<T: Send + 'static>(&self, call: BoxFuture<'static, Answer<T>>) -> Answer<T> {
+        let turn = self.turns.clone().acquire_owned().await;
+        let call = async move {
+            let _turn = turn;
+            call.await
+        };
+        self.run(Box::pin(call)).await
     }
 
     /// Runs a call to completion. A panic becomes an error.
@@ -38,5 +52,27 @@ impl Calls {
             tracing::error!(%error, "a request handler panicked or was cancelled");
             Err(ApiError::failed("internal error; see the daemon's log"))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::{FutureExt, future::join_all};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_flood_of_events_waits_and_leaves_room_for_other_calls() {
+        let calls = Calls::new(CancellationToken::new());
+        let release = CancellationToken::new();
+        let event = |_| calls.run_in_turn(release.clone().cancelled_owned().map(Ok).boxed());
+        let mut events = join_all((0..2 * MAX_CALLS).map(event));
+        while calls.tasks.len() < MAX_CALLS_IN_TURN {
+            assert!(futures::poll!(&mut events).is_pending());
+            tokio::task::yield_now().await;
+        }
+        assert_eq!(calls.run(async { Ok("taught") }.boxed()).await.unwrap(), "taught");
+        release.cancel();
+        assert!(events.await.iter().all(Result::is_ok));
     }
 }

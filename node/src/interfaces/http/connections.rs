@@ -3,7 +3,7 @@
 //! axum's server has neither, so a client could exhaust it with idle connections. Request bodies have their own
 //! timeout. Responses have none, so a long import or sync is never cut off.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use axum::Router;
 use hyper::server::conn::http1;
@@ -13,7 +13,7 @@ use hyper_util::{
 };
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt},
-    net::{TcpListener, TcpStream},
+    net::{TcpListener, TcpSocket, TcpStream},
     sync::Semaphore,
     time,
 };
@@ -61,6 +61,18 @@ const REFUSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The response to a connection over the limit.
 const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\ncontent-type: application/json\r\ncontent-length: 97\r\nconnection: \
 close\r\n\r\n{\"error\":{\"code\":\"unavailable\",\"message\":\"too many connections to this daemon: try again later\"}}";
+
+/// The connections that may wait to be accepted. Beyond the default of 128, a client would retry only after a second,
+/// which is longer than a hook waits.
+const BACKLOG: u32 = 1_024;
+
+pub(super) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    // On Windows, this option would let another process take the port.
+    socket.set_reuseaddr(!cfg!(windows))?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}
 
 /// Serves until `stop` is cancelled, then gives open connections a grace period to finish.
 pub(super) async fn serve(

@@ -89,5 +89,5 @@ pub async fn bind(address: SocketAddr) -> Result<TcpListener, BindError> {
     if !address.ip().is_loopback() {
         return Err(BindError::NotLoopback(address));
     }
-    TcpListener::bind(address).await.map_err(|source| BindError::Io { address, source })
+    connections::listen(address).map_err(|source| BindError::Io { address, source })
 }

@@ -90,6 +90,7 @@ pub(super) struct Route {
     pub operation: Operation,
     handler: Handler,
     watch_reads: bool,
+    waits_its_turn: bool,
 }
 
 /// A JSON document that needs no token.
@@ -154,7 +155,7 @@ impl Route {
         };
         let (method, body_limit) = (Method::GET, MAX_BODY_BYTES);
         let operation = Operation { method, path, summary, access, body_limit, header: None, request: None, response };
-        Self { operation, handler, watch_reads }
+        Self { operation, handler, watch_reads, waits_its_turn: false }
     }
 
     /// A route uses `POST` if it has a request body, and `GET` otherwise.
@@ -178,6 +179,11 @@ impl Route {
         Self { watch_reads, ..self }
     }
 
+    /// Makes a JSON route wait under load, instead of taking the last free calls.
+    pub fn in_turn(self) -> Self {
+        Self { waits_its_turn: true, ..self }
+    }
+
     pub fn is_json(&self) -> bool {
         matches!(self.handler, Handler::Json(..))
     }
@@ -197,7 +203,10 @@ impl Route {
             Handler::Json(action, handler) => {
                 let services = caller?.authorize(*action)?;
                 let input = Input { headers: call.headers, body: call.body.read_all().await? };
-                Ok(json_response(call.calls.run(self.run(handler, services, input).boxed()).await?))
+                let work = self.run(handler, services, input).boxed();
+                let answer =
+                    if self.waits_its_turn { call.calls.run_in_turn(work).await } else { call.calls.run(work).await };
+                Ok(json_response(answer?))
             }
         }
     }

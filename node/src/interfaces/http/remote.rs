@@ -63,7 +63,7 @@ impl RemoteListener {
         };
         let mut hosts = settings.allowed_hosts.iter().map(|host| parse_host(host)).collect::<Result<Vec<_>, _>>()?;
         hosts.extend((!address.ip().is_unspecified()).then(|| address.ip().to_string()));
-        let listener = TcpListener::bind(address).await.map_err(|source| BindError::Io { address, source })?;
+        let listener = super::connections::listen(address).map_err(|source| BindError::Io { address, source })?;
         let scheme = if tls.is_some() { "https" } else { "http" };
         tracing::info!("serving remote clients at {scheme}://{}", listener.local_addr().unwrap_or(address));
         Ok(Some(Self { listener, tls, hosts }))

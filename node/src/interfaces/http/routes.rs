@@ -112,7 +112,7 @@ fn runs() -> Vec<Route> {
         post("/v1/episodes/request", RecordRuns, "Ask a run's agent for a lesson", |s, q| {
             s.attempts.lesson_request(&q)
         }),
-        post("/v1/hook", RecordRuns, "Record a coding agent's event", hook).body_limit(MAX_EVENT_BYTES),
+        post("/v1/hook", RecordRuns, "Record a coding agent's event", hook).body_limit(MAX_EVENT_BYTES).in_turn(),
         post("/v1/hook/end", RecordRuns, "End a conversation with its outcome", hook_end).body_limit(MAX_EVENT_BYTES),
         post("/v1/hook/receipts/save", RecordRuns, "Save what a gateway added to a request", save_receipt),
         post("/v1/hook/receipts/find", RecordRuns, "Find what a gateway added to a request", find_receipt),
@@ -187,7 +187,7 @@ fn sharing() -> Vec<Route> {
         post("/v1/bank/use", ManageNode, "Pin the default bank", |s, q| s.banks.pin(&q)),
         post("/v1/bank/resolve", ReadBank, "Look up a bank", |s, q| s.banks.describe(&q)),
         get("/v1/peers", InspectNode, "List peers", |s| s.peers.list()),
-        get("/v1/health", InspectNode, "Show each bank's peers and lag", |s| s.admin.health()),
+        get("/v1/health", InspectNode, "Show each bank's peers and lag, and the load", |s| s.admin.full_health()),
         post_async("/v1/sync", Action::Sync, "Sync with peers now", sync_peers),
         post("/v1/block", ManageNode, "Block or unblock a peer", |s, q| s.peers.block(&q)),
     ]

@@ -48,6 +48,7 @@ impl Admin {
         checks.extend(self.check_embedder());
         checks.push(self.check_vectors());
         checks.extend(self.check_jobs());
+        checks.extend(self.check_load());
         checks.extend(self.induction.withheld_from_client().map(|detail| Check::new("client", true, detail)));
         checks.extend(self.check_shared_rules()?);
         checks.extend(self.check_open_runs());

@@ -60,7 +60,7 @@ impl Admin {
         let members = snapshot.peers.iter().filter(|peer| !peer.banks.is_empty());
         duplicates.extend(members.filter_map(|peer| observed.duplicate(peer.id, self.banks.me, now)));
         let duplicate_identities = duplicates.iter().map(ToString::to_string).collect();
-        Ok(NetworkHealth { node: self.banks.me.to_string(), banks, duplicate_identities })
+        Ok(NetworkHealth { node: self.banks.me.to_string(), banks, duplicate_identities, load: None })
     }
 
     fn peer_health(&self, fleet: &Fleet<'_>, ids: &[AuthorId], opened: Time) -> Vec<PeerHealth> {

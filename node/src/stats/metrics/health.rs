@@ -6,10 +6,10 @@ use parking_lot::Mutex;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeMetric},
-    metrics::{MetricType, gauge::ConstGauge},
+    metrics::{MetricType, counter::ConstCounter, gauge::ConstGauge},
 };
 
-use crate::api::{BankHealth, BankState, MemberState, TimeMs};
+use crate::api::{BankHealth, BankState, LoadHealth, MemberState, TimeMs};
 
 /// The members per bank that get a series. Those in trouble come first.
 const MAX_MEMBER_SERIES: usize = 128;
@@ -18,6 +18,7 @@ const MAX_MEMBER_SERIES: usize = 128;
 pub(crate) struct HealthSample {
     pub banks: Vec<BankSample>,
     pub duplicate_identities: u64,
+    pub load: LoadHealth,
     pub writable: bool,
     pub store_bytes: u64,
 }
@@ -57,6 +58,7 @@ impl Collector for HealthGauges {
         let Some(sample) = &*self.0.lock() else { return Ok(()) };
         encode_states(&mut encoder, &sample.banks)?;
         encode_members(&mut encoder, &sample.banks)?;
+        encode_load(&mut encoder, &sample.load)?;
         for (name, help, read) in BANK_GAUGES {
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
             for (label, value) in sample.banks.iter().filter_map(|bank| Some((bank.label.as_str(), read(bank)?))) {
@@ -72,6 +74,25 @@ impl Collector for HealthGauges {
         }
         Ok(())
     }
+}
+
+fn encode_load(encoder: &mut DescriptorEncoder<'_>, load: &LoadHealth) -> fmt::Result {
+    let help = "Events that hooks and gateways dropped; returns to 0 after a day without a drop";
+    let mut family = encoder.encode_descriptor("folklore_hook_events_dropped", help, None, MetricType::Counter)?;
+    for (cause, drops) in &load.dropped_events {
+        ConstCounter::new(drops.count).encode(family.encode_family(&[("cause", cause.as_str())])?)?;
+    }
+    let help = "Briefings that came late; returns to 0 after an hour without one";
+    let missed = encoder.encode_descriptor("folklore_briefings_missed", help, None, MetricType::Counter)?;
+    ConstCounter::new(load.missed_briefings.count).encode(missed)?;
+    let oldest_job = load.oldest_job_seconds.unwrap_or(0);
+    for (name, help, value) in [
+        ("folklore_hook_events_queued", "Events that wait in the spool", load.queued_events),
+        ("folklore_induction_oldest_job_seconds", "Age of the oldest waiting or running model job, or 0", oldest_job),
+    ] {
+        gauge(value).encode(encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)?;
+    }
+    Ok(())
 }
 
 fn encode_states(encoder: &mut DescriptorEncoder<'_>, banks: &[BankSample]) -> fmt::Result {

@@ -8,7 +8,12 @@ mod health;
 pub(crate) mod induction;
 mod text_format;
 
-use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fmt,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use folklore_protocol::{Admission, BankId, Message};
 use parking_lot::Mutex;
@@ -80,6 +85,7 @@ pub struct Metrics {
     libp2p: Arc<libp2p::metrics::Metrics>,
     state: Arc<Mutex<State>>,
     pub(crate) health: Arc<HealthGauges>,
+    pub(crate) started: Instant,
     messages: Family<MessageLabels, Counter>,
     message_bytes: Family<MessageLabels, Counter>,
     reconcile_bytes: Family<DirectionLabel, Counter>,
@@ -141,6 +147,7 @@ impl Metrics {
             libp2p,
             state,
             health,
+            started: Instant::now(),
             messages: Family::default(),
             message_bytes: Family::default(),
             reconcile_bytes: Family::default(),

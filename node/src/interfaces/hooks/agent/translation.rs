@@ -190,9 +190,14 @@ impl<'a> Translation<'a> {
         }
     }
 
+    /// The number of events that [`Self::finish`] leaves out.
+    pub fn excess(&self) -> usize {
+        self.reports.len().saturating_sub(MAX_REPORTS)
+    }
+
     /// A compaction that the client did not announce is reported once the reply can reach the main agent.
     pub fn finish(mut self) -> Vec<Report> {
-        self.reports.drain(..self.reports.len().saturating_sub(MAX_REPORTS));
+        self.reports.drain(..self.excess());
         self.attach_words();
         let is_answered = |last: &Report| matches!(last.kind, Kind::Prompt { .. } | Kind::Tool { .. });
         if self.subagent.is_none() && self.state.compacted && self.reports.last().is_some_and(is_answered) {
