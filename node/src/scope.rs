@@ -117,6 +117,11 @@ pub(crate) fn is_exception_tag(tag: &str) -> bool {
     tag.starts_with(EXCEPTION_PREFIX)
 }
 
+/// Whether a tag limits a lesson to some paths or to one system.
+pub(crate) fn is_place_tag(tag: &str) -> bool {
+    tag == PATHS_TAG || tag.starts_with(OS_PREFIX)
+}
+
 /// The only system that a lesson is for.
 pub(crate) fn os_of(lesson: &LessonDraft) -> Option<Os> {
     lesson.tags.iter().find_map(|tag| Os::named(tag.strip_prefix(OS_PREFIX)?))
@@ -160,7 +165,7 @@ pub(crate) fn set_paths(lesson: &mut LessonDraft, patterns: &[String]) -> Answer
     Ok(())
 }
 
-fn set_os(lesson: &mut LessonDraft, os: Option<Os>) -> Answer<()> {
+pub(crate) fn set_os(lesson: &mut LessonDraft, os: Option<Os>) -> Answer<()> {
     set_line(lesson, OS_LINE, os.map(|os| os.to_string()))?;
     lesson.tags.retain(|tag| !tag.starts_with(OS_PREFIX));
     if let Some(os) = os {

@@ -188,6 +188,9 @@ pub struct SupersedeResponse {
     /// The stored lesson's paths, system and team in words, if it has any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) scope: Option<String>,
+    /// If the request replaces lessons, the projects that the stored lesson is for. Empty for any project.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) projects: Option<Vec<String>>,
     /// Whether the text repeats a lesson that an agent of this node was just given. That confirms nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) echo: bool,
@@ -243,6 +246,7 @@ impl SupersedeResponse {
             retired_rules: Vec::new(),
             confirmed: false,
             scope: None,
+            projects: None,
             echo: false,
             rivals: Vec::new(),
             folded: Vec::new(),

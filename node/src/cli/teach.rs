@@ -15,7 +15,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SHELL_AGENT, SupersedeResponse, json,
+        Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SHELL_AGENT, SupersedeEffect,
+        SupersedeResponse, json,
         spelling::{dropped_code_points, spelling_warning},
     },
     banks::engine::local_bank,
@@ -200,7 +201,12 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
         return teach_lesson(text, named, args, context).await;
     }
     let mut tags = vec![CORRECTION.to_owned()];
-    tags.extend(named.as_ref().map_or_else(|| vec![ALL_PROJECTS.to_owned()], |project| source_tags(project, &args)));
+    match &named {
+        Some(project) => tags.extend(source_tags(project, &args)),
+        // A replacement that is typed outside any project keeps the old lesson's projects.
+        None if !args.supersedes.is_empty() && !args.all_projects => {}
+        None => tags.push(ALL_PROJECTS.to_owned()),
+    }
     let rule = json!({
         "kind": "strategy",
         "title": title(text),
@@ -208,29 +214,51 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
         "task": shorten(&one_line(text), MAX_TASK_BYTES),
         "tags": tags,
     });
-    let replaces = !args.supersedes.is_empty();
+    let stated = stated_project(named.as_ref(), &args);
     let mut lesson = request(&rule.to_string(), args)?;
+    lesson.extend(stated);
     if is_agents_shell() {
         lesson.entry("evidence").or_insert(json!({"agent": SHELL_AGENT}));
     }
-    let scope = named.as_ref().map_or("any project".to_owned(), |project| format!("project {}", project.name));
-    let note = match &named {
-        Some(project) if project.opted_out => format!("agents do not get it while {scope} has a .folklore-ignore"),
-        _ if text.chars().count() > LONG_RULE_CHARS => {
-            format!("for {scope}; it may not fit the briefing, so shorten it")
+    let note = |response: &SupersedeResponse| {
+        let scope = projects_in_words(response, named.as_ref());
+        let is_replaced = response.all_superseded().any(|old| old.effect == SupersedeEffect::Withdrawn);
+        match &named {
+            Some(project) if project.opted_out => {
+                format!("agents do not get it while project {} has a .folklore-ignore", project.name)
+            }
+            _ if text.chars().count() > LONG_RULE_CHARS => {
+                format!("for {scope}; it may not fit the briefing, so shorten it")
+            }
+            _ if is_replaced => format!("new conversations get it instead, in {scope}"),
+            _ if response.superseded.is_some() => format!("for {scope}"),
+            _ => format!("new conversations in {scope} get it"),
         }
-        // A replacement belongs where the old lesson did, which need not be this project.
-        _ if replaces => "new conversations get it instead".to_owned(),
-        _ => format!("new conversations in {scope} get it"),
     };
     let shown = |response: &SupersedeResponse| {
         let is_given = response.held.is_none() && response.taught.state == Some(LessonState::Trusted);
         let fits = !response.rules_left_out.contains(&response.taught.id);
         // The line about a scope says who gets the rule.
         let has_note = is_given && fits && response.scope.is_none();
-        with_lines(outcome(response, |id| short_id(id).to_owned()), has_note.then(|| format!("  {note}")))
+        with_lines(outcome(response, |id| short_id(id).to_owned()), has_note.then(|| format!("  {}", note(response))))
     };
     context.post("teach", &lesson, shown).await
+}
+
+/// The field that tells the daemon that a replacement's project was named, and is not just the current directory's.
+fn stated_project(project: Option<&Project>, args: &TeachArgs) -> Option<(String, Value)> {
+    let project = project.filter(|_| args.project.is_some() && !args.supersedes.is_empty())?;
+    Some(("project".to_owned(), project.name.clone().into()))
+}
+
+/// A replacement belongs where the old lesson did, which need not be the `requested` project.
+fn projects_in_words(response: &SupersedeResponse, requested: Option<&Project>) -> String {
+    let requested = || Vec::from_iter(requested.map(|project| project.name.clone()));
+    match &response.projects.clone().unwrap_or_else(requested)[..] {
+        [] => "any project".to_owned(),
+        [only] => format!("project {only}"),
+        several => format!("projects {}", several.join(" and ")),
+    }
 }
 
 /// The tags that record where a lesson comes from, so that no later command shares it with the wrong readers.
@@ -243,21 +271,25 @@ fn source_tags(project: &Project, args: &TeachArgs) -> Vec<String> {
 }
 
 async fn teach_lesson(text: &str, project: Option<Project>, args: TeachArgs, context: &mut Context) -> Answer<u8> {
-    let tags = project.as_ref().map(|project| source_tags(project, &args)).unwrap_or_default();
+    let mut tags = project.as_ref().map(|project| source_tags(project, &args)).unwrap_or_default();
+    if args.all_projects && !args.supersedes.is_empty() {
+        tags.push(ALL_PROJECTS.to_owned());
+    }
     let mut lesson = json!({"content": text, "tags": tags});
     // The invitation tells agents to run this command, and an agent's shell has no terminal.
     if !prompt::is_interactive(context) {
         lesson["evidence"] = json!({"agent": SHELL_AGENT});
     }
-    let lesson = request(&lesson.to_string(), args)?;
-    let scope = match &project {
-        Some(project) if project.opted_out => {
-            format!("agents do not get it while project {} has a .folklore-ignore", project.name)
-        }
-        Some(project) => format!("for project {}", project.name),
-        None => "for any project".to_owned(),
-    };
+    let stated = stated_project(project.as_ref(), &args);
+    let mut lesson = request(&lesson.to_string(), args)?;
+    lesson.extend(stated);
     let shown = |response: &SupersedeResponse| {
+        let scope = match &project {
+            Some(project) if project.opted_out => {
+                format!("agents do not get it while project {} has a .folklore-ignore", project.name)
+            }
+            _ => format!("for {}", projects_in_words(response, project.as_ref())),
+        };
         let text = outcome(response, |id| short_id(id).to_owned());
         match text.split_once('\n') {
             Some((first, rest)) => format!("{first}\n  {scope}\n{rest}"),

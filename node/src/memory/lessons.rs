@@ -26,7 +26,6 @@ use folklore_store::{
     catalogue::{FindError, Listed, Wish},
 };
 
-pub(super) use self::removal::reworded;
 use self::trail::RunLookup;
 use crate::{
     api::{self, Answer, ApiError, ForBank, InBank, MIN_ID_PREFIX},

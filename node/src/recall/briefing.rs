@@ -128,15 +128,23 @@ impl Selector<'_> {
 
     /// The project's best facts and pitfalls, and the lessons for the errors that this node meets most often.
     fn facts(&self, history: &ErrorHistory) -> Vec<Candidate> {
+        let catalogue = &self.library.catalogue;
         let mut for_errors = Vec::new();
         let mut sightings = BTreeMap::new();
         let mut conversations = BTreeMap::new();
         for project in &self.projects {
             let errors = history.ranking(project);
-            let seen = [history.bound_in(project), self.library.sightings.most_seen(project)].concat();
+            let mut seen = [history.bound_in(project), self.library.sightings.most_seen(project)].concat();
+            // What this node has counted for a lesson speaks for its successor.
+            for (id, _) in &mut seen {
+                *id = self.banks.iter().find_map(|bank| catalogue.current_versions(bank, id).pop()).unwrap_or(*id);
+            }
             for_errors.extend(errors.iter().flat_map(|(tag, _)| self.tagged(&[tag, project])).take(2 * CANDIDATES));
             for_errors.extend(seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES));
-            sightings.extend(seen);
+            for (id, count) in seen {
+                let most: &mut u32 = sightings.entry(id).or_default();
+                *most = count.max(*most);
+            }
             for (tag, count) in errors {
                 *conversations.entry(tag).or_default() += count;
             }

@@ -3,7 +3,7 @@
 use folklore_protocol::{BankId, Evidence, LessonId, State as LessonState, Verdict};
 use folklore_store::{learn::Draft, run::Step};
 
-use super::{Episode, Episodes, Replaced, State, draft::draft, links};
+use super::{Episode, Episodes, Replaced, Role, State, Stated, draft::draft, links};
 use crate::{
     api::{Answer, ApiError, SupersedeResponse, UsageCounts},
     privacy::sanitize::{Supplied, brief},
@@ -71,8 +71,11 @@ impl Episodes {
                 replaced.push(Replaced { id, bank: episode.bank });
             }
         }
-        let response = self.replace_in_scope(&episode.bank, fields, &authored.scope, &replaced, |fields| {
-            let lesson = Draft { fields, evidence: self.evidence(&episode, authored.author) };
+        // An episode without an error is the user's statement of a rule.
+        let role = if episode.error.is_none() { Some(Role::Rule) } else { None };
+        let stated = Stated { scope: authored.scope, role, ..Stated::default() };
+        let lesson = Draft { fields, evidence: self.evidence(&episode, authored.author) };
+        let response = self.replace(self.successor(episode.bank, lesson, &stated, &replaced)?, |lesson| {
             let taught =
                 ingest.teach_from(&episode.bank, lesson, Supplied::of_agent(&episode.agent, "", &episode.steps))?;
             if let (None, Some(statement)) = (&episode.error, episode.steps.last())

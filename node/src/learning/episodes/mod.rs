@@ -18,6 +18,7 @@ mod record;
 mod replacement;
 mod reporting;
 mod request;
+mod successor;
 pub(crate) mod trial;
 mod upkeep;
 mod watch;
@@ -41,7 +42,8 @@ pub(crate) use self::{
     draft::{add_expiry, title},
     project_lesson::ProjectLesson,
     record::{Episode, State},
-    replacement::{MAX_REPLACED, Replaced, is_history_tag},
+    replacement::{MAX_REPLACED, Replaced},
+    successor::{ProjectSource, Role, Sharing, Stated, rewording},
     watch::Watch,
 };
 use super::ingest::Ingest;

@@ -3,7 +3,7 @@
 //! Only a word-for-word copy of a known lesson is not stored. Any other text is, and the reply names the lessons that
 //! resemble it. Its author can then say that it replaces them, or that one of them says the same.
 
-use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, PROJECT_PREFIX, TEMPORARY, Tags};
+use folklore_fixes::tags::{CORRECTION, DECISION, FACT, TEMPORARY, Tags};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft, LessonId, LessonKind, Verdict};
 use folklore_store::{
     learn::Draft,
@@ -11,14 +11,14 @@ use folklore_store::{
 };
 
 use super::{
-    Episodes, Replaced, audience,
+    Episodes, Replaced, Stated, audience,
     draft::{add_expiry, sounds_temporary, title},
 };
 use crate::{
     api::{Answer, ApiError, ClosestLesson, SupersedeResponse, TeachResponse},
     privacy::sanitize::{Supplied, is_automatic},
-    recall::{Candidate, redacted, support, triggers},
-    scope::{Scope, StatedScope, TEAM_TAG},
+    recall::{Candidate, redacted, triggers},
+    scope::{Scope, TEAM_TAG},
 };
 
 /// The similar lessons that a reply shows.
@@ -35,7 +35,7 @@ pub(crate) struct ProjectLesson {
     pub fields: LessonDraft,
     /// Its trigger phrases.
     pub when: Vec<String>,
-    pub scope: StatedScope,
+    pub stated: Stated,
     pub evidence: Evidence,
     /// The project's tags, the main one first. Empty for a lesson that applies in any project.
     pub projects: Vec<String>,
@@ -64,7 +64,7 @@ impl ProjectLesson {
         Self {
             fields,
             when: Vec::new(),
-            scope: StatedScope::default(),
+            stated: Stated::default(),
             evidence,
             projects,
             bank,
@@ -83,7 +83,7 @@ impl Episodes {
             return Err(ApiError::bad_request("the lesson is empty: say what agents should know or do"));
         }
         let ignored_phrases = triggers::set_phrases(&mut lesson.fields, &lesson.when)?;
-        lesson.scope.apply(&mut lesson.fields)?;
+        lesson.stated.scope.apply(&mut lesson.fields)?;
         let similar = self.similar(&lesson);
         let mut response = self.add_or_confirm(lesson, &similar)?;
         let is_involved = |id: &String| {
@@ -237,40 +237,25 @@ impl Episodes {
     }
 
     fn add(&self, lesson: ProjectLesson) -> Answer<SupersedeResponse> {
-        let ProjectLesson {
-            mut fields,
-            mut evidence,
-            mut projects,
-            bank,
-            supersedes,
-            mut supplied,
-            scope,
-            when: _,
-            counted: _,
-        } = lesson;
+        let ProjectLesson { mut fields, evidence, projects, bank, supersedes, mut supplied, stated, .. } = lesson;
         let ingest = &self.0.ingest;
-        for replaced in &supersedes {
-            let Some(old) = ingest.catalogue().lesson(&replaced.id)? else { continue };
-            // Text of another bank must not reach this one's readers.
-            if replaced.bank == bank {
-                inherit_scope(&mut fields, &mut projects, &old);
+        for replaced in supersedes.iter().filter(|old| old.bank == bank) {
+            if let Some(old) = ingest.catalogue().lesson(&replaced.id)? {
                 supplied.read_published(&old.content);
                 supplied.read_published(&old.applies_when);
             }
-            if old.tags.has(DECISION) && !fields.tags.is_users_word() {
-                fields.tags.push(DECISION.into());
-            }
-            // A correction takes the old lesson's place in the briefing.
-            let standing = ingest.catalogue().standing(&replaced.id, Some(&replaced.bank));
-            let inherited = standing.map_or(0, |(.., it)| support(&it));
-            evidence.attempts = evidence.attempts.max(u32::try_from(inherited).unwrap_or(u32::MAX));
         }
-        complete(&mut fields, &projects, is_automatic(&evidence), ingest.now_ms());
-        self.replace_in_scope(&bank, fields, &scope, &supersedes, |fields| {
-            Ok(if is_automatic(&evidence) {
-                ingest.teach_from(&bank, Draft { fields, evidence }, supplied)?
+        if !fields.tags.has_project() {
+            fields.tags.extend(projects.into_iter().take(2));
+        }
+        let is_by_model = is_automatic(&evidence);
+        let mut successor = self.successor(bank, Draft { fields, evidence }, &stated, &supersedes)?;
+        complete(&mut successor.draft.fields, is_by_model, ingest.now_ms());
+        self.replace(successor, |draft| {
+            Ok(if is_by_model {
+                ingest.teach_from(&bank, draft, supplied)?
             } else {
-                ingest.teach(&bank, fields, evidence)?
+                ingest.teach(&bank, draft.fields, draft.evidence)?
             })
         })
     }
@@ -318,27 +303,10 @@ fn repeats(ProjectLesson { fields, .. }: &ProjectLesson, known: &Lesson) -> bool
     Advice::of(&LessonDraft { title, ..fields.clone() }) == Advice::of(known)
 }
 
-/// Makes a replacement reach every project that the old lesson reached, since those lose the old one.
-fn inherit_scope(fields: &mut LessonDraft, projects: &mut Vec<String>, old: &Lesson) {
-    let is_project = |tag: &String| tag.starts_with(PROJECT_PREFIX);
-    if old.tags.iter().any(is_project) {
-        fields
-            .tags
-            .extend(projects.iter().take(2).chain(old.tags.iter().filter(|tag| is_project(tag)).take(2)).cloned());
-    } else if old.tags.has(ALL_PROJECTS) || !fields.tags.iter().any(|tag| tag == CORRECTION) {
-        projects.clear();
-        fields.tags.retain(|tag| !is_project(tag));
-        fields.tags.extend(old.tags.iter().filter(|tag| [ALL_PROJECTS, CORRECTION].contains(&tag.as_str())).cloned());
-    }
-}
-
-/// Adds what follows from the author's text: the title, the project, how it is delivered and when it expires.
-fn complete(fields: &mut LessonDraft, projects: &[String], is_by_model: bool, now_ms: u64) {
+/// Adds what follows from the author's text: the title, how it is delivered and when it expires.
+fn complete(fields: &mut LessonDraft, is_by_model: bool, now_ms: u64) {
     if fields.title.trim().is_empty() {
         fields.title = title(&fields.content);
-    }
-    if !fields.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX)) {
-        fields.tags.extend(projects.iter().take(2).cloned());
     }
     let is_decision = fields.tags.is_users_word();
     fields.tags.retain(|tag| tag != FACT);

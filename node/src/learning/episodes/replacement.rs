@@ -4,14 +4,18 @@
 
 use folklore_fixes::tags::{FACT, FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{BankId, Claim, History, Lesson, LessonDraft, LessonId, lesson::MAX_TAGS};
-use folklore_store::sameness::{Advice, Wording, text_hash};
+use folklore_store::{
+    learn::Draft,
+    sameness::{Advice, Wording, text_hash},
+};
 
-use super::{Episodes, audience};
+use super::{Episodes, audience, successor::Successor};
 use crate::{
     api::{
         Answer, ApiError, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, short_id,
         supersede,
     },
+    privacy::personal::PERSONAL_TAG,
     recall::{folds_tag, triggers},
     scope::Scope,
 };
@@ -33,35 +37,39 @@ pub(crate) struct Replaced {
 /// The bank's other lessons that a replacement concerns.
 #[derive(Default)]
 struct Related {
-    /// Word-for-word copies of a replaced lesson, and this node's own copies of the new one. They are replaced too.
+    /// Word-for-word copies of a replaced lesson. They are replaced too.
     copies: Vec<Lesson>,
+    /// This node's own copies of the new lesson, which are replaced as well.
+    first_tries: Vec<Lesson>,
     /// Lessons that seem to repeat the corrected advice in other words. They stay current, but are not injected.
     lookalikes: Vec<Lesson>,
 }
 
 impl Episodes {
-    /// Has `commit` store `fields` in `bank`, and makes that lesson the successor of each of `old`. Safe to repeat.
-    pub fn replace(
+    /// The part of [`Self::replace`] for the old lessons that the successor covers.
+    pub(super) fn replace_wholly(
         &self,
-        bank: &BankId,
-        mut fields: LessonDraft,
-        old: &[Replaced],
-        commit: impl FnOnce(LessonDraft) -> Answer<TeachResponse>,
+        mut successor: Successor,
+        commit: impl FnOnce(Draft) -> Answer<TeachResponse>,
     ) -> Answer<SupersedeResponse> {
-        if old.is_empty() {
-            return commit(fields).map(SupersedeResponse::of);
+        if successor.old.is_empty() {
+            return commit(successor.draft).map(SupersedeResponse::of);
         }
         let catalogue = self.0.ingest.catalogue();
         // Text of another bank must not reach this one's readers.
         let mut old_texts = Vec::new();
-        for Replaced { id, .. } in old.iter().filter(|it| it.bank == *bank) {
+        for Replaced { id, .. } in successor.old.iter().filter(|it| it.bank == successor.bank) {
             old_texts.extend(catalogue.lesson(id)?);
         }
-        let related = self.related(bank, &fields, &old_texts);
-        for lesson in old_texts.iter().chain(&related.copies) {
-            triggers::inherit_phrases(&mut fields, lesson);
+        let related = self.related(&successor.bank, &successor.draft.fields, &old_texts);
+        for copy in &related.copies {
+            self.inherit_from_copy(&mut successor, copy);
         }
-        if let ([_], [only]) = (old, &old_texts[..])
+        let Successor { draft: Draft { mut fields, evidence }, ref bank, ref old } = successor;
+        for first_try in &related.first_tries {
+            triggers::inherit_phrases(&mut fields, first_try);
+        }
+        if let ([_], [only]) = (&old[..], &old_texts[..])
             && catalogue.teaches(bank, &only.id())
             && has_text_of(&fields, only)
         {
@@ -69,9 +77,9 @@ impl Episodes {
             response.set_superseded(vec![SupersededLesson::unchanged(&only.id(), "the new lesson is the same")]);
             return Ok(response);
         }
-        let folded = self.add_history_tags(&mut fields, old, &old_texts, &related.lookalikes)?;
+        let folded = self.add_history_tags(bank, &mut fields, old, &old_texts, &related.lookalikes)?;
 
-        let mut response = SupersedeResponse::of(commit(fields)?);
+        let mut response = SupersedeResponse::of(commit(Draft { fields, evidence })?);
         let new = response.stored_id().ok_or_else(|| ApiError::failed("the stored lesson has no valid id"))?;
         if !self.is_usable(&new, bank) {
             let waits =
@@ -80,7 +88,8 @@ impl Episodes {
             return Ok(response);
         }
         old_texts.iter().try_for_each(|lesson| self.claim_tagged_predecessors(bank, lesson))?;
-        let copies = related.copies.iter().map(|copy| Replaced { id: copy.id(), bank: *bank });
+        let copies =
+            related.copies.iter().chain(&related.first_tries).map(|copy| Replaced { id: copy.id(), bank: *bank });
         let copies = copies.filter(|copy| copy.id != new && !old.contains(copy));
         let mut superseded = Vec::new();
         for replaced in old.iter().copied().chain(copies) {
@@ -106,7 +115,7 @@ impl Episodes {
             old_texts.extend(self.0.ingest.catalogue().lesson(id)?);
         }
         let room = MAX_TAGS.saturating_sub(fields.tags.len()).max(1);
-        self.add_history_tags(&mut fields, &old[..old.len().min(room)], &old_texts, &[])?;
+        self.add_history_tags(bank, &mut fields, &old[..old.len().min(room)], &old_texts, &[])?;
         let new = SupersedeResponse::of(commit(fields)?).stored_id();
         let new = new.ok_or_else(|| ApiError::failed("the stored lesson has no valid id"))?;
         self.retire_all(bank, old, new)?;
@@ -151,9 +160,10 @@ impl Episodes {
         let standing = || catalogue.standing(&old.id, Some(&old.bank)).map(|(.., standing)| standing);
         let is_own = standing().is_some_and(|it| it.authors == [me]);
         let curates = catalogue.roster(&old.bank).is_some_and(|roster| roster.role(&me).curator);
-        // The readers of another bank would lose a member's lesson, and get nothing for it.
-        let may_claim =
-            (old.bank == *new_bank || is_own || curates) && catalogue.check_claim(&old.bank, &claim).is_ok();
+        let is_personal = catalogue.lesson(&new)?.is_some_and(|lesson| lesson.tags.has(PERSONAL_TAG));
+        // The readers of another bank would lose the lesson, and get nothing for it.
+        let may_move = (is_own || curates) && !is_personal;
+        let may_claim = (old.bank == *new_bank || may_move) && catalogue.check_claim(&old.bank, &claim).is_ok();
         if !may_claim {
             let reason = "its bank keeps it, but this node's agents get the new lesson in its place";
             return Ok(SupersededLesson::unchanged(&old.id, reason));
@@ -184,6 +194,7 @@ impl Episodes {
     /// Names the replaced lessons in the new one's tags, and then as many `lookalikes` as fit. Returns their number.
     fn add_history_tags(
         &self,
+        bank: &BankId,
         fields: &mut LessonDraft,
         old: &[Replaced],
         old_texts: &[Lesson],
@@ -200,7 +211,15 @@ impl Episodes {
         }
         // A lesson that waits for a person must not displace another.
         if Lesson::new(fields.clone()).is_ok_and(|lesson| self.0.approvals.holds(&lesson).is_some()) {
-            fields.tags.extend(old.iter().map(|it| format!("{PROPOSES_PREFIX}{}", short_id(&it.id.to_string()))));
+            // A personal lesson's tag has no effect in another bank, and recall ignores it until the approval.
+            let is_personal = fields.tags.has(PERSONAL_TAG);
+            fields.tags.extend(old.iter().map(|it| {
+                if is_personal && it.bank != *bank {
+                    History::tag(&it.id)
+                } else {
+                    format!("{PROPOSES_PREFIX}{}", short_id(&it.id.to_string()))
+                }
+            }));
             return Ok(0);
         }
         let old_tags = || old_texts.iter().flat_map(|lesson| &lesson.tags);
@@ -244,7 +263,7 @@ impl Episodes {
         // An author often learns of the lessons to replace from the reply to this very text.
         for own in similar(new).into_iter().filter(|it| it.standing.authors == [me] && is_copy(&it.lesson, new)) {
             if !related.copies.contains(&own.lesson) && !own.lesson.tags.iter().any(|tag| History::is_tag(tag)) {
-                related.copies.push(own.lesson);
+                related.first_tries.push(own.lesson);
             }
         }
         related
@@ -252,7 +271,7 @@ impl Episodes {
 }
 
 /// Whether a tag is one that [`Episodes::replace`] adds.
-pub(crate) fn is_history_tag(tag: &str) -> bool {
+pub(super) fn is_history_tag(tag: &str) -> bool {
     [SUPERSEDES_PREFIX, PROPOSES_PREFIX, FOLDS_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
 }
 

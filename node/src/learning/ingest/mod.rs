@@ -143,7 +143,7 @@ impl Ingest {
         self.origins.note_operator(bank, text);
     }
 
-    fn is_public(&self, bank: &BankId) -> bool {
+    pub fn is_public(&self, bank: &BankId) -> bool {
         self.store.banks().iter().any(|info| info.id == *bank && info.is_public())
     }
 

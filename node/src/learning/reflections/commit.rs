@@ -8,7 +8,7 @@ use folklore_fixes::{
     Analysis,
     tags::{DECISION, TEMPORARY},
 };
-use folklore_protocol::{Evidence, History, LessonId, LessonKind, Outcome};
+use folklore_protocol::{Evidence, LessonId, LessonKind, Outcome};
 use folklore_store::jobs::{JobId, Settings};
 
 use super::{
@@ -39,7 +39,6 @@ use crate::{
         results::{FROM_CONVERSATION, FROM_CORRECTION, SAFETY_TAG},
         triggers::ONE_SUBJECT_TAG,
     },
-    scope::exception_tag,
 };
 
 /// The lessons that a new one may turn out to repeat.
@@ -138,6 +137,7 @@ impl Reflections {
         replaced: Option<LessonId>,
     ) -> Answer<Option<LessonId>> {
         let source = &digest.source;
+        let replaced = replaced.map(|id| Replaced { id, bank: source.bank });
         if !note.personal {
             return self.teach(digest, output, note, replaced, Vec::new());
         }
@@ -146,16 +146,13 @@ impl Reflections {
             return Ok(None);
         }
         let local = self.ingest.ensure_local_bank()?;
-        // The old lesson is not personal, so it is replaced only for this node's agents.
-        let is_limited = !note.scope.paths.is_empty() || note.scope.os.is_some();
-        let mut tags =
-            Vec::from_iter(replaced.map(|id| if is_limited { exception_tag(&id) } else { History::tag(&id) }));
+        let mut tags = Vec::new();
         personal::mark(&mut tags, &source.bank, &local);
         if let Some(stamp_ms) = source.import_stamp_ms {
             self.import_history().add_bank(stamp_ms, local)?;
         }
         let digest = Digest { source: Source { bank: local, ..source.clone() }, transcript: digest.transcript.clone() };
-        self.teach(&digest, output, note, None, tags)
+        self.teach(&digest, output, note, replaced, tags)
     }
 
     /// Returns the lesson, unless it only confirmed a known one.
@@ -164,7 +161,7 @@ impl Reflections {
         digest: &Digest,
         output: &ReflectionOutput,
         note: &Note,
-        replaced: Option<LessonId>,
+        replaced: Option<Replaced>,
         tags: Vec<String>,
     ) -> Answer<Option<LessonId>> {
         let source = &digest.source;
@@ -175,7 +172,9 @@ impl Reflections {
             &digest.transcript.task,
             &digest.transcript.steps,
         ));
-        lesson.supersedes = Vec::from_iter(replaced.map(|id| Replaced { id, bank: source.bank }));
+        lesson.supersedes = Vec::from_iter(replaced);
+        // A personal lesson leaves the old one in its bank, so an undo has nothing to restore.
+        let replaced = replaced.filter(|old| old.bank == source.bank).map(|old| old.id);
         let similar = self.episodes.closest(&source.bank, &source.projects, &note.text, MAX_COMPARED);
         lesson.counted =
             similar.iter().map(|known| known.lesson.id()).filter(|id| self.has_counted(source, id)).collect();
@@ -267,7 +266,7 @@ fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &
         lesson.fields.tags.extend(error_tags(transcript, &note.when));
     }
     lesson.when = note.when.clone();
-    lesson.scope = note.scope.clone();
+    lesson.stated.scope = note.scope.clone();
     lesson.supplied = if source.serves_callers {
         Supplied::of_agent(GATEWAY_AGENT, &transcript.task, &transcript.steps)
     } else {

@@ -5,9 +5,10 @@ use folklore_store::bank::BankInfo;
 
 use super::Lessons;
 use crate::{
-    api::{self, Answer},
+    api::{self, Answer, ApiError, SupersededLesson},
     banks::engine::local_bank,
     conversations::Conversations,
+    learning::episodes::Replaced,
     privacy::{
         personal::{self, PERSONAL_TAG},
         readers::{PRIVATE_TAG, Readers, Source},
@@ -17,24 +18,24 @@ use crate::{
 /// The bank that gets a lesson.
 pub(super) struct Destination {
     pub bank: BankInfo,
-    /// Why it is the local bank instead of the intended one.
-    pub diversion: Option<Diversion>,
+    /// Why the intended bank's readers may not get the lesson, so that it goes to the local bank.
+    pub withheld: Option<String>,
     is_personal: bool,
 }
 
-pub(super) enum Diversion {
-    /// The author has asked for it.
-    Personal,
-    /// The bank's readers may not get the lesson. The text explains that to the author.
-    Withheld(String),
-}
-
 impl Destination {
-    /// Adds the reason for a diversion to a response.
-    pub fn explain(self, mut response: api::SupersedeResponse) -> api::SupersedeResponse {
+    /// Those of the `named` lessons that the new one may replace. Readers who will not get it keep the old ones.
+    pub fn replaceable(&self, named: &[Replaced]) -> Vec<Replaced> {
+        if self.withheld.is_some() { Vec::new() } else { named.to_vec() }
+    }
+
+    /// Adds to a response why the lesson is withheld, and that the `named` lessons stay for that reason.
+    pub fn explain(self, mut response: api::SupersedeResponse, named: &[Replaced]) -> api::SupersedeResponse {
         response.personal = self.is_personal;
-        if let Some(Diversion::Withheld(reason)) = self.diversion {
+        if let Some(reason) = self.withheld {
             response.warning = Some(reason);
+            let stays = |old: &Replaced| SupersededLesson::unchanged(&old.id, "its readers do not get the new lesson");
+            response.set_superseded(response.all_superseded().cloned().chain(named.iter().map(stays)).collect());
         }
         response
     }
@@ -53,10 +54,15 @@ impl Lessons {
         phrases: &[String],
     ) -> Answer<Destination> {
         if lesson.tags.has(PERSONAL_TAG) {
+            if self.banks.view.bank.is_some() {
+                return Err(ApiError::refused(
+                    "a token for one bank cannot store a personal lesson, because the bank's members would get it: \
+                     teach it on your own node",
+                ));
+            }
             let local = self.banks.resolve(Some(local_bank::SELECTOR))?;
             personal::mark(&mut lesson.tags, &bank.id, &local.id);
-            let diversion = if bank.id == local.id { None } else { Some(Diversion::Personal) };
-            return Ok(Destination { bank: local, diversion, is_personal: true });
+            return Ok(Destination { bank: local, withheld: None, is_personal: true });
         }
         let readers = self.mailboxes.readers(&bank);
         let is_by_tool = lesson.evidence.as_ref().is_some_and(|evidence| evidence.agent == api::MCP_AGENT);
@@ -79,19 +85,19 @@ impl Lessons {
         let may_divert = !is_chosen && !is_for_all && !is_confined;
         if may_divert && let Err(reason) = verdict {
             let source = source.unwrap_or_else(|| reason.to_string());
-            let diversion = format!(
+            let explanation = format!(
                 "the lesson stays on this machine, because it may come from {source}; the user can share it with \
                  'folklore teach --bank {}'",
                 bank.name
             );
             let bank = self.banks.resolve(Some(local_bank::SELECTOR))?;
-            return Ok(Destination { bank, diversion: Some(Diversion::Withheld(diversion)), is_personal: false });
+            return Ok(Destination { bank, withheld: Some(explanation), is_personal: false });
         }
         if verdict.is_ok() && matches!(readers, Readers::Team(_)) {
             let kept = readers.source_tags(projects);
             lesson.tags.retain(|tag| !tag.starts_with(PROJECT_PREFIX) || kept.contains(tag));
         }
-        Ok(Destination { bank, diversion: None, is_personal: false })
+        Ok(Destination { bank, withheld: None, is_personal: false })
     }
 }
 

@@ -2,23 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_fixes::tags::{CORRECTION, FIX_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX};
-use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, Standing, lesson::MAX_TASK_BYTES};
+use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Standing};
 use folklore_store::{
     bank::BankInfo,
     catalogue::{Listed, Wish},
-    run::{one_line, shorten},
     sameness::Advice,
 };
 
 use super::{
     Lessons,
     listing::{projects, share_project},
+    teach::PERSON,
 };
 use crate::{
     api::{self, Answer, ApiError, RemovalEffect, supersede},
     banks::{engine::local_bank, views::to_author},
-    learning::episodes::{self, Replaced},
+    learning::episodes::{Replaced, Stated, rewording},
     privacy::sanitize::redacted,
 };
 
@@ -66,8 +66,8 @@ impl Lessons {
             if bank.is_public() && request.bank.is_none() {
                 return Err(supersede::implicit_public_bank(&bank.name));
             }
-            let fields = reworded(old, &request.content, request.title.clone());
-            if fields.content == old.content && request.title.as_ref().is_none_or(|it| *it == old.title) {
+            let draft = rewording(&request.content, request.title.as_deref(), Evidence::told(PERSON));
+            if draft.fields.content == old.content && request.title.as_ref().is_none_or(|it| *it == old.title) {
                 if *is_copy {
                     continue;
                 }
@@ -76,7 +76,8 @@ impl Lessons {
             // An earlier replacement may have taken this copy with it.
             if is_current() {
                 let old = [Replaced { id: *id, bank: bank.id }];
-                let taught = self.episodes.replace(&bank.id, fields, &old, |it| self.commit_fields(bank, it, None))?;
+                let successor = self.episodes.successor(bank.id, draft, &Stated::rewording(), &old)?;
+                let taught = self.episodes.replace(successor, |draft| self.commit_draft(bank, draft))?;
                 first.get_or_insert((taught, bank.clone()));
             }
             let effect = if is_current() { RemovalEffect::Kept } else { RemovalEffect::Withdrawn };
@@ -278,36 +279,5 @@ impl Lessons {
             authors: others.map(|key| to_author(&roster, key, &me)).collect(),
             copy: is_copy,
         }
-    }
-}
-
-/// The lesson with new advice. Keeps its conditions, and drops the fields and tags that derive from the old advice.
-pub(in crate::memory) fn reworded(old: &Lesson, content: &str, new_title: Option<String>) -> LessonDraft {
-    let LessonDraft { kind, title, applies_when, not_when, content: old_content, task, domain, mut tags } =
-        old.fields().clone();
-    let content = content.trim().to_owned();
-    let old_text = one_line(&old_content);
-    // A title or task that was derived from the advice is its beginning.
-    let is_old_advice = |field: &str| !field.is_empty() && old_text.starts_with(field.trim_end_matches(['.', '…']));
-    let task = if tags.iter().any(|tag| tag == CORRECTION) || is_old_advice(&task) {
-        shorten(&one_line(&content), MAX_TASK_BYTES)
-    } else if task.is_empty() && !is_old_advice(&title) {
-        // Recall has been finding the lesson by its title.
-        title
-    } else {
-        task
-    };
-    let is_needed = |need: &str| content.contains(need.trim_start_matches("script:"));
-    tags.retain(|tag| !tag.starts_with(FIX_PREFIX) && tag.strip_prefix(NEEDS_PREFIX).is_none_or(is_needed));
-    tags.retain(|tag| !episodes::is_history_tag(tag));
-    LessonDraft {
-        kind,
-        title: new_title.unwrap_or_else(|| episodes::title(&content)),
-        applies_when: if is_old_advice(&applies_when) { String::new() } else { applies_when },
-        not_when,
-        content,
-        task,
-        domain,
-        tags,
     }
 }

@@ -1,21 +1,22 @@
-//! Settles the scope of a lesson before it is taught: personal, or with `mcp.all_projects` every project.
+//! Reads what a `teach` request says about its lesson's scope, and describes the scope of a stored lesson.
 
-use folklore_fixes::tags::{CORRECTION, FACT, PROJECT_PREFIX, SUPERSEDES_PREFIX, Tags};
-use folklore_protocol::{History, Lesson};
+use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, PROJECT_PREFIX, Tags};
+use folklore_protocol::Lesson;
 use folklore_store::bank::BankInfo;
 
-use super::{Lessons, readers::visit_behind};
+use super::{Lessons, readers::visit_behind, teach::is_by_agent};
 use crate::{
     api::{Answer, ApiError, MCP_AGENT, SupersedeRequest},
-    banks::engine::local_bank,
     conversations::Conversations,
+    learning::episodes::{ProjectSource, Role, Sharing, Stated},
     privacy::personal::{self, PERSONAL_TAG},
-    scope::{Reach, Scope, StatedScope, exception_tag},
+    scope::{Reach, Scope, StatedScope},
+    workspace::project,
 };
 
 impl Lessons {
-    /// Records the scope in the lesson's tags, from which its [destination](Self::destination) follows.
-    pub(super) fn settle_scope(
+    /// Turns the request's options into tags, from which the lesson's [destination](Self::destination) follows.
+    pub(super) fn tag_request(
         &self,
         conversations: Option<&Conversations>,
         request: &mut SupersedeRequest,
@@ -23,49 +24,50 @@ impl Lessons {
         if self.is_for_all_projects(request) && visit_behind(conversations, &request.lesson, &request.when)?.is_none() {
             request.lesson.tags.retain(|tag| tag != FACT && !tag.starts_with(PROJECT_PREFIX));
         }
-        let mut replaced = Vec::new();
-        for old in self.replaced(request.supersedes.as_deref(), None)? {
-            replaced.extend(self.banks.catalogue.lesson(&old.id)?);
+        let tags = &mut request.lesson.tags;
+        if request.personal {
+            tags.push(PERSONAL_TAG.into());
         }
-        let is_inherited = replaced.iter().any(|old| self.inherits_personal(request, old));
-        if !request.personal && !request.lesson.tags.has(PERSONAL_TAG) && !is_inherited {
+        if request.episode.is_some() {
             return Ok(());
         }
-        if self.banks.view.bank.is_some() {
-            return Err(ApiError::refused(
-                "a token for one bank cannot store a personal lesson, because the bank's members would get it: teach \
-                 it on your own node",
-            ));
-        }
-        let mut fields = request.lesson.draft();
-        let stated = stated_scope(request);
-        stated.apply(&mut fields)?;
-        // The lesson stays on this node, so it may inherit from a lesson of any bank.
-        stated.inherit(&mut fields, &replaced)?;
-        let scope = Scope::of(&fields);
-        // The answer to an episode takes its paths from the request alone.
-        if !scope.paths.is_empty() {
-            request.paths = scope.paths.iter().map(|it| it.as_str().to_owned()).collect();
-        }
-        let lesson = &mut request.lesson;
-        lesson.not_when = fields.not_when;
-        lesson.tags = fields.tags;
-        lesson.tags.push(PERSONAL_TAG.into());
-        for old in &replaced {
-            // The tag replaces the old lesson for this node's agents, even where its other readers keep it.
-            let is_covered = scope.covers_places_of(&Scope::of(old));
-            lesson.tags.push(if is_covered { History::tag(&old.id()) } else { exception_tag(&old.id()) });
-            if old.tags.has(PERSONAL_TAG) {
-                lesson.tags.extend(personal::scope_tags(&old.tags).cloned());
-                lesson.tags.extend(old.tags.iter().filter(|tag| self.overrides_shared(tag)).cloned());
+        if let Some(name) = &request.project {
+            if name.trim().is_empty() {
+                return Err(ApiError::bad_request("the project is empty: give its name or git remote"));
             }
+            let tag = project::tags(name, &[]).into_iter().next().filter(|tag| !tags.has(tag));
+            tags.extend(tag);
         }
-        // Personal lessons are withdrawn only by a lesson that is sent to their bank, as one without a bank is.
-        let replaces_personal = !replaced.is_empty() && replaced.iter().all(|old| old.tags.has(PERSONAL_TAG));
-        if replaces_personal && lesson.bank.is_some() {
-            lesson.bank = Some(local_bank::SELECTOR.into());
+        if request.decision {
+            tags.push(DECISION.into());
+        } else if !tags.has(CORRECTION) && (request.project.is_some() || !request.when.is_empty()) {
+            tags.push(FACT.into());
         }
         Ok(())
+    }
+
+    /// What the author of a [tagged](Self::tag_request) request has said, as opposed to its client's defaults.
+    pub(super) fn stated(&self, request: &SupersedeRequest) -> Stated {
+        let lesson = &request.lesson;
+        // The command line tags all plain text as a rule. An agent means that, and so does `--all-projects`.
+        let means_rule = is_by_agent(lesson) || lesson.tags.has(ALL_PROJECTS);
+        let role = Role::of(&lesson.tags).filter(|role| *role == Role::Decision || (*role == Role::Rule && means_rule));
+        let project = if request.project.is_some() {
+            ProjectSource::Named
+        } else if is_by_agent(lesson) {
+            ProjectSource::Conversation
+        } else {
+            ProjectSource::Checkout
+        };
+        // Clients pass a project's bank by its id.
+        let is_bank_name = |text: &String| self.banks.all().iter().any(|bank| bank.name == *text);
+        let sharing = match &lesson.bank {
+            Some(bank) if is_bank_name(bank) && !is_by_tool(request) => Sharing::ChosenBank,
+            None if request.episode.is_none() => Sharing::Unsaid,
+            _ => Sharing::ProjectBank,
+        };
+        let scope = StatedScope { paths: request.paths.clone(), os: request.os.clone(), team: request.team };
+        Stated { is_rewording: false, scope, role, project, sharing }
     }
 
     /// What the author of a stored lesson is told about its scope. `None` for the whole project, or for all projects.
@@ -83,38 +85,11 @@ impl Lessons {
         if parts.is_empty() { None } else { Some(parts.join(", ")) }
     }
 
-    /// Whether a personal lesson's tag replaces a lesson that is not personal. That one is still in force, and would
-    /// return with the tag's withdrawal.
-    fn overrides_shared(&self, tag: &str) -> bool {
-        let catalogue = &self.banks.catalogue;
-        let id = tag.strip_prefix(SUPERSEDES_PREFIX).and_then(|prefix| catalogue.find(prefix).ok());
-        id.and_then(|id| catalogue.lesson(&id).ok()?).is_some_and(|lesson| !lesson.tags.has(PERSONAL_TAG))
-    }
-
     /// Whether `mcp.all_projects` is set and applies to the request.
     fn is_for_all_projects(&self, request: &SupersedeRequest) -> bool {
         let is_projects = request.decision || request.episode.is_some() || request.lesson.tags.has(CORRECTION);
         self.banks.home.config().mcp.all_projects && is_by_tool(request) && !is_projects
     }
-
-    /// A correction repeats much of the old lesson, so it stays personal unless the user names a bank for it.
-    ///
-    /// Nobody has judged a rule from a prompt yet. An author who sends its replacement to the project's bank does so.
-    fn inherits_personal(&self, request: &SupersedeRequest, old: &Lesson) -> bool {
-        if !old.tags.has(PERSONAL_TAG) {
-            return false;
-        }
-        let bank = request.lesson.bank.as_ref();
-        if personal::words_from_prompt(old).is_some() {
-            return bank.is_none() && request.episode.is_none();
-        }
-        is_by_tool(request) || !self.banks.all().iter().any(|known| Some(&known.name) == bank)
-    }
-}
-
-/// The paths, system and team that a request names.
-pub(super) fn stated_scope(request: &SupersedeRequest) -> StatedScope {
-    StatedScope { paths: request.paths.clone(), os: request.os.clone(), team: request.team }
 }
 
 fn is_by_tool(request: &SupersedeRequest) -> bool {

@@ -1,27 +1,26 @@
 //! `teach`: stores a lesson or the answer to an episode, in place of the lessons that it names.
 
-use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, Tags};
-use folklore_protocol::{Evidence, LessonDraft, Outcome};
-use folklore_store::bank::BankInfo;
+use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX, Tags};
+use folklore_protocol::{Evidence, Outcome};
+use folklore_store::{bank::BankInfo, learn::Draft};
 
-use super::{Lessons, scope::stated_scope};
+use super::Lessons;
 use crate::{
     api::{self, Answer, ApiError, SupersedeRequest, SupersedeResponse, supersede},
     banks::visibility::short_bank_id,
     conversations::Conversations,
-    learning::episodes::{Authored, MAX_REPLACED, ProjectLesson, Replaced, add_expiry, title, unknown_episode},
+    learning::episodes::{Authored, MAX_REPLACED, ProjectLesson, Replaced, Stated, add_expiry, title, unknown_episode},
     privacy::{
-        personal::scope_tags,
+        personal::{PERSONAL_TAG, scope_tags},
         readers::PRIVATE_TAG,
         sanitize::{Supplied, redacted_passages},
     },
     recall::triggers,
-    workspace::project,
 };
 
 /// The author in the evidence of a lesson that the working agent wrote.
 const AGENT: &str = "agent";
-const PERSON: &str = "person";
+pub(super) const PERSON: &str = "person";
 
 impl Lessons {
     /// A correction is stored before the old lesson is retired, so an interruption loses neither. Safe to repeat.
@@ -70,18 +69,51 @@ impl Lessons {
         if let Some(known) = request.same_as.take() {
             return self.teach_same(&known, &request);
         }
-        self.settle_scope(conversations, &mut request)?;
+        self.tag_request(conversations, &mut request)?;
+        let stated = self.stated(&request);
         if let Some(episode) = request.episode.take() {
-            return self.answer_episode(conversations, &episode, request);
+            return self.answer_episode(conversations, &episode, request, stated);
         }
-        self.add_scope(&mut request)?;
-        let has_tag = |tag: &str| request.lesson.tags.iter().any(|own| own == tag);
-        let is_in_project = request.lesson.tags.has_project();
-        let is_agents_rule = has_tag(CORRECTION) && is_in_project && is_by_agent(&request.lesson);
-        if has_tag(FACT) || has_tag(DECISION) || is_agents_rule {
-            return self.teach_project(conversations, request);
+        let old = self.replaced(request.supersedes.as_deref(), request.lesson.bank.as_deref())?;
+        let lesson = &mut request.lesson;
+        self.keep_personal(&mut lesson.tags, &stated, &old)?;
+        let is_agent = is_by_agent(lesson);
+        let is_about_project =
+            |tags: &[String]| tags.is_fact_or_decision() || (is_agent && tags.has(CORRECTION) && tags.has_project());
+        let mut is_project_lesson = is_about_project(&lesson.tags);
+        if let Some(first) = old.first() {
+            let bank = self.banks.resolve(Some(&lesson.bank.clone().unwrap_or_else(|| first.bank.to_string())))?;
+            let mut draft = Draft { fields: lesson.draft(), evidence: Evidence::told(PERSON) };
+            triggers::set_phrases(&mut draft.fields, &request.when)?;
+            let inherited = self.episodes.successor(bank.id, draft, &stated, &old)?.draft.fields.tags;
+            is_project_lesson |= is_about_project(&inherited);
+            // A person's text does not come from a checkout that it is not for, so that must not keep it from a team.
+            if !is_agent && request.project.is_none() {
+                lesson.tags.retain(|tag| !tag.starts_with(PROJECT_PREFIX) || inherited.has(tag));
+            }
         }
-        self.teach_plain(conversations, request)
+        let mut response = if is_project_lesson {
+            self.teach_project(conversations, request, stated, &old)?
+        } else {
+            self.teach_plain(conversations, request, &stated, &old)?
+        };
+        if !old.is_empty()
+            && let Some(id) = response.stored_id()
+            && let Some(lesson) = self.banks.catalogue.lesson(&id)?
+        {
+            response.projects = Some(lesson.tags.project_names().map(str::to_owned).collect());
+        }
+        Ok(response)
+    }
+
+    /// A successor that stays personal needs its tag before its bank is chosen.
+    fn keep_personal(&self, tags: &mut Vec<String>, stated: &Stated, old: &[Replaced]) -> Answer<()> {
+        for Replaced { id, .. } in old {
+            if self.banks.catalogue.lesson(id)?.is_some_and(|old| stated.keeps_personal(&old)) {
+                tags.push(PERSONAL_TAG.into());
+            }
+        }
+        Ok(())
     }
 
     fn teach_same(&self, known: &str, request: &SupersedeRequest) -> Answer<SupersedeResponse> {
@@ -104,84 +136,48 @@ impl Lessons {
         &self,
         conversations: Option<&Conversations>,
         request: SupersedeRequest,
+        stated: &Stated,
+        named: &[Replaced],
     ) -> Answer<SupersedeResponse> {
-        let scope = stated_scope(&request);
-        let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
-        let mut supersedes = self.replaced(supersedes.as_deref(), lesson.bank.as_deref())?;
-        let implied = supersedes.first().map(|old| old.bank.to_string());
+        let SupersedeRequest { mut lesson, when, .. } = request;
+        let implied = named.first().map(|old| old.bank.to_string());
         let bank = self.banks.resolve(lesson.bank.as_deref().or(implied.as_deref()))?;
         let destination = self.destination(conversations, bank, &mut lesson, &when)?;
         let bank = destination.bank.clone();
-        if destination.diversion.is_some() {
-            // The old lesson's readers will not get the new one, so they keep the old one.
-            supersedes.clear();
-        }
+        let supersedes = destination.replaceable(named);
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
         add_expiry(&mut lesson.tags, self.ingest.now_ms());
         self.add_review_tags(&mut lesson);
         let mut fields = lesson.draft();
         let ignored_phrases = triggers::set_phrases(&mut fields, &when)?;
-        scope.apply(&mut fields)?;
-        if fields.title.is_empty() && !(when.is_empty() && scope.paths.is_empty()) {
+        stated.scope.apply(&mut fields)?;
+        if fields.title.is_empty() && !(when.is_empty() && stated.scope.paths.is_empty()) {
             fields.title = title(&fields.content);
         }
         if !supersedes.is_empty() && lesson.bank.is_none() && bank.is_public() {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
-        let commit = |fields| self.commit_fields(&bank, fields, lesson.evidence);
-        let response = self.episodes.replace_in_scope(&bank.id, fields, &scope, &supersedes, commit)?;
-        Ok(destination.explain(self.conclude(SupersedeResponse { ignored_phrases, ..response }, bank)?))
-    }
-
-    /// Turns the request's `project` and `decision` into tags, and tags what is to be taught as a [`ProjectLesson`].
-    fn add_scope(&self, request: &mut SupersedeRequest) -> Answer<()> {
-        let is_agent = is_by_agent(&request.lesson);
-        let tags = &mut request.lesson.tags;
-        if let Some(name) = &request.project {
-            if name.trim().is_empty() {
-                return Err(ApiError::bad_request("the project is empty: give its name or git remote"));
-            }
-            tags.extend(project::tags(name, &[]).into_iter().take(1));
-        }
-        let mut old = Vec::new();
-        for Replaced { id, .. } in self.replaced(request.supersedes.as_deref(), None)? {
-            old.extend(self.banks.catalogue.lesson(&id)?);
-        }
-        let old = old.into_iter().find(|old| old.tags.is_fact_or_decision());
-        if let Some(old) = &old {
-            // What replaces a fact or a decision is not a rule, and stays in the same project. The command line tags
-            // plain text as a rule by default, so those tags are dropped. An agent sets them on purpose.
-            if !is_agent {
-                tags.retain(|tag| tag != CORRECTION && tag != ALL_PROJECTS);
-            }
-            if request.lesson.bank.is_none() && !tags.has_project() {
-                tags.extend(old.tags.projects().cloned());
-            }
-        }
-        let is_rule = tags.iter().any(|tag| tag == CORRECTION);
-        if request.decision {
-            tags.push(DECISION.into());
-        } else if !is_rule && (old.is_some() || request.project.is_some() || !request.when.is_empty()) {
-            tags.push(FACT.into());
-        }
-        Ok(())
+        let draft = Draft { fields, evidence: evidence(PERSON, lesson.evidence) };
+        let successor = self.episodes.successor(bank.id, draft, stated, &supersedes)?;
+        let response = self.episodes.replace(successor, |draft| self.commit_draft(&bank, draft))?;
+        Ok(destination.explain(self.conclude(SupersedeResponse { ignored_phrases, ..response }, bank)?, named))
     }
 
     fn teach_project(
         &self,
         conversations: Option<&Conversations>,
         request: SupersedeRequest,
+        stated: Stated,
+        named: &[Replaced],
     ) -> Answer<SupersedeResponse> {
-        let scope = stated_scope(&request);
-        let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
+        let SupersedeRequest { mut lesson, when, .. } = request;
         let projects: Vec<_> = lesson.tags.projects().cloned().collect();
         let only = self.banks.view.bank;
         let conversation = match conversations {
             Some(conversations) => conversations.latest_in_project(&projects, only)?,
             None => None,
         };
-        let mut supersedes = self.replaced(supersedes.as_deref(), lesson.bank.as_deref())?;
-        let implied = match supersedes.first() {
+        let implied = match named.first() {
             Some(old) => Some(old.bank.to_string()),
             None if only.is_some() => None,
             None => {
@@ -190,13 +186,11 @@ impl Lessons {
             }
         };
         let bank = self.banks.resolve(lesson.bank.as_deref().or(implied.as_deref()))?;
-        if !supersedes.is_empty() && lesson.bank.is_none() && bank.is_public() {
-            return Err(supersede::implicit_public_bank(&bank.name));
-        }
         let destination = self.destination(conversations, bank, &mut lesson, &when)?;
         let bank = destination.bank.clone();
-        if destination.diversion.is_some() {
-            supersedes.clear();
+        let supersedes = destination.replaceable(named);
+        if !supersedes.is_empty() && lesson.bank.is_none() && bank.is_public() {
+            return Err(supersede::implicit_public_bank(&bank.name));
         }
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
         self.add_review_tags(&mut lesson);
@@ -205,14 +199,14 @@ impl Lessons {
             counted: Vec::new(),
             fields: lesson.draft(),
             when,
-            scope,
+            stated,
             evidence: evidence(author, lesson.evidence),
             projects,
             bank: bank.id,
             supersedes,
             supplied: Supplied::of_runs(conversation.as_ref().map(|it| &it.run)),
         })?;
-        Ok(destination.explain(self.conclude(taught, bank)?))
+        Ok(destination.explain(self.conclude(taught, bank)?, named))
     }
 
     /// The lessons that an author names as replaced. Each is replaced in the new lesson's `bank`, if that has it.
@@ -248,44 +242,42 @@ impl Lessons {
 
     /// Stores a lesson as it is given.
     pub fn commit(&self, bank: &BankInfo, request: api::TeachRequest) -> Answer<api::TeachResponse> {
-        self.commit_fields(bank, request.draft(), request.evidence)
+        self.commit_draft(bank, Draft { fields: request.draft(), evidence: evidence(PERSON, request.evidence) })
     }
 
-    pub(super) fn commit_fields(
-        &self,
-        bank: &BankInfo,
-        fields: LessonDraft,
-        given: Option<api::TeachEvidence>,
-    ) -> Answer<api::TeachResponse> {
+    pub(super) fn commit_draft(&self, bank: &BankInfo, draft: Draft) -> Answer<api::TeachResponse> {
         self.ingest.check_may_write(&bank.id)?;
-        Ok(self.ingest.teach(&bank.id, fields, evidence(PERSON, given))?)
+        Ok(self.ingest.teach(&bank.id, draft.fields, draft.evidence)?)
     }
 
     fn answer_episode(
         &self,
         conversations: Option<&Conversations>,
         id: &str,
-        request: SupersedeRequest,
+        mut request: SupersedeRequest,
+        stated: Stated,
     ) -> Answer<SupersedeResponse> {
-        let scope = stated_scope(&request);
         let mut episode = self.episodes.find(id)?;
         let bank = self.banks.all().into_iter().find(|bank| bank.id == episode.bank);
         let bank = bank.ok_or_else(|| unknown_episode(id))?;
-        let mut supersedes = self.replaced(request.supersedes.as_deref(), Some(&bank.id.to_string()))?;
+        let named = self.replaced(request.supersedes.as_deref(), Some(&bank.id.to_string()))?;
+        let revised = Vec::from_iter(episode.revises.map(|(id, bank)| Replaced { id, bank }));
+        self.keep_personal(&mut request.lesson.tags, &stated, if named.is_empty() { &revised } else { &named })?;
         let tags = episode.projects.iter().take(2).chain(scope_tags(&request.lesson.tags)).cloned().collect();
         let mut answer = api::TeachRequest { bank: Some(bank.id.to_string()), tags, ..request.lesson.clone() };
         let destination = self.destination(conversations, bank, &mut answer, &request.when)?;
-        if destination.diversion.is_some() {
-            episode.bank = destination.bank.id;
+        episode.bank = destination.bank.id;
+        if destination.withheld.is_some() {
             episode.revises = None;
-            supersedes.clear();
         }
+        let supersedes = destination.replaceable(&named);
         let api::TeachRequest { content, mut tags, .. } = request.lesson;
         tags.extend(scope_tags(&answer.tags).cloned());
         tags.extend(answer.tags.into_iter().find(|tag| tag == PRIVATE_TAG));
-        let authored = Authored { content: &content, author: AGENT, tags, when: &request.when, scope, supersedes };
+        let authored =
+            Authored { content: &content, author: AGENT, tags, when: &request.when, scope: stated.scope, supersedes };
         let response = self.conclude(self.episodes.answer(episode, authored)?, destination.bank.clone())?;
-        Ok(destination.explain(response))
+        Ok(destination.explain(response, &named))
     }
 
     /// Marks an agent's lesson that recent steps show to need a person's approval.
@@ -297,7 +289,7 @@ impl Lessons {
     }
 }
 
-fn is_by_agent(lesson: &api::TeachRequest) -> bool {
+pub(super) fn is_by_agent(lesson: &api::TeachRequest) -> bool {
     lesson.evidence.as_ref().is_some_and(|it| [api::MCP_AGENT, api::SHELL_AGENT].contains(&it.agent.as_str()))
 }
 

@@ -2,25 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::tags::{ERROR_PREFIX, FACT, PROJECT_PREFIX, PROPOSES_PREFIX, RECOVERY};
+use folklore_fixes::tags::PROPOSES_PREFIX;
 use folklore_protocol::{Evidence, History, Lesson, LessonDraft, LessonId, Standing, lesson::MAX_TAGS};
-use folklore_store::{
-    learn::Draft,
-    phrases::{add_phrase, without_phrases},
-};
+use folklore_store::learn::Draft;
 
 use super::{journal::Intent, pass::Pass, survey::Entry};
 use crate::{
     api::{Answer, ApiError, TidyChange, short_id, spelling::spelling_warning},
-    learning::episodes::is_history_tag,
-    memory::lessons::reworded,
-    privacy::{
-        personal::{PERSONAL_TAG, is_personal, scope_tags},
-        sanitize::redacted_passages,
-    },
-    recall::{is_hold_tag, results::TIDY_AUTHOR, support, triggers},
-    scope,
-    workspace::notes,
+    learning::episodes::{Replaced, Stated, rewording},
+    privacy::sanitize::redacted_passages,
+    recall::{results::TIDY_AUTHOR, triggers},
+    scope::StatedScope,
 };
 
 /// Whether a pass wrote the lesson with this evidence.
@@ -44,8 +36,16 @@ impl Successor {
         if text.is_none() && first.is_disputed {
             return Err(ApiError::bad_request("its text is disputed: give a corrected one, or keep or remove it"));
         }
-        let mut fields = text.map_or_else(|| first.lesson.fields().clone(), |text| reworded(&first.lesson, text, None));
-        let too_general = set_triggers(&mut fields, change, old)?;
+        let mut draft = match text {
+            Some(text) => rewording(text, None, Evidence::told(TIDY_AUTHOR)),
+            None => rewording(&first.lesson.content, Some(&first.lesson.title), Evidence::told(TIDY_AUTHOR)),
+        };
+        let scope = StatedScope { paths: change.paths.clone(), ..StatedScope::default() };
+        scope.apply(&mut draft.fields)?;
+        let too_general = triggers::set_phrases(&mut draft.fields, &change.when)?;
+        let replaced: Vec<_> = old.iter().map(|entry| Replaced { id: entry.lesson.id(), bank: entry.bank }).collect();
+        let stated = Stated { scope, ..Stated::rewording() };
+        let Draft { mut fields, evidence } = pass.episodes.successor(first.bank, draft, &stated, &replaced)?.draft;
         if old.len() == 1 && text.is_none() && has_same_condition(&fields, &first.lesson) {
             if too_general.is_empty() {
                 return Ok(None);
@@ -54,11 +54,8 @@ impl Successor {
                 "{too_general:?} is too general: give other phrases, or keep it"
             )));
         }
-        inherit(&mut fields, old);
         fields.tags.extend(pass.episodes.review_tags(&new_words(&fields, old)));
 
-        let reports: u64 = old.iter().map(|entry| support(&entry.standing)).sum();
-        let evidence = Evidence { attempts: u32::try_from(reports).unwrap_or(u32::MAX), ..Evidence::told(TIDY_AUTHOR) };
         let lesson = pass.ingest.preview(&first.bank, Draft { fields, evidence: evidence.clone() })?;
         if lesson.tags.len() == MAX_TAGS {
             return Err(ApiError::bad_request("it has no room for another tag: merge fewer lessons, or keep it"));
@@ -79,58 +76,9 @@ impl Successor {
     }
 }
 
-/// The plan's phrases go before the old ones. Returns those that are too general.
-fn set_triggers(fields: &mut LessonDraft, change: &TidyChange, old: &[&Entry]) -> Answer<Vec<String>> {
-    *fields = without_phrases(fields);
-    if !change.paths.is_empty() {
-        scope::set_paths(fields, &change.paths)?;
-        fields.tags.retain(|tag| tag != notes::STANDING);
-    }
-    let too_general = triggers::set_phrases(fields, &change.when)?;
-    let mut inherited: Vec<&str> = old.iter().flat_map(|entry| triggers::phrases(&entry.lesson)).collect();
-    // There is room for only a few, and a short phrase fires wherever one that contains it would.
-    inherited.sort_by_key(|phrase| phrase.len());
-    for phrase in inherited {
-        if !triggers::has_phrase_in(fields, phrase) {
-            add_phrase(fields, phrase);
-        }
-    }
-    for entry in old {
-        triggers::inherit_phrases(fields, &entry.lesson);
-    }
-    Ok(too_general)
-}
-
 fn has_same_condition(one: &LessonDraft, other: &LessonDraft) -> bool {
     one.not_when == other.not_when
         && one.applies_when.lines().collect::<BTreeSet<_>>() == other.applies_when.lines().collect()
-}
-
-/// Lets the successor come wherever an old lesson came, and keeps every exception and every reason for a hold.
-fn inherit(fields: &mut LessonDraft, old: &[&Entry]) {
-    fields.tags.retain(|tag| !is_history_tag(tag));
-    // A client that loads the note's file would not be given what the other lessons add.
-    if !old.iter().all(|entry| notes::is_note(&entry.lesson.tags)) {
-        fields.tags.retain(|tag| !notes::is_note(std::slice::from_ref(tag)));
-    }
-    let has_paths = fields.tags.iter().any(|tag| tag == scope::PATHS_TAG);
-    let is_inherited = |tag: &&String| {
-        [ERROR_PREFIX, PROJECT_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
-            || [FACT, RECOVERY].contains(&tag.as_str())
-            || (tag.as_str() == notes::STANDING && !has_paths)
-            || is_hold_tag(tag)
-            || scope::is_exception_tag(tag)
-    };
-    for Entry { lesson, .. } in old {
-        fields.tags.extend(lesson.tags.iter().filter(is_inherited).chain(scope_tags(&lesson.tags)).cloned());
-        if is_personal(lesson) {
-            fields.tags.push(PERSONAL_TAG.into());
-        }
-        let exception = scope::own_not_when(lesson);
-        if !fields.not_when.contains(&exception) {
-            fields.not_when = format!("{exception}\n{}", fields.not_when);
-        }
-    }
 }
 
 /// The words that the model added. A link that an old lesson had needs no second approval.

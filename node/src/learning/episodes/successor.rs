@@ -1,0 +1,403 @@
+//! Decides what a lesson inherits from the lessons that it replaces. Every route asks [`Episodes::successor`].
+//!
+//! Whoever got an old lesson gets its successor, unless the author has said otherwise. Pins and members' reports need no
+//! copy, because recall follows them along the bank's history.
+
+use std::collections::BTreeSet;
+
+use folklore_fixes::tags::{
+    ALL_PROJECTS, CORRECTION, DECISION, FACT, FIX_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX, RECOVERY, SUPERSEDES_PREFIX,
+    Tags,
+};
+use folklore_protocol::{
+    BankId, Evidence, Lesson, LessonDraft, LessonKind,
+    lesson::{MAX_TAGS, MAX_TASK_BYTES},
+};
+use folklore_store::{
+    learn::Draft,
+    phrases::{MAX_PHRASES, add_phrase, condition},
+    run::{one_line, shorten},
+    sameness::Wording,
+};
+
+use super::{Episodes, Replaced, replacement::is_history_tag, title};
+use crate::{
+    api::{Answer, ApiError},
+    privacy::{
+        personal::{self, PERSONAL_TAG},
+        readers::PRIVATE_TAG,
+    },
+    recall::{is_hold_tag, results::SAFETY_TAG, support, triggers},
+    scope::{self, Scope, StatedScope, TEAM_TAG},
+    workspace::notes,
+};
+
+/// The exceptions that a correction takes over, so that tags remain for its history.
+const MAX_INHERITED_EXCEPTIONS: usize = 2;
+/// A successor with this many projects gets none from its author, for the same reason.
+const MAX_PROJECTS: usize = 4;
+
+/// What the author of a successor has said. The default is a model's correction that says nothing beyond its draft.
+#[derive(Clone, Default)]
+pub(crate) struct Stated {
+    /// The draft is only a [new wording](rewording) of the old advice, so it takes all other fields and tags too.
+    pub is_rewording: bool,
+    pub scope: StatedScope,
+    /// The role that the author has asked for. The draft's tags alone may be a client's default.
+    pub role: Option<Role>,
+    pub project: ProjectSource,
+    pub sharing: Sharing,
+}
+
+/// How a lesson about a project reaches agents, the widest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Role {
+    /// It is in every briefing.
+    Rule,
+    /// It competes for the briefing.
+    Fact,
+    /// It waits for its phrases or a matching task.
+    Decision,
+}
+
+/// Where the project in a draft's tags comes from.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum ProjectSource {
+    /// A model was working there, so the text may be about it.
+    #[default]
+    Conversation,
+    /// A person happened to type the command there.
+    Checkout,
+    /// The author named it.
+    Named,
+}
+
+/// What an author has said about sharing the successor of a personal lesson.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Sharing {
+    Unsaid,
+    /// A client or a conversation sends it to the project's bank.
+    #[default]
+    ProjectBank,
+    /// A person named its bank.
+    ChosenBank,
+}
+
+/// A lesson with all that it inherits, ready for [`Episodes::replace`].
+pub(crate) struct Successor {
+    pub draft: Draft,
+    pub(super) bank: BankId,
+    pub(super) old: Vec<Replaced>,
+}
+
+impl Episodes {
+    /// Completes `draft`, a lesson for `bank` to which `stated.scope` has been applied, with what it inherits from `old`.
+    /// Writes nothing.
+    pub fn successor(&self, bank: BankId, mut draft: Draft, stated: &Stated, old: &[Replaced]) -> Answer<Successor> {
+        let ingest = &self.0.ingest;
+        let catalogue = ingest.catalogue();
+        let mut lessons = Vec::new();
+        for Replaced { id, .. } in old {
+            lessons.extend(catalogue.lesson(id)?);
+        }
+        let fields = &mut draft.fields;
+        if bank == ingest.local_bank_id() && lessons.iter().any(|old| stated.keeps_personal(old)) {
+            fields.tags.push(PERSONAL_TAG.into());
+        }
+        // Text of another bank must not reach this one's readers. A personal lesson has no other readers.
+        let is_personal = fields.tags.has(PERSONAL_TAG);
+        let is_readable = |old: &&Lesson| is_personal || catalogue.standing(&old.id(), Some(&bank)).is_some();
+        let readable: Vec<&Lesson> = lessons.iter().filter(is_readable).collect();
+
+        if stated.is_rewording {
+            inherit_wording(fields, &readable)?;
+        }
+        // A public bank needs the author's project in order to remove its name from the text.
+        if !ingest.is_public(&bank) {
+            inherit_projects(fields, stated.project, &readable);
+        }
+        if !old.is_empty() {
+            inherit_role(fields, stated.role, &lessons, &readable);
+        }
+        inherit_places(fields, stated, &readable)?;
+        inherit_marks(fields, &readable);
+        if is_personal {
+            fields.tags.extend(self.personal_tags(&readable));
+        }
+        inherit_triggers(fields, stated, &readable)?;
+
+        let supports = old.iter().map(|old| self.support_of(old));
+        // Each wording of one fact was confirmed apart. Rival corrections both have their ancestor's count.
+        let inherited =
+            if stated.is_rewording { supports.fold(0, u32::saturating_add) } else { supports.fold(0, u32::max) };
+        draft.evidence.attempts = draft.evidence.attempts.max(inherited);
+        Ok(Successor { draft, bank, old: old.to_vec() })
+    }
+
+    /// Lets a successor also take the place of a word-for-word copy of a lesson that it replaces.
+    pub(super) fn inherit_from_copy(&self, successor: &mut Successor, copy: &Lesson) {
+        let Draft { fields, evidence } = &mut successor.draft;
+        triggers::inherit_phrases(fields, copy);
+        let support = self.support_of(&Replaced { id: copy.id(), bank: successor.bank });
+        evidence.attempts = evidence.attempts.saturating_add(support);
+    }
+
+    fn support_of(&self, old: &Replaced) -> u32 {
+        let standing = self.0.ingest.catalogue().standing(&old.id, Some(&old.bank));
+        standing.map_or(0, |(.., standing)| u32::try_from(support(&standing)).unwrap_or(u32::MAX))
+    }
+
+    /// The banks that personal lessons were kept out of, and the shared lessons that they replace on this node. Those
+    /// are still in force, and would return with the tag's withdrawal.
+    fn personal_tags(&self, old: &[&Lesson]) -> Vec<String> {
+        let catalogue = self.0.ingest.catalogue();
+        let overrides_shared = |tag: &&String| {
+            let id = tag.strip_prefix(SUPERSEDES_PREFIX).and_then(|prefix| catalogue.find(prefix).ok());
+            id.and_then(|id| catalogue.lesson(&id).ok()?).is_some_and(|lesson| !lesson.tags.has(PERSONAL_TAG))
+        };
+        let mut tags = Vec::new();
+        for lesson in old.iter().filter(|lesson| lesson.tags.has(PERSONAL_TAG)) {
+            tags.extend(personal::scope_tags(&lesson.tags).cloned());
+            tags.extend(lesson.tags.iter().filter(overrides_shared).cloned());
+        }
+        tags
+    }
+}
+
+impl Stated {
+    /// What `edit` and `tidy` say.
+    pub fn rewording() -> Self {
+        Self { is_rewording: true, sharing: Sharing::Unsaid, ..Self::default() }
+    }
+
+    /// A successor repeats much of a personal lesson, so it stays personal unless a person names a bank for it.
+    ///
+    /// Nobody has judged a rule from a prompt yet. An author who sends its successor to the project's bank does so.
+    pub fn keeps_personal(&self, old: &Lesson) -> bool {
+        match self.sharing {
+            Sharing::Unsaid => old.tags.has(PERSONAL_TAG) || (self.is_rewording && personal::is_personal(old)),
+            Sharing::ProjectBank => old.tags.has(PERSONAL_TAG) && personal::words_from_prompt(old).is_none(),
+            Sharing::ChosenBank => false,
+        }
+    }
+}
+
+impl Role {
+    const ALL: [Self; 3] = [Self::Decision, Self::Rule, Self::Fact];
+
+    /// `None` for a lesson that is found by its error or by search.
+    pub fn of(tags: &[String]) -> Option<Self> {
+        Self::ALL.into_iter().find(|role| tags.has(role.tag()))
+    }
+
+    fn tag(self) -> &'static str {
+        match self {
+            Self::Rule => CORRECTION,
+            Self::Fact => FACT,
+            Self::Decision => DECISION,
+        }
+    }
+}
+
+/// The draft of a [rewording](Stated::rewording). Without a title, it gets its first sentence.
+pub(crate) fn rewording(content: &str, new_title: Option<&str>, evidence: Evidence) -> Draft {
+    let fields = LessonDraft {
+        kind: LessonKind::Strategy,
+        title: new_title.map_or_else(|| title(content), str::to_owned),
+        applies_when: String::new(),
+        not_when: String::new(),
+        content: content.trim().to_owned(),
+        task: String::new(),
+        domain: String::new(),
+        tags: Vec::new(),
+    };
+    Draft { fields, evidence }
+}
+
+/// Takes the first lesson's fields and tags, except those that derive from its advice, and of every lesson the
+/// exceptions and the reasons for a hold.
+fn inherit_wording(fields: &mut LessonDraft, old: &[&Lesson]) -> Answer<()> {
+    let Some(first) = old.first() else { return Ok(()) };
+    let is_same_advice = fields.content == first.content;
+    // A client that loads the note's file would not be given what the other lessons add.
+    let is_note = old.iter().all(|lesson| notes::is_note(&lesson.tags));
+    let is_needed = |need: &str| fields.content.contains(need.trim_start_matches("script:"));
+    let still_holds =
+        |tag: &String| !tag.starts_with(FIX_PREFIX) && tag.strip_prefix(NEEDS_PREFIX).is_none_or(is_needed);
+    let mut tags = first.tags.clone();
+    tags.retain(|tag| is_same_advice || still_holds(tag));
+    tags.retain(|tag| is_note || !notes::is_note(std::slice::from_ref(tag)));
+    // The other steps decide about these.
+    tags.retain(|tag| !is_history_tag(tag) && !scope::is_place_tag(tag) && tag != notes::STANDING);
+    tags.retain(|tag| Role::of(std::slice::from_ref(tag)).is_none());
+    fields.tags.extend(tags);
+    fields.kind = first.kind;
+    fields.domain = first.domain.clone();
+    if is_same_advice {
+        fields.task = first.task.clone();
+    } else if first.tags.has(CORRECTION) || begins_advice(&first.task, first) {
+        fields.task = shorten(&one_line(&fields.content), MAX_TASK_BYTES);
+    }
+    for lesson in old {
+        fields.tags.extend(lesson.tags.iter().filter(|tag| is_hold_tag(tag) || scope::is_exception_tag(tag)).cloned());
+        let exception = scope::own_not_when(lesson);
+        if !fields.not_when.contains(&exception) {
+            fields.not_when = format!("{exception}\n{}", fields.not_when).trim_end().to_owned();
+        }
+    }
+    inherit_subject(fields, first)
+}
+
+/// Reaches every project that an old lesson reached, because those lose the old one.
+fn inherit_projects(fields: &mut LessonDraft, source: ProjectSource, old: &[&Lesson]) {
+    let own: Vec<String> = fields.tags.projects().cloned().collect();
+    // The same words for a project that the author names can only be meant to move the lesson there.
+    let is_move = source == ProjectSource::Named
+        && triggers::phrases(fields).next().is_none()
+        && old.iter().all(|old| Wording::of_text(&fields.content).is_same_text(&Wording::of_text(&old.content)));
+    if old.is_empty() || is_move {
+        return;
+    }
+    fields.tags.retain(|tag| !tag.starts_with(PROJECT_PREFIX));
+    if old.iter().any(|old| old.tags.has(ALL_PROJECTS)) {
+        fields.tags.push(ALL_PROJECTS.into());
+    }
+    let is_widened = fields.tags.has(ALL_PROJECTS) && own.is_empty();
+    if is_widened || old.iter().any(|old| !old.tags.has_project()) {
+        return;
+    }
+    let mut projects: BTreeSet<String> = old.iter().flat_map(|old| old.tags.projects()).cloned().collect();
+    // A fork's checkout has the old lesson's project, and a second tag that records the source.
+    let is_elsewhere = source == ProjectSource::Checkout && !own.iter().any(|tag| projects.contains(tag));
+    if !is_elsewhere && projects.len() < MAX_PROJECTS {
+        projects.extend(own.into_iter().take(2));
+    }
+    fields.tags.extend(projects);
+}
+
+/// A role is no text, so it is also inherited from the lessons among `all` that are not `readable`.
+fn inherit_role(fields: &mut LessonDraft, stated: Option<Role>, all: &[Lesson], readable: &[&Lesson]) {
+    let drafted = Role::of(&fields.tags);
+    if readable.is_empty() && drafted == Some(Role::Rule) && !fields.tags.has_project() {
+        fields.tags.push(ALL_PROJECTS.into());
+    }
+    // A rule that names no project is in no briefing.
+    let has_briefing = fields.tags.has_project() || fields.tags.has(ALL_PROJECTS);
+    let is_possible = |role: &Role| *role != Role::Rule || has_briefing;
+    let is_readable_rule = readable.iter().any(|old| Role::of(&old.tags) == Some(Role::Rule));
+    let inherited = all.iter().filter_map(|old| Role::of(&old.tags)).filter(|it| is_readable_rule || is_possible(it));
+    let role = match (stated.filter(is_possible), inherited.min()) {
+        (Some(stated), _) => Some(stated),
+        // A reflection may find that a fact concerns only one subject.
+        (None, Some(Role::Fact)) if drafted == Some(Role::Decision) => drafted,
+        (None, Some(inherited)) => Some(inherited),
+        (None, None) => drafted.filter(is_possible),
+    };
+    fields.tags.retain(|tag| Role::of(std::slice::from_ref(tag)).is_none());
+    fields.tags.extend(role.map(|role| role.tag().to_owned()));
+    if role == Some(Role::Rule) {
+        fields.tags.retain(|tag| tag != triggers::ONE_SUBJECT_TAG);
+    } else {
+        fields.tags.retain(|tag| tag != ALL_PROJECTS);
+    }
+    // A pitfall enters the briefing without a role.
+    let was_briefed = |old: &&Lesson| old.kind == LessonKind::Pitfall && old.tags.has_project();
+    if role.is_none() && fields.kind == LessonKind::Strategy && readable.iter().any(was_briefed) {
+        fields.kind = LessonKind::Pitfall;
+    }
+}
+
+/// Applies on each path and system, and in each of a team's repositories, where an old lesson did.
+fn inherit_places(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) -> Answer<()> {
+    let scopes: Vec<Scope> = old.iter().map(|old| Scope::of(old)).collect();
+    let Some(first) = scopes.first() else { return Ok(()) };
+    let has_paths = stated.scope.names_paths() || fields.tags.has(scope::PATHS_TAG);
+    if !has_paths && scopes.iter().all(|old| !old.paths.is_empty()) {
+        let paths: BTreeSet<_> = scopes.iter().flat_map(|old| &old.paths).map(|it| it.as_str().into()).collect();
+        scope::set_paths(fields, &Vec::from_iter(paths))?;
+    }
+    let has_os = stated.scope.os_name().is_some() || scope::os_of(fields).is_some();
+    if !has_os && first.os.is_some() && scopes.iter().all(|old| old.os == first.os) {
+        scope::set_os(fields, first.os)?;
+    }
+    let own = Scope::of(fields);
+    let covered = old.iter().zip(&scopes).filter(|(_, old)| own.covers_places_of(old));
+    let exceptions = covered.flat_map(|(old, _)| &old.tags).filter(|tag| scope::is_exception_tag(tag));
+    fields.tags.extend(exceptions.take(MAX_INHERITED_EXCEPTIONS).cloned());
+    Ok(())
+}
+
+/// Keeps the tags that say who may get a lesson, or who must.
+fn inherit_marks(fields: &mut LessonDraft, old: &[&Lesson]) {
+    let mut marks = vec![TEAM_TAG, PRIVATE_TAG, SAFETY_TAG];
+    if !fields.tags.has(scope::PATHS_TAG) && Role::of(&fields.tags) != Some(Role::Rule) {
+        marks.push(notes::STANDING);
+    }
+    marks.retain(|mark| old.iter().any(|old| old.tags.has(mark)));
+    fields.tags.extend(marks.into_iter().map(str::to_owned));
+}
+
+/// Comes for the phrases, errors and tasks that brought an old lesson.
+fn inherit_triggers(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) -> Answer<()> {
+    let Some(first) = old.first() else { return Ok(()) };
+    let is_rule = fields.tags.has(CORRECTION);
+    let recovery = old.iter().find(|old| old.tags.has(RECOVERY)).filter(|_| !is_rule);
+    if let Some(recovery) = recovery {
+        fields.tags.push(RECOVERY.into());
+        inherit_subject(fields, recovery)?;
+    } else if Role::of(&fields.tags).is_none() {
+        inherit_subject(fields, first)?;
+    }
+
+    let mut phrases: Vec<&str> = old.iter().flat_map(|old| triggers::phrases(old)).collect();
+    if phrases.len() + triggers::phrases(fields).count() > MAX_PHRASES || old.len() > 1 {
+        // There is room for only a few, and a short phrase fires wherever one that contains it would.
+        phrases.sort_by_key(|phrase| phrase.len());
+        for phrase in &phrases {
+            if !triggers::has_phrase_in(fields, phrase) {
+                add_phrase(fields, phrase);
+            }
+        }
+    }
+    for phrase in phrases {
+        add_phrase(fields, phrase);
+    }
+
+    fields.tags.sort();
+    fields.tags.dedup();
+    let errors: BTreeSet<&String> =
+        old.iter().flat_map(|old| old.tags.errors()).filter(|it| !fields.tags.has(it)).collect();
+    // A correction must not fail for want of room for its history. A merge can leave out some lessons instead.
+    let room = if stated.is_rewording { usize::MAX } else { MAX_TAGS.saturating_sub(fields.tags.len() + old.len()) };
+    fields.tags.extend(errors.into_iter().take(room).cloned());
+    Ok(())
+}
+
+/// Fills in the condition and the task by which search has been finding `old`, unless they only repeat its advice.
+fn inherit_subject(fields: &mut LessonDraft, old: &Lesson) -> Answer<()> {
+    let is_same_advice = fields.content == old.content;
+    let is_subject = |text: &str| !text.is_empty() && (is_same_advice || !begins_advice(text, old));
+    let old_condition = condition(old);
+    if condition(fields).is_empty() && is_subject(&old_condition) {
+        let phrases: Vec<String> = triggers::phrases(fields).map(str::to_owned).collect();
+        fields.applies_when = old_condition;
+        if !phrases.iter().all(|phrase| add_phrase(fields, phrase)) {
+            return Err(ApiError::bad_request("the phrases do not fit beside the old lesson's condition: give fewer"));
+        }
+    }
+    let is_unsaid = |text: &str| text.is_empty() || begins_advice(text, fields);
+    if !is_unsaid(&fields.task) || old.tags.has(CORRECTION) {
+        return Ok(());
+    }
+    if is_subject(&old.task) {
+        fields.task = old.task.clone();
+    } else if old.task.is_empty() && !is_same_advice && is_subject(&old.title) && is_unsaid(&fields.title) {
+        fields.task = old.title.clone();
+    }
+    Ok(())
+}
+
+/// Whether a title, task or condition was derived from the lesson's advice.
+fn begins_advice(text: &str, lesson: &LessonDraft) -> bool {
+    !text.is_empty() && one_line(&lesson.content).starts_with(text.trim_end_matches(['.', '…']))
+}
