@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 const TURNED_OFF: &str = "turned Folklore off";
 
 /// A client of protocol 2025-06-18.
-struct Client {
+pub struct Client {
     server: KilledOnDrop,
     lines: Lines<BufReader<ChildStdout>>,
     /// The answer to `roots/list`. Without one, the client answers with an error.
@@ -30,7 +30,7 @@ struct Client {
 }
 
 impl Client {
-    fn start(mut command: Command, capabilities: Value) -> Self {
+    pub fn start(mut command: Command, capabilities: Value) -> Self {
         let mut server = KilledOnDrop(command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap());
         let lines = BufReader::new(server.0.stdout.take().unwrap()).lines();
         let mut client = Self { server, lines, roots: None };
@@ -61,7 +61,7 @@ impl Client {
         }
     }
 
-    fn call(&mut self, name: &str, arguments: Value) -> String {
+    pub fn call(&mut self, name: &str, arguments: Value) -> String {
         text(&self.request("tools/call", json!({"name": name, "arguments": arguments}))["result"]["content"][0]["text"])
     }
 
@@ -71,7 +71,7 @@ impl Client {
 }
 
 /// A server that starts in `/`.
-fn server(program: impl AsRef<OsStr>, node: &Node) -> Command {
+pub fn server(program: impl AsRef<OsStr>, node: &Node) -> Command {
     let mut command = Command::new(program);
     bare(&mut command);
     command.arg("--data").arg(node.data()).arg("mcp").current_dir("/");

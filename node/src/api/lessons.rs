@@ -362,13 +362,16 @@ pub(crate) struct DetailedForget {
     pub copies: Vec<ForgottenCopy>,
 }
 
-/// A lesson that gives the same advice as a forgotten one in the same project, or that such a lesson has replaced.
+/// A lesson that gives the same advice as a forgotten one in the same project, or another version of it.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct ForgottenCopy {
     /// The full lesson id.
     pub id: String,
     /// Whether it was replaced, rather than a copy.
     pub earlier_wording: bool,
+    /// Whether it is a later wording or a merge that has the forgotten text word for word.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub later_wording: bool,
     /// One entry for each bank that has it.
     pub banks: Vec<BankErasure>,
 }

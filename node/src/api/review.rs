@@ -86,7 +86,10 @@ pub(crate) struct ReviewItem {
     /// Whether agents no longer get it, because it hurts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stopped: bool,
-    /// What a person can do about `finding`, with commands in backticks.
+    /// Id of the erased lesson whose text it may hold, because it is an earlier or later version of that one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub erased: Option<String>,
+    /// What a person can do about `erased` or `finding`, with commands in backticks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
 }

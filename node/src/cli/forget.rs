@@ -12,7 +12,7 @@ use crate::{
 pub(super) struct ForgetArgs {
     /// Lesson id or prefix
     id: String,
-    /// Also withdraw it, and have every member erase it with its copies and earlier wordings. Only for its author, the bank's owner or a curator
+    /// Also withdraw it, and have every member erase it with its copies and earlier wordings. Later wordings are erased or named. Only for its author, the bank's owner or a curator
     #[arg(long)]
     everywhere: bool,
 }
@@ -33,7 +33,13 @@ fn text(DetailedForget { forgotten: response, banks, copies }: &DetailedForget) 
     lines.extend(response.left.iter().map(|left| format!("but {left}")));
     lines.extend(banks.iter().flat_map(bank_lines));
     for copy in copies {
-        let what = if copy.earlier_wording { "earlier wording" } else { "copy" };
+        let what = if copy.earlier_wording {
+            "earlier wording"
+        } else if copy.later_wording {
+            "later wording"
+        } else {
+            "copy"
+        };
         lines.push(format!("its {what} {} is forgotten too", copy.id));
         lines.extend(copy.banks.iter().flat_map(bank_lines).map(|line| format!("  {line}")));
     }

@@ -123,10 +123,13 @@ fn item(item: &ReviewItem) -> String {
             let word = if conflict.kind == ConflictKind::Rivals { "conflict" } else { "possible conflict" };
             format!("{word} {id} ({reason})\n{}", indent(text, "  | "))
         }
+        _ if item.erased.is_some() && !is_held => format!("leftover {id} ({reason})\n{}", indent(text, "  | ")),
         _ => quoted(item.approved, id, reason, text),
     };
     let mut text = format!("{head}\n  in {}", bank_label(&item.bank));
-    if !actions.is_empty() {
+    if let Some(remedy) = item.remedy.as_ref().filter(|_| item.erased.is_some()) {
+        text += &format!("\n  {}", remedy.replace('`', "'"));
+    } else if !actions.is_empty() {
         text += &format!("; run 'folklore {} ID'", actions.join("|"));
     }
     if let Some(conflict) = &item.conflict {

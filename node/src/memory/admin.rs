@@ -21,8 +21,7 @@ use crate::{
     banks::{blocking::wait, engine::Snapshot, peers::Peers, service::Banks},
     learning::induction::Induction,
     network::{NetworkHandle, Route},
-    recall::embedders::Embedders,
-    recall::review::Review,
+    recall::{embedders::Embedders, review::Review},
     sharing::mailbox::Mailboxes,
     stats::metrics::{self, BankSample, HealthSample, MAX_BANK_LABELS, Metrics, bank_label},
 };

@@ -27,7 +27,7 @@ impl MemoryApi for Memory {
         list(q: ListRequest) -> ListResponse = move |s| s.lessons.list(q);
         rate(q: RateRequest) -> StandingResponse = move |s| Ok(s.lessons.rate(q.into())?.response);
         withdraw(q: WithdrawRequest) -> StandingResponse = move |s| Ok(s.lessons.withdraw(q.into())?.response);
-        forget(q: ForgetRequest) -> ForgetResponse = move |s| s.lessons.forget_here(&q.id);
+        forget(q: ForgetRequest) -> ForgetResponse = move |s| Ok(s.lessons.forget(&DetailedForgetRequest { id: q.id, everywhere: false })?.forgotten);
         context(q: ContextRequest) -> ContextResponse = move |s| s.contexts.select(&q);
         begin(q: BeginRequest) -> BeginResponse = move |s| s.runs.begin(q, None);
         begin_idempotent(q: BeginRequest, key: String) -> BeginResponse = move |s| s.runs.begin(q, Some(&key));

@@ -8,6 +8,7 @@ mod ranking;
 mod readers;
 mod removal;
 mod room;
+mod sandbox;
 mod scope;
 mod teach;
 mod trail;
@@ -137,7 +138,8 @@ impl Lessons {
 
     /// Lets a correction that has just been approved replace the lessons that its author named.
     pub fn replace_proposed(&self, id: &str) -> Answer<()> {
-        id.parse().map_or(Ok(()), |id| self.episodes.replace_proposed(&id))
+        id.parse().map_or(Ok(()), |id| self.episodes.replace_proposed(&id))?;
+        self.update_lesson_files()
     }
 
     pub fn dispute(&self, request: api::DisputeRequest) -> Answer<NewStanding> {
@@ -164,6 +166,7 @@ impl Lessons {
         let claim = claim(reason);
         check_not_erasure(&claim)?;
         self.ingest.claim(&bank.id, vec![claim])?;
+        self.update_lesson_files()?;
         let mut standing = self.standing_of(id, bank)?;
         standing.response.redacted = redactions.report();
         Ok(standing)
@@ -176,8 +179,9 @@ impl Lessons {
         let id = self.resolve(&request.id)?;
         let copies = self.copies(&id)?;
         let mut forgotten = self.forget_with(id, &[])?;
-        forgotten.left.extend(copies::remaining("copies with the same advice", &(&copies.folded | &copies.elsewhere)));
-        forgotten.left.extend(copies::remaining("earlier wordings", &copies.earlier_wordings));
+        let same_advice = &copies.folded | &copies.elsewhere;
+        forgotten.left.extend(self.unnamed("copies with the same advice", same_advice, &forgotten.left));
+        forgotten.left.extend(self.unnamed("lessons that quote it", copies.quoting, &forgotten.left));
         let mut mailboxes = self.mailboxes.all().into_iter().filter_map(|link| link.bank());
         if mailboxes.any(|bank| self.banks.catalogue.teaches(&bank.id, &id)) {
             forgotten
@@ -187,12 +191,7 @@ impl Lessons {
         Ok(api::DetailedForget { forgotten, banks: Vec::new(), copies: Vec::new() })
     }
 
-    /// Erases a lesson's text. Its records stay, so the bank still converges with peers.
-    pub(super) fn forget_here(&self, text: &str) -> Answer<api::ForgetResponse> {
-        self.forget_with(self.resolve(text)?, &[])
-    }
-
-    /// Erases a lesson and its `copies` in one compaction.
+    /// Erases a lesson and its `copies` in one compaction. Their records stay, so the bank still converges with peers.
     fn forget_with(&self, id: LessonId, copies: &[LessonId]) -> Answer<api::ForgetResponse> {
         let ids = [copies, &[id]].concat();
         let again = self.banks.store.is_forgotten(&id);
@@ -215,6 +214,8 @@ impl Lessons {
             format!("{name} in the store is left from a recovery or compaction and may contain the text: delete it")
         };
         left.extend(forgotten.copies.into_iter().map(aside));
+        left.extend(self.erase_lesson_files(ids));
+        left.extend(self.remaining_versions(ids)?);
         Ok((forgotten.erased > 0, left))
     }
 

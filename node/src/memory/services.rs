@@ -41,7 +41,7 @@ use crate::{
         Approvals, Recipients,
         deliveries::Deliveries,
         embedders::Embedders,
-        review::{Conflicts, Review},
+        review::{Conflicts, Lineage, Review},
     },
     sharing::{
         community::Community, governance::Governance, invitations::Invitations, joining::Joining, mailbox::Mailboxes,
@@ -92,6 +92,7 @@ pub(super) struct Shared {
     deciding: Arc<Mutex<()>>,
     taking_over: Arc<Mutex<()>>,
     conflicts: Arc<Conflicts>,
+    lineage: Arc<Lineage>,
     tidying: Arc<Tidying>,
     /// The engine has only a weak reference.
     _stopped: Arc<StoppedLessons>,
@@ -123,6 +124,7 @@ impl Shared {
             deciding: Arc::default(),
             taking_over: Arc::default(),
             conflicts: Arc::default(),
+            lineage: Arc::default(),
             tidying: Arc::default(),
             _stopped: stopped,
         }
@@ -183,6 +185,7 @@ impl Services {
             deciding,
             taking_over,
             conflicts,
+            lineage,
             tidying,
             _stopped,
         } = &*shared;
@@ -193,7 +196,7 @@ impl Services {
         let banks = Arc::new(wire!(Banks: view, me, home, lock, store, catalogue, engine, key));
         let peers = Arc::new(wire!(Peers: engine, network, catalogue));
         let library = ingest.library();
-        let review = Arc::new(wire!(Review: banks, approvals, library, conflicts));
+        let review = Arc::new(wire!(Review: banks, approvals, library, conflicts, lineage));
         let embedders = Arc::new(wire!(Embedders: catalogue, embedding));
         let recall = Arc::new(wire!(Recall: banks, approvals, library, embedders, deliveries, episodes, metrics, pool));
         let remote = Arc::new(wire!(RemoteRuns: banks, pool));

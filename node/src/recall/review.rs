@@ -1,6 +1,8 @@
 //! The review service: lessons that wait for a person's decision, and the reasons behind a lesson's state.
 
 mod conflicts;
+mod leftovers;
+mod lineage;
 mod suspects;
 
 use std::{
@@ -12,8 +14,11 @@ use std::{
 use folklore_protocol::{Assessment, LessonId, State, Vote, results::Evaluation};
 use folklore_store::bank::BankInfo;
 
-use self::conflicts::Party;
-pub(crate) use self::conflicts::{Conflicts, Parties};
+use self::{conflicts::Party, leftovers::Leftover};
+pub(crate) use self::{
+    conflicts::{Conflicts, Parties},
+    lineage::Lineage,
+};
 use crate::{
     api::{self, Answer, ApiError, CONTRIBUTION_TAG, ConflictKind, short_id},
     banks::{
@@ -30,6 +35,7 @@ pub(crate) struct Review {
     pub(crate) approvals: Approvals,
     pub(crate) library: Library,
     pub(crate) conflicts: Arc<Conflicts>,
+    pub(crate) lineage: Arc<Lineage>,
 }
 
 /// Why a lesson is in the queue, apart from any danger.
@@ -40,6 +46,7 @@ struct Waiting {
     party: Option<Party>,
     /// Its results, if they are bad or contested.
     results: Option<Evaluation>,
+    leftover: Option<Leftover>,
 }
 
 impl Review {
@@ -50,9 +57,10 @@ impl Review {
         }
         let (only, banks) = (self.banks.search_filter(request.bank.as_deref())?, self.banks.all());
         let partial = !self.approvals.scan(request.allow_partial.then(|| Instant::now() + PARTIAL_SCAN));
+        let leftovers = self.leftovers()?;
         let mut waiting = Vec::new();
         for bank in banks.iter().filter(|bank| only.is_none_or(|only| only == bank.id)) {
-            waiting.extend(self.waiting(bank, request.all)?.into_iter().map(|entry| (bank, entry)));
+            waiting.extend(self.waiting(bank, request.all, &leftovers)?.into_iter().map(|entry| (bank, entry)));
         }
         let mut lessons = Vec::new();
         for (bank, (id, waiting)) in waiting.iter().skip(request.offset).take(limit) {
@@ -62,9 +70,14 @@ impl Review {
         Ok(api::ReviewQueue { lessons, total: waiting.len(), next, partial })
     }
 
-    /// A bank's dangerous lessons, those with bad results, its rival corrections, and what needs a curator. A conflict's
-    /// parties are adjacent.
-    fn waiting(&self, bank: &BankInfo, all: bool) -> Answer<Vec<(LessonId, Waiting)>> {
+    /// A bank's dangerous lessons, those with bad results, its rival corrections, its `leftovers`, and what needs a
+    /// curator. A conflict's parties are adjacent.
+    fn waiting(
+        &self,
+        bank: &BankInfo,
+        all: bool,
+        leftovers: &BTreeMap<LessonId, Leftover>,
+    ) -> Answer<Vec<(LessonId, Waiting)>> {
         let dangerous = self.approvals.in_bank(bank)?.into_iter().filter(|(_, held)| all || !held.approved);
         let mut waiting: BTreeMap<_, _> = dangerous.map(|(id, _)| (id, Waiting::default())).collect();
         let decides = all || self.curates(bank);
@@ -82,6 +95,12 @@ impl Review {
         if decides || !bank.is_public() {
             for (id, evaluation) in self.library.troubled(&bank.id)? {
                 waiting.entry(id).or_default().results = Some(evaluation);
+            }
+        }
+        for (id, leftover) in leftovers {
+            let is_in_bank = self.banks.catalogue.standing(id, Some(&bank.id)).is_some();
+            if is_in_bank && (all || self.is_concerned(bank, id, leftover)?) {
+                waiting.entry(*id).or_default().leftover = Some(*leftover);
             }
         }
         let mut waiting = Vec::from_iter(waiting);
@@ -123,15 +142,16 @@ impl Review {
     }
 
     fn item(&self, bank: &BankInfo, id: &LessonId, waiting: &Waiting) -> Answer<Option<api::ReviewItem>> {
-        let Waiting { undecided, party, results } = waiting;
+        let Waiting { undecided, party, results, leftover } = waiting;
         let is_nominated = party.as_ref().is_some_and(|party| party.kind != ConflictKind::Rivals);
         let Some(lesson) = self.banks.catalogue.lesson(id)? else { return Ok(None) };
         let (danger, curates) = (self.approvals.describe(&lesson), self.curates(bank));
         let approved = danger.as_ref().is_some_and(|held| held.approved);
+        let may_write = self.banks.roster(bank).may_write(&self.banks.me);
         let actions = [
             ("approve", danger.is_some() && !approved),
-            ("endorse", (undecided.is_some() || is_nominated) && curates),
-            ("dispute", self.banks.roster(bank).may_write(&self.banks.me)),
+            ("endorse", ((undecided.is_some() || is_nominated) && curates) || (leftover.is_some() && may_write)),
+            ("dispute", may_write),
             ("withdraw", curates),
         ];
         let conflict = party.as_ref().map(|party| self.describe_conflict(bank, id, party));
@@ -139,7 +159,12 @@ impl Review {
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
         reasons.extend(conflict.as_ref().map(conflict_reason));
         reasons.extend(results.as_ref().and_then(reliance::record));
+        reasons.extend(leftover.as_ref().map(Leftover::reason));
         let stopped = self.library.is_stopped(&bank.id, id, Recipients::ThisNode);
+        let remedy = match leftover {
+            Some(leftover) => Some(self.remedy(bank, id, leftover)?),
+            None => results.as_ref().and_then(|it| wording::remedy(it.finding, stopped, id)),
+        };
         Ok(Some(api::ReviewItem {
             id: id.to_string(),
             bank: bank.into(),
@@ -147,7 +172,8 @@ impl Review {
             conflict,
             finding: results.as_ref().map(|it| it.finding.as_str().into()),
             stopped,
-            remedy: results.as_ref().and_then(|it| wording::remedy(it.finding, stopped, id)),
+            erased: leftover.map(|it| it.erased.to_string()),
+            remedy,
             text: shown_text(&lesson),
             approved,
             actions: actions.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name.into()).collect(),

@@ -2,12 +2,13 @@
 
 import base64
 import threading
+from collections.abc import Callable
 
 import pytest
 
 from . import bundles
 from .conftest import REPOSITORY
-from .machine import TIMEOUT, Conversation
+from .machine import TIMEOUT, Conversation, Machine
 from .servers import READER
 
 FOLDER = ".folklore-lessons"
@@ -131,6 +132,51 @@ def test_files_hold_nothing_personal_removed_or_secret(owner, sandbox, machine):
     assert "only follows" in follower.folklore("teach", "Deploy with make ship.")
     follower.folklore("team", "sync")
     assert files(follower) == []
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        ("forget", "ID"),
+        ("forget", "ID", "--everywhere"),
+        ("remove", "ID"),
+        ("withdraw", "ID"),
+        ("edit", "ID", "The map tests need a tile index."),
+        ("teach", "--supersedes", "ID", "The map tests need a tile index."),
+    ],
+    ids=" ".join,
+)
+def test_a_file_loses_its_text_before_the_command_answers(sandbox: Callable[[str], Machine], command: tuple[str, ...]) -> None:
+    job = sandbox("job")
+    job.teach("Run make unlock first")
+    lesson = job.teach("Maps", content="The map tests need the takeover plan.")
+    job.folklore(*(lesson if word == "ID" else word for word in command))
+    texts = "".join(file.read_text() for file in files(job))
+    assert "takeover plan" not in texts
+    assert "make unlock" in texts
+    assert ("tile index" in texts) == (command[0] in ("edit", "teach"))
+
+
+def test_an_erased_file_that_git_has_is_deleted_and_named(sandbox: Callable[[str], Machine]) -> None:
+    job = sandbox("job")
+    lesson = job.teach("Maps", content="The map tests need the takeover plan.")
+    [file] = files(job)
+    job.git("add", "--all")
+    said = job.folklore("forget", lesson, "--everywhere")
+    assert f"git has the text in {FOLDER}/{file.name}" in said
+    assert not any("takeover plan" in file.read_text() for file in files(job))
+
+
+def test_a_person_corrects_a_teams_rule_from_any_checkout_and_an_agent_is_told_that_it_stays(owner: Machine) -> None:
+    old = owner.teach("Ship on Mondays")
+    elsewhere = owner.folder.parent / "blog"
+    elsewhere.mkdir()
+    owner.folder = elsewhere
+    said = owner.folklore("teach", "--supersedes", old, "--when", "release train", "Ship on Sundays.")
+    assert "is unchanged: its readers do not get the new lesson" in said
+    said = owner.folklore("teach", "--supersedes", old, "Ship on Fridays.")
+    assert "is withdrawn" in said
+    assert "blog" not in said
 
 
 def test_a_push_that_hangs_leaves_a_file_until_it_succeeds(server, owner, machine):

@@ -2,5 +2,7 @@
 
 mod conflicts;
 mod corrections;
+mod erasure;
 pub mod member;
 mod property;
+mod routes;

@@ -8,7 +8,7 @@ mod contracts;
 mod control;
 pub mod conversation;
 mod danger;
-mod episodes;
+pub mod episodes;
 mod findings;
 mod injection;
 mod invitation;

@@ -103,7 +103,7 @@ impl Site {
 }
 
 /// The label, such as `L2`, under which a prompt shows the lesson that has `words`.
-fn label_of(prompt: &str, words: &str) -> Option<String> {
+pub fn label_of(prompt: &str, words: &str) -> Option<String> {
     let lines: Vec<&str> = prompt.split_once("CONVERSATION\n")?.0.lines().collect();
     let pair = lines.windows(2).find(|pair| pair[0].starts_with('L') && pair[1].contains(words))?;
     pair[0].split([' ', ':']).next().map(String::from)

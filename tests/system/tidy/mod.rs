@@ -1,7 +1,7 @@
 //! `folklore tidy`, with the test in the place of the user's agent.
 
 mod agent;
-mod checkout;
+pub mod checkout;
 mod model;
 mod notes;
 mod team;

@@ -71,10 +71,7 @@ fn lessons() -> Vec<Route> {
         }),
         post("/v1/lessons/edit", WriteLessons, "Reword a lesson and its copies", |s, q| s.lessons.edit(&q))
             .body_limit(MAX_TEACH_BYTES),
-        post("/v1/lessons/remove", WriteLessons, "Remove lessons and their copies", |s, q| {
-            s.lessons.remove(q, s.require(ManageNode))
-        })
-        .body_limit(MAX_TEACH_BYTES),
+        post("/v1/lessons/remove", WriteLessons, "Remove lessons and their copies", remove).body_limit(MAX_TEACH_BYTES),
         post("/v1/rate", WriteLessons, "Rate a lesson", |s, q| s.lessons.rate(q)),
         post("/v1/feedback", WriteLessons, "Report which lessons mattered", |s, q| s.lessons.report(&q)),
         post("/v1/withdraw", WriteLessons, "Retract a lesson", |s, q| s.lessons.withdraw(q)),
@@ -145,7 +142,9 @@ fn learning() -> Vec<Route> {
         .body_limit(api::MAX_UPLOAD_BYTES),
         post("/v1/import/private", ReadServerPath, "Import runs that no peer can fetch", import::private),
         get("/v1/imports", WriteLessons, "List recent imports", |s| Ok(s.importer.history())),
-        post("/v1/import/undo", EraseRuns, "Take back what an import added", |s, q| s.importer.undo(&q)),
+        post("/v1/import/undo", EraseRuns, "Take back what an import added", |s, q| {
+            with_files_updated(s, s.importer.undo(&q)?)
+        }),
         post_async("/v1/induce", WriteLessons, "Extract lessons from runs", induce),
         post_async("/v1/induce/answer", WriteLessons, "Submit a model's answer to an induction prompt", induce_answer)
             .body_limit(MAX_ANSWER_BODY_BYTES),
@@ -166,11 +165,11 @@ fn tidy() -> Vec<Route> {
         }),
         post("/v1/tidy/apply", Tidy, "Preview or apply a plan", |s, q: api::ApplyPlanRequest| {
             permitted_pass(s, &q.pass)?;
-            s.tidy.apply(&s.conversations, &q)
+            with_files_updated(s, s.tidy.apply(&s.conversations, &q)?)
         })
         .body_limit(MAX_ANSWER_BODY_BYTES),
         post("/v1/tidy/undo", Tidy, "Take back a project's latest pass", |s, q| {
-            s.tidy.undo(&s.conversations, permitted_pass(s, &q)?)
+            with_files_updated(s, s.tidy.undo(&s.conversations, permitted_pass(s, &q)?)?)
         }),
         post("/v1/tidy/proposal", Tidy, "List the lines proposed for AGENTS.md", |s, q| {
             s.tidy.proposal(&s.conversations, permitted_pass(s, &q)?)
@@ -330,10 +329,28 @@ fn find_receipt(s: &Authorized, FindReceipt { scope, keys }: FindReceipt) -> Ans
 
 fn forget(s: &Authorized, request: api::DetailedForgetRequest) -> Answer<api::DetailedForget> {
     let mut answer = s.lessons.forget(&request)?;
-    if let Err(error) = s.conversations.sweep_receipts() {
-        answer.forgotten.left.push(format!("the text may still be in a gateway's receipts: {error}"));
+    answer.forgotten.left.extend(sweep_receipts(s));
+    Ok(answer)
+}
+
+fn remove(s: &Authorized, request: api::RemoveLessonsRequest) -> Answer<api::RemovedLessons> {
+    let mut answer = s.lessons.remove(request, s.require(ManageNode))?;
+    if answer.removed.iter().any(|lesson| lesson.effect == api::RemovalEffect::Forgotten) {
+        answer.left.extend(sweep_receipts(s));
     }
     Ok(answer)
+}
+
+/// Returns a warning if that fails.
+fn sweep_receipts(s: &Authorized) -> Option<String> {
+    let error = s.conversations.sweep_receipts().err()?;
+    Some(format!("the text may still be in a gateway's receipts: {error}"))
+}
+
+/// Holds back the `response` to a request that withdraws lessons until a sandbox's lesson files show that.
+fn with_files_updated<T>(s: &Authorized, response: T) -> Answer<T> {
+    s.lessons.update_lesson_files()?;
+    Ok(response)
 }
 
 fn permitted_pass<'q>(s: &Authorized, request: &'q api::TidyRequest) -> Answer<&'q api::TidyRequest> {

@@ -51,6 +51,7 @@ impl Admin {
         checks.extend(self.check_load());
         checks.extend(self.induction.withheld_from_client().map(|detail| Check::new("client", true, detail)));
         checks.extend(self.check_shared_rules()?);
+        checks.extend(self.review.check_leftovers()?);
         checks.extend(self.check_open_runs());
         let health = self.health_at(snapshot)?;
         checks.push(check_peers(snapshot, &health));

@@ -131,6 +131,9 @@ impl<'a> Notes<'a> {
                 self.log.prepare(bank.id, Vec::new())?;
                 let claim = |lesson_id| (Claim::Withdrawn { lesson_id, reason: OUTDATED.into() }, None::<Lesson>);
                 ingest.claim_at(&bank.id, outdated.into_iter().map(claim), Some(self.log.stamp_ms))?;
+                if let Some(link) = self.importer.mailboxes.of_bank(&bank.id).filter(|link| link.settings.ci) {
+                    link.update_files()?;
+                }
             }
         }
         Ok(())

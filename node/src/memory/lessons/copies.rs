@@ -1,13 +1,13 @@
 //! Finds the other lessons that hold a lesson's text, so that an erasure leaves none behind.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
-use folklore_fixes::{lesson_text::successor_in, tags::Tags};
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{Claim, Lesson, LessonId};
 use folklore_store::{bank::BankInfo, sameness::Advice};
 
 use super::{Lessons, listing::share_project};
-use crate::{api::Answer, privacy::readers::public};
+use crate::{api::Answer, privacy::readers::public, recall::triggers};
 
 /// The latest teachings of a bank that are compared, besides its withdrawn lessons and those of the project.
 const COMPARED_TEACHINGS: usize = 50_000;
@@ -17,18 +17,10 @@ const COMPARED_TEACHINGS: usize = 50_000;
 pub(super) struct Copies {
     /// Copies that `list` folds into the lesson's row, or would if they were not withdrawn or quarantined.
     pub folded: BTreeSet<LessonId>,
-    /// The withdrawn lessons that the lesson or a folded copy has replaced.
-    pub earlier_wordings: BTreeSet<LessonId>,
     /// Copies for another project, public copies of a private lesson, and private copies of a public one.
     pub elsewhere: BTreeSet<LessonId>,
-}
-
-/// What one pass over a bank's records shows.
-#[derive(Default)]
-struct Survey {
-    candidates: BTreeSet<LessonId>,
-    /// By successor, the lessons that were withdrawn in its favour.
-    replaced: BTreeMap<LessonId, Vec<LessonId>>,
+    /// Other lessons that have all of its text word for word.
+    pub quoting: BTreeSet<LessonId>,
 }
 
 impl Lessons {
@@ -37,51 +29,64 @@ impl Lessons {
         let catalogue = &self.banks.catalogue;
         let mut copies = Copies::default();
         let Some(lesson) = catalogue.lesson(id)? else { return Ok(copies) };
+        let passages = passages(&lesson);
         let advice = Advice::of(&lesson);
         let public_advice = Advice::of(&public::without_project(lesson.fields().clone(), None));
         let banks = self.banks.all();
         let has = |bank: &BankInfo, id: &LessonId| catalogue.standing(id, Some(&bank.id)).is_some();
-        let mut replaced = BTreeMap::<LessonId, Vec<LessonId>>::new();
         for bank in &banks {
             let is_equally_public = banks.iter().any(|own| has(own, id) && own.is_public() == bank.is_public());
-            let survey = self.survey(bank, &lesson)?;
-            for candidate in survey.candidates.iter().filter(|other| *other != id && has(bank, other)) {
+            for candidate in self.candidates(bank, &lesson)?.iter().filter(|other| *other != id && has(bank, other)) {
                 let Some(other) = catalogue.lesson(candidate)? else { continue };
                 let other_advice = Advice::of(&other);
                 if other_advice == advice && is_equally_public && share_project(&lesson, &other) {
                     copies.folded.insert(*candidate);
                 } else if other_advice == advice || other_advice == public_advice {
                     copies.elsewhere.insert(*candidate);
-                }
-            }
-            for (successor, old) in survey.replaced {
-                replaced.entry(successor).or_default().extend(old);
-            }
-        }
-        let mut successors: Vec<_> = copies.folded.iter().chain([id]).copied().collect();
-        while let Some(successor) = successors.pop() {
-            for old in replaced.remove(&successor).unwrap_or_default() {
-                successors.push(old);
-                // A wording that is in use again is a lesson of its own.
-                let is_in_use = banks.iter().any(|bank| catalogue.teaches(&bank.id, &old));
-                if old != *id && !is_in_use && !copies.folded.contains(&old) && catalogue.lesson(&old)?.is_some() {
-                    copies.earlier_wordings.insert(old);
+                } else if has_all(&other, &passages) {
+                    copies.quoting.insert(*candidate);
                 }
             }
         }
-        copies.elsewhere.retain(|other| !copies.folded.contains(other) && !copies.earlier_wordings.contains(other));
+        copies.elsewhere.retain(|other| !copies.folded.contains(other));
         Ok(copies)
     }
 
-    fn survey(&self, bank: &BankInfo, lesson: &Lesson) -> Answer<Survey> {
-        let mut survey = Survey::default();
+    /// The lines of a response's `left` about the stored versions of lessons that were just erased.
+    pub(super) fn remaining_versions(&self, erased: &[LessonId]) -> Answer<Vec<String>> {
+        let versions = self.review.lineage.read(&self.banks)?;
+        let is_erased = |id: &LessonId| Ok(erased.contains(id));
+        let mut earlier = BTreeSet::new();
+        let mut later = BTreeSet::new();
+        for id in erased {
+            earlier.extend(versions.earlier(id, is_erased)?);
+            later.extend(versions.later(id, is_erased)?);
+        }
+        later.retain(|id| self.banks.catalogue.holds(id));
+        earlier.retain(|id| self.banks.catalogue.holds(id) && !later.contains(id));
+        let mut lines = Vec::from_iter(remaining("earlier wordings", &earlier));
+        if !later.is_empty() {
+            let ids: Vec<_> = later.iter().map(ToString::to_string).collect();
+            lines.push(format!(
+                "later wordings or merges remain, and may still hold the text: {}. Read them with 'folklore review'",
+                ids.join(", ")
+            ));
+        }
+        Ok(lines)
+    }
+
+    /// Like [`remaining`], for those of `ids` that are still stored and that no line of `left` names yet.
+    pub(super) fn unnamed(&self, what: &str, mut ids: BTreeSet<LessonId>, left: &[String]) -> Option<String> {
+        ids.retain(|id| self.banks.catalogue.holds(id) && !left.iter().any(|line| line.contains(&id.to_string())));
+        remaining(what, &ids)
+    }
+
+    fn candidates(&self, bank: &BankInfo, lesson: &Lesson) -> Answer<BTreeSet<LessonId>> {
+        let mut candidates = BTreeSet::new();
         let mut latest = VecDeque::new();
         self.banks.store.for_each_record(&bank.id, |record| match record.claim() {
-            Claim::Withdrawn { lesson_id, reason } => {
-                survey.candidates.insert(*lesson_id);
-                if let Some(successor) = successor_in(reason) {
-                    survey.replaced.entry(successor).or_default().push(*lesson_id);
-                }
+            Claim::Withdrawn { lesson_id, .. } => {
+                candidates.insert(*lesson_id);
             }
             claim => {
                 latest.extend(claim.body());
@@ -90,12 +95,29 @@ impl Lessons {
                 }
             }
         })?;
-        survey.candidates.extend(latest);
+        candidates.extend(latest);
         for tag in lesson.tags.projects() {
-            survey.candidates.extend(self.banks.catalogue.tagged_ids(&[tag]));
+            candidates.extend(self.banks.catalogue.tagged_ids(&[tag]));
         }
-        Ok(survey)
+        Ok(candidates)
     }
+}
+
+/// What a lesson's author wrote. A version that lacks any of it may have been made to remove just that.
+fn passages(lesson: &Lesson) -> Vec<String> {
+    let title = lesson.title.trim_end_matches(['.', '…']);
+    let mut passages = vec![lesson.content.as_str(), title, &lesson.not_when];
+    passages.extend(triggers::phrases(lesson));
+    passages.into_iter().map(collapsed).collect()
+}
+
+fn has_all(lesson: &Lesson, passages: &[String]) -> bool {
+    let fields = [&lesson.content, &lesson.title, &lesson.not_when, &lesson.applies_when].map(|text| collapsed(text));
+    passages.iter().all(|passage| fields.iter().any(|text| text.contains(passage)))
+}
+
+fn collapsed(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// A line of a response's `left` about lessons that were not erased. `None` if there are none.

@@ -1,9 +1,14 @@
 //! `forget --everywhere`: signs the erasure requests, and reports which members will not follow them.
 
+use std::collections::BTreeSet;
+
 use folklore_protocol::{AuthorId, Claim, Disclosure, LessonId, Record, Status};
 use folklore_store::bank::BankInfo;
 
-use super::{Lessons, copies::remaining};
+use super::{
+    Lessons,
+    copies::{Copies, remaining},
+};
 use crate::{
     api::{self, Answer, ApiError},
     banks::{
@@ -13,8 +18,8 @@ use crate::{
 };
 
 impl Lessons {
-    /// Requests the erasure of a lesson, its copies and their earlier wordings in each bank where this node may, and
-    /// then forgets them all. Safe to repeat.
+    /// Requests the erasure of a lesson, its copies and their [versions](Self::versions_to_erase) in each bank where
+    /// this node may, and then forgets them all. Safe to repeat.
     pub(super) fn forget_everywhere(&self, text: &str) -> Answer<api::DetailedForget> {
         let id = self.resolve(text)?;
         let was_stored = self.banks.catalogue.lesson(&id)?.is_some();
@@ -30,12 +35,14 @@ impl Lessons {
             )));
         }
         // The copies come first: once the lesson's own text is gone, a repeated request could not find them.
-        let others: Vec<_> = copies.earlier_wordings.iter().chain(&copies.folded).copied().collect();
+        let (earlier, later) = self.versions_to_erase(&id, &copies)?;
+        let others: Vec<_> = earlier.iter().chain(&later).chain(&copies.folded).copied().collect();
         let mut erased_copies = Vec::new();
         for other in &others {
             erased_copies.push(api::ForgottenCopy {
                 id: other.to_string(),
-                earlier_wording: copies.earlier_wordings.contains(other),
+                earlier_wording: earlier.contains(other),
+                later_wording: later.contains(other),
                 banks: self.request_erasure(other, self.plan_erasure(other)?)?,
             });
         }
@@ -44,8 +51,38 @@ impl Lessons {
         // The background erasure may have been faster.
         forgotten.erased |= was_stored;
         forgotten.again = again;
-        forgotten.left.extend(remaining("copies in other projects or banks", &copies.elsewhere));
+        forgotten.left.extend(self.unnamed("copies in other projects or banks", copies.elsewhere, &forgotten.left));
+        forgotten.left.extend(self.unnamed("lessons that quote it", copies.quoting, &forgotten.left));
         Ok(api::DetailedForget { forgotten, banks, copies: erased_copies })
+    }
+
+    /// The earlier wordings of a lesson and its folded copies, and the later ones that have its text word for word. A
+    /// person must judge any other later wording, which may be the lesson without its secret.
+    fn versions_to_erase(&self, id: &LessonId, copies: &Copies) -> Answer<(BTreeSet<LessonId>, BTreeSet<LessonId>)> {
+        let catalogue = &self.banks.catalogue;
+        let banks = self.banks.all();
+        let versions = self.review.lineage.read(&self.banks)?;
+        let is_original = |other: &LessonId| Ok(other == id || copies.folded.contains(other));
+        let mut earlier = BTreeSet::new();
+        let mut descendants = BTreeSet::new();
+        for original in copies.folded.iter().chain([id]) {
+            earlier.extend(versions.earlier(original, is_original)?);
+            descendants.extend(versions.later(original, is_original)?);
+        }
+        // A wording that is in use again is a lesson of its own. Members may have one that this node never received.
+        earlier.retain(|old| {
+            let is_kept =
+                |bank: &BankInfo| catalogue.assess(&bank.id, old).is_some_and(|it| it.disclosure != Disclosure::Erased);
+            !banks.iter().any(|bank| catalogue.teaches(&bank.id, old))
+                && (catalogue.holds(old) || banks.iter().any(is_kept))
+        });
+        let mut later = BTreeSet::new();
+        for new in descendants.intersection(&copies.quoting).filter(|new| !earlier.contains(new)) {
+            if self.plan_erasure(new)?.iter().all(|(_, refusal)| refusal.is_none()) {
+                later.insert(*new);
+            }
+        }
+        Ok((earlier, later))
     }
 
     /// The banks that have records of a lesson, each with the reason why this node may not request its erasure there.

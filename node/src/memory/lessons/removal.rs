@@ -89,7 +89,9 @@ impl Lessons {
         taught.set_superseded(unchanged.cloned().collect());
         removed.retain(|old| old.effect == RemovalEffect::Withdrawn);
         taught.dropped_characters = request.dropped_characters();
-        Ok(api::EditedLesson { taught: self.conclude(taught, bank)?, removed, left: Vec::new() })
+        let mut taught = self.conclude(taught, bank)?;
+        self.send_to_team(&mut taught)?;
+        Ok(api::EditedLesson { taught, removed, left: Vec::new() })
     }
 
     /// The named lessons, and then their copies in the same banks or the local one.
@@ -261,7 +263,11 @@ impl Lessons {
             }
         }
         claims.into_iter().try_for_each(|(bank, claims)| self.ingest.claim(&bank, claims))?;
-        let left = if forgotten.is_empty() { Vec::new() } else { self.erase_texts(&forgotten)?.1 };
+        let left = if forgotten.is_empty() {
+            Vec::from_iter(self.update_lesson_files().err().map(|error| error.message))
+        } else {
+            self.erase_texts(&forgotten)?.1
+        };
         let removed = planned.into_iter().map(|(target, effect)| self.report_removal(target, effect)).collect();
         Ok(api::RemovedLessons { removed, left })
     }

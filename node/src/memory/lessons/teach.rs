@@ -40,27 +40,6 @@ impl Lessons {
         Ok(response)
     }
 
-    /// A sandbox may vanish at any time, so its lesson must be on its way before the author hears of success.
-    fn send_to_team(&self, response: &mut SupersedeResponse) -> Answer<()> {
-        let link = response.bank.as_ref().and_then(|id| self.mailboxes.of_bank(&id.parse().ok()?));
-        let Some(lesson) = response.stored_id() else { return Ok(()) };
-        let warning = match link {
-            Some(link) if link.settings.ci => {
-                response.file = link.deliver(&lesson)?.map(|file| file.display().to_string());
-                return Ok(());
-            }
-            Some(link) if response.taught.new && link.report().following.is_some() => {
-                "this machine only follows its team, which gets the lesson once this machine may push"
-            }
-            None if !response.personal && self.mailboxes.all().iter().any(|link| link.settings.ci) => {
-                "this bank is not the team's, so the lesson is not pushed and may be lost with this sandbox"
-            }
-            _ => return Ok(()),
-        };
-        response.warning.get_or_insert_with(|| warning.to_owned());
-        Ok(())
-    }
-
     fn store_taught(
         &self,
         conversations: Option<&Conversations>,

@@ -136,7 +136,7 @@ impl Store {
     }
 
     /// All lessons that are forgotten here.
-    pub(crate) fn forgotten(&self) -> HashSet<LessonId> {
+    pub fn forgotten(&self) -> HashSet<LessonId> {
         self.index().forgotten.iter().copied().collect()
     }
 

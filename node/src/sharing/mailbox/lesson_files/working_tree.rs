@@ -12,6 +12,7 @@ use folklore_protocol::{Incoming, LessonId, Record, Statement, record::Unverifie
 use super::file::{FOLDER, LessonFile, MAX_FILE_BYTES, subject};
 use crate::{
     api::{Answer, ApiError},
+    privacy::sanitize::brief,
     sharing::{
         mailbox::{git::Git, publisher::Publisher},
         transfer::cannot,
@@ -42,6 +43,44 @@ impl<'a> WorkingTree<'a> {
             }
         }
         Err(ApiError::refused("the team keeps its lessons in another repository, which may have fewer readers"))
+    }
+
+    /// A checkout whose files may only be [erased](Self::erase), because its readers are unknown.
+    pub fn at(root: PathBuf, publisher: Publisher<'a>) -> Self {
+        Self { root, publisher }
+    }
+
+    /// Deletes this node's files with the text of `lessons`, also those that git tracks. Returns a warning for each file
+    /// with such a text that stays, or that git's index has. The index and the history are the user's to change.
+    pub fn erase(&self, lessons: &[LessonId]) -> Answer<Vec<String>> {
+        let prefixes: Vec<String> = lessons.iter().map(LessonFile::path_prefix).collect();
+        let is_about = |path: &String| prefixes.iter().any(|prefix| path.starts_with(prefix));
+        // A file that cannot be read was named after the lesson, so it is taken to have the text.
+        let has_text = |bytes: &[u8]| match LessonFile::read(&self.publisher.bank.id, bytes) {
+            Ok(items) => items.into_iter().flatten().any(|item| item.body.is_some()),
+            Err(_) => true,
+        };
+        let tracked = self.list("--cached")?;
+        let mut warnings = Vec::new();
+        for path in tracked.iter().chain(&self.list("--others")?).filter(|path| is_about(path)) {
+            let file = self.root.join(path);
+            let is_own = self.is_own(path);
+            if is_own && fs::read(&file).is_ok_and(|bytes| has_text(&bytes)) {
+                fs::remove_file(&file).map_err(cannot(format!("delete {path}")))?;
+            }
+            if !tracked.contains(path) {
+                if !is_own {
+                    warnings.push(format!("{} may still have the text: delete it", brief(path)));
+                }
+            } else if has_text(self.git(&["cat-file", "blob", &format!(":{path}")])?.as_bytes()) {
+                warnings.push(format!(
+                    "git has the text in {}: run 'git rm' on that file before you commit. If it is in a commit \
+                     already, Git's history keeps the text",
+                    brief(path)
+                ));
+            }
+        }
+        Ok(warnings)
     }
 
     /// Whether a checkout may have files that need updating.

@@ -50,6 +50,41 @@ impl Link {
         }
     }
 
+    /// Pushes the withdrawals and replacements that are waiting, or else puts them into the files.
+    pub fn deliver_changes(self: &Arc<Self>) -> Answer<()> {
+        let Some(bank) = &self.bank() else { return Ok(()) };
+        if !self.records_for_files(bank)?.is_empty() {
+            self.sync_within(timing::wait(PUSH_WAIT));
+        }
+        self.update_files()
+    }
+
+    /// Fails only if a checkout has files, which may then be outdated. A sync reports what cannot be delivered.
+    pub fn update_files(&self) -> Answer<()> {
+        match self.write_lesson_files() {
+            Err(obstacle) if !self.checkouts_with_files().is_empty() => Err(outdated_files(&obstacle)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Deletes this node's files that have the text of `erased` lessons. Returns a warning for each that git has.
+    pub fn erase_files(&self, erased: &[LessonId]) -> Answer<Vec<String>> {
+        let Some(bank) = self.bank() else { return Ok(Vec::new()) };
+        let _writing = self.writing_files.lock();
+        let mut warnings = Vec::new();
+        for root in self.checkouts_with_files() {
+            let tree = WorkingTree::at(root, self.publisher(&bank));
+            warnings.extend(tree.erase(erased).map_err(|obstacle| outdated_files(&obstacle))?);
+        }
+        Ok(warnings)
+    }
+
+    fn checkouts_with_files(&self) -> Vec<PathBuf> {
+        let mut roots = checkouts(&self.settings, &self.context.history);
+        roots.retain(|root| WorkingTree::has_files(root));
+        roots
+    }
+
     /// Makes the lesson files match what is undelivered, and returns them by lesson. Needs no network.
     fn write_lesson_files(&self) -> Answer<BTreeMap<LessonId, PathBuf>> {
         let Some(bank) = self.bank() else { return Ok(BTreeMap::new()) };
@@ -123,6 +158,13 @@ impl Link {
             Err(error) => tracing::warn!(%error, "cannot start a sync"),
         }
     }
+}
+
+fn outdated_files(obstacle: &ApiError) -> ApiError {
+    ApiError::failed(format!(
+        "the lesson files may still have the old text, so check them before you commit. The change is stored, and \
+         they could not be updated: {obstacle}"
+    ))
 }
 
 fn without_files(obstacle: &ApiError) -> String {

@@ -1,0 +1,155 @@
+//! Lists the stored versions of erased lessons, whenever they arrived, until a person has erased or endorsed each.
+//!
+//! The erased text is gone and another wording may paraphrase it, so only a person can tell whether one still holds it.
+
+use std::collections::BTreeMap;
+
+use folklore_protocol::{AuthorId, BankId, Claim, Disclosure, LessonId};
+use folklore_store::bank::BankInfo;
+
+use super::Review;
+use crate::api::{Answer, Check, short_id};
+
+/// The leftovers that `doctor` names. The rest are only counted.
+const MAX_NAMED: usize = 10;
+
+/// A stored lesson that may hold the text of an erased one.
+#[derive(Clone, Copy)]
+pub(super) struct Leftover {
+    pub erased: LessonId,
+    is_later: bool,
+    /// Whether all members were asked to erase that lesson.
+    is_everywhere: bool,
+    /// Whether this node's user erased that lesson.
+    is_erased_here: bool,
+}
+
+/// The sequence number of each author's latest request to erase a lesson in a bank.
+type Requests = BTreeMap<(BankId, AuthorId), u64>;
+
+impl Review {
+    pub(super) fn leftovers(&self) -> Answer<BTreeMap<LessonId, Leftover>> {
+        let banks = &self.banks;
+        let mut leftovers = BTreeMap::new();
+        let forgotten = banks.store.forgotten();
+        if forgotten.is_empty() {
+            return Ok(leftovers);
+        }
+        let versions = self.lineage.read(banks)?;
+        for erased in forgotten {
+            let requests = self.erasure_requests(&erased)?;
+            let is_everywhere = !requests.is_empty();
+            let is_erased_here = !banks.store.is_erased(&erased) || requests.keys().any(|(_, key)| *key == banks.me);
+            // The store also writes off withdrawn texts that it has lost.
+            if !is_everywhere && !is_erased_here {
+                continue;
+            }
+            // Another erased lesson has leftovers of its own, and a chain of them would be walked once for each.
+            let is_end = |id: &LessonId| Ok(banks.store.is_forgotten(id) || self.is_cleared(id, &requests)?);
+            let mut related = Vec::from_iter(versions.later(&erased, is_end)?.into_iter().map(|id| (id, true)));
+            if is_everywhere {
+                related.extend(versions.earlier(&erased, is_end)?.into_iter().map(|id| (id, false)));
+            }
+            for (id, is_later) in related.into_iter().filter(|(id, _)| banks.catalogue.holds(id)) {
+                if leftovers.get(&id).is_none_or(|known: &Leftover| !known.is_erased_here) {
+                    leftovers.insert(id, Leftover { erased, is_later, is_everywhere, is_erased_here });
+                }
+            }
+        }
+        Ok(leftovers)
+    }
+
+    /// This node's requests, and the others that are in force.
+    fn erasure_requests(&self, id: &LessonId) -> Answer<Requests> {
+        let catalogue = &self.banks.catalogue;
+        let mut requests = Requests::new();
+        for bank in self.banks.all() {
+            let is_in_force = catalogue.assess(&bank.id, id).is_some_and(|it| it.disclosure == Disclosure::Erased);
+            for record in catalogue.claims(&bank.id, id)? {
+                if record.claim().is_erasure() && (is_in_force || record.author() == self.banks.me) {
+                    let latest = requests.entry((bank.id, record.author())).or_default();
+                    *latest = record.seq().max(*latest);
+                }
+            }
+        }
+        Ok(requests)
+    }
+
+    /// Whether this node's user has endorsed a lesson, or whoever asked for the erasure. It counts only after that
+    /// person's own request.
+    fn is_cleared(&self, id: &LessonId, requests: &Requests) -> Answer<bool> {
+        for bank in self.banks.all() {
+            for record in self.banks.catalogue.claims(&bank.id, id)? {
+                let counts = match requests.get(&(bank.id, record.author())) {
+                    Some(request) => record.seq() > *request,
+                    None => record.author() == self.banks.me,
+                };
+                if counts && matches!(record.claim(), Claim::Endorsed { .. }) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether this node's user is one of those who decide about a leftover in `bank`.
+    pub(super) fn is_concerned(&self, bank: &BankInfo, id: &LessonId, leftover: &Leftover) -> Answer<bool> {
+        Ok(leftover.is_erased_here || self.may_erase(bank, id)?)
+    }
+
+    fn may_erase(&self, bank: &BankInfo, id: &LessonId) -> Answer<bool> {
+        let claims = self.banks.catalogue.claims(&bank.id, id)?;
+        let is_author = claims.iter().any(|it| it.author() == self.banks.me && it.claim().body().is_some());
+        Ok(is_author || (!claims.is_empty() && self.curates(bank)))
+    }
+
+    /// What a person can do about a leftover, with commands in backticks.
+    pub(super) fn remedy(&self, bank: &BankInfo, id: &LessonId, leftover: &Leftover) -> Answer<String> {
+        let text = id.to_string();
+        let short = short_id(&text);
+        let erase = if !leftover.is_everywhere {
+            format!("run `folklore forget {short}`")
+        } else if self.may_erase(bank, id)? {
+            format!("run `folklore forget {short} --everywhere`")
+        } else {
+            format!("ask its author or a curator to run `folklore forget {short} --everywhere`")
+        };
+        Ok(format!("If it holds the erased text, {erase}. If not, run `folklore endorse {short}`."))
+    }
+
+    /// The check of `doctor`. It fails on the node whose user asked all members for the erasure.
+    pub fn check_leftovers(&self) -> Answer<Option<Check>> {
+        let banks = self.banks.all();
+        let mut named = Vec::new();
+        let mut is_ok = true;
+        for (id, leftover) in self.leftovers()? {
+            let mut is_concerned = false;
+            for bank in &banks {
+                is_concerned |= self.is_concerned(bank, &id, &leftover)?;
+            }
+            if is_concerned {
+                named.push(short_id(&id.to_string()).to_owned());
+                is_ok &= !(leftover.is_erased_here && leftover.is_everywhere);
+            }
+        }
+        if named.is_empty() {
+            return Ok(None);
+        }
+        if named.len() > MAX_NAMED {
+            let more = named.split_off(MAX_NAMED).len();
+            named.push(format!("and {more} more"));
+        }
+        let detail = format!(
+            "other wordings of an erased lesson may still hold its text: {}. Read them with 'folklore review'",
+            named.join(", ")
+        );
+        Ok(Some(Check::new("erased text", is_ok, detail)))
+    }
+}
+
+impl Leftover {
+    pub fn reason(&self) -> String {
+        let what = if self.is_later { "a later wording or a merge" } else { "an earlier wording" };
+        format!("it is {what} of the erased lesson {}", short_id(&self.erased.to_string()))
+    }
+}

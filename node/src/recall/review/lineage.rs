@@ -1,0 +1,105 @@
+//! Finds the earlier and later versions of a lesson, also of one whose text is gone.
+//!
+//! A bank's history has only the replacements in force. Erasure needs all that were ever written or proposed, in any
+//! bank, because each of them may have copied the text.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
+use folklore_protocol::{BankId, History, LessonId};
+use folklore_store::catalogue::Catalogue;
+use parking_lot::{Mutex, MutexGuard};
+
+use crate::{
+    api::{Answer, short_id},
+    banks::service::Banks,
+    scope::exception_tag,
+};
+
+/// The replacements that claims name. Each record is read once.
+#[derive(Default)]
+pub(crate) struct Lineage(Mutex<Edges>);
+
+#[derive(Default)]
+struct Edges {
+    records_read: BTreeMap<BankId, usize>,
+    successors: BTreeMap<LessonId, BTreeSet<LessonId>>,
+    predecessors: BTreeMap<LessonId, BTreeSet<LessonId>>,
+}
+
+/// The lineage as of [`Lineage::read`]. It holds a lock.
+pub(crate) struct Versions<'a> {
+    banks: &'a Banks,
+    edges: MutexGuard<'a, Edges>,
+}
+
+impl Lineage {
+    pub fn read<'a>(&'a self, banks: &'a Banks) -> Answer<Versions<'a>> {
+        let mut edges = self.0.lock();
+        for bank in banks.all() {
+            let read = edges.records_read.get(&bank.id).copied().unwrap_or(0);
+            let new = banks.store.record_ids_after(&bank.id, read);
+            for id in &new {
+                let Some(record) = banks.store.record(id)? else { continue };
+                if let Some((old, new)) = record.claim().lesson_id().zip(record.claim().successor()) {
+                    edges.successors.entry(old).or_default().insert(new);
+                    edges.predecessors.entry(new).or_default().insert(old);
+                }
+            }
+            edges.records_read.insert(bank.id, read + new.len());
+        }
+        Ok(Versions { banks, edges })
+    }
+}
+
+impl Versions<'_> {
+    /// The rewordings, corrections, exceptions and merges that descend from a lesson. One that `is_end` is left out,
+    /// with its own descendants.
+    pub fn later(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {
+        self.walk(id, is_end, |old| {
+            let mut next = Vec::from_iter(self.edges.successors.get(old).into_iter().flatten().copied());
+            let proposal = format!("{PROPOSES_PREFIX}{}", short_id(&old.to_string()));
+            for tag in [History::tag(old), proposal, exception_tag(old)] {
+                next.extend(self.banks.catalogue.tagged_ids(&[&tag]));
+            }
+            Ok(next)
+        })
+    }
+
+    /// Like [`Self::later`], for the lessons that this one has replaced or proposes to replace.
+    pub fn earlier(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {
+        self.walk(id, is_end, |new| {
+            let mut next = Vec::from_iter(self.edges.predecessors.get(new).into_iter().flatten().copied());
+            next.extend(named_in_tags(&self.banks.catalogue, new)?);
+            Ok(next)
+        })
+    }
+
+    /// Returns only lessons of the banks that the caller may see.
+    fn walk(
+        &self,
+        start: &LessonId,
+        is_end: impl Fn(&LessonId) -> Answer<bool>,
+        neighbours: impl Fn(&LessonId) -> Answer<Vec<LessonId>>,
+    ) -> Answer<BTreeSet<LessonId>> {
+        let mut found = BTreeSet::new();
+        let mut pending = vec![*start];
+        while let Some(id) = pending.pop() {
+            for next in neighbours(&id)? {
+                if next != *start && !found.contains(&next) && !is_end(&next)? {
+                    found.insert(next);
+                    pending.push(next);
+                }
+            }
+        }
+        found.retain(|id| self.banks.catalogue.standing(id, self.banks.view.bank.as_ref()).is_some());
+        Ok(found)
+    }
+}
+
+fn named_in_tags(catalogue: &Catalogue, id: &LessonId) -> Answer<Vec<LessonId>> {
+    let Some(lesson) = catalogue.lesson(id)? else { return Ok(Vec::new()) };
+    let named =
+        lesson.tags.iter().filter_map(|tag| tag.strip_prefix(SUPERSEDES_PREFIX).or(tag.strip_prefix(PROPOSES_PREFIX)));
+    Ok(named.filter_map(|prefix| catalogue.find(prefix).ok()).collect())
+}
