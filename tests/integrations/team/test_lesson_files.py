@@ -134,6 +134,7 @@ def test_files_hold_nothing_personal_removed_or_secret(owner, sandbox, machine):
     assert files(follower) == []
 
 
+@pytest.mark.usefixtures("owner")
 @pytest.mark.parametrize(
     "command",
     [
@@ -146,7 +147,9 @@ def test_files_hold_nothing_personal_removed_or_secret(owner, sandbox, machine):
     ],
     ids=" ".join,
 )
-def test_a_file_loses_its_text_before_the_command_answers(sandbox: Callable[[str], Machine], command: tuple[str, ...]) -> None:
+def test_a_file_loses_its_text_before_the_command_answers(
+    sandbox: Callable[[str], Machine], command: tuple[str, ...]
+) -> None:
     job = sandbox("job")
     job.teach("Run make unlock first")
     lesson = job.teach("Maps", content="The map tests need the takeover plan.")
@@ -157,6 +160,7 @@ def test_a_file_loses_its_text_before_the_command_answers(sandbox: Callable[[str
     assert ("tile index" in texts) == (command[0] in ("edit", "teach"))
 
 
+@pytest.mark.usefixtures("owner")
 def test_an_erased_file_that_git_has_is_deleted_and_named(sandbox: Callable[[str], Machine]) -> None:
     job = sandbox("job")
     lesson = job.teach("Maps", content="The map tests need the takeover plan.")

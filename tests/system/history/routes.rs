@@ -116,6 +116,9 @@ impl Sites {
                 ann.teach(&format!("{name}_missing"), &content, json!({"evidence": evidence}));
             }
         }
+        let unconfirmed = ann.note("kiln is cold", &advice(7000), &[]);
+        assert!(!ann.briefing().contains("port 7000"), "the briefing must be full");
+        ann.node.json(["withdraw", &unconfirmed]);
         Self { ann, teammate, depot, model }
     }
 
@@ -158,9 +161,8 @@ impl Sites {
     }
 
     fn current_with(&self, content: &str) -> Option<String> {
-        let page = self.ann.call("lessons", &json!({"limit": 100}));
-        let mut lessons = page["lessons"].as_array().unwrap().iter();
-        lessons.find(|it| it.to_string().contains(content)).map(|it| text(&it["id"]))
+        let has_content = |id: &String| self.ann.call("show", &json!({"id": id}))["lesson"]["content"] == content;
+        self.ann.node.lesson_ids().into_iter().find(has_content)
     }
 
     /// Returns what the author is told.
@@ -284,9 +286,8 @@ fn whoever_got_the_old_lesson_gets_the_new_one(routes: &[Route]) {
         let old = sites.teach(kind, &advice(old_port));
         let before = sites.receivers(old_port);
         assert!(!before.is_empty(), "nobody gets {kind:?}");
-        if matches!(kind, Kind::ConfirmedFact | Kind::PinnedFact | Kind::TeamFact) {
-            let is_briefed = before.contains(&format!("ann in {PROJECT}: briefing"));
-            assert_eq!(is_briefed, kind != Kind::TeamFact, "the briefing must be full: {kind:?} {before:?}");
+        if matches!(kind, Kind::ConfirmedFact | Kind::PinnedFact) {
+            assert!(before.contains(&format!("ann in {PROJECT}: briefing")), "{kind:?}: {before:?}");
         }
 
         let reply = sites.replace(route, kind, &old, new_port);

@@ -57,11 +57,15 @@ impl Versions<'_> {
     /// with its own descendants.
     pub fn later(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {
         self.walk(id, is_end, |old| {
+            let catalogue = &self.banks.catalogue;
             let mut next = Vec::from_iter(self.edges.successors.get(old).into_iter().flatten().copied());
             let proposal = format!("{PROPOSES_PREFIX}{}", short_id(&old.to_string()));
-            for tag in [History::tag(old), proposal, exception_tag(old)] {
-                next.extend(self.banks.catalogue.tagged_ids(&[&tag]));
-            }
+            let tags = [History::tag(old), proposal, exception_tag(old)];
+            let tagged: Vec<_> = tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
+            // A successor also inherits such tags. It descends from `old` only through the lesson that it replaces.
+            let successors = |id: &LessonId| catalogue.tagged_ids(&[&History::tag(id)]);
+            let indirect: BTreeSet<_> = next.iter().chain(&tagged).flat_map(successors).collect();
+            next.extend(tagged.into_iter().filter(|id| !indirect.contains(id)));
             Ok(next)
         })
     }
