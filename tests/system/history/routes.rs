@@ -17,7 +17,7 @@ use crate::{
 };
 
 const BLOG: &str = "example.com/acme/blog";
-const PHRASE: &str = "fixture server refused";
+const PHRASE: &str = "upstream handshake aborted";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Kind {
@@ -77,6 +77,8 @@ impl Route {
         match self {
             Self::Reflection => is_projects && !matches!(kind, Kind::PersonalRule | Kind::ImportedNote),
             Self::TidyReword | Self::TidyMerge => is_projects && kind != Kind::PersonalRule,
+            // An answer's task is its own error, so it cannot keep the old lesson's.
+            Self::Answer => kind != Kind::General,
             Self::ImportAgain => kind == Kind::ImportedNote,
             _ => true,
         }
@@ -108,16 +110,18 @@ impl Sites {
         let depot = Checkout::of(&ann.node);
         Conversation::new(&ann.node, "blog").remote(&format!("https://{BLOG}"));
         let names = "amber birch cedar dune elm fern grove heath iris jade kelp larch moss nettle oak pine".split(' ');
-        for name in names {
-            let content =
-                format!("Service {name} needs ./bin/{name}-up and its {name}.env before {name}_suite can start.");
+        for (name, port) in names.zip(6110..) {
+            let content = format!(
+                "Service {name} needs port {port}; start it with ./bin/{name}-up before running its {name}_suite checks."
+            );
             let evidence = json!({"agent": "test"});
             for _ in 0..4 {
                 ann.teach(&format!("{name}_missing"), &content, json!({"evidence": evidence}));
             }
         }
         let unconfirmed = ann.note("kiln is cold", &advice(7000), &[]);
-        assert!(!ann.briefing().contains("port 7000"), "the briefing must be full");
+        let briefing = ann.briefing();
+        assert!(!briefing.contains("port 7000"), "the briefing must be full: {briefing}");
         ann.node.json(["withdraw", &unconfirmed]);
         Self { ann, teammate, depot, model }
     }
@@ -284,7 +288,11 @@ fn whoever_got_the_old_lesson_gets_the_new_one(routes: &[Route]) {
         let old_port = 8000 + at;
         let new_port = 9000 + at;
         let old = sites.teach(kind, &advice(old_port));
-        let before = sites.receivers(old_port);
+        let mut before = sites.receivers(old_port);
+        if route == Route::Answer && kind != Kind::TeamFact {
+            // Search lends a project's lesson to another project's error, unless the lesson has an error of its own.
+            before.retain(|it| !it.contains(&format!("{BLOG}: phrase")));
+        }
         assert!(!before.is_empty(), "nobody gets {kind:?}");
         if matches!(kind, Kind::ConfirmedFact | Kind::PinnedFact) {
             assert!(before.contains(&format!("ann in {PROJECT}: briefing")), "{kind:?}: {before:?}");
@@ -292,8 +300,13 @@ fn whoever_got_the_old_lesson_gets_the_new_one(routes: &[Route]) {
 
         let reply = sites.replace(route, kind, &old, new_port);
         let after = sites.receivers(new_port);
-        if !after.is_superset(&before) || audience(&after) != audience(&before) {
-            faults.push(format!("{route:?} of {kind:?}: {before:#?} became {after:#?}\n{reply}"));
+        let has_spread = after.difference(&before).any(|it| it.contains(BLOG) && it.contains("briefing"));
+        if !after.is_superset(&before) || audience(&after) != audience(&before) || has_spread {
+            faults.push(format!(
+                "{route:?} of {kind:?}: lost {:?}, gained {:?}\n{reply}",
+                &before - &after,
+                &after - &before
+            ));
         }
         if !sites.receivers(old_port).is_empty() {
             faults.push(format!("{route:?} of {kind:?}: the old lesson is still given\n{reply}"));

@@ -339,14 +339,13 @@ fn inherit_marks(fields: &mut LessonDraft, old: &[&Lesson]) {
 
 /// Comes for the phrases, errors and tasks that brought an old lesson.
 fn inherit_triggers(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) -> Answer<()> {
-    let Some(first) = old.first() else { return Ok(()) };
     let is_rule = fields.tags.has(CORRECTION);
-    let recovery = old.iter().find(|old| old.tags.has(RECOVERY)).filter(|_| !is_rule);
-    if let Some(recovery) = recovery {
-        fields.tags.push(RECOVERY.into());
-        inherit_subject(fields, recovery)?;
-    } else if Role::of(&fields.tags).is_none() {
-        inherit_subject(fields, first)?;
+    let recovery = old.iter().find(|old| old.tags.has(RECOVERY));
+    let found_by_search = old.iter().find(|old| Role::of(&old.tags).is_none());
+    // A rule is given whatever the task.
+    if !is_rule && let Some(source) = recovery.or(found_by_search) {
+        fields.tags.extend(recovery.map(|_| RECOVERY.to_owned()));
+        inherit_subject(fields, source)?;
     }
 
     let mut phrases: Vec<&str> = old.iter().flat_map(|old| triggers::phrases(old)).collect();
