@@ -42,8 +42,8 @@ pub(crate) use self::{
     draft::{add_expiry, title},
     project_lesson::ProjectLesson,
     record::{Episode, State},
-    replacement::{MAX_REPLACED, Replaced},
-    successor::{ProjectSource, Role, Sharing, Stated, rewording},
+    replacement::MAX_REPLACED,
+    successor::{ProjectSource, Replaced, Role, Sharing, Stated, rewording},
     watch::Watch,
 };
 use super::ingest::Ingest;

@@ -9,7 +9,10 @@ use folklore_store::{
     sameness::{Advice, Wording, text_hash},
 };
 
-use super::{Episodes, audience, successor::Successor};
+use super::{
+    Episodes, audience,
+    successor::{Replaced, Successor, is_history_tag},
+};
 use crate::{
     api::{
         Answer, ApiError, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, short_id,
@@ -26,13 +29,6 @@ pub(crate) const MAX_REPLACED: usize = 8;
 const INHERITED_TAGS: usize = 2;
 /// The lessons that are compared with a replaced one.
 const MAX_COMPARED: usize = 32;
-
-/// A lesson that its successor's author names, in the bank where it is replaced.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Replaced {
-    pub id: LessonId,
-    pub bank: BankId,
-}
 
 /// The bank's other lessons that a replacement concerns.
 #[derive(Default)]
@@ -268,11 +264,6 @@ impl Episodes {
         }
         related
     }
-}
-
-/// Whether a tag is one that [`Episodes::replace`] adds.
-pub(super) fn is_history_tag(tag: &str) -> bool {
-    [SUPERSEDES_PREFIX, PROPOSES_PREFIX, FOLDS_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
 }
 
 /// Whether `lesson` gives the advice of `original`, in the same role, and for no error of its own.

@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::{
-    ALL_PROJECTS, CORRECTION, DECISION, FACT, FIX_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX, RECOVERY, SUPERSEDES_PREFIX,
-    Tags,
+    ALL_PROJECTS, CORRECTION, DECISION, FACT, FIX_PREFIX, FOLDS_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX, PROPOSES_PREFIX,
+    RECOVERY, SUPERSEDES_PREFIX, Tags,
 };
 use folklore_protocol::{
-    BankId, Evidence, Lesson, LessonDraft, LessonKind,
+    BankId, Evidence, Lesson, LessonDraft, LessonId, LessonKind,
     lesson::{MAX_TAGS, MAX_TASK_BYTES},
 };
 use folklore_store::{
@@ -20,7 +20,7 @@ use folklore_store::{
     sameness::Wording,
 };
 
-use super::{Episodes, Replaced, replacement::is_history_tag, title};
+use super::{Episodes, title};
 use crate::{
     api::{Answer, ApiError},
     privacy::{
@@ -36,6 +36,13 @@ use crate::{
 const MAX_INHERITED_EXCEPTIONS: usize = 2;
 /// A successor with this many projects gets none from its author, for the same reason.
 const MAX_PROJECTS: usize = 4;
+
+/// A lesson that its successor's author names, in the bank where it is replaced.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Replaced {
+    pub id: LessonId,
+    pub bank: BankId,
+}
 
 /// What the author of a successor has said. The default is a model's correction that says nothing beyond its draft.
 #[derive(Clone, Default)]
@@ -394,6 +401,11 @@ fn inherit_subject(fields: &mut LessonDraft, old: &Lesson) -> Answer<()> {
         fields.task = old.title.clone();
     }
     Ok(())
+}
+
+/// Whether a tag is one that [`Episodes::replace`] adds.
+pub(super) fn is_history_tag(tag: &str) -> bool {
+    [SUPERSEDES_PREFIX, PROPOSES_PREFIX, FOLDS_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
 }
 
 /// Whether a title, task or condition was derived from the lesson's advice.
