@@ -1,6 +1,7 @@
 //! The review service: lessons that wait for a person's decision, and the reasons behind a lesson's state.
 
 mod conflicts;
+mod contenders;
 mod leftovers;
 mod lineage;
 mod suspects;

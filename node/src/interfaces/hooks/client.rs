@@ -68,7 +68,9 @@ pub(crate) fn run(
     }
     let Some(input) = agent.parse(&json)? else { return Ok(None) };
     let Some(project) = project(&input)? else { return Ok(None) };
-    progress.begin(home, &input);
+    if input.takes_context() && !input.starts_session() {
+        progress.track_replies(home, input.agent.name(), input.session);
+    }
     let mut sandbox = None;
     if let Some(bank) = options.sandbox_teams.bank_of(&project) {
         let Some(entered) = Sandbox::enter(home, bank, &input, options.source, start.into()) else { return Ok(None) };

@@ -12,10 +12,7 @@ use std::{
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    agent::Input,
-    files::{self, HOOKS_DIR},
-};
+use super::files::{self, HOOKS_DIR};
 use crate::conversations::{DropCause, Event, Kind, Losses, Origin, digest};
 
 /// The lost replies that are kept for a session. The earliest stay, because the first may have been the briefing.
@@ -110,12 +107,11 @@ pub(crate) enum Ending {
 pub(crate) struct Progress(Arc<Mutex<State>>);
 
 impl Progress {
-    pub(super) fn begin(&self, home: &Path, input: &Input<'_>) {
-        if input.takes_context() && !input.starts_session() {
-            // The file expires with the other state in its folder.
-            let name = digest(&[input.agent.name(), input.session, "lost replies"]);
-            self.0.lock().path = Some(home.join(HOOKS_DIR).join("clients").join(name));
-        }
+    /// For a call whose reply reaches the agent, and so can make up for the session's lost replies.
+    pub(super) fn track_replies(&self, home: &Path, agent: &str, session: &str) {
+        // The file expires with the other state in its folder.
+        let name = digest(&[agent, session, "lost replies"]);
+        self.0.lock().path = Some(home.join(HOOKS_DIR).join("clients").join(name));
     }
 
     /// Notes events that exceed a limit.

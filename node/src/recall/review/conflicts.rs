@@ -2,15 +2,15 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use folklore_protocol::{Assessment, BankId, Basis, Lesson, LessonId, State};
+use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{bank::Store, catalogue::Catalogue};
 use parking_lot::Mutex;
 
-use super::suspects::Suspects;
+use super::{
+    contenders::{Contenders, MAX_COMPARED},
+    suspects::Suspects,
+};
 use crate::{api::ConflictKind, recall::conflicts::has_same_advice};
-
-/// The rivals, the latest rules of one project, or the latest lessons for one phrase, that are compared with each other.
-pub(super) const MAX_COMPARED: usize = 64;
 
 /// A lesson's part in a conflict.
 #[derive(Clone)]
@@ -43,7 +43,7 @@ impl Conflicts {
             return Arc::clone(&known.parties);
         }
         let reads = store.watch_reads();
-        let mut contenders = Contenders { catalogue, bank, read: BTreeMap::new() };
+        let mut contenders = Contenders::new(catalogue, bank);
         known.suspects.update(store, &mut contenders);
         let mut search = Search { contenders, parties: Parties::new() };
         search.add_rivals();
@@ -57,35 +57,6 @@ impl Conflicts {
             banks.remove(bank);
         }
         parties
-    }
-}
-
-/// Reads the lessons that are current and visible in a bank, and that no curator disputes. Each is read once.
-pub(super) struct Contenders<'a> {
-    pub catalogue: &'a Catalogue,
-    pub bank: &'a BankId,
-    read: BTreeMap<LessonId, Option<Lesson>>,
-}
-
-impl Contenders<'_> {
-    pub fn get(&mut self, id: &LessonId) -> Option<Lesson> {
-        let read = || {
-            let Assessment { state, basis, .. } = self.catalogue.assess(self.bank, id)?;
-            let is_out = matches!(
-                (state, basis),
-                (State::Withdrawn | State::Quarantined, _) | (State::Disputed, Basis::Curator)
-            );
-            if is_out { None } else { self.catalogue.lesson(id).ok()? }
-        };
-        self.read.entry(*id).or_insert_with(read).clone()
-    }
-
-    fn has(&mut self, id: &LessonId) -> bool {
-        self.get(id).is_some()
-    }
-
-    fn is_endorsed(&self, id: &LessonId) -> bool {
-        self.catalogue.standing(id, Some(self.bank)).is_some_and(|(.., standing)| standing.endorsed_by_curator)
     }
 }
 

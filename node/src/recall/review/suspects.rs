@@ -7,7 +7,7 @@ use folklore_fixes::tags::{CORRECTION, FOLDS_PREFIX, SUPERSEDES_PREFIX, TRIGGERS
 use folklore_protocol::{Lesson, LessonId};
 use folklore_store::{bank::Store, sameness::Profile};
 
-use super::conflicts::{Contenders, MAX_COMPARED};
+use super::contenders::{Contenders, MAX_COMPARED};
 use crate::recall::{
     conflicts::share_scope,
     record_cursor::{Changes, RecordCursor},
