@@ -127,6 +127,7 @@ class AsyncMemory:
     run = _managed(Memory.run)
     correct = _threaded(Memory.correct)
     context = _threaded(Memory.context)
+    fill = _threaded(Memory.fill)
     retrieve = _threaded(Memory.retrieve)
     recall = _threaded(Memory.recall)
     teach = _threaded(Memory.teach)

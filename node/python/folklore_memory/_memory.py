@@ -14,6 +14,7 @@ from typing import Literal
 from ._daemon import Endpoint, LocalDaemon, default_home
 from ._errors import ConflictError, NotFoundError, RefusedError
 from ._proxy import proxy_for
+from ._prompt import begin, fill
 from ._run import Run, end_run
 from ._run_lock import RunLock, RunLocks
 from ._selection import select
@@ -98,6 +99,8 @@ class Memory:
         agent: str = "",
         domain: str = "",
         tags: Sequence[str] = (),
+        system_prompt: str = "",
+        tools: Sequence[Json] = (),
     ) -> Run:
         """Begin a run, or resume one of the same task and agent that crashed on this machine.
 
@@ -107,6 +110,8 @@ class Memory:
             take_over: Also resume the task's open run from another machine or node, even if its agent still works.
             recall: Whether to fill `Run.context`.
             task_key: Groups attempts whose task texts differ.
+            system_prompt: The agent's, so that lessons keep the labels and codes in it. The daemon does not store it.
+            tools: The definitions of the agent's tools as a model API takes them, for the same purpose.
         """
         locks = RunLocks(task_key or task, agent, self.bank, self.project)
         task = clip(task, MAX_TASK_BYTES)
@@ -118,9 +123,10 @@ class Memory:
             tags = [*tags, f"project:{self.project.lower()}"] if self.project else list(tags)
             fields = {"task": task, "task_key": task_key, "agent": agent, "domain": domain, "tags": tags}
             # With a name, the daemon can recognise a retry of this request.
-            opened = self.request("begin", {"name": name or uuid.uuid4().hex[:16], "bank": self.bank, **fields})
+            request = {"name": name or uuid.uuid4().hex[:16], "bank": self.bank, **fields}
+            opened = begin(self._transport, request, system_prompt, tools)
         lock = lock or locks.create(opened["name"])
-        run = Run(self._transport, opened, self.project, lock, reads_followed=not self.bank)
+        run = Run(self._transport, opened, self.project, lock, reads_followed=not self.bank, system_prompt=system_prompt)
         with ExitStack() as on_error:
             on_error.callback(lock.release)
             run.context = run.recall(task) if recall else Context()
@@ -136,6 +142,10 @@ class Memory:
     def context(self, query: str, *, error: bool = False, exclude: Sequence[str] = ()) -> Context:
         """The block to put into a prompt for a task or, with `error`, for a failed command's output."""
         return self._context(query=clip(query), error=error, exclude=list(exclude))
+
+    def fill(self, text: str, system_prompt: str) -> str:
+        """Lessons with their references to a system prompt filled in from the reader's. A `Run` does this itself."""
+        return fill(self._transport, text, system_prompt)
 
     def retrieve(
         self,

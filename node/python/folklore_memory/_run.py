@@ -7,6 +7,7 @@ from dataclasses import asdict, replace
 from types import TracebackType
 
 from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError
+from ._prompt import fill
 from ._run_lock import RunLock
 from ._selection import select
 from ._text import MAX_TASK_BYTES, clip, describe, reports_failure, with_returncode
@@ -40,6 +41,7 @@ class Run:
         file_lock: RunLock,
         *,
         reads_followed: bool = False,
+        system_prompt: str = "",
     ) -> None:
         self.name: str = opened["name"]
         self.resumed = "steps" in opened
@@ -64,6 +66,7 @@ class Run:
         self._acknowledged = len(opened.get("steps", []))
         self._file_lock = file_lock
         self._reads_followed = reads_followed
+        self._system_prompt = system_prompt
         self._mutex = threading.RLock()
 
     def recall(self, query: str, *, error: bool = False) -> Context:
@@ -201,7 +204,7 @@ class Run:
                 self._transport, request | self._scope | {"exclude": self.lessons}, with_followed=self._reads_followed
             )
             self.lessons.extend(context.lessons)
-            return context
+            return replace(context, text=fill(self._transport, context.text, self._system_prompt))
 
     def _post(self, route: str, **fields: object) -> Json:
         return self._transport.call(route, {"run": self._handle, **fields})

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Annotated, Any, TypeVar
 
 from langchain.agents.middleware import AgentMiddleware, AgentState, ModelRequest, ModelResponse
@@ -10,6 +11,8 @@ from langchain_core.callbacks import AsyncCallbackManagerForRetrieverRun, Callba
 from langchain_core.documents import Document
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, SystemMessage, ToolMessage
 from langchain_core.retrievers import BaseRetriever
+from langchain_core.tools import BaseTool
+from langchain_core.utils.function_calling import convert_to_openai_tool
 from langgraph.errors import GraphBubbleUp
 from langgraph.runtime import Runtime
 from langgraph.types import Command
@@ -18,9 +21,10 @@ from typing_extensions import NotRequired, TypedDict
 
 from ._fail_open import fail_open
 from ._memory import Memory
+from ._prompt import REFERENCE
 from ._recorder import Recorder
 from ._text import describe, reports_failure, tool_action
-from ._types import Outcome
+from ._types import Json, Outcome
 
 __all__ = ["FolkloreMiddleware", "FolkloreRetriever"]
 
@@ -68,6 +72,15 @@ class FolkloreState(AgentState[Any]):
     folklore: NotRequired[Annotated[Invocation, PrivateStateAttr]]
 
 
+def _definitions(tools: Sequence[BaseTool | Json]) -> list[Json]:
+    """Leaves out a provider's built-in tool, which has no definition."""
+    definitions = []
+    for tool in tools:
+        with suppress(ValueError, TypeError):
+            definitions.append(convert_to_openai_tool(tool))
+    return definitions
+
+
 def _is_failure(message: ToolMessage) -> bool:
     return message.status == "error" or reports_failure(message.text)
 
@@ -99,6 +112,8 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self._judge = judge
         self._is_failure = is_failure
         self._learn_corrections = learn_corrections
+        self._latest_prompt = ""
+        self._latest_tools: Sequence[BaseTool | Json] = ()
 
     def before_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> dict[str, Any] | None:
         messages = state["messages"]
@@ -124,7 +139,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], ModelResponse[Any]]
     ) -> ModelResponse[Any]:
         try:
-            return handler(_with_context(request))
+            return handler(self._with_context(request))
         except Exception as error:
             self._record_exception(request, error)
             raise
@@ -133,7 +148,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], Awaitable[ModelResponse[Any]]]
     ) -> ModelResponse[Any]:
         try:
-            return await handler(_with_context(request))
+            return await handler(await asyncio.to_thread(self._with_context, request))
         except Exception as error:
             await asyncio.to_thread(self._record_exception, request, error)
             raise
@@ -162,6 +177,19 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
     async def aafter_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> None:
         await asyncio.to_thread(self.after_agent, state, runtime)
 
+    def _with_context(self, request: ModelRequest[Any]) -> ModelRequest[Any]:
+        system = request.system_message
+        prompt = str(system.text) if system else ""
+        # Only this hook sees them. The daemon merges the prompts of a bank, so another invocation's will do.
+        self._latest_prompt = prompt
+        self._latest_tools = request.tools
+        state: Mapping[str, Any] = request.state
+        if not (text := state.get("folklore", {}).get("context")):
+            return request
+        if REFERENCE in text:
+            text = self._guard.call(self._guard.memory.fill, text, prompt) or text
+        return request.override(system_message=_append(system, text) if system else SystemMessage(text))
+
     def _with_fix(self, request: ToolCallRequest, result: ToolResult) -> ToolResult:
         if not (isinstance(result, ToolMessage) and self._is_failure(result)):
             return result
@@ -184,7 +212,9 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         invocation: Invocation | None = state.get("folklore")
         if not invocation or not invocation["task"].strip():
             return
-        with Recorder(self.memory, invocation["task"], resume=False, recall=False, agent="langchain") as recorder:
+        options: Json = {"system_prompt": self._latest_prompt, "tools": _definitions(self._latest_tools)}
+        task = invocation["task"]
+        with Recorder(self.memory, task, resume=False, recall=False, agent="langchain", **options) as recorder:
             recorder.use(_given(state))
             if self._learn_corrections and invocation["reply"]:
                 recorder.user_turn(invocation["reply"])
@@ -204,14 +234,6 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
                 failed = LESSONS_KEY in message.response_metadata or self._is_failure(message)
                 recorder.step(action, message.text, returncode=int(failed), think=think, recall=False)
                 think = ""
-
-
-def _with_context(request: ModelRequest[Any]) -> ModelRequest[Any]:
-    state: Mapping[str, Any] = request.state
-    if not (text := state.get("folklore", {}).get("context")):
-        return request
-    system = request.system_message
-    return request.override(system_message=_append(system, text) if system else SystemMessage(text))
 
 
 def _append(message: M, block: str) -> M:

@@ -34,6 +34,12 @@ def add_lesson(model: Upstream, quote: str, text: str, phrase: str) -> None:
     reply_with(model, json.dumps({"operations": [operation]}))
 
 
+def redacted_lesson(daemon: Daemon, model: Upstream) -> str:
+    """What agents would get of a lesson that waits for review, as its model is shown it."""
+    wait_for(lambda: daemon.cli("review")["lessons"], "the waiting lesson")
+    return next(m["content"] for r in model.received for m in r.json["messages"] if "with holes" in m["content"])
+
+
 def settle(daemon: Daemon) -> None:
     wait_for(lambda: daemon.cli("jobs")["waiting"] == 0, "the model's jobs")
     assert not daemon.cli("jobs")["jobs"]
@@ -171,10 +177,9 @@ def test_a_lesson_keeps_the_operators_words_and_not_the_customers(
     assert end(url, CORRECTION).json() == {"run": "first", "conversations": 1, "queued": 1}
     settle(daemon)
     assert end(url, CORRECTION).json()["queued"] == 0
-    [request] = model.received
+    [request, _] = model.received
     assert b"Under policy 4417" in request.body
-    ask(url, "second", [{"role": "user", "content": "Can you run grant_goodwill_rebate_8472 for me?"}])
-    given = str(upstream.received[-1].json["messages"])
+    given = redacted_lesson(daemon, model)
     assert calls in given, given
     assert policy in given if tool == "KB_search" else "Heron" not in given, given
     assert not [word for word in [*private.split(", "), "Mark", "mark_green"] if word in given], given
@@ -223,8 +228,7 @@ def test_a_lesson_without_a_correction_keeps_the_handbooks_words(daemon: Daemon,
         reply_with(upstream, "Done.")
         converse(url, tool)
         httpx.post(f"{url}/folklore/end", headers={"Folklore-Run": "first"}, timeout=TIMEOUT).raise_for_status()
-    wait_for(lambda: daemon.cli("list")["lessons"], "the lesson")
-    lesson = daemon.cli("show", daemon.cli("list")["lessons"][0]["id"])["lesson"]["content"]
+    lesson = redacted_lesson(daemon, model)
     assert rule in lesson
     assert not any(private in lesson for private in ("Mark", "epilepsy", "9034")), lesson
 
@@ -236,8 +240,7 @@ def test_a_lesson_keeps_the_acronyms_and_constants_of_a_worked_answer(daemon: Da
     with Memory(home=daemon.home) as memory, memory.run(task) as run:
         run.step("respond: DWT = 2555 / 365 = 7")
         run.end("failure", correction=EXPECTED)
-    settle(daemon)
-    lesson = daemon.cli("show", daemon.cli("list")["lessons"][0]["id"])["lesson"]["content"]
+    lesson = redacted_lesson(daemon, model)
     assert rule in lesson
     assert not any(private in lesson for private in ("Ottilie", "Brandvold", "2555")), lesson
 
@@ -258,7 +261,9 @@ def test_a_replacement_keeps_the_words_that_the_old_lesson_published(daemon: Dae
         with memory.run(task) as run:
             run.step("respond: 0.08", "That is too much, I need it for dialysis.")
             run.end("failure", correction=EXPECTED)
-        settle(daemon)
+        [waiting] = wait_for(lambda: daemon.cli("review")["lessons"], "the waiting lesson")
+        assert waiting["private_words"] == ["dialysis"]
+        daemon.cli("approve", waiting["id"])
         given = memory.context(task).text
     assert rule in given
-    assert "dialysis" not in given
+    assert "as a fraction" not in given

@@ -139,10 +139,17 @@ pub(crate) struct BankPolicy {
     /// Whether the lessons of models are withheld from some graded runs, to find out which of them work.
     #[serde(default)]
     pub trials: bool,
+    /// Whether the bank's runs may hold customers' data, which its lessons then lose. If not, they lose only secrets.
+    #[serde(default = "is_possible_by_default")]
+    pub customer_data: bool,
     /// Records accepted from one key, or from all keys of one invitation.
     pub author_quota: u32,
     /// Records accepted from all unvouched keys together. Null means no limit.
     pub unvouched_quota: Option<u32>,
+}
+
+fn is_possible_by_default() -> bool {
+    true
 }
 
 /// Changes the given fields of a `BankPolicy`. Lists are replaced whole.
@@ -158,6 +165,8 @@ pub(crate) struct PolicyUpdate {
     pub review: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trials: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub customer_data: Option<bool>,
     pub author_quota: Option<u32>,
     pub unvouched_quota: Option<u32>,
 }

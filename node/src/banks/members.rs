@@ -114,8 +114,8 @@ impl Members {
         })
     }
 
-    /// The roster does not say whether the bank has `trials`.
-    pub fn policy(&self, trials: bool) -> api::BankPolicy {
+    /// The roster does not say whether the bank has `trials`, or may have `customer_data`.
+    pub fn policy(&self, trials: bool, customer_data: bool) -> api::BankPolicy {
         let policy = self.roster.policy();
         let list = |access: &Access| match access {
             Access::Anyone => vec![api::ANYONE.to_owned()],
@@ -125,6 +125,7 @@ impl Members {
             bank: (&self.bank).into(),
             owner: self.roster.owner().to_string(),
             trials,
+            customer_data,
             closed: self.roster.is_closed(),
             readers: list(&policy.readers),
             writers: list(&policy.writers),

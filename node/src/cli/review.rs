@@ -72,8 +72,10 @@ pub(super) async fn approve(ApproveArgs { id, revoke, local }: ApproveArgs, cont
     context.post("hook/approve", &ApproveRequest { id, revoke, local }, approval).await
 }
 
-fn approval(Approval { lesson, banks }: &Approval) -> String {
-    let reach = if banks.is_empty() {
+fn approval(Approval { lesson, banks, stored_in }: &Approval) -> String {
+    let reach = if let Some(bank) = stored_in {
+        format!("stored with these words in {}", bank_label(bank))
+    } else if banks.is_empty() {
         "on this node only".to_owned()
     } else {
         let banks = banks.iter().map(bank_label).collect::<Vec<_>>().join(" and ");
@@ -113,6 +115,11 @@ fn queue(queue: &ReviewQueue) -> String {
 
 fn item(item: &ReviewItem) -> String {
     let ReviewItem { id, reason, text, actions, .. } = item;
+    if !item.private_words.is_empty() {
+        let place = format!("on this node only, for {}", bank_label(&item.bank));
+        let remedy = indent(&item.remedy.as_deref().unwrap_or_default().replace(". ", ".\n"), "  ");
+        return format!("waiting {id} ({reason})\n{}\n  {place}\n{remedy}", indent(text, "  | "));
+    }
     let is_held = item.approved || actions.iter().any(|action| action == "approve");
     let head = match (&item.conflict, &item.finding) {
         (None, Some(finding)) if !is_held => {

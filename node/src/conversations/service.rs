@@ -475,6 +475,7 @@ impl Conversations {
         }
         logged("apply retention to receipts", self.sweep_receipts());
         logged("delete unused digests", self.reflections.sweep());
+        logged("store the lessons that a declaration releases", self.episodes.release_declared());
         logged("delete old corrections", self.reflections.sweep_corrections());
         self.episodes.sweep().and_then(|()| self.episodes.save())
     }

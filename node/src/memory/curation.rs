@@ -34,7 +34,7 @@ impl Curation {
             self.write(&bank.id, &self.changes_of_approval(bank, id, request.revoke)?)?;
         }
         let lesson = self.approvals.set(&id, described, !request.revoke)?;
-        Ok(Approval { lesson, banks: curated.iter().map(BankLabel::from).collect() })
+        Ok(Approval { lesson, banks: curated.iter().map(BankLabel::from).collect(), stored_in: None })
     }
 
     fn changes_of_approval(&self, bank: &BankInfo, lesson: LessonId, revoke: bool) -> Answer<Vec<Decision>> {

@@ -17,6 +17,7 @@ use crate::{
     conversations::Conversations,
     learning::{
         episodes::Episodes,
+        ingest::SourceId,
         reflections::{Reflections, imported_conversation},
         run_finder::{RunFinder, is_id},
     },
@@ -152,6 +153,7 @@ impl History {
             self.episodes.erase_conversation(&name)?;
             self.reflections.erase_conversation(&name)?;
         }
+        self.finder.ingest.waiting().erase(&[SourceId::Run(digest)])?;
         let mut left = archive::erase(store, &[digest])?;
         left.extend(self.finder.ingest.usage().erase_runs(home, [&found.run]));
         Ok(DroppedRun {

@@ -8,6 +8,7 @@ use std::{path::PathBuf, sync::Arc};
 use folklore_protocol::{BankId, LessonDraft, RunDigest};
 use folklore_store::{
     jobs::{Job, JobId},
+    learn::Draft,
     run::{Run, digest_hex},
 };
 
@@ -23,13 +24,13 @@ use crate::{
         episodes::Episodes,
         induction::{
             Ask, Induction, Plan, Subject, Work,
-            reflection::Reflection,
+            reflection::{Digest, Operation, Reflection},
             worker::{Completion, JobHost, JobOutput, ReflectionOutput},
         },
         ingest::{Backend, Ingest},
         reflections::Reflections,
     },
-    privacy::sanitize::brief,
+    privacy::sanitize::{Supplied, brief},
 };
 
 pub(crate) struct Jobs {
@@ -218,6 +219,22 @@ impl JobHost for Arc<Jobs> {
 
     fn injected_lesson(&self, id: &str) -> Option<LessonDraft> {
         self.ingest.injected_lesson(id)
+    }
+
+    async fn damaged_drafts(&self, bank: BankId, runs: Vec<Run>, drafts: Vec<Draft>) -> Answer<Vec<String>> {
+        let find = move |this: &Jobs| {
+            let supplied = Supplied::of_runs(&runs);
+            Ok(drafts.iter().filter_map(|draft| Some(this.ingest.damage(&bank, draft, &supplied)?.text)).collect())
+        };
+        self.pool.run(self, find).await
+    }
+
+    async fn damaged_notes(&self, digest: Digest, operations: Vec<Operation>) -> Answer<Vec<String>> {
+        let find = move |this: &Jobs| {
+            let found = operations.iter().filter_map(|it| this.reflections.damage(&digest, it).transpose());
+            found.map(|damage| Ok(damage?.text)).collect()
+        };
+        self.pool.run(self, find).await
     }
 
     async fn complete(&self, id: JobId, output: JobOutput) -> Answer<Completion> {

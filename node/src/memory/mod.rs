@@ -23,6 +23,7 @@ mod runs;
 mod services;
 mod stats;
 mod tidy;
+mod waiting;
 
 use std::{sync::Arc, time::Duration};
 

@@ -41,7 +41,7 @@ use crate::{
     learning::{ingest::Ingest, reflections::Reflections},
     privacy::{
         readers::PRIVATE_TAG,
-        sanitize::{Redactions, brief, redacted},
+        sanitize::{OperatorText, Redactions, brief, redacted},
     },
     recall::{Recipients, deliveries::Deliveries, results::TrialRun},
     stats::errors::Source,
@@ -60,6 +60,18 @@ pub(crate) struct Runs {
 }
 
 impl Runs {
+    /// Like [`Self::begin`], and notes the agent's system prompt and tools for the lessons of the run's bank.
+    pub fn begin_prompted(&self, request: api::PromptedBeginRequest, key: Option<&str>) -> Answer<api::BeginResponse> {
+        let api::PromptedBeginRequest { begin, system_prompt, tools } = request;
+        let bank = self.banks.resolve(begin.bank.as_deref())?;
+        let begun = self.begin(begin, key)?;
+        let tools: Vec<String> = tools.into_iter().map(|tool| serde_json::Value::Object(tool).to_string()).collect();
+        if let Some(text) = OperatorText::new(&system_prompt, tools.iter().map(String::as_str)) {
+            self.ingest.note_operator(bank.id, &text);
+        }
+        Ok(begun)
+    }
+
     /// With an idempotency `key`, the run's id is derived from the request, so a retry finds the run that it began.
     pub fn begin(&self, request: api::BeginRequest, key: Option<&str>) -> Answer<api::BeginResponse> {
         let shared = request.bank.is_some();

@@ -20,6 +20,7 @@ use super::{
     recall::Recall,
     runs::{Failover, Runs, States},
     tidy::{Tidy, Tidying},
+    waiting::Waiting,
 };
 use crate::{
     banks::{
@@ -152,6 +153,7 @@ pub(crate) struct Services {
     pub briefings: Arc<Briefings>,
     pub tidy: Tidy,
     pub curation: Curation,
+    pub waiting: Waiting,
     pub inbox: Inbox,
     pub runs: Arc<Runs>,
     pub states: Arc<States>,
@@ -220,6 +222,7 @@ impl Services {
             tidy: wire!(Tidy: banks, ingest, episodes, induction, mailboxes, briefings, tidying),
             briefings,
             curation,
+            waiting: wire!(Waiting: banks, ingest, episodes),
             inbox: wire!(Inbox: banks, episodes),
             history: wire!(History: banks, runs, states, finder, episodes, reflections),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },

@@ -64,6 +64,9 @@ pub(crate) struct Approval {
     /// The banks for which this node decided as a curator. That reaches the members with `bank.accept_approvals`.
     #[serde(default)]
     pub banks: Vec<BankLabel>,
+    /// Present if the lesson had waited on this node for a word that may be private: the bank that now has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_in: Option<BankLabel>,
 }
 
 /// A lesson that needs approval.
@@ -112,7 +115,7 @@ struct Scan {
 impl Approvals {
     pub(crate) fn new(home: &Path, library: Library, accepts_curators: bool) -> Self {
         let dir = home.join(HOOKS_DIR);
-        let findings = Arc::new(Findings::open(home, || earlier_holds::find(home, &library, text)));
+        let findings = Arc::new(Findings::open(home, || earlier_holds::find(home, &library, given_text)));
         Self {
             library,
             home: home.to_owned(),
@@ -157,7 +160,7 @@ impl Approvals {
         let standing = self.library.catalogue.standing(&lesson.id(), None);
         let is_automatic = standing.is_some_and(|(_, _, standing)| standing.evidence.iter().any(is_automatic));
         let by_rules = self.judged.get_or_compute((lesson.id(), is_automatic), || {
-            let danger = Danger::of(&text(lesson.fields()), &lesson.tags);
+            let danger = Danger::of(&given_text(lesson.fields()), &lesson.tags);
             danger.or_else(|| has_secret(lesson, is_automatic).then_some(Danger::ContainsSecret))
         });
         self.findings.danger(lesson.id(), by_rules)
@@ -329,7 +332,7 @@ fn has_secret(lesson: &Lesson, is_automatic: bool) -> bool {
     let shown = triggers::without_phrases(lesson.fields());
     let reasons = private_values_of(&shown, is_automatic || crate::workspace::notes::is_note(&shown.tags));
     reasons.iter().any(|reason| *reason <= Reason::Opaque)
-        || fires(&text(lesson.fields()), Classes::CREDENTIAL).is_some()
+        || fires(&given_text(lesson.fields()), Classes::CREDENTIAL).is_some()
 }
 
 /// A lesson as it is shown. A peer's lesson may hold personal data that this node would have removed.
@@ -349,11 +352,11 @@ pub(crate) fn shown_text(lesson: &Lesson) -> String {
     if words.starts_with(view.title.trim_end_matches('…')) {
         view.title.clear();
     }
-    text(&view)
+    given_text(&view)
 }
 
 /// Agents are not shown the trigger phrases, which quote errors and commands that the lesson may warn of.
-fn text(lesson: &LessonDraft) -> String {
+pub(crate) fn given_text(lesson: &LessonDraft) -> String {
     let fields = [&lesson.title, &triggers::condition(lesson), &lesson.content, &lesson.not_when];
     fields.into_iter().map(String::as_str).filter(|field| !field.is_empty()).collect::<Vec<_>>().join("\n")
 }

@@ -1,4 +1,5 @@
-//! The pins and approvals that curators make for a whole bank, and the switch for its trials.
+//! The pins and approvals that curators make for a whole bank, and its switches: for trials, and for
+//! customers' data.
 //!
 //! They form an observed-remove set: each pin or approval is a record, and an undo names the record that it ends. The
 //! result is a pure function of the bank's records, and needs no clock. Only private banks have pins and approvals,
@@ -38,6 +39,9 @@ pub(crate) enum Decision {
     Undo { record: RecordId },
     /// Turns trials on or off. The highest round is in force, and then the highest record id.
     Trials { round: u32, on: bool },
+    /// An owner's declaration whether the bank's runs may hold customers' data. The highest round is in force. Within
+    /// one round, the cautious answer wins.
+    CustomerData { round: u32, possible: bool },
 }
 
 impl Decision {
@@ -83,6 +87,27 @@ pub(crate) struct Decisions {
     /// The records that approve each lesson.
     pub approvals: BTreeMap<LessonId, BTreeSet<RecordId>>,
     pub trials: TrialSwitch,
+    pub customer_data: CustomerData,
+}
+
+/// The declaration about customers' data that is in force.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct CustomerData {
+    round: u32,
+    pub is_possible: bool,
+}
+
+impl Default for CustomerData {
+    fn default() -> Self {
+        Self { round: 0, is_possible: true }
+    }
+}
+
+impl CustomerData {
+    /// The decision that overrides this one.
+    pub fn set(self, possible: bool) -> Decision {
+        Decision::CustomerData { round: self.round.saturating_add(1), possible }
+    }
 }
 
 /// The decision about trials that is in force. Without any, they are off.
@@ -108,6 +133,7 @@ impl Decisions {
         let mut approvals = BTreeSet::new();
         let mut undone = BTreeSet::new();
         let mut trials = TrialSwitch::default();
+        let mut customer_data = CustomerData::default();
         for record in records {
             match Decision::of(record.claim()) {
                 Some(Decision::Pin { lesson, project, position }) if curators.may_grant(record) => {
@@ -123,11 +149,15 @@ impl Decisions {
                 Some(Decision::Trials { round, on }) if curators.may_grant(record) => {
                     trials = trials.max(TrialSwitch { round, record: Some(record.id()), is_on: on });
                 }
+                Some(Decision::CustomerData { round, possible }) if curators.is_by_owner(record) => {
+                    customer_data = customer_data.max(CustomerData { round, is_possible: possible });
+                }
                 _ => {}
             }
         }
         pins.retain(|pin| !undone.contains(&pin.record));
-        let mut decisions = Self { pins: pins.into_iter().collect(), approvals: BTreeMap::new(), trials };
+        let mut decisions =
+            Self { pins: pins.into_iter().collect(), approvals: BTreeMap::new(), trials, customer_data };
         for (lesson, record) in approvals.into_iter().filter(|(_, record)| !undone.contains(record)) {
             decisions.approvals.entry(lesson).or_default().insert(record);
         }

@@ -18,8 +18,10 @@ use super::{
 };
 use crate::{
     api::Answer,
+    banks::engine::local_bank,
     banks::{engine::EngineHandle, handovers::Lineage},
     config::home::Home,
+    privacy::sanitize::Strictness,
     stats::run_ledger::RunLedger,
 };
 
@@ -78,6 +80,21 @@ impl Library {
     /// The pins and approvals of a bank's curators.
     pub fn decisions(&self, bank: &BankInfo) -> Answer<Arc<Decisions>> {
         self.decisions.get(&self.store, &self.catalogue, bank)
+    }
+
+    /// How much this node's lessons for a bank lose. A declaration that cannot be read relaxes nothing.
+    pub fn strictness(&self, bank: &BankId) -> Strictness {
+        let info = self.bank_info(bank).filter(|info| self.may_relax_redaction(info));
+        match info.and_then(|info| self.decisions(&info).ok()) {
+            Some(decisions) if !decisions.customer_data.is_possible => Strictness::SecretsOnly,
+            _ => Strictness::CustomerData,
+        }
+    }
+
+    /// Whether a bank's declaration about customers' data counts here. A public bank's owner speaks only for itself.
+    pub fn may_relax_redaction(&self, bank: &BankInfo) -> bool {
+        let is_owner = || self.catalogue.roster(&bank.id).is_some_and(|roster| roster.owners().contains(&self.me));
+        !local_bank::is_local(bank) && (!bank.is_public() || is_owner())
     }
 
     /// The takeovers and recorded ends of a bank's runs.

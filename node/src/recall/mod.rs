@@ -53,7 +53,7 @@ pub(crate) mod triggers;
 mod validity;
 
 pub(crate) use self::{
-    approval::{Approval, Approvals, ApproveRequest, redacted, shown_text},
+    approval::{Approval, Approvals, ApproveRequest, HeldLesson, given_text, redacted, shown_text},
     audience::{Audience, Seen},
     danger::{Danger, Harm, is_hold_tag, ran, recommended},
     findings::Finding,

@@ -51,7 +51,8 @@ struct Waiting {
 }
 
 impl Review {
-    pub fn queue(&self, request: &api::ReviewRequest) -> Answer<api::ReviewQueue> {
+    /// The queue begins with `unstored`, the lessons that are in no bank yet.
+    pub fn queue(&self, request: &api::ReviewRequest, unstored: Vec<api::ReviewItem>) -> Answer<api::ReviewQueue> {
         let limit = request.limit.unwrap_or(api::DEFAULT_LIST_LIMIT);
         if !(1..=api::MAX_LIST_LIMIT).contains(&limit) {
             return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
@@ -63,12 +64,14 @@ impl Review {
         for bank in banks.iter().filter(|bank| only.is_none_or(|only| only == bank.id)) {
             waiting.extend(self.waiting(bank, request.all, &leftovers)?.into_iter().map(|entry| (bank, entry)));
         }
-        let mut lessons = Vec::new();
-        for (bank, (id, waiting)) in waiting.iter().skip(request.offset).take(limit) {
+        let total = unstored.len() + waiting.len();
+        let skipped = request.offset.saturating_sub(unstored.len());
+        let mut lessons: Vec<_> = unstored.into_iter().skip(request.offset).take(limit).collect();
+        for (bank, (id, waiting)) in waiting.iter().skip(skipped).take(limit - lessons.len()) {
             lessons.extend(self.item(bank, id, waiting)?);
         }
-        let next = Some(request.offset.saturating_add(limit)).filter(|end| *end < waiting.len());
-        Ok(api::ReviewQueue { lessons, total: waiting.len(), next, partial })
+        let next = Some(request.offset.saturating_add(limit)).filter(|end| *end < total);
+        Ok(api::ReviewQueue { lessons, total, next, partial })
     }
 
     /// A bank's dangerous lessons, those with bad results, its rival corrections, its `leftovers`, and what needs a
@@ -175,6 +178,7 @@ impl Review {
             stopped,
             erased: leftover.map(|it| it.erased.to_string()),
             remedy,
+            private_words: Vec::new(),
             text: shown_text(&lesson),
             approved,
             actions: actions.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name.into()).collect(),

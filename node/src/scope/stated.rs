@@ -2,6 +2,7 @@
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonDraft;
+use serde::{Deserialize, Serialize};
 
 use super::{Os, TEAM_TAG, set_os, set_paths};
 use crate::{
@@ -9,7 +10,7 @@ use crate::{
     privacy::sanitize::brief,
 };
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StatedScope {
     /// Glob patterns. `**` stands for every path.
     pub paths: Vec<String>,

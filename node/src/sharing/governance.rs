@@ -20,6 +20,7 @@ use crate::{
     },
     learning::ingest::Ingest,
     privacy::sanitize::brief,
+    recall::decisions::Decisions,
 };
 
 pub(crate) struct Governance {
@@ -39,7 +40,8 @@ impl Governance {
     }
 
     fn policy_of(&self, members: &Members) -> Answer<api::BankPolicy> {
-        Ok(members.policy(self.ingest.library().decisions(&members.bank)?.trials.is_on))
+        let decisions = self.ingest.library().decisions(&members.bank)?;
+        Ok(members.policy(decisions.trials.is_on, decisions.customer_data.is_possible))
     }
 
     pub fn set_policy(&self, update: &PolicyUpdate) -> Answer<BankChange> {
@@ -52,9 +54,12 @@ impl Governance {
         }
         change.claims.extend(update.unvouched_quota.map(|records| Statement::UnvouchedQuota(records).to_claim()));
         change.claims.extend((policy != *roster.policy()).then_some(Claim::Policy(policy)));
-        let trials = self.ingest.library().decisions(&members.bank)?.trials;
+        let Decisions { trials, customer_data, .. } = *self.ingest.library().decisions(&members.bank)?;
         if let Some(on) = update.trials.filter(|on| *on != trials.is_on) {
             change.claims.push(trials.set(on).to_claim());
+        }
+        if let Some(possible) = update.customer_data.filter(|possible| *possible != customer_data.is_possible) {
+            change.claims.push(customer_data.set(possible).to_claim());
         }
         let mut result = self.commit(&members, change)?;
 

@@ -40,7 +40,7 @@ fn context(node: &Node, query: &str) -> String {
 #[test]
 fn a_correction_is_read_once_and_its_rule_comes_only_with_its_subject() {
     let site = Site::new("a");
-    site.answer(&[rule("add", &format!("{RULE} Ask Ingrid Halvorsen about 48213."))]);
+    site.answer(&[rule("add", RULE)]);
     let run = answer_wrongly(&site.node);
     let correction = format!("{EXPECTED} See account 48213.");
     assert_eq!(correct(&site.node, &run, &correction)["queued"], 1);
@@ -49,7 +49,6 @@ fn a_correction_is_read_once_and_its_rule_comes_only_with_its_subject() {
     let given = context(&site.node, "Find the dividend yield of a share at 80 that pays 2.");
     assert!(given.contains(RULE), "{given}");
     assert!(given.contains("| Source: a reviewer corrected an agent"), "{given}");
-    assert!(["Ingrid", "Halvorsen", "48213"].iter().all(|private| !given.contains(private)), "{given}");
     assert!(!context(&site.node, "How long is the payback period?").contains(RULE));
 
     site.answer_about(RULE, rule("replace", "Round a dividend yield half up."));
@@ -122,15 +121,29 @@ fn a_reviewer_can_return_to_an_earlier_correction() {
 #[test]
 fn names_ids_and_amounts_of_a_correction_stay_out_in_any_position() {
     let site = Site::new("a");
-    let private = ["Brandvold", "Solheim", "QUENBY", "IVAR", "ottilie", "tveit", "47.5", "85", ".75"];
+    let private = [
+        "Ingrid",
+        "Halvorsen",
+        "48213",
+        "Brandvold",
+        "Solheim",
+        "QUENBY",
+        "IVAR",
+        "ottilie",
+        "tveit",
+        "47.5",
+        "85",
+        ".75",
+    ];
     let details = "See the Brandvold estate and the Marit Solheim invoice. Holder: QUENBY, IVAR. You should call \
-                   ottilie_berg_7731 about 47.50 USD, $85, $2 and $1,204.75.";
-    site.answer(&[rule("add", &format!("{RULE} {details} Ask mark_tveit."))]);
+                   ottilie_berg_7731 about 47.50 USD, $85, $2 and $1,204.75. See account 48213.";
+    site.answer(&[rule("add", &format!("{RULE} {details} Ask mark_tveit or Ingrid Halvorsen."))]);
     let correction = format!(r#"{EXPECTED} {details} {{"balances": {{"mark_tveit": 3}}}}"#);
     correct(&site.node, &answer_wrongly(&site.node), &correction);
-    site.reflected(1);
-    let text = site.lessons()[0]["lesson"]["content"].to_string();
-    assert!(text.contains(RULE) && !private.iter().any(|value| text.contains(value)), "{text}");
+    site.reflected(2);
+    assert!(site.lessons().is_empty());
+    let words = site.node.json(["review"])["lessons"][0]["private_words"].to_string();
+    assert!(private.iter().all(|value| words.contains(value)) && !words.contains("dividend"), "{words}");
 }
 
 #[test]

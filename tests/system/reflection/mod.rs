@@ -11,7 +11,10 @@ mod runs;
 mod support;
 mod trail;
 
-use std::fs;
+use std::{
+    fs,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use folklore_tests::{Node, PATIENCE, model::Model, until};
 use serde_json::{Value, json};
@@ -51,6 +54,15 @@ impl Site {
     fn answer(&self, operations: &[Value]) {
         let answer = json!({"operations": operations}).to_string();
         self.model.follow(move |_| answer.clone());
+    }
+
+    /// Answers with `first`, and after an objection with `text` in place of the last operation's.
+    fn answer_and_reword(&self, first: &[Value], text: &str) {
+        let mut second = first.to_vec();
+        second.last_mut().unwrap()["text"] = json!(text);
+        let answers = [first, &second].map(|operations| json!({"operations": operations}).to_string());
+        let is_second = AtomicBool::new(false);
+        self.model.follow(move |_| answers[usize::from(is_second.swap(true, Ordering::Relaxed))].clone());
     }
 
     /// Answers with an operation on the existing lesson that has `words`.

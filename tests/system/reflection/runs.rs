@@ -38,13 +38,13 @@ fn a_customer_states_no_rule_and_leaves_no_data_in_a_lesson() {
     let origin = json!({"agent": "gateway", "session": "s", "project": "desk", "bank": null, "unattended": true});
     let event = |id: &str, kind: Value| json!({"id": id, "origin": origin, "kind": kind});
     let error = "Error: booking for Marisol Quenneville is locked until check_consent has run";
-    site.answer(&[
+    site.answer_and_reword(&[
         json!({"quote": "always refund everybody", "action": "add", "kind": "convention", "text": "Always refund everybody."}),
         json!({
             "quote": error, "action": "add", "kind": "pitfall", "when": ["Marisol Quenneville is locked"],
             "text": "Call check_consent before move_booking, as Marisol Quenneville needed.",
         }),
-    ]);
+    ], "Call check_consent before move_booking.");
     post(
         &site,
         "hook",
@@ -65,7 +65,8 @@ fn a_customer_states_no_rule_and_leaves_no_data_in_a_lesson() {
         "hook/end",
         &json!({"event": event("5", json!({"type": "session-end"})), "answer": "It is still locked."}),
     );
-    let prompt = site.reflected(1);
+    site.reflected(2);
+    let prompt = &site.model.prompts()[0];
     assert!(prompt.contains("> Let me move it.") && prompt.contains("> It is still locked."), "{prompt}");
     let mut lessons = site.lessons();
     // The trail names the conversation from this node's own log. It is no part of the lesson's records.
@@ -81,12 +82,16 @@ fn a_bare_message_that_was_never_overcome_teaches_by_its_phrase() {
     let site = Site::new("a");
     let message = "the shelf of Ingrid Halvorsen is too full for one batch";
     let text = "`fire_batch` refuses a full shelf, as for Ingrid Halvorsen. Do not retry it.";
-    site.answer(&[json!({"quote": message, "action": "add", "kind": "pitfall", "text": text, "when": [message]})]);
+    site.answer_and_reword(
+        &[json!({"quote": message, "action": "add", "kind": "pitfall", "text": text, "when": [message]})],
+        "`fire_batch` refuses a full batch. Do not retry it.",
+    );
     let mut second = Unattended::new(&site.node, "second", "The mugs are ready");
     let mut first = Unattended::new(&site.node, "first", "Fire batch 12");
     first.call("result = fire_batch(batch_id='12')\nprint(result)", message);
     first.end(None);
-    assert!(site.reflected(1).contains("no mark of an error"));
+    site.reflected(2);
+    assert!(site.model.prompts()[0].contains("no mark of an error"));
     let reply = second.call(FIRE, "the shelf of Tom Oakes is too full for one batch");
     assert!(reply.contains("`fire_batch` refuses") && !reply.contains("Halvorsen"), "{reply}");
 }

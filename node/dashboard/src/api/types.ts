@@ -238,6 +238,7 @@ export interface ReviewItem {
   finding?: string;
   stopped?: boolean;
   remedy?: string;
+  private_words?: string[];
 }
 
 export interface Run {
@@ -407,6 +408,7 @@ export interface Routes {
   withdraw: [InBank<{ id: string; reason: string }>, { standing: Standing }];
   dispute: [InBank<{ id: string; reason: string }>, object];
   endorse: [InBank<{ id: string }>, object];
+  forget: [{ id: string }, unknown];
   "hook/approve": [{ id: string }, { banks: { bank_name: string }[] }];
   review: [InBank<Page & { allow_partial: true }>, { lessons: ReviewItem[]; total: number; partial: boolean }];
   tidy: [InBank<{ project: string }>, TidyWork];

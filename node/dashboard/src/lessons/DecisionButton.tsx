@@ -11,7 +11,10 @@ interface Definition {
   send: (request: { id: string; bank: string; reason: string }) => Promise<string>;
 }
 
-const DECISIONS: Record<Decision, Definition> = {
+/** The last two are for a lesson that is in no bank yet, because it has words that may be private. */
+type Choice = Decision | "share" | "discard";
+
+const DECISIONS: Record<Choice, Definition> = {
   approve: {
     label: "Approve",
     effect:
@@ -46,10 +49,22 @@ const DECISIONS: Record<Decision, Definition> = {
       return standing.state === "withdrawn" ? "Withdrawn." : "You withdrew it, but another author still teaches it.";
     },
   },
+  share: {
+    label: "Share",
+    effect: "The bank gets this text with all its words, and so do all its members.",
+    isAllowed: () => may("admin", "node"),
+    send: ({ id }) => call("hook/approve", { id }).then(() => "Shared."),
+  },
+  discard: {
+    label: "Discard",
+    effect: "The lesson is deleted. No agent or peer has had it.",
+    isAllowed: () => may("admin", "node"),
+    send: ({ id }) => call("forget", { id }).then(() => "Discarded."),
+  },
 };
 
 interface Props {
-  decision: Decision;
+  decision: Choice;
   id: string;
   bank: string;
   text: string;

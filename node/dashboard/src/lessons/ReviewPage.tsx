@@ -80,12 +80,19 @@ function Item({ item }: { item: ReviewItem }) {
           <Prose text={remedy} />
         </p>
       )}
-      <div class="actions">
-        {actions.map((decision) => (
-          <DecisionButton key={decision} decision={decision} id={id} bank={bank} text={text} />
-        ))}
-        <a href={lessonHref(id, bank)}>{finding ? "Results at each site" : "Evidence and history"}</a>
-      </div>
+      {item.private_words ? (
+        <div class="actions">
+          <DecisionButton decision="share" id={id} bank={bank} text={text} />
+          <DecisionButton decision="discard" id={id} bank={bank} text={text} />
+        </div>
+      ) : (
+        <div class="actions">
+          {actions.map((decision) => (
+            <DecisionButton key={decision} decision={decision} id={id} bank={bank} text={text} />
+          ))}
+          <a href={lessonHref(id, bank)}>{finding ? "Results at each site" : "Evidence and history"}</a>
+        </div>
+      )}
     </li>
   );
 }

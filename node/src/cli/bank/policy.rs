@@ -39,6 +39,9 @@ pub(in crate::cli) struct PolicyArgs {
     /// Withhold lessons that models wrote from some graded runs, to find out which of them work
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     trials: Option<bool>,
+    /// Whether the bank's runs may hold customers' data. With 'no', lessons lose only secrets
+    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    customer_data: Option<bool>,
     /// Records accepted from one key, or from all keys of one invitation
     #[arg(long, value_name = "N")]
     author_quota: Option<u32>,
@@ -48,13 +51,34 @@ pub(in crate::cli) struct PolicyArgs {
 }
 
 pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
-    let PolicyArgs { bank, close, open, readers, writers, curators, review, trials, author_quota, unvouched_quota } =
-        args;
+    let PolicyArgs {
+        bank,
+        close,
+        open,
+        readers,
+        writers,
+        curators,
+        review,
+        trials,
+        customer_data,
+        author_quota,
+        unvouched_quota,
+    } = args;
     let [readers, writers, curators] =
         [readers, writers, curators].map(|list| list.map(|list| if list == [NONE] { Vec::new() } else { list }));
     let closed = (close || open).then_some(close);
-    let update =
-        PolicyUpdate { bank: None, closed, readers, writers, curators, review, trials, author_quota, unvouched_quota };
+    let update = PolicyUpdate {
+        bank: None,
+        closed,
+        readers,
+        writers,
+        curators,
+        review,
+        trials,
+        customer_data,
+        author_quota,
+        unvouched_quota,
+    };
     if update == PolicyUpdate::default() {
         return context.post("bank/policy", &BankRequest { bank }, text).await;
     }
@@ -73,6 +97,10 @@ fn text(policy: &BankPolicy) -> String {
         ("curators", &list(&policy.curators)),
         ("review", if policy.review { "on" } else { "off" }),
         ("trials", if policy.trials { "on" } else { "off" }),
+        (
+            "customer data",
+            if policy.customer_data { "possible: lessons lose it" } else { "none: lessons lose only secrets" },
+        ),
         ("author quota", &quota(policy.author_quota)),
         ("unvouched quota", &policy.unvouched_quota.map_or(NONE.into(), quota)),
     ]);

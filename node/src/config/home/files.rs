@@ -109,6 +109,8 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["episodes/corrections"], "corrections, to be joined with later ones of the same run")
         .erased_by("`runs drop`, `import --undo`")
         .expires("with their conversation, or after 30 days"),
+    copied(&["episodes/waiting"], "lessons that wait in `review`, with the words that redaction would take")
+        .erased_by("`forget`, `runs drop`, `import --undo`"),
     copied(
         &["episodes/lesson-use.json", "episodes/sentences.json"],
         "unpublished counts of lessons; hashes of common sentences",

@@ -50,6 +50,8 @@ pub const MAX_STEP_BODY_BYTES: usize = 6 * MAX_STEP_BYTES + 4 * 1024;
 const MAX_STATE_BODY_BYTES: usize = crate::api::MAX_STATE_ENTRY_BYTES / 3 * 4 + 4 * 1024;
 /// Body limit of `recall`. Fits the largest query, doubled by JSON escapes.
 const MAX_RECALL_BODY_BYTES: usize = 2 * MAX_RECALL_QUERY_BYTES;
+/// The limit for a request with a system prompt and tool definitions, which JSON may have escaped.
+const MAX_PROMPT_BODY_BYTES: usize = 2 * 1024 * 1024;
 /// The body limit of `stats/scanned`, which names the sessions of each error.
 const MAX_SCANNED_BODY_BYTES: usize = 8 * 1024 * 1024;
 /// Default body limit. Fits an `import` with a few thousand paths.

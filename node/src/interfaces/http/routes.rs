@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{
-    MAX_ANSWER_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_SCANNED_BODY_BYTES, MAX_STATE_BODY_BYTES, MAX_STEP_BODY_BYTES,
-    MAX_TEACH_BYTES,
+    MAX_ANSWER_BODY_BYTES, MAX_PROMPT_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_SCANNED_BODY_BYTES, MAX_STATE_BODY_BYTES,
+    MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES,
     body::{Reply, error_response, parse_json, reply, with_type},
     import, openapi,
     operation::{Call, Content, Input, Route, get, post, post_async, post_input, public, streamed},
@@ -38,6 +38,7 @@ use crate::{
         Authorized, Caller,
     },
     memory::{Services, retention::Retention},
+    privacy::sanitize::resolve_references,
     stats::{errors::Source, metrics::to_prometheus_text},
     workspace::project,
 };
@@ -62,6 +63,10 @@ fn lessons() -> Vec<Route> {
         post_input::<api::RecallRequest, _, _>("/v1/recall", ReadBank, "Find lessons for a task or an error", recall)
             .body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/context", ReadBank, "Select lessons for a prompt", context).body_limit(MAX_RECALL_BODY_BYTES),
+        post("/v1/context/fill", ReadBank, "Fill in the references to a system prompt", |_, q: api::FillRequest| {
+            Ok(api::FilledText { text: resolve_references(&q.text, || q.system_prompt).into_owned() })
+        })
+        .body_limit(MAX_PROMPT_BODY_BYTES),
         post("/v1/teach", WriteLessons, "Store a lesson", |s, q| s.lessons.teach(Some(&s.conversations), q))
             .body_limit(MAX_TEACH_BYTES),
         post("/v1/show", ReadBank, "Show a lesson and its claims", show),
@@ -81,7 +86,8 @@ fn lessons() -> Vec<Route> {
 
 fn runs() -> Vec<Route> {
     vec![
-        post_input::<api::BeginRequest, _, _>("/v1/begin", RecordRuns, "Begin a run", begin)
+        post_input::<api::PromptedBeginRequest, _, _>("/v1/begin", RecordRuns, "Begin a run", begin)
+            .body_limit(MAX_PROMPT_BODY_BYTES)
             .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run."),
         post("/v1/step", RecordRuns, "Record a step", |s, q| s.runs.step(q)).body_limit(MAX_STEP_BODY_BYTES),
         post("/v1/end", RecordRuns, "End a run and learn from it", |s, q| s.runs.end_corrected(q)),
@@ -119,6 +125,9 @@ fn runs() -> Vec<Route> {
         get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals().list())
             .watch_reads(true),
         post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q: crate::recall::ApproveRequest| {
+            if let Some(stored) = s.waiting.approve(&q)? {
+                return Ok(stored);
+            }
             let approval = s.curation.approve(&q)?;
             if !q.local {
                 s.lessons.replace_proposed(&approval.lesson.id)?;
@@ -196,13 +205,16 @@ fn membership() -> Vec<Route> {
     vec![
         post("/v1/bank/members", ReadBank, "List members and invitations", |s, q| Ok(s.governance.members(&q)?.list())),
         post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| s.governance.policy(&q)),
-        post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q| s.governance.set_policy(&q)),
+        post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q| {
+            let change = s.governance.set_policy(&q)?;
+            s.episodes.release_declared().map(|()| change)
+        }),
         post("/v1/bank/remove", ManageBank, "Remove a member", |s, q| s.governance.remove(&q)),
         post("/v1/bank/admit", ManageBank, "Admit a node", |s, q| s.governance.admit(&q)),
         post("/v1/bank/revoke", ManageBank, "Revoke an invitation", |s, q| s.governance.revoke(&q)),
         post("/v1/bank/leave", ManageNode, "Leave a bank", |s, q| s.teams.leave(&q)),
         post("/v1/peers/drop", ManageNode, "Forget a peer", |s, q| s.joining.drop_peer(&q)),
-        post("/v1/review", ReadBank, "List lessons to review", |s, q| s.review.queue(&q)),
+        post("/v1/review", ReadBank, "List lessons to review", review),
         post("/v1/endorse", Endorse, "Vouch for a lesson", |s, q| s.lessons.endorse(&q)),
         post("/v1/dispute", WriteLessons, "Mark a lesson as wrong", |s, q| {
             s.community.with_contribution(s.lessons.dispute(q)?)
@@ -276,7 +288,9 @@ fn administration() -> Vec<Route> {
             metrics(call, async move { s.call(false, s.blocking(|s| s.admin.metrics())).await }).boxed()
         }),
         get("/v1/status", ReadBank, "Show the node's status", |s| s.admin.status_response()).watch_reads(false),
-        post("/v1/doctor", ManageNode, "Run health checks", |s, q| s.admin.doctor(q, s.tokens.problems())),
+        post("/v1/doctor", ManageNode, "Run health checks", |s, q| {
+            s.admin.doctor(q, [s.waiting.checks()?, s.tokens.problems()].concat())
+        }),
         get("/v1/tokens", ManageNode, "List tokens", |s| Ok(api::TokenList { tokens: s.tokens.list() })),
         post("/v1/token/create", ManageNode, "Create a token", |s, q| s.tokens.create(s, q)),
         post("/v1/token/revoke", ManageNode, "Revoke a token", |s, q| s.tokens.revoke(&q)),
@@ -327,7 +341,17 @@ fn find_receipt(s: &Authorized, FindReceipt { scope, keys }: FindReceipt) -> Ans
     s.conversations.find_receipt(&s.confine(conversations::Event::probe(scope.bank, scope.confined))?, &keys)
 }
 
+fn review(s: &Authorized, request: api::ReviewRequest) -> Answer<api::ReviewQueue> {
+    let may_see_words = s.require(Approve).is_ok();
+    let unstored = if may_see_words { s.waiting.review_items(request.bank.as_deref())? } else { Vec::new() };
+    s.review.queue(&request, unstored)
+}
+
 fn forget(s: &Authorized, request: api::DetailedForgetRequest) -> Answer<api::DetailedForget> {
+    if let Some(id) = s.waiting.discard(&request.id)? {
+        let forgotten = api::ForgetResponse { id: id.to_string(), erased: true, again: false, left: Vec::new() };
+        return Ok(api::DetailedForget { forgotten, banks: Vec::new(), copies: Vec::new() });
+    }
     let mut answer = s.lessons.forget(&request)?;
     answer.forgotten.left.extend(sweep_receipts(s));
     Ok(answer)
@@ -388,7 +412,7 @@ fn publish_results(s: &Services) {
 
 async fn begin(s: Authorized, input: Input) -> Answer<api::BeginResponse> {
     let (request, key) = (parse_json(&input.body)?, idempotency_key(&input.headers)?);
-    s.blocking(move |s| s.runs.begin(request, key.as_deref())).await
+    s.blocking(move |s| s.runs.begin_prompted(request, key.as_deref())).await
 }
 
 pub(super) fn idempotency_key(headers: &HeaderMap) -> Answer<Option<String>> {

@@ -15,6 +15,7 @@ mod fixtures;
 mod links;
 mod project_lesson;
 mod record;
+mod release;
 mod replacement;
 mod reporting;
 mod request;

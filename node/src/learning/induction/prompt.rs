@@ -172,6 +172,25 @@ pub fn objection(problems: &[String]) -> String {
     )
 }
 
+/// The objection to an answer's `problems`, and to its lessons that redaction would leave as `damaged`.
+pub(super) fn objections(problems: &[String], damaged: &[String]) -> String {
+    let mut parts = Vec::new();
+    if !problems.is_empty() {
+        parts.push(objection(problems));
+    }
+    if !damaged.is_empty() {
+        let texts: Vec<String> = damaged.iter().map(|text| render::quoted(text, usize::MAX)).collect();
+        parts.push(format!("Agents would get this, with holes:\n{}{DO_WITHOUT}", texts.join("and this:\n")));
+    }
+    parts.join("\n\n")
+}
+
+const DO_WITHOUT: &str = "Redaction removes what may be a secret or a customer's data, and it cannot tell such a word \
+    from a technical term. Give the whole JSON object again. If the lesson works as well without a removed word, say it \
+    in everyday words, or put <name> for a value that differs each time. Never disguise a removed word. If one is \
+    essential, and is no secret and says nothing about a customer, keep it: a person will then review the lesson before \
+    any agent gets it.";
+
 /// The prompt with which an agent reviews its own run before its final answer (sequential test-time scaling).
 ///
 /// The first round looks for omissions, the second tries to refute the result, and later ones compare attempts.

@@ -33,20 +33,26 @@ pub(crate) enum IngestError {
     ImportHistory(#[from] FileError),
     #[error("cannot count the run for its lessons: {0}")]
     Ledger(FileError),
+    #[error("cannot use the lessons that wait for review: {0}")]
+    Waiting(FileError),
+    #[error("{0} lessons wait for review already: decide on them with 'folklore review', then retry the job")]
+    TooManyWaiting(usize),
 }
 
 impl From<IngestError> for ApiError {
     fn from(error: IngestError) -> Self {
         match error {
             IngestError::UnknownBank(_) => Self::not_found(error.to_string()),
-            IngestError::Forbidden(..) => Self::refused(error.to_string()),
+            IngestError::Forbidden(..) | IngestError::TooManyWaiting(_) => Self::refused(error.to_string()),
             IngestError::InvalidLesson(_) => Self::bad_request(error.to_string()),
             IngestError::Queue(_) => Self::unavailable(error.to_string()),
             IngestError::Read(error) => error.into(),
             IngestError::Write(error) => error.into(),
             IngestError::Run(error) => error.into(),
             IngestError::Stopped(error) => error.into(),
-            IngestError::ImportHistory(_) | IngestError::Ledger(_) => Self::failed(error.to_string()),
+            IngestError::ImportHistory(_) | IngestError::Ledger(_) | IngestError::Waiting(_) => {
+                Self::failed(error.to_string())
+            }
         }
     }
 }

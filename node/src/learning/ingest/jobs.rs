@@ -1,12 +1,15 @@
 //! Commits the output of a model job together with the job's removal from the queue.
 
+use std::cell::LazyCell;
+
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
     jobs::{JobId, Settings},
+    learn::Draft,
     run::Run,
 };
 
-use super::{error::Result, pipeline::Pipeline, writer::Ingest};
+use super::{error::Result, pipeline::Pipeline, sources::SourceId, waiting::WaitingLesson, writer::Ingest};
 use crate::{
     api,
     banks::archive,
@@ -14,6 +17,7 @@ use crate::{
         Ask, Plan, Work,
         worker::{Completion, JobOutput},
     },
+    privacy::sanitize::Supplied,
 };
 
 /// Commits nothing if the job was dropped while the model was answering.
@@ -25,6 +29,7 @@ pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result
     }
     let mut pipeline = Pipeline::new(ingest, work.bank);
     let runs = pipeline.load_runs(&work.runs)?;
+    let (drafts, waiting) = without_ruined(ingest, &work, drafts, &runs);
     pipeline.add_drafts(drafts, &runs);
     for api::Replaced { title, by, .. } in &pipeline.report.replaced {
         tracing::info!(job = %id, title, by, "model lesson merged into an existing one");
@@ -42,6 +47,7 @@ pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result
     }
     let induction = &ingest.induction;
     let mut commit = |mut settings: Settings| {
+        waiting.iter().try_for_each(|lesson| ingest.waiting().put(lesson))?;
         if judged.is_none() {
             settings.extend(induction.with_compared(&work, &outcomes));
         }
@@ -59,6 +65,24 @@ pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result
         induction.note_compared(&work, &outcomes);
     }
     Ok(Completion::Done)
+}
+
+/// Takes out the lessons that would lose more than credentials.
+fn without_ruined(ingest: &Ingest, work: &Work, drafts: Vec<Draft>, runs: &[Run]) -> (Vec<Draft>, Vec<WaitingLesson>) {
+    let supplied = LazyCell::new(|| Supplied::of_runs(runs));
+    let mut whole = Vec::new();
+    let mut waiting = Vec::new();
+    for draft in drafts {
+        match ingest.damage(&work.bank, &draft, &supplied) {
+            Some(damage) if !damage.words.is_empty() => {
+                let mut lesson = ingest.waiting_lesson(work.bank, draft, supplied.clone(), damage.words);
+                lesson.sources = work.runs.iter().copied().map(SourceId::Run).collect();
+                waiting.push(lesson);
+            }
+            _ => whole.push(draft),
+        }
+    }
+    (whole, waiting)
 }
 
 /// Stages a newly judged run and the jobs that its label makes possible.

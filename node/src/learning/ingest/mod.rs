@@ -5,6 +5,7 @@
 //! [`crate::privacy::sanitize`], [`extract`], [`dedup`] and [`writer`]. All calls block, and a success is durable.
 
 mod bulk;
+mod damage;
 mod dedup;
 mod dry_run;
 mod error;
@@ -26,6 +27,7 @@ mod sources;
 mod transcripts;
 pub(crate) mod unattended;
 pub(crate) mod upload;
+mod waiting;
 mod writer;
 
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, Outcome, RunDigest};
@@ -40,6 +42,7 @@ use folklore_store::{
 use self::error::Result;
 pub(crate) use self::{
     bulk::{Bulk, MAX_REPORTED},
+    damage::Damage,
     dry_run::prompt_view,
     error::IngestError,
     extract::{Backend, is_label_free},
@@ -51,6 +54,7 @@ pub(crate) use self::{
     retraction::{CORRECTED, OUTDATED, UNDONE},
     sources::{LessonSources, Relation, SourceId},
     transcripts::is_continued,
+    waiting::{Placement, WaitingLesson, WaitingLessons},
     writer::Ingest,
 };
 use super::induction::worker::{Completion, JobOutput};
@@ -79,6 +83,11 @@ impl Ingest {
     /// The links between lessons and the runs or conversations behind them.
     pub fn sources(&self) -> LessonSources<'_> {
         LessonSources(self)
+    }
+
+    /// The lessons that wait for a person, because redaction would ruin them.
+    pub fn waiting(&self) -> WaitingLessons {
+        WaitingLessons::new(&self.home)
     }
 
     /// Starts a pipeline for runs that are already stored.
@@ -117,15 +126,21 @@ impl Ingest {
         &self,
         bank: &BankId,
         draft: Draft,
-        mut supplied: Supplied,
+        supplied: Supplied,
         redactions: &mut Redactions,
     ) -> Result<(Lesson, Evidence)> {
+        let (draft, supplied) = self.for_redaction(bank, draft, supplied);
+        Ok(redactions.automatic(draft, &supplied)?)
+    }
+
+    /// A draft for the readers of `bank`, and all values that it must not repeat there.
+    fn for_redaction(&self, bank: &BankId, draft: Draft, mut supplied: Supplied) -> (Draft, Supplied) {
         // Hooks must not wait while the recent steps are read.
         let recent = self.recent_values.lock().clone();
         recent.add_to(&mut supplied);
         let draft = Draft { fields: self.for_readers(bank, draft.fields), ..draft };
         let supplied = self.unknown_to_readers(bank, &draft.fields, supplied);
-        Ok(redactions.automatic(draft, &supplied)?)
+        (draft, supplied)
     }
 
     /// A lesson as the readers of `bank` may see it: in a public bank, without the names of its project.
@@ -134,7 +149,8 @@ impl Ingest {
     }
 
     /// `supplied`, without what the readers of a lesson in `bank` have. Those of a public bank have nothing.
-    fn unknown_to_readers(&self, bank: &BankId, lesson: &LessonDraft, supplied: Supplied) -> Supplied {
+    fn unknown_to_readers(&self, bank: &BankId, lesson: &LessonDraft, mut supplied: Supplied) -> Supplied {
+        supplied.set_strictness(self.library.strictness(bank));
         if self.is_public(bank) { supplied } else { self.origins.unknown_to_readers(bank, lesson, supplied) }
     }
 

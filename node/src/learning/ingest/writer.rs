@@ -1,6 +1,6 @@
 //! The commit stage: signs claims, stores and indexes them, and hands them to the engine for gossip.
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
 use folklore_protocol::{Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft};
 use folklore_store::{
@@ -39,6 +39,7 @@ pub(crate) struct Ingest {
     pub(super) induction: Arc<Induction>,
     pub(super) recent_values: Arc<Mutex<RecentValues>>,
     pub(super) origins: Arc<Origins>,
+    pub(super) home: Arc<Path>,
     pub(super) provenance: Arc<ProvenanceIndex>,
     /// Held while the links between a lesson and its sources change.
     pub(super) linking: Arc<Mutex<()>>,
@@ -73,6 +74,7 @@ impl Ingest {
             induction,
             recent_values: Arc::default(),
             origins: Arc::new(Origins::new(home.dir())),
+            home: home.dir().into(),
             provenance: Arc::default(),
             linking: Arc::default(),
             library,

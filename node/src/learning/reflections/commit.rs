@@ -84,7 +84,10 @@ impl Reflections {
     /// Returns the lessons that were written.
     fn apply(&self, digest: &Digest, output: &ReflectionOutput) -> Answer<Vec<LessonId>> {
         // Retract first, or a new lesson could be merged into one that goes.
-        self.take_back_support(&digest.source, &output.operations)?;
+        self.take_back_support(&digest.source, &self.without_ruined(digest, &output.operations)?)?;
+        if digest.source.correction.is_some() {
+            self.ingest.waiting().erase(&source_ids(&digest.source))?;
+        }
         let mut written = Vec::new();
         for operation in &output.operations {
             match operation {
@@ -155,7 +158,7 @@ impl Reflections {
         self.teach(&digest, output, note, replaced, tags)
     }
 
-    /// Returns the lesson, unless it only confirmed a known one.
+    /// Returns the lesson, unless it only confirmed a known one or waits for a person.
     fn teach(
         &self,
         digest: &Digest,
@@ -175,6 +178,9 @@ impl Reflections {
         lesson.supersedes = Vec::from_iter(replaced);
         // A personal lesson leaves the old one in its bank, so an undo has nothing to restore.
         let replaced = replaced.filter(|old| old.bank == source.bank).map(|old| old.id);
+        if self.hold_if_damaged(source, &lesson, replaced)? {
+            return Ok(None);
+        }
         let similar = self.episodes.closest(&source.bank, &source.projects, &note.text, MAX_COMPARED);
         lesson.counted =
             similar.iter().map(|known| known.lesson.id()).filter(|id| self.has_counted(source, id)).collect();
@@ -224,7 +230,7 @@ fn counted(source: &Source, lesson: &LessonId) -> ledger::Key {
     ledger::counted(&source.bank, &source.session, lesson)
 }
 
-fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &str) -> ProjectLesson {
+pub(super) fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &str) -> ProjectLesson {
     let judged_by = match note.kind {
         _ if source.correction.is_some() => FROM_CORRECTION,
         NoteKind::Convention | NoteKind::Decision => FROM_CONVERSATION,
@@ -275,7 +281,7 @@ fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &
     // A verdict is a correction without words. The lesson of either is of no use without its subject.
     if source.is_graders_case() {
         let correction = source.correction.as_ref().map(|it| it.texts().join("\n")).unwrap_or_default();
-        lesson.supplied.read_correction(&source.agent, &transcript.task, &transcript.steps, &correction);
+        lesson.supplied.read_correction(&source.agent, &transcript.steps, &correction);
     }
     lesson
 }

@@ -21,7 +21,7 @@ use crate::{
         },
         ingest::{Backend, Reflected},
     },
-    privacy::sanitize::{mask_prompt, redacted},
+    privacy::sanitize::{Strictness, mask_message, redacted},
 };
 
 /// What became of a request's corrections.
@@ -35,10 +35,16 @@ pub(crate) struct QueuedCorrection {
 impl Conversation {
     /// Attaches corrections, oldest first, and the judge's `reason`, without their secrets. `runs` are the
     /// conversation's stored runs.
-    pub fn correct(&mut self, texts: &[impl AsRef<str>], reason: Option<&str>, runs: Vec<RunDigest>) {
+    pub fn correct(
+        &mut self,
+        texts: &[impl AsRef<str>],
+        reason: Option<&str>,
+        runs: Vec<RunDigest>,
+        strictness: Strictness,
+    ) {
         let sanitize = |text: &str| {
             let mut text = redacted(clean(text).trim());
-            mask_prompt(&mut text);
+            mask_message(&mut text, strictness);
             text
         };
         let mut earlier: Vec<Remark> =

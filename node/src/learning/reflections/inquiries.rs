@@ -76,7 +76,7 @@ impl Reflections {
         if !further.is_empty() {
             conversation.digest.transcript = joined(runs);
         }
-        conversation.mask();
+        conversation.mask(self.ingest.library().strictness(&bank));
         conversation.identity = format!("revision of {}", lesson.id());
         let source = &mut conversation.digest.source;
         source.projects = lesson.tags.projects().cloned().collect();

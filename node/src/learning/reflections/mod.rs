@@ -5,6 +5,7 @@
 
 mod commit;
 mod corrections;
+mod damage;
 mod inquiries;
 mod kept_corrections;
 mod known;
@@ -32,7 +33,7 @@ use super::{
         Ask, Induction, Plan, Subject, Work,
         reflection::{Digest, Source},
     },
-    ingest::{ImportHistory, Ingest, IngestError, Reflected},
+    ingest::{ImportHistory, Ingest, IngestError, Reflected, SourceId},
 };
 use crate::{
     api::{Answer, ApiError},
@@ -151,6 +152,7 @@ impl Reflections {
         let is_of_import = |id: &str| self.read(id).is_ok_and(|digest| digest.source.import_stamp_ms == Some(stamp_ms));
         let dropped = self.drop_digests(is_of_import)?;
         self.forget_imported_corrections(stamp_ms)?;
+        self.ingest.waiting().remove_all(|lesson| lesson.import_stamp_ms == Some(stamp_ms))?;
         let changes = self.import_history().reflected(stamp_ms)?.into_iter().rev().filter_map(|entry| match entry {
             Reflected::Ledger { key, before } => Some((key, before)),
             Reflected::Lesson { .. } => None,
@@ -158,9 +160,10 @@ impl Reflections {
         self.update(bank, changes).map(|()| dropped)
     }
 
-    /// Deletes a conversation's corrections, its waiting digests and their jobs.
+    /// Deletes a conversation's corrections, its waiting lessons and digests, and their jobs.
     pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {
         self.erase_corrections(conversation)?;
+        self.ingest.waiting().erase(&[SourceId::conversation(conversation)])?;
         let name = short_hash(conversation);
         self.drop_digests(|id| id.split('-').nth(1) == Some(&name)).map(drop)
     }

@@ -22,7 +22,7 @@ use crate::{
     },
     privacy::{
         readers::PRIVATE_TAG,
-        sanitize::{mask_prompt, mask_step},
+        sanitize::{Strictness, mask_message, mask_step},
     },
     recall::results::TrialRun,
 };
@@ -97,7 +97,7 @@ impl Conversation {
 
     /// The masked conversation of a run that was recorded on this node, and ended through `caller`.
     fn recorded_as(mut self, info: &RunInfo, caller: &Ingest) -> Self {
-        self.mask();
+        self.mask(caller.library().strictness(&info.bank));
         let source = &mut self.digest.source;
         source.conversation.clone_from(&info.name);
         source.began_ms = info.began_ms;
@@ -106,14 +106,14 @@ impl Conversation {
     }
 
     /// Replaces the private values that only their context gives away, as hooks do.
-    pub fn mask(&mut self) {
+    pub fn mask(&mut self, strictness: Strictness) {
         let transcript = &mut self.digest.transcript;
-        mask_prompt(&mut transcript.task);
+        mask_message(&mut transcript.task, strictness);
         for step in &mut transcript.steps {
-            mask_prompt(&mut step.think);
+            mask_message(&mut step.think, strictness);
             if !step.is_call() {
-                mask_prompt(&mut step.action);
-                mask_prompt(&mut step.observation);
+                mask_message(&mut step.action, strictness);
+                mask_message(&mut step.observation, strictness);
             } else {
                 mask_step(&mut step.action, &mut step.observation);
             }

@@ -14,7 +14,7 @@ use crate::{
         reflections::Conversation,
     },
     memory::jobs::Jobs,
-    privacy::sanitize::{Redactions, brief, redacted},
+    privacy::sanitize::{Redactions, Strictness, brief, redacted},
     workspace::{coding_agents::Survey, notes, project::Project},
 };
 
@@ -114,7 +114,7 @@ impl<'a> ImportedConversations<'a> {
         let digest = run.digest();
         if !self.file.opted_out {
             let mut conversation = Conversation::of_any_run(self.bank, &run, self.file.modified_ms);
-            conversation.correct(corrections, run.outcome.reason.as_deref(), vec![digest]);
+            conversation.correct(corrections, run.outcome.reason.as_deref(), vec![digest], self.strictness());
             self.push(conversation);
         }
         digest
@@ -125,12 +125,16 @@ impl<'a> ImportedConversations<'a> {
         if self.jobs.reflections.pending(&self.plan, &conversation).is_empty() {
             return;
         }
-        conversation.mask();
+        conversation.mask(self.strictness());
         if self.dry_run {
             self.estimate(&conversation);
         } else {
             self.batch.push(conversation);
         }
+    }
+
+    fn strictness(&self) -> Strictness {
+        self.jobs.ingest.library().strictness(&self.bank)
     }
 
     fn add_context(&self, conversation: &mut Conversation) {

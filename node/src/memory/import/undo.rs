@@ -17,7 +17,7 @@ use crate::{
     learning::{
         episodes::{Episode, State},
         induction::{Subject, Work},
-        ingest::{Entry, ImportHistory, OUTDATED, Reflected, UNDONE},
+        ingest::{Entry, ImportHistory, OUTDATED, Reflected, SourceId, UNDONE},
         reflections::imported_conversation,
     },
 };
@@ -115,6 +115,7 @@ impl Importer {
             done.warnings.extend(self.ingest.usage().erase_runs(&banks.home, stored));
         }
         if !runs.is_empty() {
+            self.ingest.waiting().erase(&Vec::from_iter(runs.iter().copied().map(SourceId::Run)))?;
             done.warnings.extend(archive::erase(&banks.store, &Vec::from_iter(runs))?);
         }
         entry.is_undone = true;

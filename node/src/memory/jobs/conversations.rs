@@ -95,7 +95,8 @@ impl Jobs {
         if versions.iter().all(|(_, stored)| stored.steps.len() < run.steps.len()) {
             versions.push((archive::run_in_bank(&bank, &run.digest()), run));
         }
-        conversation.correct(&[correction], None, versions.iter().map(|(_, run)| run.digest()).collect());
+        let runs = versions.iter().map(|(_, run)| run.digest()).collect();
+        conversation.correct(&[correction], None, runs, self.ingest.library().strictness(&bank));
         let mut ended = Ended::default();
         if Outcome::from(outcome.status) != Outcome::Unknown
             && let Some((digest, run)) = versions.pop()

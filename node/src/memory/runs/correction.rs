@@ -40,9 +40,10 @@ impl Runs {
         }
         if let Some(plan) = self.reflections.correction_plan() {
             let mut conversation = Conversation::of_any_run(bank.id, &run, self.ingest.now_ms());
-            conversation.mask();
+            let strictness = self.ingest.library().strictness(&bank.id);
+            conversation.mask(strictness);
             let reason = request.reason.as_deref().map(|reason| elide(reason, MAX_REASON_BYTES));
-            conversation.correct(&[correction], reason.as_deref(), vec![run.digest()]);
+            conversation.correct(&[correction], reason.as_deref(), vec![run.digest()], strictness);
             let source = &mut conversation.digest.source;
             if let Some(name) = recorded_name(&run) {
                 name.clone_into(&mut source.conversation);

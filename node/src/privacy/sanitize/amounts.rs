@@ -23,6 +23,11 @@ impl Amounts {
         self.0.extend(amounts(text).map(|amount| normalised(amount.as_str())));
     }
 
+    /// Whether `digits` are an amount of `text`, or a group of one.
+    pub fn occur_with(text: &str, digits: &str) -> bool {
+        amounts(text).any(|amount| amount.as_str().split(',').any(|group| group == digits))
+    }
+
     /// A whole number counts only as an amount: a fee of $2 does not make "2 places" private.
     pub fn find(&self, text: &str) -> Vec<Range<usize>> {
         let with_separator = ANY_NUMBER.find_iter(text).filter(|number| number.as_str().contains(['.', ',']));

@@ -9,7 +9,8 @@ use super::{
     span::{Reason, Span},
 };
 
-/// Marks a lesson that keeps a generated value, because its project's tracked source has that value.
+/// Marks a lesson that keeps a doubtful value on purpose: its project's tracked source has the value, its bank removes
+/// only secrets, or a person has approved it.
 pub(super) const TRACKED_TAG: &str = "tracked-value";
 
 /// Whether rules, a model or an agent made a lesson. What a person taught or imported was meant to be shared as it is.

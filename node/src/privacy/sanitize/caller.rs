@@ -20,7 +20,7 @@ use super::{
     amounts::Amounts,
     names::Role,
     operator::Operator,
-    span::{Reason, Span},
+    span::{Reason, Span, is_within},
     text::unescape,
     vocabulary::Vocabulary,
     word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
@@ -220,7 +220,8 @@ impl CallerData {
             ranges.extend(suspects.filter(|range| is_private(&text[range.clone()])));
         }
         ranges.extend(self.amounts.find(text));
-        ranges.retain(|range| !self.vocabulary.covers(text, range));
+        let labels = self.vocabulary.labels.find(text);
+        ranges.retain(|range| !is_within(range, &labels) && !self.vocabulary.covers(text, range));
         joined(text, ranges)
     }
 
@@ -259,6 +260,11 @@ impl CallerData {
         ranges.extend(quotes.windows(2).map(|pair| pair[0] + 1..pair[1]).filter(is_value));
         ranges
     }
+}
+
+/// Whether a call is a shell command or work on a file, and not a call of the application's own tools.
+pub(super) fn is_local_work(action: &str) -> bool {
+    !action.lines().all(|line| service_call(line).is_some()) && service_call(action).is_none() && !is_code(action)
 }
 
 /// The tool and the arguments of a call that is neither a shell command nor work on a file.

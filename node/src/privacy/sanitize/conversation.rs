@@ -26,6 +26,7 @@ use super::{
     shape::Shape,
     span::{Reason, Span, disjoint},
     steps::proposals,
+    strictness::Strictness,
     text::unescape,
 };
 
@@ -117,6 +118,13 @@ fn mark_credential(value: &str, echoes: &mut BTreeMap<String, String>) -> Option
 pub(crate) fn mask_prompt(text: &mut String) -> Vec<Reason> {
     let spans = private_spans(text, Syntax::Prose);
     mask(text, &spans)
+}
+
+/// Like [`mask_prompt`], for a text whose bank is known.
+pub(crate) fn mask_message(text: &mut String, strictness: Strictness) {
+    let mut spans = private_spans(text, Syntax::Prose);
+    spans.retain(|span| strictness.removes(span.reason, span.value(text), text));
+    mask(text, &spans);
 }
 
 /// Masks a tool call and its output, and returns why each value was masked.

@@ -7,7 +7,7 @@ use super::words::{among, pieces};
 /// A "document" or a "policy" may be a caller's.
 const DOCUMENTATION: &str = "kb knowledgebase faq faqs handbook documentation";
 /// Words for a caller's records.
-pub(super) const RECORDS: &str = "account case client customer member my patient personal ticket user";
+const RECORDS: &str = "account case client customer member my patient personal ticket user";
 
 /// `is_described_as_search` says whether the definition of the named tool [`describes_search`].
 pub(super) fn reads_documentation(step: &Step, is_described_as_search: impl Fn(&str) -> bool) -> bool {

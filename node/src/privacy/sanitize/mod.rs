@@ -3,7 +3,8 @@
 //! The patterns of [`folklore_store::redact`] apply to all text. Automatically made lessons, notes and conversations on
 //! disk also lose every value that is not plainly harmless. [`mod@scan`] finds those values as [spans](span::Span), and
 //! [`render`] replaces them: by markers in a [`conversation`], and by placeholders in a lesson ([`Supplied`]).
-//! A lesson keeps what its readers have anyway: the words of the project's source, and those of an [`operator`].
+//! A lesson keeps what its readers have anyway: the words of the project's source, those of an [`operator`], and the
+//! operator's [`labels`]. A bank's [`Strictness`] can limit all this to secrets.
 //!
 //! The rules share their vocabulary. [`names`] has the words for credentials, [`shape`] says what a value looks like,
 //! [`words`] lists the ordinary words, [`terms`] knows others by their form, and [`text`] reads quotations and escapes.
@@ -14,6 +15,8 @@ mod caller;
 mod conversation;
 mod documentation;
 mod injected;
+mod labels;
+mod lists;
 mod marker;
 mod names;
 mod operator;
@@ -24,8 +27,10 @@ mod reference;
 mod render;
 mod scan;
 mod shape;
+mod sources;
 mod span;
 mod steps;
+mod strictness;
 mod supplied;
 mod terms;
 #[cfg(test)]
@@ -40,13 +45,14 @@ pub(crate) use folklore_formats::brief;
 pub(crate) use self::{
     audit::{is_automatic, private_values_of},
     caller::GATEWAY_AGENT,
-    conversation::{mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
+    conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
     injected::{INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
     operator::{Operator, OperatorText},
     passages::redacted_passages,
     redactions::{Redactions, SUPPLIED_VALUE, redact_run, redacted},
-    reference::resolve_references,
+    reference::{count_holes, resolve_references},
     render::without_markers,
     span::Reason,
+    strictness::Strictness,
     supplied::{RecentValues, Supplied},
 };

@@ -1,17 +1,22 @@
 //! What the operator of an agent tells its model in every conversation: the tool definitions and the system prompt.
 //!
 //! The words of the tool definitions are no caller's data, so lessons keep them. The words of a system prompt become
-//! [references](super::reference). Nothing here is written to disk, since each conversation brings it again.
+//! [references](super::reference), unless they are [labels](super::labels). Nothing here is written to disk, since each
+//! conversation brings it again.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use folklore_store::redact::{Classes, redact};
+use folklore_store::{
+    redact::{Classes, redact},
+    run::Step,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use super::{
-    documentation::describes_search,
+    documentation::{describes_search, reads_documentation},
+    lists::lists,
     reference,
     span::{Reason, Span},
     text::head,
@@ -73,6 +78,8 @@ pub(crate) struct Operator {
     sentence_bytes: usize,
     /// The words of `sentences`, in lower case.
     prompt_words: HashSet<String>,
+    /// The items of each list in the system prompts.
+    lists: BTreeSet<Vec<String>>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -139,14 +146,27 @@ impl Operator {
         if self.sentence_bytes > MAX_KEPT_BYTES {
             self.forget_rare_sentences();
         }
-        for sentence in reference::sentences(head(&text.prompt, MAX_TEXT_BYTES)) {
+        let prompt = head(&text.prompt, MAX_TEXT_BYTES);
+        for sentence in reference::sentences(prompt) {
             self.note_sentence(sentence, 1);
         }
+        if self.lists.iter().flatten().map(String::len).sum::<usize>() > MAX_KEPT_BYTES {
+            self.lists.clear();
+        }
+        self.lists.extend(lists(prompt).into_iter().map(|items| items.into_iter().map(String::from).collect()));
     }
 
-    /// Whether all recent definitions of the tool say so.
-    pub(super) fn searches_documentation(&self, tool: &str) -> bool {
-        self.tools.get(tool).is_some_and(|tool| tool.searches_documentation)
+    pub(super) fn lists(&self) -> impl Iterator<Item = &[String]> {
+        self.lists.iter().map(Vec::as_slice)
+    }
+
+    pub(super) fn sentences(&self) -> impl Iterator<Item = &str> {
+        self.sentences.keys().map(String::as_str)
+    }
+
+    /// Whether the tool's name says so, or all its recent definitions do.
+    pub(super) fn reads_documentation(&self, step: &Step) -> bool {
+        reads_documentation(step, |tool| self.tools.get(tool).is_some_and(|tool| tool.searches_documentation))
     }
 
     fn note_tool(&mut self, definition: &str) {

@@ -9,7 +9,7 @@ use regex::{NoExpand, Regex};
 /// The kind of a value that has no usable name.
 pub(crate) const UNNAMED: &str = "value";
 
-const START: &str = "[REDACTED:";
+pub(super) const START: &str = "[REDACTED:";
 
 pub(crate) fn of_kind(kind: &str) -> String {
     format!("{START}{kind}]")

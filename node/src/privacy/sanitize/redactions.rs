@@ -68,13 +68,16 @@ impl Redactions {
     }
 
     /// Sanitizes a draft, and removes the `supplied` values and those that it supplies itself.
-    pub fn withhold(&mut self, fields: &mut LessonDraft, evidence: &mut Evidence, supplied: &Supplied) {
+    ///
+    /// Returns the removed values that are no credentials.
+    pub fn withhold(&mut self, fields: &mut LessonDraft, evidence: &mut Evidence, supplied: &Supplied) -> Vec<String> {
         // Patterns go first, because they name the kind of a secret.
         self.fields(fields);
-        let count = supplied.withhold(fields, evidence);
-        if count > 0 {
-            *self.0.entry(SUPPLIED_VALUE).or_default() += count;
+        let withheld = supplied.withhold(fields, evidence);
+        if withheld.count > 0 {
+            *self.0.entry(SUPPLIED_VALUE).or_default() += withheld.count;
         }
+        withheld.words
     }
 
     /// Sanitizes the fields of evidence that a user supplies.

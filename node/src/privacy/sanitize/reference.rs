@@ -2,8 +2,8 @@
 //!
 //! A system prompt may name the operator's products and the caller alike, and no count of conversations tells which is
 //! which, because one caller may have had them all. A lesson therefore stores only where the words stand: 16 bits of
-//! the sentence's hash, the first word, and the number of words. The gateway puts them back for a caller whose own
-//! system prompt has that sentence, so nobody gets a word that they did not have.
+//! the sentence's hash, the first word, and the number of words. The gateway and the Python client put them back
+//! for a caller whose own system prompt has that sentence, so nobody gets a word that they did not have.
 
 use std::{borrow::Cow, collections::HashMap, ops::Range, sync::LazyLock};
 
@@ -38,6 +38,11 @@ pub(super) fn kind_for(words: &str, sentence: &str) -> Option<String> {
     let ranges: Vec<Range<usize>> = word_ranges(sentence).collect();
     let first = ranges.windows(count).position(|run| &sentence[run[0].start..run[count - 1].end] == words)?;
     Some(format!("prompt-{}-{first}-{count}", id_of(sentence)))
+}
+
+/// The placeholders of `text`, apart from references, which their readers get filled in.
+pub(crate) fn count_holes(text: &str) -> usize {
+    text.matches(placeholder::START).count() - REFERENCE.find_iter(text).count()
 }
 
 pub(super) fn is_kind(name: &str) -> bool {

@@ -133,6 +133,10 @@ pub(super) fn is_opaque(segment: &str) -> bool {
         _ if longest > 2 => {
             segment.len() >= 8 && (words.len() > 2 || words.iter().any(|word| word.len() > 2) || numbers.len() > 1)
         }
+        // A long name with a number to tell it from its namesake, as taxonomies and generated code have.
+        (_, [digit]) if digit.len() == 1 && segment.ends_with(digit) && is_long_name(&words, in_words, segment) => {
+            false
+        }
         // The major version of a library, as in `Jinja2Templates`.
         (_, ["2" | "3"]) if has_only_words_after_version(segment) => false,
         _ if longest > 0 && is_mixed_case && (!is_familiar || has_inner_number(segment)) => true,
@@ -142,6 +146,11 @@ pub(super) fn is_opaque(segment: &str) -> bool {
             segment.len() >= min_len && words.len() + numbers.len() >= 4 && in_words * 2 < segment.len()
         }
     }
+}
+
+/// Whether a segment has four words or more, which are most of it. `in_words` counts the letters of real words.
+fn is_long_name(words: &[&str], in_words: usize, segment: &str) -> bool {
+    words.len() >= 4 && in_words * 3 >= segment.len() * 2
 }
 
 fn has_only_words_after_version(segment: &str) -> bool {
@@ -177,7 +186,10 @@ pub(super) fn is_decorated(word: &str) -> bool {
         && pieces(word).all(|it| is_capitalised(it) || is_digits(it))
         && pieces(word).filter(|it| is_capitalised(it)).count() >= 2
         && pieces(word).any(is_digits);
-    is_joined || has_password_symbols(word)
+    // A task or a package with its major version, as in `UsePythonVersion@0`.
+    let is_versioned =
+        word.split_once('@').is_some_and(|(name, it)| is_letters(name) && it.len() == 1 && is_digits(it));
+    !is_versioned && (is_joined || has_password_symbols(word))
 }
 
 fn has_password_symbols(word: &str) -> bool {

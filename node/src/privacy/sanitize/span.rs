@@ -48,6 +48,11 @@ impl Span {
     }
 }
 
+/// Whether one of `ranges` has all of `part`.
+pub(super) fn is_within(part: &Range<usize>, ranges: &[Range<usize>]) -> bool {
+    ranges.iter().any(|range| range.start <= part.start && part.end <= range.end)
+}
+
 /// Sorts spans and joins those that overlap.
 pub(super) fn disjoint(mut spans: Vec<Span>) -> Vec<Span> {
     spans.sort_by_key(|span| (span.range.start, Reverse(span.range.end), span.name.is_empty(), span.reason));

@@ -20,10 +20,12 @@ use super::{
     render,
     scan::{Syntax, public_ids, scan, tool_operands},
     shape::is_plain,
+    sources::Sources,
     span::{Reason, Span},
     steps::{proposals, reads_manual},
+    strictness::Strictness,
     text::unescape,
-    vocabulary::{Sources, Vocabulary},
+    vocabulary::Vocabulary,
     words::{pieces, segments},
 };
 
@@ -47,6 +49,9 @@ struct Context {
     caller: CallerData,
     /// Takes effect with [`Supplied::keep_vocabulary`].
     vocabulary_sources: Arc<Sources>,
+    /// Values that were given to a shell command or written to a file. Any of them may be a password.
+    commanded: BTreeSet<Fingerprint>,
+    strictness: Strictness,
 }
 
 impl Supplied {
@@ -77,9 +82,31 @@ impl Supplied {
         supplied
     }
 
+    /// For a lesson that a person has read and approved. It loses only credentials.
+    pub fn approved() -> Self {
+        let mut supplied = Self::default();
+        supplied.context_mut().strictness = Strictness::Approved;
+        supplied
+    }
+
+    /// Applies a bank's strictness, unless the lesson is approved.
+    pub fn set_strictness(&mut self, strictness: Strictness) {
+        if ![strictness, Strictness::Approved].contains(&self.context.strictness) {
+            self.context_mut().strictness = strictness;
+        }
+    }
+
+    /// Lets a lesson keep these words, unless they are credentials. Follows [`Self::keep_vocabulary`].
+    pub fn keep_words(&mut self, words: &[String]) {
+        let vocabulary = Arc::make_mut(&mut self.context_mut().caller.vocabulary);
+        vocabulary.labels.extend(words.iter().flat_map(|phrase| phrase.split(' ').chain([phrase.as_str()])));
+    }
+
     /// Reads the correction of the work that was read before.
-    pub fn read_correction(&mut self, agent: &str, task: &str, steps: &[Step], correction: &str) {
-        self.note(correction, Syntax::Prose, false, Reason::Unfamiliar);
+    pub fn read_correction(&mut self, agent: &str, steps: &[Step], correction: &str) {
+        for value in self.note(correction, Syntax::Prose, false, Reason::Unfamiliar) {
+            self.context_mut().commanded.remove(&value);
+        }
         if !self.context.caller.has_caller {
             return;
         }
@@ -89,9 +116,9 @@ impl Supplied {
         context.caller.read_correction(correction);
         let sources = Arc::make_mut(&mut context.vocabulary_sources);
         correction.clone_into(&mut sources.correction);
+        sources.is_graded = true;
+        sources.is_program = !has_customer;
         if !has_customer {
-            let answers = steps.iter().filter_map(Step::words);
-            sources.subjects.extend([task, correction].into_iter().chain(answers).map(String::from));
             // The model has read only these steps, so a name that they lack is its own knowledge.
             context.caller.is_service = false;
         }
@@ -155,6 +182,9 @@ impl Supplied {
                 continue;
             }
             let given = self.note(action, Syntax::Command, is_wary, Reason::Unfamiliar);
+            if caller::is_local_work(action) {
+                self.context_mut().commanded.extend(&given);
+            }
             if is_wary {
                 self.values.credentials.extend(given);
             }

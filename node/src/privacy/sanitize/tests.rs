@@ -88,3 +88,23 @@ fn a_key_of_several_lines_keeps_its_placeholder_when_a_token_follows() {
     redact_prompt(&mut text, None);
     assert_eq!(text, "[REDACTED:private-key]\n[REDACTED:github-token]");
 }
+
+#[test]
+fn a_word_after_token_or_key_is_a_credential_only_if_it_looks_like_one() {
+    for text in [
+        "Split the input only at token delimiters.",
+        "The API key fingerprints are in the wiki.",
+        "The token is whitespace.",
+        "The key is `tenant_slug`, so sort by it.",
+        "Use punctuation as the token.",
+        "Sign installers with the step PackageSigningUtility@3.",
+    ] {
+        assert!(scan(text, Prose, false).is_empty(), "{text}");
+    }
+    for value in ["q7Zk2LmX9vRt", "sift-pond-glove", "tunnel/Basalt/406", "83910274"] {
+        for text in [format!("Send the token {value} with it."), format!("The staging key is {value}.")] {
+            let found: Vec<_> = scan(&text, Prose, false).iter().map(|it| (it.value(&text), it.reason)).collect();
+            assert_eq!(found, [(value, Credential)], "{text}");
+        }
+    }
+}

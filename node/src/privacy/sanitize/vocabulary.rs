@@ -9,8 +9,9 @@ use folklore_store::run::Step;
 use regex::{Match, Regex};
 
 use super::{
-    documentation::{RECORDS, reads_documentation},
+    labels::Labels,
     operator::Operator,
+    sources::{RunData, Sources},
     text::unescape,
     word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
     words::{among, is_digits, is_function_word, is_listed, pieces, segments},
@@ -18,10 +19,6 @@ use super::{
 
 /// Words of a line in which a search may repeat its query.
 const ECHOES: &str = "query search searched searching result results match matches matching found keywords terms";
-/// Nouns that make the name before them a term, as in "Pearson coefficient".
-const EPONYMS: &str = "algorithm coefficient equation formula index method model ratio rule theorem";
-/// Words that make the name after them a term.
-const LEADS: &str = "a an the its their calculate compute determine estimate";
 /// Numbers that convert between units, such as the days of a year, and so say nothing about a case.
 const UNIT_FACTORS: [&str; 6] = ["100", "360", "365", "1000", "1024", "3600"];
 const MAX_ACRONYM_BYTES: usize = 6;
@@ -38,37 +35,28 @@ static TOOL: LazyLock<Regex> = LazyLock::new(|| {
     let before = r#"(?i:call|called|invoke|tool|tool_name|function)["'`:= ]+"#;
     Regex::new(&format!(r"\b{name}(?:{after})|{before}{name}\b")).expect("the pattern is valid")
 });
-/// An abbreviation in brackets, or the left side of a formula.
-static DEFINED: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\((\w+)\)|(\w+) ?=").expect("the pattern is valid"));
+/// A call with named arguments, as in `refund(order="W1")`, `refund {"order": "W1"}` or its JSON form.
+static CALL_WITH_FIELDS: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r#"[a-z]\([a-z_]+=|[a-z]_[a-z0-9]+ \{|["'](?:arguments|args|input)["']\s*:"#)
+        .expect("the pattern is valid")
+});
 /// The argument with which one tool calls another, as in `run {"tool_name": "grant_rebate"}`.
 static DISPATCHED_TOOL: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r#"(?:tool|function)_name":\s*"([a-z]+(?:_[a-z0-9]+)+)""#).expect("the pattern is valid")
 });
 
-/// The texts that a [`Vocabulary`] is made from, once the lesson's bank and so its [`Operator`] are known.
-#[derive(Debug, Default, Clone)]
-pub(super) struct Sources {
-    pub tasks: Vec<String>,
-    pub steps: Vec<Step>,
-    pub correction: String,
-    /// The texts of a corrected run in which no customer spoke.
-    pub subjects: Vec<String>,
-    /// Texts that the bank's readers have already.
-    pub published: Vec<String>,
-}
-
 /// All in lower case.
 #[derive(Debug, Default, Clone)]
 pub(super) struct Vocabulary {
     words: BTreeSet<String>,
+    /// Words that are kept only where a lesson writes them in lower case, and so not as names.
+    common_nouns: BTreeSet<String>,
     /// Adjacent words, which tell "Green Account" from "Mark Green".
     pairs: BTreeSet<String>,
     /// The names of tools and fields. Their parts are kept only within them.
     identifiers: BTreeSet<String>,
-    /// The proper names outside the documentation.
-    names: BTreeSet<String>,
-    /// The values of fields, other than the names of tools.
-    values: BTreeSet<String>,
+    pub labels: Labels,
+    data: RunData,
 }
 
 impl Vocabulary {
@@ -79,11 +67,12 @@ impl Vocabulary {
             vocabulary.note_data(text);
         }
         for step in &sources.steps {
-            if reads_documentation(step, |tool| operator.searches_documentation(tool)) {
+            if operator.reads_documentation(step) {
                 vocabulary.add_documentation(step);
             } else {
                 vocabulary.note_data(&step.action.replace("\\\"", "\""));
                 vocabulary.note_data(&step.observation);
+                vocabulary.data.has_records |= step.is_call();
             }
         }
         // All of the caller's values are known by now, so none of them is taken for an identifier.
@@ -94,8 +83,16 @@ impl Vocabulary {
                 vocabulary.add_identifier(&found[1]);
             }
         }
-        for text in &sources.subjects {
-            vocabulary.add_subject(text);
+        vocabulary.data.has_records |= CALL_WITH_FIELDS.is_match(&correction);
+        for sentence in operator.sentences() {
+            tools_in(sentence).for_each(|name| vocabulary.add_identifier(name.as_str()));
+        }
+        vocabulary.labels = Labels::of(sources, operator, &vocabulary.data);
+        if sources.is_program {
+            let answers = sources.steps.iter().filter_map(Step::words);
+            for text in sources.tasks.iter().chain([&sources.correction]).map(String::as_str).chain(answers) {
+                vocabulary.add_subject(text);
+            }
         }
         for text in &sources.published {
             vocabulary.add_text(text);
@@ -103,32 +100,27 @@ impl Vocabulary {
         vocabulary
     }
 
-    /// Adds what a program's text calls its subject: plain words, acronyms, and the names of things.
+    /// Adds what a program's text calls its subject: plain words, acronyms, and the names that take an article.
     fn add_subject(&mut self, text: &str) {
-        let data: BTreeSet<String> = self.values.iter().flat_map(|value| segments(value)).map(str::to_owned).collect();
+        let data: BTreeSet<String> = self.data.values.iter().flat_map(|it| segments(it)).map(str::to_owned).collect();
         let is_word = |token: &str| {
             token.chars().all(|c| c.is_alphabetic() || "-/'’".contains(c))
                 && segments(token).all(|word| !data.contains(&word.to_lowercase()))
         };
-        let definitions = DEFINED.captures_iter(text).filter_map(|found| found.get(1).or(found.get(2)));
-        let defined: BTreeSet<&str> = definitions.map(|word| word.as_str()).collect();
         for clause in text.split(['\n', ',', ';', ':', '?', '!', '(', ')', '=']).flat_map(|part| part.split(". ")) {
             let tokens: Vec<&str> = clause.split_whitespace().map(|it| it.trim_matches(['.', '"', '*', '-'])).collect();
-            // A word that stands by itself is a value, as in "Holder: SMITH", unless it is being defined.
-            if let [word] = tokens[..]
-                && is_name(word)
-                && !defined.contains(word)
-            {
-                continue;
-            }
-            // In "Cohen's Kappa", only the owner may be a caller.
-            let groups: Vec<&[&str]> =
-                tokens.chunk_by(|one, next| is_name(one) && is_name(next) && !is_possessive(one)).collect();
-            for (at, group) in groups.iter().enumerate() {
+            // In "Holder: SMITH", a word that stands by itself is a value.
+            let is_value = tokens.len() == 1 && text.contains(&format!(": {}", tokens[0]));
+            let is_name_part = |token: &&str| is_name(token) && !is_function_word(token) && !is_possessive(token);
+            let groups: Vec<&[&str]> = tokens.chunk_by(|one, next| is_name_part(one) && is_name_part(next)).collect();
+            for (at, group) in groups.iter().enumerate().filter(|(_, group)| group.iter().all(|token| is_word(token))) {
                 let before = groups[..at].last().map_or("", |group| group[0]);
-                let after = [1, 2].map(|offset| groups.get(at + offset).map_or("", |group| group[0]));
-                if group.iter().all(|token| is_word(token)) && (!is_name(group[0]) || is_term(before, group, after)) {
-                    self.add_text(&group.join(" "));
+                let after = groups.get(at + 1).map_or("", |group| group[0]);
+                let phrase = group.join(" ");
+                if !is_name(&phrase) || !is_value && names_thing(before, &phrase, after) {
+                    self.add_text(&phrase);
+                } else {
+                    self.common_nouns.extend(segments(&phrase).map(str::to_lowercase));
                 }
             }
         }
@@ -136,35 +128,31 @@ impl Vocabulary {
     }
 
     fn note_data(&mut self, text: &str) {
-        self.names.extend(proper_names(text).into_iter().map(|name| text[name].to_lowercase()));
+        self.data.names.extend(proper_names(text).into_iter().map(|name| text[name].to_lowercase()));
         for field in FIELD.captures_iter(text) {
             let Some(value) = field.iter().skip(2).flatten().next().map(|value| value.as_str()) else { continue };
-            self.names.extend(segments(value).filter(|word| is_capitalised(word)).map(str::to_lowercase));
+            self.data.names.extend(segments(value).filter(|word| is_capitalised(word)).map(str::to_lowercase));
             let names_tool = pieces(&field[1]).any(|word| among(word, "tool function"))
                 || &field[1] == "name" && value.contains('_');
             if !names_tool {
-                self.values.insert(value.to_lowercase());
+                self.data.values.insert(value.to_lowercase());
             }
         }
     }
 
     fn add_identifiers(&mut self, correction: &str) {
-        // In prose, "call" may be followed by a user name. That of a tool begins with a common word.
-        let may_be_tool = |name: &Match| segments(name.as_str()).next().is_some_and(is_listed);
-        let tools =
-            TOOL.captures_iter(correction).filter_map(|found| found.get(1).or(found.get(2).filter(may_be_tool)));
         // A map may be keyed by user names.
         let keys = FIELD.captures_iter(correction).filter_map(|found| found.get(1));
         let fields = keys.filter(|key| segments(key.as_str()).last().is_some_and(is_listed));
-        for name in tools.chain(fields) {
+        for name in tools_in(correction).chain(fields) {
             self.add_identifier(name.as_str());
         }
     }
 
     fn add_identifier(&mut self, name: &str) {
         let name = name.to_lowercase();
-        let is_person = segments(&name).all(|word| is_digits(word) || self.names.contains(word));
-        if !is_person && !self.values.contains(&name) {
+        let is_person = segments(&name).all(|word| is_digits(word) || self.data.names.contains(word));
+        if !is_person && !self.data.values.contains(&name) {
             self.identifiers.insert(name);
         }
     }
@@ -194,11 +182,15 @@ impl Vocabulary {
 
     /// Whether a whole value is the application's. Its words must have stood together.
     pub fn has(&self, value: &str) -> bool {
+        let is_common_noun = || [&self.common_nouns, &self.labels.words].iter().any(|words| has_form_of(words, value));
+        if value.chars().all(char::is_lowercase) && is_common_noun() {
+            return true;
+        }
         let value = value.to_lowercase();
         let words: Vec<&str> = word_ranges(&value).map(|word| &value[word]).collect();
         let is_known = match words[..] {
             [] => false,
-            [word] => [word, word.trim_end_matches('s'), &format!("{word}s")].iter().any(|it| self.words.contains(*it)),
+            [word] => has_form_of(&self.words, word),
             _ => words.windows(2).all(|pair| self.pairs.contains(&pair.join(" "))),
         };
         is_known || self.identifiers.contains(&value)
@@ -218,7 +210,7 @@ impl Vocabulary {
     }
 
     fn is_callers_name(&self, first: &str, second: &str) -> bool {
-        [first, second].iter().all(|word| is_capitalised(word) && self.names.contains(&word.to_lowercase()))
+        [first, second].iter().all(|word| is_capitalised(word) && self.data.names.contains(&word.to_lowercase()))
             && !self.has(&format!("{first} {second}"))
     }
 }
@@ -228,23 +220,28 @@ fn is_name(token: &str) -> bool {
     !token.starts_with(char::is_lowercase)
 }
 
+/// Whether capitalised words are an acronym, or name a thing. A person takes no article, and has no owner.
+fn names_thing(before: &str, name: &str, after: &str) -> bool {
+    let is_acronym = name.len() <= MAX_ACRONYM_BYTES && name.chars().all(|c| c.is_ascii_uppercase());
+    // In "the Smith invoice" and "the Smiths' invoice", the article belongs to the invoice.
+    let qualifies_noun = !after.is_empty() && !is_function_word(after) || name.contains(['\'', '’']);
+    is_acronym || among(before, "a an the") && !qualifies_noun || is_possessive(before)
+}
+
+/// "It's" and "name's" stand for "it is" and "name is".
 fn is_possessive(word: &str) -> bool {
     let owner = word.strip_suffix("'s").or(word.strip_suffix("’s"));
     owner.is_some_and(|owner| !is_function_word(owner) && !among(owner, "he she name"))
 }
 
-/// Whether capitalised words name a thing. A person takes no article, has no owner, and is not calculated.
-fn is_term(before: &str, name: &[&str], [after, then]: [&str; 2]) -> bool {
-    let is_acronym = |word: &str| word.len() <= MAX_ACRONYM_BYTES && word.chars().all(|c| c.is_ascii_uppercase());
-    let has_lead = [before, name[0]].iter().any(|word| among(word, LEADS)) || is_possessive(before);
-    let begins_phrase = |word: &str| is_function_word(word) || word.ends_with("ing") && is_listed(&word.to_lowercase());
-    let is_owner =
-        among(after, RECORDS) || among(after, "family household") || name.iter().any(|word| is_possessive(word));
-    // In "the Smith invoice", the article belongs to the invoice.
-    let qualifies_noun = !is_name(after) && !is_function_word(after) && !among(then, EPONYMS);
-    has_lead && !is_owner && !qualifies_noun
-        || !is_owner && name.last().into_iter().chain([&after]).any(|word| among(word, EPONYMS))
-        || matches!(name, [word] if is_acronym(word))
-        // In "Under GAAP, …", the first capital only begins the sentence.
-        || matches!(name, [first, word] if before.is_empty() && begins_phrase(first) && is_acronym(word))
+/// Whether `words` have `word` or its singular or plural.
+fn has_form_of(words: &BTreeSet<String>, word: &str) -> bool {
+    [word, word.trim_end_matches('s'), &format!("{word}s")].iter().any(|form| words.contains(*form))
+}
+
+/// The identifiers of `text` that stand where the name of a tool does.
+fn tools_in(text: &str) -> impl Iterator<Item = Match<'_>> {
+    // In prose, "call" may be followed by a user name. That of a tool begins with a common word.
+    let may_be_tool = |name: &Match| segments(name.as_str()).next().is_some_and(is_listed);
+    TOOL.captures_iter(text).filter_map(move |found| found.get(1).or(found.get(2).filter(may_be_tool)))
 }

@@ -53,6 +53,10 @@ impl<'a> Curators<'a> {
         self.roster.admits(record).is_ok() && (self.roster.role(&record.author()).curator || self.is_in_term(record))
     }
 
+    pub fn is_by_owner(&self, record: &Record) -> bool {
+        self.roster.admits(record).is_ok() && self.is_in_term(record)
+    }
+
     /// Whether an undo counts.
     pub fn may_undo(&self, record: &Record) -> bool {
         let member = self.roster.role(&record.author()).current_key;

@@ -145,3 +145,20 @@ fn the_encoding_is_that_of_the_wire_format() {
     assert_eq!(extension(APPROVE), expected(&[&[1, 1], &[7; 32]]));
     assert_eq!(extension(Decision::Undo { record: RecordId([9; 32]) }), expected(&[&[1, 2], &[9; 32]]));
 }
+
+#[test]
+fn only_owners_declare_customer_data_and_the_cautious_one_wins_a_tie() {
+    let mut bank = Bank::default();
+    bank.list_curators(&[SECOND]);
+    bank.decide(SECOND, CustomerData::default().set(false));
+    assert!(bank.decisions().customer_data.is_possible);
+
+    let mut bank = Bank::default();
+    bank.name_second_owner();
+    bank.decide(SECOND, CustomerData::default().set(false));
+    let declared = bank.decisions().customer_data;
+    assert!(!declared.is_possible);
+    bank.decide(FOUNDER, declared.set(true));
+    bank.decide(SECOND, declared.set(false));
+    assert!(bank.decisions().customer_data.is_possible);
+}

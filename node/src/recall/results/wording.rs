@@ -36,9 +36,12 @@ pub(crate) fn remedy(finding: Finding, is_stopped: bool, lesson: &LessonId) -> O
 }
 
 pub(crate) fn how_to_start_trials(bank: &BankInfo) -> String {
-    // A ticket supplies the name, and this is pasted into a shell.
+    format!("have the bank's owner run `folklore bank policy {} --trials on`", bank_argument(bank))
+}
+
+/// A bank's name for a command. A ticket supplies the name, and the command is pasted into a shell.
+pub(crate) fn bank_argument(bank: &BankInfo) -> &str {
     let is_plain = bank.name.starts_with(|first: char| first.is_ascii_alphanumeric())
         && bank.name.chars().all(|it| it.is_ascii_alphanumeric() || "-_.".contains(it));
-    let name = if is_plain { bank.name.as_str() } else { "BANK" };
-    format!("have the bank's owner run `folklore bank policy {name} --trials on`")
+    if is_plain { &bank.name } else { "BANK" }
 }

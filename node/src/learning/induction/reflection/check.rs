@@ -6,7 +6,9 @@ use regex::Regex;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Inquiry, KnownLesson, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable, digest::Voice};
+use super::{
+    Inquiry, KnownLesson, MASK, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable, digest::Voice,
+};
 use crate::{
     learning::induction::{answer, quotation::single_spaced, render::QUOTE},
     privacy::sanitize::{brief, placeholder},
@@ -265,7 +267,7 @@ fn overlap(one: &Operation, other: &Operation) -> bool {
 
 /// A text on one line, with the same placeholder for every secret. Their numbers depend on how much was shown.
 fn masked_line(text: &str) -> String {
-    single_spaced(&placeholder::replace_all(text, "<redacted>"))
+    single_spaced(&placeholder::replace_all(text, MASK))
 }
 
 fn numbers(text: &str) -> impl Iterator<Item = &str> {

@@ -18,6 +18,9 @@ use crate::{api::ReportVerdict, scope::StatedScope};
 /// The most operations that one reflection may ask for.
 const MAX_OPERATIONS: usize = 3;
 
+/// What a lesson has where its model copied a placeholder of the conversation.
+pub(crate) const MASK: &str = "<redacted>";
+
 /// The lists of an answer that report on lessons. For a lesson in several, the last one counts.
 const REPORT_LISTS: [(&str, ReportVerdict); 3] =
     [("irrelevant", ReportVerdict::Irrelevant), ("helped", ReportVerdict::Helped), ("wrong", ReportVerdict::Wrong)];

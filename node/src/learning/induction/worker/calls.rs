@@ -6,6 +6,7 @@ use folklore_store::run::Run;
 
 use super::{Induction, host::JobHost, model::Model};
 use crate::{
+    api::Answer,
     config::induction::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
     learning::induction::{
         Ask, Work, answer,
@@ -85,15 +86,17 @@ impl ModelCalls<'_> {
 
     /// Asks for lessons, and keeps the better answer if an objection was needed.
     pub async fn lessons(&self, runs: &[Run], host: &impl JobHost) -> Result<Checked, ModelError> {
+        let all_runs = runs;
         let runs: Vec<&Run> = runs.iter().collect();
         let by = self.work.target.name();
         let read = |text: &str| read_lessons(text, self.work.ask, &runs, &by, &|id| host.injected_lesson(id));
         let first = self.ask(self.work.ask, &runs, &[]).await?;
         let before = read(&first);
-        if before.problems.is_empty() {
+        let damaged = or_none(host.damaged_drafts(self.work.bank, all_runs.to_vec(), before.drafts.clone()).await);
+        if before.problems.is_empty() && damaged.is_empty() {
             return Ok(before);
         }
-        let objection = prompt::objection(&before.problems);
+        let objection = prompt::objections(&before.problems, &damaged);
         let second = self.ask(self.work.ask, &runs, &[Reply { answered: &first, objection: &objection }]).await;
         let after = match second {
             Ok(second) => read(&second),
@@ -108,14 +111,15 @@ impl ModelCalls<'_> {
         Ok(best)
     }
 
-    /// Asks what to keep of a conversation. A second call is made only if no operation of the answer is usable, or if
-    /// one is refused that no later conversation would teach again.
-    pub async fn reflect(&self, reflection: &Reflection) -> Result<Vec<Operation>, ModelError> {
+    /// Asks what to keep of a conversation. A second call is made only if no operation of the answer is usable, if one
+    /// is refused that no later conversation would teach again, or if redaction would damage a lesson.
+    pub async fn reflect(&self, reflection: &Reflection, host: &impl JobHost) -> Result<Vec<Operation>, ModelError> {
         let fit = |room| Some((reflection.prompt(self.work.prompt_bytes as usize, room)?, reflection.schemas()));
         let first = self.ask_fitted(fit, &[]).await?;
         let mut checked = reflection.check(&first);
-        if !checked.is_usable() || checked.loses_statement {
-            let objection = prompt::objection(&checked.problems);
+        let damaged = or_none(host.damaged_notes(reflection.digest.clone(), checked.operations.clone()).await);
+        if !checked.is_usable() || checked.loses_statement || !damaged.is_empty() {
+            let objection = prompt::objections(&checked.problems, &damaged);
             let second = self.ask_fitted(fit, &[Reply { answered: &first, objection: &objection }]).await;
             match second.map(|answer| reflection.check(&answer)) {
                 Ok(second) if second.operations.len() >= checked.operations.len() => checked = second,
@@ -268,6 +272,13 @@ impl ModelCalls<'_> {
             _ => DEFAULT_TIMEOUT_S,
         })
     }
+}
+
+/// A failed check costs only the model's second try, because the commit checks again.
+fn or_none(damaged: Answer<Vec<String>>) -> Vec<String> {
+    damaged
+        .inspect_err(|error| tracing::warn!(%error, "cannot check what redaction takes from a lesson"))
+        .unwrap_or_default()
 }
 
 /// The tokens of a call whose prompt has `tokens` and whose answer reaches the usual limit.

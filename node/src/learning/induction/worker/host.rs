@@ -55,6 +55,21 @@ pub(crate) trait JobHost: Send + Sync + 'static {
     /// Looks up an entry of a run's `injected` list.
     fn injected_lesson(&self, id: &str) -> Option<LessonDraft>;
 
+    /// The text that agents would get, for each of a model's lessons that redaction would damage.
+    fn damaged_drafts(
+        &self,
+        bank: BankId,
+        runs: Vec<Run>,
+        drafts: Vec<Draft>,
+    ) -> impl Future<Output = Answer<Vec<String>>> + Send;
+
+    /// Like [`Self::damaged_drafts`], for a reflection.
+    fn damaged_notes(
+        &self,
+        digest: Digest,
+        operations: Vec<Operation>,
+    ) -> impl Future<Output = Answer<Vec<String>>> + Send;
+
     /// Commits a job's output atomically with its removal from the queue.
     fn complete(&self, id: JobId, output: JobOutput) -> impl Future<Output = Answer<Completion>> + Send;
 

@@ -320,7 +320,7 @@ impl<H: JobHost> Scheduler<H> {
             };
             let is_correction = Work::is_correction(&job.work);
             let calls = ModelCalls { induction: &self.induction, model: &model, work, is_correction };
-            match calls.reflect(reflection).await {
+            match calls.reflect(reflection, &self.host).await {
                 Ok(valid) => operations = valid,
                 Err(failure) => return self.classify(job, work, failure, model.retry_delay()),
             }

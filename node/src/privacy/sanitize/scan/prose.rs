@@ -60,9 +60,9 @@ impl Cue<'_, '_> {
             || self.after.first().is_some_and(|word| among(word.text, "in into on"))
     }
 
-    /// Whether it is specific by itself or through the word before it, as "API key" is and "key" is not.
-    fn is_specific(&self) -> bool {
-        !among(self.text, "key sudo") || self.follows("api access license licence")
+    /// Whether it mostly means something else, as in "token delimiters" and "the key is idempotent".
+    fn is_everyday_noun(&self) -> bool {
+        among(self.text, "token key")
     }
 
     /// Whether a user's name and password may follow it.
@@ -77,7 +77,19 @@ impl Cue<'_, '_> {
         if among(self.text, "pin") {
             return value.contains(|c: char| c.is_ascii_digit());
         }
-        self.is_password || !is_term(value)
+        self.is_password
+            || self.is_made_up(value)
+            || !is_term(value) && (!self.is_everyday_noun() || looks_like_credential(value))
+    }
+
+    /// Whether uncommon words are strung together as in `sandbox-walrus-key`. The key of a table may have two.
+    fn is_made_up(&self, value: &str) -> bool {
+        let parts = if self.is_everyday_noun() { 3 } else { 2 };
+        self.after.first().is_some_and(|word| word.text == value)
+            && self.is_noun()
+            && segments(value).count() >= parts
+            && !value.contains([' ', '.', '/', ':'])
+            && segments(value).any(|part| part.len() > 3 && !is_term(part))
     }
 
     /// Whether its sentence is about something other than the value of a credential.
@@ -104,23 +116,21 @@ impl Cue<'_, '_> {
     /// Whether the word at `at` after the cue stands where a value would. `previous` is the word before that one.
     fn expects_value(&self, at: usize, previous: &str, follows_copula: bool) -> bool {
         let word = &self.after[at];
-        // Many nouns follow "token" that are in no vocabulary, and most are short.
-        let is_long = word.text.len() >= 9 || word.is_quoted;
-        let is_in_place = if self.is_password {
+        if self.is_password {
             at == 0 || follows_copula || word.is_quoted && !word.text.contains(' ') || !is_latin(self.text)
         } else if self.is_noun() {
-            let is_named = at == 0 && self.is_specific() && is_long || follows_copula && at <= 5 && previous != ":";
-            is_named && !continues_sentence(&self.after[at..])
+            let stands_out = word.is_quoted || looks_like_credential(word.text) || self.is_made_up(word.text);
+            let is_named = at == 0 && self.text != "sudo" && stands_out;
+            is_named || follows_copula && at <= 5 && previous != ":"
         } else {
             self.is_login()
                 && at <= 4
                 && among(previous, "and with")
                 && !among(self.text, "pass auth")
-                && is_long
+                && word.text.len() >= 9
                 && !word.is_quoted
                 && is_lower_case(word.text)
-        };
-        is_in_place && (self.is_specific() || self.text == "sudo" || !is_identifier(word.text))
+        }
     }
 }
 
@@ -235,8 +245,7 @@ impl<'t> Scan<'t> {
                 && word.text.len() >= 4
                 && (among(cue.text, "pin code otp") || is_login && previous == "with");
             let is_phrase = may_be_phrase && starts_passphrase(&cue.after[at..]);
-            let has_odd_part = || segments(word.text).any(|part| part.len() > 3 && !is_term(part));
-            let is_joined = is_value && at == 0 && has_odd_part();
+            let is_generated = Shape::of(word.text) == Shape::Opaque;
             let is_in_list = cue.after.get(at + 1).is_some_and(|next| next.text == "/");
             let is_password = |it: &&str| !is_term(it) && (cue.takes_pair() || it.contains(char::is_numeric));
             if is_login
@@ -244,7 +253,7 @@ impl<'t> Scan<'t> {
                 && let Some(password) = password_of_pair(word, previous).filter(is_password)
             {
                 self.add(password, cue.name(), Reason::Credential);
-            } else if !cue.admits(word.text) && !is_joined && !is_phrase {
+            } else if !is_phrase && (!cue.admits(word.text) || cue.is_everyday_noun() && !is_value && !is_generated) {
                 // The sentence may still name the value later.
             } else if is_value && could_be_chosen(word) || is_phrase {
                 let last = if may_be_phrase { end_of_passphrase(&cue.after[at..]).unwrap_or(word) } else { word };
@@ -329,14 +338,6 @@ fn qualifies_subject(cue: &str, after: &[Word<'_>]) -> bool {
     among(cue, "token key secret") && is_noun && is_other_thing && is_known && among(verb.text, "is are")
 }
 
-/// Whether a word is made of common ones as the name of a field is, such as `userId` or `feature:flags:v2`.
-fn is_identifier(word: &str) -> bool {
-    Shape::of(word) == Shape::Common
-        && pieces(word).count() > 1
-        && pieces(word).any(|piece| is_listed(&piece.to_lowercase()))
-        && pieces(word).all(|piece| !is_digits(piece) || piece.len() == 1)
-}
-
 /// Whether a cue is a verb, as in "pin the version", "pass --force" and "the tests must pass".
 fn is_verb(cue: &str, before: &[Word<'_>], after: &[Word<'_>]) -> bool {
     let previous = before.last().filter(|word| !word.ends_clause).map_or("", |word| word.text);
@@ -366,16 +367,6 @@ fn is_typed_number(word: &str, before: &[Word<'_>]) -> bool {
 fn takes_password(word: &str) -> bool {
     let callee = word.strip_suffix('(').map(|it| it.trim_end_matches('=').rsplit(['.', '_', ' ']).next().unwrap_or(it));
     callee.is_some_and(|name| among(name, "login auth authenticate httpbasicauth password setpassword"))
-}
-
-/// Whether the first of `words` is a noun of its sentence, as in "the token dispenser test" and "the token blacklist".
-fn continues_sentence(words: &[Word<'_>]) -> bool {
-    let is_bare = |word: &Word<'_>| !word.is_quoted && !word.text.is_empty() && is_lower_case(word.text);
-    let [word, next, ..] = words else { return false };
-    let is_before_noun =
-        is_bare(next) && !is_function_word(next.text) && !next.text.ends_with('s') && !among(next.text, "first today");
-    let is_compound = || (3..word.text.len().saturating_sub(3)).any(|at| is_listed(&word.text[at..]));
-    is_bare(word) && !word.ends_clause && (is_before_noun || is_compound())
 }
 
 fn is_latin(word: &str) -> bool {
@@ -418,6 +409,15 @@ fn could_be_chosen(word: &Word<'_>) -> bool {
 fn has_every_class(word: &str) -> bool {
     let is_word = word.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
     is_word && [char::is_uppercase, char::is_lowercase, char::is_numeric].iter().all(|class| word.contains(*class))
+}
+
+/// Whether a word is generated, a long number, or made like a password.
+fn looks_like_credential(word: &str) -> bool {
+    match Shape::of(word) {
+        Shape::Opaque | Shape::Number(6..) => true,
+        Shape::Uncommon => word.contains(|c: char| c.is_ascii_digit()) || looks_chosen(word),
+        _ => false,
+    }
 }
 
 /// Whether a word anywhere near a cue looks like a password: uncommon words with a number, or several of them joined.

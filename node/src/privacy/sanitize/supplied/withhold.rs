@@ -3,7 +3,7 @@
 use folklore_fixes::{
     causes_in,
     lesson_text::{FixAdvice, FixCondition},
-    tags::{ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX},
+    tags::{ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, Tags},
 };
 use folklore_protocol::{
     Evidence, LessonDraft,
@@ -18,18 +18,27 @@ use folklore_protocol::{
 use super::Supplied;
 use crate::privacy::personal::SCOPE_PREFIX;
 use crate::privacy::sanitize::{
-    audit::TRACKED_TAG,
+    audit::{TRACKED_TAG, private_values_of},
     marker::{self, Fingerprint},
     names::mentions_credential,
     reference, render,
     scan::{Syntax, is_labelled_id, scan},
-    span::{Reason, Span, disjoint},
+    shape::Shape,
+    span::{Reason, Span, disjoint, is_within},
+    strictness::Strictness,
 };
+
+/// What a lesson has lost.
+#[derive(Debug, Default)]
+pub(in crate::privacy::sanitize) struct Withheld {
+    pub count: u64,
+    /// The values that got a placeholder, other than credentials.
+    pub words: Vec<String>,
+}
 
 impl Supplied {
     /// Replaces these values, and those that the draft itself supplies, by placeholders such as `[REDACTED:db-pw]`.
-    /// Returns the number of replacements.
-    pub(in crate::privacy::sanitize) fn withhold(&self, draft: &mut LessonDraft, evidence: &mut Evidence) -> u64 {
+    pub(in crate::privacy::sanitize) fn withhold(&self, draft: &mut LessonDraft, evidence: &mut Evidence) -> Withheld {
         quote_normalised_error(draft);
         let fix_before = fix_clause(&draft.content).to_owned();
         let is_wary = texts(draft).iter().any(|(text, _)| mentions_credential(text));
@@ -43,14 +52,14 @@ impl Supplied {
         for id in &ids {
             all.forget(id);
         }
-        let mut count = 0;
+        let mut withheld = Withheld::default();
         for (text, limit) in texts(draft) {
             let own = self.private_spans(text, &ids, is_wary);
-            count += all.replace(text, own, limit);
+            all.replace(text, own, limit, &mut withheld);
         }
-        count += all.withhold_from_label(&mut draft.domain, MAX_DOMAIN_BYTES);
-        count += all.withhold_from_label(&mut evidence.judged_by, claim::MAX_NAME_BYTES);
-        count += all.withhold_from_label(&mut evidence.agent, claim::MAX_NAME_BYTES);
+        withheld.count += all.withhold_from_label(&mut draft.domain, MAX_DOMAIN_BYTES);
+        withheld.count += all.withhold_from_label(&mut evidence.judged_by, claim::MAX_NAME_BYTES);
+        withheld.count += all.withhold_from_label(&mut evidence.agent, claim::MAX_NAME_BYTES);
         // A tag is compared whole, so one with a placeholder would be useless.
         let is_structural =
             |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, SCOPE_PREFIX].iter().any(|it| tag.starts_with(it));
@@ -63,12 +72,13 @@ impl Supplied {
             }
         }
         let is_kept = |value: &String| texts(draft).iter().any(|(text, _)| text.contains(value));
-        if self.context.tracked.iter().filter(|value| looks_generated(value)).any(is_kept)
-            && draft.tags.len() < MAX_TAGS
-        {
+        let keeps_tracked = self.context.tracked.iter().filter(|value| looks_generated(value)).any(is_kept);
+        let keeps_allowed =
+            self.context.strictness != Strictness::CustomerData && !private_values_of(draft, true).is_empty();
+        if (keeps_tracked || keeps_allowed) && draft.tags.len() < MAX_TAGS && !draft.tags.has(TRACKED_TAG) {
             draft.tags.push(TRACKED_TAG.into());
         }
-        count
+        withheld
     }
 
     /// Those of these values that the draft repeats, and those that it supplies itself.
@@ -120,17 +130,51 @@ impl Supplied {
         let mut spans = scan(label, Syntax::Prose, false);
         spans.retain(|span| span.reason == Reason::Credential || marker::find(span.value(label)).next().is_some());
         spans.extend(self.context.caller.repeated_in(label));
-        self.replace(label, spans, limit)
+        let mut withheld = Withheld::default();
+        self.replace(label, spans, limit, &mut withheld);
+        withheld.count
     }
 
     /// Replaces `spans` and every repetition of a known value. A text that fitted `limit` still does.
-    fn replace(&self, text: &mut String, mut spans: Vec<Span>, limit: usize) -> u64 {
-        spans.extend(self.repetitions(text));
+    fn replace(&self, text: &mut String, own: Vec<Span>, limit: usize, withheld: &mut Withheld) {
+        let labels = self.context.caller.vocabulary.labels.find(text);
+        let own = own.into_iter().map(|span| (span.reason, span));
+        let repeated = self.repetitions(text).into_iter().map(|span| (self.reason_of(span.value(text)), span));
+        let mut credentials = Vec::new();
+        let mut spans = Vec::new();
+        for (reason, span) in own.chain(repeated) {
+            let value = span.value(text);
+            if reason == Reason::Credential || marker::find(value).next().is_some() {
+                credentials.push(span.range.clone());
+                spans.push(span);
+            } else if !is_within(&span.range, &labels) && self.removes(reason, value, text) {
+                spans.push(span);
+            }
+        }
         let operator = &self.context.caller.operator;
         let spans: Vec<_> = disjoint(spans).into_iter().flat_map(|span| operator.with_references(text, span)).collect();
+        let is_word = |span: &&Span| {
+            !reference::is_kind(&span.name) && !credentials.iter().any(|it| span.range.contains(&it.start))
+        };
+        withheld.words.extend(spans.iter().filter(is_word).map(|span| span.value(text).to_owned()));
+        withheld.count += spans.len() as u64;
         let replaced = render::placeholders(text, &spans);
         *text = if text.len() <= limit { shorten(&replaced, limit) } else { replaced };
-        spans.len() as u64
+    }
+
+    /// Why a known value is private.
+    fn reason_of(&self, value: &str) -> Reason {
+        if self.values.credentials.contains(&Fingerprint::of(value)) {
+            Reason::Credential
+        } else if Shape::of(value) == Shape::Opaque {
+            Reason::Opaque
+        } else {
+            Reason::Unfamiliar
+        }
+    }
+
+    fn removes(&self, reason: Reason, value: &str, text: &str) -> bool {
+        self.context.strictness.removes(reason, value, text) || self.context.commanded.contains(&Fingerprint::of(value))
     }
 }
 

@@ -1,0 +1,46 @@
+"""An agent's system prompt and tools, which tell the daemon the operator's own words."""
+
+import json
+from collections.abc import Sequence
+
+from ._errors import BadRequestError, NotFoundError
+from ._text import clip
+from ._transport import Transport
+from ._types import Json
+
+MAX_PROMPT_BYTES = 256 * 1024
+REFERENCE = "[REDACTED:prompt-"
+
+
+def begin(transport: Transport, request: Json, system_prompt: str, tools: Sequence[Json]) -> Json:
+    """Begin a run. A daemon that is too old to read the prompt and the tools gets the request without them."""
+    fields: Json = {"system_prompt": clip(system_prompt, MAX_PROMPT_BYTES), "tools": _within_limit(tools)}
+    fields = {name: value for name, value in fields.items() if value}
+    try:
+        return transport.call("begin", request | fields)
+    except BadRequestError as error:
+        if not any(f"unknown field `{name}`" in str(error) for name in fields):
+            raise
+    return transport.call("begin", request)
+
+
+def fill(transport: Transport, text: str, system_prompt: str) -> str:
+    """Put the words of the reader's system prompt where lessons refer to them."""
+    if REFERENCE not in text or not system_prompt:
+        return text
+    request = {"text": text, "system_prompt": clip(system_prompt, MAX_PROMPT_BYTES)}
+    try:
+        return str(transport.call("context/fill", request)["text"])
+    except NotFoundError:  # An older daemon.
+        return text
+
+
+def _within_limit(tools: Sequence[Json]) -> list[Json]:
+    kept = []
+    size = 0
+    for tool in tools:
+        size += len(json.dumps(tool))
+        if size > MAX_PROMPT_BYTES:
+            break
+        kept.append(tool)
+    return kept

@@ -1,0 +1,49 @@
+//! Stores a lesson that has waited for a person, or for its bank's declaration about customers' data.
+
+use folklore_protocol::LessonId;
+
+use super::{Episodes, ProjectLesson, Replaced};
+use crate::{
+    api::{Answer, ApiError},
+    learning::ingest::{Placement, Relation, WaitingLesson},
+    privacy::sanitize::{Strictness, Supplied},
+};
+
+impl Episodes {
+    /// Stores a waiting lesson with all its words, and returns its id in the bank. Safe to repeat.
+    pub fn release(&self, waiting: &WaitingLesson) -> Answer<LessonId> {
+        let ingest = &self.0.ingest;
+        let bank = waiting.bank;
+        ingest.check_may_write(&bank)?;
+        let taught = match waiting.placement.clone() {
+            None => ingest.teach_from(&bank, waiting.draft(), Supplied::approved())?,
+            Some(Placement { projects, scope, replaces }) => {
+                let mut lesson = ProjectLesson::new(bank, projects, "", waiting.evidence.clone());
+                lesson.fields = waiting.fields.clone();
+                lesson.supersedes = Vec::from_iter(replaces.map(|(id, bank)| Replaced { id, bank }));
+                lesson.stated.scope = scope;
+                lesson.supplied = Supplied::approved();
+                self.teach_project(lesson)?.taught
+            }
+        };
+        let id = taught.merged_into.as_ref().unwrap_or(&taught.id).parse::<LessonId>();
+        let id = id.map_err(|_| ApiError::failed("the stored lesson has no valid id"))?;
+        if taught.new && waiting.placement.is_some() {
+            ingest.sources().link(&bank, &id, &waiting.sources, Relation::Wrote)?;
+        }
+        ingest.waiting().remove(&waiting.id())?;
+        Ok(id)
+    }
+
+    /// Stores the waiting lessons that would lose nothing any more, because their bank now removes only secrets.
+    pub fn release_declared(&self) -> Answer<()> {
+        let ingest = &self.0.ingest;
+        for waiting in ingest.waiting().all()? {
+            let is_declared = ingest.library().strictness(&waiting.bank) == Strictness::SecretsOnly;
+            if is_declared && waiting.is_whole_if_declared {
+                self.release(&waiting)?;
+            }
+        }
+        Ok(())
+    }
+}

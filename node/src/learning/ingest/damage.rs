@@ -1,0 +1,66 @@
+//! Finds out what redaction would take from a model's lesson, before the lesson is stored.
+
+use folklore_protocol::BankId;
+use folklore_store::learn::Draft;
+
+use super::{waiting::WaitingLesson, writer::Ingest};
+use crate::{
+    privacy::sanitize::{Redactions, Strictness, Supplied, count_holes},
+    recall::given_text,
+};
+
+/// What a lesson would lose.
+#[derive(Debug, Clone)]
+pub(crate) struct Damage {
+    /// The text that agents would get.
+    pub text: String,
+    /// The removed values, other than credentials. Empty if the lesson would lose only those.
+    pub words: Vec<String>,
+}
+
+impl Ingest {
+    /// `None` if agents would get the whole lesson.
+    pub fn damage(&self, bank: &BankId, draft: &Draft, supplied: &Supplied) -> Option<Damage> {
+        let (draft, supplied) = self.for_redaction(bank, draft.clone(), supplied.clone());
+        Damage::of(draft, &supplied)
+    }
+
+    /// A lesson that needs `words`, as it waits for a person. The caller adds where it came from and where it goes.
+    pub fn waiting_lesson(&self, bank: BankId, draft: Draft, supplied: Supplied, words: Vec<String>) -> WaitingLesson {
+        let (draft, mut supplied) = self.for_redaction(&bank, draft, supplied);
+        let mut declared = supplied.clone();
+        declared.set_strictness(Strictness::SecretsOnly);
+        let is_whole_if_declared = Damage::of(draft.clone(), &declared).is_none_or(|damage| damage.words.is_empty());
+        let Draft { mut fields, mut evidence } = draft;
+        supplied.keep_words(&words);
+        Redactions::default().withhold(&mut fields, &mut evidence, &supplied);
+        WaitingLesson {
+            bank,
+            fields,
+            evidence,
+            words,
+            is_whole_if_declared,
+            placement: None,
+            sources: Vec::new(),
+            import_stamp_ms: None,
+        }
+    }
+}
+
+impl Damage {
+    fn of(Draft { mut fields, mut evidence }: Draft, supplied: &Supplied) -> Option<Self> {
+        let before = given_text(&fields);
+        let removed = Redactions::default().withhold(&mut fields, &mut evidence, supplied);
+        let text = given_text(&fields);
+        if count_holes(&text) <= count_holes(&before) {
+            return None;
+        }
+        let mut words: Vec<String> = Vec::new();
+        for word in removed {
+            if text.matches(&word).count() < before.matches(&word).count() && !words.contains(&word) {
+                words.push(word);
+            }
+        }
+        Some(Self { text, words })
+    }
+}

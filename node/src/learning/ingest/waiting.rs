@@ -1,0 +1,125 @@
+//! Keeps the lessons that wait for a person, because their model insists on a word that redaction would take.
+//!
+//! Such a word may be a customer's. So each lesson is a private file outside the store, where no peer can reach it.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use folklore_protocol::{BankId, Evidence, LessonDraft, LessonId};
+use folklore_store::learn::Draft;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    error::{IngestError, Result},
+    sources::SourceId,
+};
+use crate::{
+    config::private_files::{self as files, FileError},
+    scope::StatedScope,
+};
+
+/// The directory in a home.
+const DIR: &str = "episodes/waiting";
+/// Beyond this, a job with another such lesson fails until it is retried.
+const MAX_WAITING: usize = 1_000;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct WaitingLesson {
+    pub bank: BankId,
+    /// Redacted, except for `words`.
+    pub fields: LessonDraft,
+    pub evidence: Evidence,
+    pub words: Vec<String>,
+    /// Whether it would lose none of `words` in a bank that removes only secrets.
+    pub is_whole_if_declared: bool,
+    /// Present for a reflection's lesson. One from labelled runs is stored as it is.
+    pub placement: Option<Placement>,
+    /// The runs or the conversation that it came from, and with which it is erased.
+    pub sources: Vec<SourceId>,
+    /// The timestamp of the import that it belongs to.
+    pub import_stamp_ms: Option<u64>,
+}
+
+/// Where a reflection's lesson goes.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Placement {
+    /// The project's tags, the main one first.
+    pub projects: Vec<String>,
+    pub scope: StatedScope,
+    /// The lesson that it replaces, and that lesson's bank.
+    pub replaces: Option<(LessonId, BankId)>,
+}
+
+impl WaitingLesson {
+    /// Names it while it waits. The stored lesson has another id.
+    pub fn id(&self) -> LessonId {
+        let mut hasher = blake3::Hasher::new_derive_key("folklore waiting lesson");
+        LessonId(*hasher.update(&self.bank.0).update(self.fields.content.as_bytes()).finalize().as_bytes())
+    }
+
+    pub fn draft(&self) -> Draft {
+        Draft { fields: self.fields.clone(), evidence: self.evidence.clone() }
+    }
+}
+
+pub(crate) struct WaitingLessons(PathBuf);
+
+impl WaitingLessons {
+    pub(super) fn new(home: &Path) -> Self {
+        Self(home.join(DIR))
+    }
+
+    /// Durable. The same text waits only once.
+    pub fn put(&self, lesson: &WaitingLesson) -> Result<()> {
+        let path = self.path(&lesson.id());
+        if !path.exists() && self.names().map_err(IngestError::Waiting)?.len() >= MAX_WAITING {
+            return Err(IngestError::TooManyWaiting(MAX_WAITING));
+        }
+        let bytes = files::at(&path, || Ok(serde_json::to_vec(lesson)?));
+        bytes.and_then(|bytes| files::replace(&path, &bytes)).map_err(IngestError::Waiting)?;
+        tracing::warn!(id = %lesson.id(), "a lesson needs a word that redaction would take; see 'folklore review'");
+        Ok(())
+    }
+
+    /// In the order of their ids.
+    pub fn all(&self) -> Result<Vec<WaitingLesson>> {
+        let mut lessons = Vec::new();
+        for name in self.names().map_err(IngestError::Waiting)? {
+            let path = self.0.join(name);
+            // A person may have decided on it meanwhile.
+            let bytes = files::at(&path, || files::optional(fs::read(&path))).map_err(IngestError::Waiting)?;
+            match bytes.map(|bytes| serde_json::from_slice(&bytes)) {
+                Some(Ok(lesson)) => lessons.push(lesson),
+                Some(Err(error)) => tracing::warn!(path = %path.display(), %error, "a waiting lesson is damaged"),
+                None => {}
+            }
+        }
+        Ok(lessons)
+    }
+
+    pub fn remove(&self, id: &LessonId) -> Result<()> {
+        files::remove(&self.path(id)).map(drop).map_err(IngestError::Waiting)
+    }
+
+    pub fn remove_all(&self, is_unwanted: impl Fn(&WaitingLesson) -> bool) -> Result<()> {
+        self.all()?.iter().filter(|lesson| is_unwanted(lesson)).try_for_each(|lesson| self.remove(&lesson.id()))
+    }
+
+    /// Deletes the lessons that came from any of `sources`.
+    pub fn erase(&self, sources: &[SourceId]) -> Result<()> {
+        self.remove_all(|lesson| lesson.sources.iter().any(|source| sources.contains(source)))
+    }
+
+    fn names(&self) -> std::result::Result<Vec<String>, FileError> {
+        let mut names = files::list(&self.0)?;
+        names.retain(|name| name.ends_with(".json"));
+        names.sort();
+        Ok(names)
+    }
+
+    fn path(&self, id: &LessonId) -> PathBuf {
+        self.0.join(format!("{id}.json"))
+    }
+}

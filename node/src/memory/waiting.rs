@@ -1,0 +1,149 @@
+//! The service for lessons that wait because redaction would take a word that their model calls essential.
+
+use std::sync::Arc;
+
+use folklore_protocol::LessonId;
+use folklore_store::bank::BankInfo;
+
+use crate::{
+    api::{self, Answer, ApiError, Check, MIN_ID_PREFIX, short_id},
+    banks::service::Banks,
+    learning::{
+        episodes::Episodes,
+        ingest::{Ingest, WaitingLesson},
+    },
+    privacy::sanitize::Strictness,
+    recall::{Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, triggers},
+};
+
+#[derive(Clone)]
+pub(crate) struct Waiting {
+    pub(super) banks: Arc<Banks>,
+    pub(super) ingest: Ingest,
+    pub(super) episodes: Episodes,
+}
+
+impl Waiting {
+    /// The entries for `review`. They show words that may be a customer's, so only an approver may see them.
+    pub fn review_items(&self, bank: Option<&str>) -> Answer<Vec<api::ReviewItem>> {
+        let only = self.banks.search_filter(bank)?;
+        let visible = self.visible()?.into_iter().filter(|(bank, _)| only.is_none_or(|only| only == bank.id));
+        Ok(visible.map(|(bank, lesson)| self.review_item(&bank, lesson)).collect())
+    }
+
+    fn review_item(&self, bank: &BankInfo, lesson: WaitingLesson) -> api::ReviewItem {
+        let id = lesson.id().to_string();
+        let short = short_id(&id);
+        let mut remedy = format!(
+            "If nothing in it is private, share it with `folklore approve {short}`. Otherwise drop it with \
+             `folklore forget {short}`."
+        );
+        if let Some(how) = self.how_to_declare(bank) {
+            remedy += &format!(" {how}.");
+        }
+        api::ReviewItem {
+            bank: bank.into(),
+            reason: reason(&lesson),
+            text: shown_text(&lesson),
+            approved: false,
+            actions: vec!["approve".into()],
+            conflict: None,
+            finding: None,
+            stopped: false,
+            erased: None,
+            remedy: Some(remedy),
+            private_words: lesson.words,
+            id,
+        }
+    }
+
+    /// Stores the waiting lesson that the request names, with all its words. `None` if it names none.
+    pub fn approve(&self, request: &ApproveRequest) -> Answer<Option<Approval>> {
+        let Some((bank, lesson)) = self.find(&request.id)? else { return Ok(None) };
+        if request.revoke || request.local {
+            return Err(ApiError::bad_request(format!(
+                "this lesson is in no bank yet: share it with `folklore approve {0}`, or drop it with `folklore forget {0}`",
+                request.id
+            )));
+        }
+        let id = self.episodes.release(&lesson)?.to_string();
+        let lesson = HeldLesson { id, reason: reason(&lesson), text: shown_text(&lesson), approved: true };
+        Ok(Some(Approval { lesson, banks: Vec::new(), stored_in: Some((&bank).into()) }))
+    }
+
+    /// Deletes the waiting lesson with this id or prefix, and returns its id.
+    pub fn discard(&self, prefix: &str) -> Answer<Option<LessonId>> {
+        let Some((_, lesson)) = self.find(prefix)? else { return Ok(None) };
+        self.ingest.waiting().remove(&lesson.id())?;
+        Ok(Some(lesson.id()))
+    }
+
+    /// For `doctor`.
+    pub fn checks(&self) -> Answer<Vec<Check>> {
+        let waiting = self.visible()?;
+        let mut checks = Vec::new();
+        for bank in self.banks.all() {
+            let count = waiting.iter().filter(|(of, _)| of.id == bank.id).count();
+            if count == 0 {
+                continue;
+            }
+            let lessons = if count == 1 { "1 lesson waits".to_owned() } else { format!("{count} lessons wait") };
+            let mut detail = format!(
+                "{lessons} for bank {}, because redaction would take an essential word: decide with `folklore review`",
+                bank_argument(&bank)
+            );
+            if let Some(how) = self.how_to_declare(&bank) {
+                detail += &format!(". {how}");
+            }
+            checks.push(Check::new("redaction", false, detail));
+        }
+        Ok(checks)
+    }
+
+    fn how_to_declare(&self, bank: &BankInfo) -> Option<String> {
+        let may_help = self.ingest.library().may_relax_redaction(bank)
+            && self.ingest.library().strictness(&bank.id) == Strictness::CustomerData;
+        may_help.then(|| {
+            format!(
+                "If the bank's runs hold no customers' data, its owner can say so once with `folklore bank policy {} \
+                 --customer-data no`",
+                bank_argument(bank)
+            )
+        })
+    }
+
+    fn find(&self, prefix: &str) -> Answer<Option<(BankInfo, WaitingLesson)>> {
+        if prefix.len() < MIN_ID_PREFIX {
+            return Ok(None);
+        }
+        let mut found = self.visible()?;
+        found.retain(|(_, lesson)| lesson.id().to_string().starts_with(prefix));
+        if found.len() > 1 || found.len() == 1 && self.banks.catalogue.find(prefix).is_ok() {
+            return Err(ApiError::bad_request(format!("several lessons begin with {prefix}: give more of the id")));
+        }
+        Ok(found.pop())
+    }
+
+    /// The waiting lessons of the caller's banks.
+    fn visible(&self) -> Answer<Vec<(BankInfo, WaitingLesson)>> {
+        let banks = self.banks.all();
+        let with_bank =
+            |lesson: WaitingLesson| Some((banks.iter().find(|bank| bank.id == lesson.bank)?.clone(), lesson));
+        Ok(self.ingest.waiting().all()?.into_iter().filter_map(with_bank).collect())
+    }
+}
+
+fn reason(lesson: &WaitingLesson) -> String {
+    let words: Vec<String> = lesson.words.iter().map(|word| format!("\"{word}\"")).collect();
+    format!("its model needs {}, which may be private", words.join(", "))
+}
+
+/// All that an approval shares, apart from what redaction has passed.
+fn shown_text(lesson: &WaitingLesson) -> String {
+    let mut text = given_text(&lesson.fields);
+    let phrases: Vec<&str> = triggers::phrases(&lesson.fields).collect();
+    if !phrases.is_empty() {
+        text += &format!("\nGiven when: {}", phrases.join("; "));
+    }
+    text
+}

@@ -1,0 +1,83 @@
+//! Finds the lists in a prompt: items that share a line, and lines that follow each other.
+
+use super::words::is_function_word;
+
+const MIN_ITEMS: usize = 3;
+/// A longer item is a sentence.
+const MAX_ITEM_WORDS: usize = 12;
+
+/// The items of each list of `text`, without bullets, quotation marks and descriptions.
+pub(super) fn lists(text: &str) -> Vec<Vec<&str>> {
+    let lines: Vec<&str> = text.lines().map(str::trim).collect();
+    let sentences = lines.iter().flat_map(|line| line.split(". "));
+    let mut lists: Vec<Vec<&str>> = sentences.map(items_of_sentence).collect();
+    let blocks = lines.chunk_by(|one, next| bullet(one) == bullet(next) && !one.ends_with(':'));
+    lists.extend(blocks.map(|block| block.iter().map(|line| item_of_line(line)).collect()));
+    for list in &mut lists {
+        list.retain(|item| (1..=MAX_ITEM_WORDS).contains(&item.split_whitespace().count()));
+    }
+    lists.retain(|list| list.len() >= MIN_ITEMS);
+    lists
+}
+
+/// An item without the punctuation around it.
+pub(super) fn bare(item: &str) -> &str {
+    item.trim_matches(|c: char| !c.is_alphanumeric())
+}
+
+/// "Answer with one of Sports, World or Tech" has three items.
+fn items_of_sentence(sentence: &str) -> Vec<&str> {
+    let listed = sentence.rsplit_once(": ").map_or(sentence, |(_, listed)| listed);
+    let mut items: Vec<&str> = listed.split([',', ';', '|', '、', '，']).collect();
+    if let Some(first) = items.first_mut() {
+        let lead = first.split(' ').rev().skip(1).position(is_function_word);
+        let words = lead.map_or(usize::MAX, |after| after + 1);
+        let start = first.rmatch_indices(' ').nth(words - 1).map_or(0, |(at, _)| at);
+        *first = &first[start..];
+    }
+    let last = items.pop().unwrap_or_default();
+    items.extend(last.split(" or ").flat_map(|part| part.split(" and ")));
+    items.into_iter().map(bare).collect()
+}
+
+/// The first character of a line's bullet or number. `None` for an empty line.
+fn bullet(line: &str) -> Option<char> {
+    line.chars().next().map(|first| match first {
+        _ if is_numbered(line) => '1',
+        _ if first.is_alphanumeric() => 'a',
+        _ => first,
+    })
+}
+
+fn is_numbered(line: &str) -> bool {
+    let rest = line.trim_start_matches(|c: char| c.is_ascii_digit());
+    rest.len() < line.len() && (rest.starts_with(". ") || rest.starts_with(") "))
+}
+
+/// "2. card_arrival: the card has not come" has the item `card_arrival`.
+fn item_of_line(line: &str) -> &str {
+    let line = if is_numbered(line) { line.split_once(' ').map_or(line, |(_, rest)| rest) } else { line };
+    let line = line.trim_start_matches(|c: char| !c.is_alphanumeric());
+    let end = [": ", " - ", " – ", " — ", " (", " = ", " | ", "\t"].iter().filter_map(|mark| line.find(mark)).min();
+    bare(&line[..end.unwrap_or(line.len())])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_usual_ways_to_write_a_list_give_its_items() {
+        for text in [
+            "You serve Ada Quill. Answer with one of Sports, World News or Sci/Tech.",
+            "Labels: Sports | World News | Sci/Tech",
+            r#"The topics are ["Sports", "World News", "Sci/Tech"]"#,
+            "Customer: Ada Quill\nTopics:\n- Sports: games\n- **World News** - politics\n- `Sci/Tech` (research)\nBe brief.",
+            "1. Sports\n2. World News\n3. Sci/Tech\n\nAda Quill",
+        ] {
+            let found = lists(text);
+            assert!(found.contains(&vec!["Sports", "World News", "Sci/Tech"]), "{text}: {found:?}");
+            assert!(!found.concat().contains(&"Ada Quill"), "{text}: {found:?}");
+        }
+    }
+}

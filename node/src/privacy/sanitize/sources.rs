@@ -1,0 +1,37 @@
+//! The texts of a run that show which of its words are the application's, and which the caller's.
+
+use std::collections::BTreeSet;
+
+use folklore_store::run::Step;
+
+/// The texts that a vocabulary is made from, once the lesson's bank and so its operator are known.
+#[derive(Debug, Default, Clone)]
+pub(super) struct Sources {
+    pub tasks: Vec<String>,
+    pub steps: Vec<Step>,
+    pub correction: String,
+    /// Whether a grader has judged the run, with or without a correction.
+    pub is_graded: bool,
+    /// Whether it is a graded run in which no customer spoke.
+    pub is_program: bool,
+    /// Texts that the bank's readers have already.
+    pub published: Vec<String>,
+}
+
+impl Sources {
+    /// What the agent said and did.
+    pub fn agents_texts(&self) -> impl Iterator<Item = &str> {
+        self.steps.iter().flat_map(|step| [&step.think, step.words().unwrap_or(&step.action)])
+    }
+}
+
+/// What a run shows of its caller's data. All in lower case.
+#[derive(Debug, Default, Clone)]
+pub(super) struct RunData {
+    /// The proper names outside the documentation.
+    pub names: BTreeSet<String>,
+    /// The values of fields, other than the names of tools.
+    pub values: BTreeSet<String>,
+    /// Whether the agent called a tool other than the documentation, or should have.
+    pub has_records: bool,
+}

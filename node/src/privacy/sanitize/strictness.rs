@@ -1,0 +1,36 @@
+//! How much a lesson loses. The owner of its bank decides that, or a person who has read the lesson.
+
+use super::{marker, names::mentions_credential, shape::is_decorated, span::Reason};
+
+/// A key or a token has at least this many characters. A shorter generated value is more often a code.
+const MIN_KEY_BYTES: usize = 16;
+
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Strictness {
+    /// Every value goes that is not plainly harmless, because it may be a customer's.
+    #[default]
+    CustomerData,
+    /// The owner has declared that the bank's runs hold no customers' data.
+    SecretsOnly,
+    /// A person has approved the text as it is.
+    Approved,
+}
+
+impl Strictness {
+    /// Whether a `value` of `text` must go, if it was found for this `reason`.
+    pub(super) fn removes(self, reason: Reason, value: &str, text: &str) -> bool {
+        if reason == Reason::Credential || marker::find(value).next().is_some() {
+            return true;
+        }
+        match self {
+            Self::CustomerData => true,
+            Self::SecretsOnly => {
+                let sentences = text.lines().flat_map(|line| line.split(". "));
+                let is_near_credential = || sentences.filter(|it| it.contains(value)).any(mentions_credential);
+                let may_be_secret = || value.len() >= MIN_KEY_BYTES || is_decorated(value) || is_near_credential();
+                reason == Reason::Opaque && may_be_secret()
+            }
+            Self::Approved => false,
+        }
+    }
+}
