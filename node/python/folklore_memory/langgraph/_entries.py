@@ -1,17 +1,20 @@
-"""The format of the entries in a thread's state log: MessagePack, compressed, and encrypted if there is a cipher."""
+"""A thread's checkpoints and pending writes, with their values still serialized."""
 
-import zlib
+import hashlib
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
-import ormsgpack
-from langgraph.checkpoint.serde.base import CipherProtocol
-from pydantic import TypeAdapter, ValidationError
+KEY_PREFIX = "langgraph-"
+# The writer of an entry that was not based on a read: a direct `put`, or an import.
+NO_WRITER = ""
 
-from ._chunks import Chunk
+# A serializer's output: its type tag and its bytes.
+Serialized = tuple[str, bytes]
 
-FORMAT = 1
-# Of all of a thread's entries, before compression.
-MAX_THREAD_BYTES = 128 << 20
+
+def key_of(thread_id: str) -> str:
+    """The daemon sees only the key, because a thread's id may name a person."""
+    return KEY_PREFIX + hashlib.sha256(thread_id.encode()).hexdigest()[:32]
 
 
 class Address(NamedTuple):
@@ -21,90 +24,94 @@ class Address(NamedTuple):
     id: str
 
 
-class Value(NamedTuple):
-    """A serializer's output: its type tag, and the root chunk of its bytes."""
-
-    type: str
-    root: int
-
-
-class StoredCheckpoint(NamedTuple):
+class CheckpointHeader(NamedTuple):
+    thread_id: str
     address: Address
     parent_id: str | None
+    # Identifies the turn.
+    writer: str
+    # The other turns whose pending writes that turn had read.
+    known_writers: list[str]
     # The checkpoint without its channels' values.
-    body: Value
-    metadata: Value
-    channels: dict[str, Value]
+    body: Serialized
+    metadata: Serialized
+    channels: list[str]
 
     @property
     def parent(self) -> Address | None:
         return Address(self.address.namespace, self.parent_id) if self.parent_id else None
 
 
-class StoredWrite(NamedTuple):
-    address: Address
-    task_path: str
-    task_id: str
+class Slot(NamedTuple):
     # Negative for an error, an interrupt or its answer.
     position: int
     channel: str
-    value: Value
 
 
-class Entry(NamedTuple):
+class WritesHeader(NamedTuple):
     thread_id: str
-    # Numbered on from those of the earlier entries.
-    chunks: list[Chunk]
-    checkpoints: list[StoredCheckpoint]
-    writes: list[StoredWrite]
+    address: Address
+    writer: str
+    task_path: str
+    task_id: str
+    slots: list[Slot]
 
 
-_ENTRY = TypeAdapter(Entry)
-# The name of the cipher, if any, and the payload.
-_ENVELOPE: TypeAdapter[tuple[str | None, bytes]] = TypeAdapter(tuple[str | None, bytes])
+class CheckpointEntry(NamedTuple):
+    header: CheckpointHeader
+    # Loads one value for each channel, which may take a request.
+    values: Callable[[], list[Serialized]]
 
 
-def pack(entry: Entry) -> bytes:
-    return ormsgpack.packb(entry, default=tuple)
+class WritesEntry(NamedTuple):
+    header: WritesHeader
+    # Loads one value for each slot, which may take a request.
+    values: Callable[[], list[Serialized]]
 
 
-def unpack(packed: bytes) -> Entry:
-    try:
-        return _ENTRY.validate_python(ormsgpack.unpackb(packed))
-    except ValidationError:
-        # Its message would quote the state.
-        raise ValueError("an entry is malformed") from None
+Entry = CheckpointEntry | WritesEntry
 
 
-def seal(packed: bytes, cipher: CipherProtocol | None) -> bytes:
-    compressed = zlib.compress(packed)
-    return bytes([FORMAT]) + ormsgpack.packb(cipher.encrypt(compressed) if cipher else (None, compressed))
+class Write(NamedTuple):
+    task_path: str
+    task_id: str
+    position: int
+    channel: str
+    value: Serialized
 
 
-def unseal(sealed: bytes, cipher: CipherProtocol | None, max_bytes: int) -> bytes:
-    """Raises `ValueError` for anything but the output of `seal` with the same cipher."""
-    if sealed[:1] != bytes([FORMAT]):
-        raise ValueError("it has an unknown format: upgrade folklore-memory")
-    inflater = zlib.decompressobj()
-    try:
-        cipher_name, payload = _ENVELOPE.validate_python(ormsgpack.unpackb(sealed[1:]))
-        packed = inflater.decompress(_decrypt(cipher_name, payload, cipher), max_bytes + 1)
-    except (ValidationError, zlib.error):
-        raise ValueError("an entry is malformed") from None
-    if len(packed) > max_bytes or not inflater.eof:
-        raise ValueError("an entry is too large or incomplete")
-    return packed
+class Saved(NamedTuple):
+    """A checkpoint, and every batch of writes that any turn has made on it, oldest first."""
+
+    checkpoint: CheckpointEntry
+    batches: list[WritesEntry]
+
+    @property
+    def header(self) -> CheckpointHeader:
+        return self.checkpoint.header
+
+    def channel_values(self) -> dict[str, Serialized]:
+        return dict(zip(self.header.channels, self.checkpoint.values(), strict=True))
+
+    def writes(self) -> list[Write]:
+        return _resolve(self.batches)
+
+    def writes_behind(self, child: CheckpointHeader) -> list[Write]:
+        """The writes that led to `child`. A rival turn leaves its own on the same checkpoint, under equal task ids."""
+        if child.writer == NO_WRITER:
+            return self.writes()
+        own = [batch for batch in self.batches if batch.header.writer == child.writer]
+        known = [batch for batch in self.batches if batch.header.writer in (NO_WRITER, *child.known_writers)]
+        return _resolve(own + known)
 
 
-def _decrypt(cipher_name: str | None, payload: bytes, cipher: CipherProtocol | None) -> bytes:
-    if cipher is None:
-        if cipher_name is not None:
-            raise ValueError("it is encrypted: pass its EncryptedSerializer as `serde`")
-        return payload
-    if cipher_name is None:
-        # Otherwise a member without the key could write state that this process trusts.
-        raise ValueError("it is not encrypted, and this checkpointer accepts only encrypted state")
-    try:
-        return cipher.decrypt(cipher_name, payload)
-    except Exception as error:
-        raise ValueError("it cannot be decrypted with this key") from error
+def _resolve(batches: Iterable[WritesEntry]) -> list[Write]:
+    """The writes that stand, in the order in which LangGraph applies them."""
+    writes: dict[tuple[str, int], Write] = {}
+    for header, values in batches:
+        for slot, value in zip(header.slots, values(), strict=True):
+            key = (header.task_id, slot.position)
+            # As in LangGraph's own savers, a task's first result stands, but its latest error or interrupt.
+            if slot.position < 0 or key not in writes:
+                writes[key] = Write(header.task_path, header.task_id, slot.position, slot.channel, value)
+    return sorted(writes.values())

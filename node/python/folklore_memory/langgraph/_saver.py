@@ -1,8 +1,12 @@
 """LangGraph's checkpointer interface."""
 
 import asyncio
+import builtins
 import itertools
+import logging
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
@@ -22,12 +26,32 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
-from .._errors import ConflictError, StateError
+from .._errors import ConflictError, NotFoundError, RefusedError, StateError, TakenOverError
 from .._memory import Memory
-from ._entries import Address, StoredCheckpoint, StoredWrite, Value
-from ._history import History
-from ._log import ThreadLog, ThreadLogs
+from ._entries import (
+    NO_WRITER,
+    Address,
+    CheckpointEntry,
+    CheckpointHeader,
+    Entry,
+    Saved,
+    Serialized,
+    Slot,
+    Write,
+    WritesEntry,
+    WritesHeader,
+)
+from ._listing import listed_threads, newest_first
 from ._serde import deserialize
+from ._thread import MAX_PAGE_CHECKPOINTS, Fence, Query, Thread, Threads
+from ._turns import Turn, Turns
+from ._upgrade import prepare_write, read
+
+# The whole history, for a caller that may not need the values.
+_EVERYTHING = Query(with_values=False, first_page=MAX_PAGE_CHECKPOINTS)
+_DELTA_CHANNELS = "counters_since_delta_snapshot"
+
+logger = logging.getLogger("folklore_memory")
 
 
 class FolkloreSaver(BaseCheckpointSaver[int]):
@@ -51,16 +75,17 @@ class FolkloreSaver(BaseCheckpointSaver[int]):
         if isinstance(serde, JsonPlusSerializer):
             serde = serde.with_msgpack_allowlist(types)
         super().__init__(serde=serde)
-        self._logs = ThreadLogs(memory or Memory(), cipher)
+        self._memory = memory or Memory()
+        self._threads = Threads(self._memory, cipher)
+        self._turns = Turns()
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        thread_id = _thread_id(config)
-        with self._logs.locked(thread_id) as log:
-            stored = _find(log.refresh(), config)
-            if stored is None:
-                return None
-            log.allow_fork(stored.address)
-            return self._to_tuple(thread_id, log.history, stored)
+        with self._threads.using(_thread_id(config)) as thread:
+            try:
+                return self._get_tuple(thread, config)
+            except NotFoundError:
+                # A prune or a deletion has come between the requests for a large state.
+                return self._get_tuple(thread, config)
 
     def list(
         self,
@@ -70,12 +95,30 @@ class FolkloreSaver(BaseCheckpointSaver[int]):
         before: RunnableConfig | None = None,
         limit: int | None = None,
     ) -> Iterator[CheckpointTuple]:
-        """Thread by thread, newest first. Without a thread id, covers the threads that the daemon stores."""
+        """Newest first. Without a thread id, covers the threads that the daemon stores."""
         wanted = (config or {}).get("configurable", {})
-        thread_ids = [wanted["thread_id"]] if "thread_id" in wanted else self._logs.thread_ids()
-        before_id = get_checkpoint_id(before) if before else None
-        threads = (self._list_thread(thread_id, wanted, filter or {}, before_id) for thread_id in thread_ids)
-        return itertools.islice(itertools.chain.from_iterable(threads), limit)
+        query = Query(
+            namespace=wanted.get("checkpoint_ns"),
+            id=wanted.get("checkpoint_id") or None,
+            before=get_checkpoint_id(before) if before else None,
+            with_values=not filter,
+            skips_erased=True,
+        )
+        if limit and limit < query.first_page:
+            query = replace(query, first_page=limit)
+        if config and "thread_id" in wanted:
+            return itertools.islice(self._list_thread(config, query, filter or {}), limit)
+        return itertools.islice(self._list_all(query, filter or {}, is_limited=limit is not None), limit)
+
+    def forks(self, config: RunnableConfig) -> builtins.list[RunnableConfig]:
+        """The last checkpoint of each branch of the thread other than the latest, newest first and at most 99.
+
+        A branch is left by rival turns at two sites, and by a replay or update of an earlier checkpoint.
+        """
+        namespace = _namespace(config)
+        with self._threads.using(_thread_id(config)) as thread:
+            reading = read(thread, Query(namespace, with_values=False, first_page=1))
+        return [_to_config(_thread_id(config), Address(namespace, id)) for id in reading.tips if id != reading.latest]
 
     def put(
         self,
@@ -84,87 +127,127 @@ class FolkloreSaver(BaseCheckpointSaver[int]):
         metadata: CheckpointMetadata,
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
-        address = Address(_namespace(config), checkpoint["id"])
-        parent_id = get_checkpoint_id(config)
-        # A subgraph's first checkpoint builds on those of the graphs around it.
-        bases = {address.namespace: parent_id} if parent_id else metadata.get("parents", {})
-        body = self.serde.dumps_typed({**checkpoint, "channel_values": {}})
-        full_metadata = self.serde.dumps_typed(get_checkpoint_metadata(config, metadata))
-        values = {name: self.serde.dumps_typed(value) for name, value in checkpoint["channel_values"].items()}
-        with (
-            self._logs.locked(_thread_id(config)) as log,
-            log.writing(itertools.starmap(Address, bases.items())) as history,
-        ):
-            channels = {name: history.store(value) for name, value in values.items()}
-            stored = StoredCheckpoint(address, parent_id, history.store(body), history.store(full_metadata), channels)
-            log.append([stored], [])
-        return _to_config(_thread_id(config), address)
+        header = CheckpointHeader(
+            thread_id=_thread_id(config),
+            address=Address(_namespace(config), checkpoint["id"]),
+            parent_id=get_checkpoint_id(config) or None,
+            writer=NO_WRITER,
+            known_writers=[],
+            body=self._dump({**checkpoint, "channel_values": {}}),
+            metadata=self._dump(get_checkpoint_metadata(config, metadata)),
+            channels=list(checkpoint["channel_values"]),
+        )
+        values = [self._dump(value) for value in checkpoint["channel_values"].values()]
+        with self._threads.using(header.thread_id) as thread:
+            prepare_write(thread)
+            if turn := self._turns.of_invocation(thread, config):
+                turn.has_delta_channel |= _DELTA_CHANNELS in metadata
+                turn.save(thread, CheckpointEntry(_written_by(header, turn), lambda: values))
+            elif turn := self._turns.of_update(thread, header.parent):
+                turn.save(thread, CheckpointEntry(_written_by(header, turn), lambda: values))
+                self._turns.end_update(thread)
+            else:
+                thread.write([CheckpointEntry(header, lambda: values)], Fence())
+                self._turns.end_update(thread)
+        return _to_config(header.thread_id, header.address)
 
     def put_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         address = Address(_namespace(config), config["configurable"]["checkpoint_id"])
-        values = [(channel, self.serde.dumps_typed(value)) for channel, value in writes]
-        with self._logs.locked(_thread_id(config)) as log, log.writing([address]) as history:
-            stored = []
-            for index, (channel, value) in enumerate(values):
-                position = WRITES_IDX_MAP.get(channel, index)
-                stored.append(StoredWrite(address, task_path, task_id, position, channel, history.store(value)))
-            log.append([], stored)
+        slots = [Slot(WRITES_IDX_MAP.get(channel, index), channel) for index, (channel, _) in enumerate(writes)]
+        header = WritesHeader(_thread_id(config), address, NO_WRITER, task_path, task_id, slots)
+        values = [self._dump(value) for _, value in writes]
+        with self._threads.using(header.thread_id) as thread:
+            prepare_write(thread)
+            invocation = self._turns.of_invocation(thread, config)
+            if turn := invocation or self._turns.of_update(thread, address):
+                # No checkpoint follows an interrupt or an error.
+                linger = invocation is not None and all(slot.position >= 0 for slot in slots)
+                turn.save(thread, WritesEntry(header._replace(writer=turn.writer), lambda: values), linger=linger)
+            else:
+                thread.write([WritesEntry(header, lambda: values)], Fence())
         # Report a type that is not allowed now, rather than during a failover. The task's result is already safe.
-        for _, value in values:
-            deserialize(self.serde, value)
+        for value in values:
+            self._load(value)
 
     def get_delta_channel_history(
         self, *, config: RunnableConfig, channels: Sequence[str]
     ) -> Mapping[str, DeltaChannelHistory]:
-        """The inherited method would ask the daemon for each ancestor."""
-        with self._logs.locked(_thread_id(config)) as log:
-            stored = _find(log.refresh(), config)
-            ancestors = tuple(log.history.ancestors(stored)) if stored else ()
-            return {channel: self._channel_history(log.history, ancestors, channel) for channel in channels}
+        """The inherited method would ask the daemon for each ancestor, and would mix the writes of rival turns."""
+        found = {channel: DeltaChannelHistory(writes=[]) for channel in channels}
+        unseeded = set(channels)
+        with self._threads.using(_thread_id(config)) as thread:
+            turn = self._turns.of_invocation(thread, config)
+            query = Query(_namespace(config), get_checkpoint_id(config) or None, ancestors=True, refresh=not turn)
+            for child, saved in itertools.pairwise(read(thread, query).checkpoints):
+                for write in reversed(saved.writes_behind(child.header)):
+                    if write.channel in unseeded:
+                        found[write.channel]["writes"].append(self._to_pending(write))
+                for channel in unseeded.intersection(saved.header.channels):
+                    found[channel]["seed"] = self._load(saved.channel_values()[channel])
+                    unseeded.remove(channel)
+                if not unseeded:
+                    break
+        for history in found.values():
+            history["writes"].reverse()
+        return found
 
     def delete_thread(self, thread_id: str) -> None:
-        with self._logs.locked(thread_id) as log:
-            log.delete()
+        with self._threads.using(thread_id) as thread:
+            thread.delete()
 
     def delete_for_runs(self, run_ids: Sequence[str]) -> None:
         """Covers the threads that the daemon stores."""
         wanted = set(map(str, run_ids))
-        for thread_id in self._logs.thread_ids():
-            with self._logs.locked(thread_id) as log:
-                history = log.refresh()
+        for listed in tuple(listed_threads(self._memory)):
+            with self._threads.using_key(listed.key) as thread:
+                reading = read(thread, _EVERYTHING)
+                headers = {saved.header.address: saved.header for saved in reading.checkpoints}
                 dropped = {
                     address
-                    for address, stored in history.checkpoints.items()
-                    if str(self._load(history, stored.metadata).get("run_id")) in wanted
+                    for address, header in headers.items()
+                    if str(self._load(header.metadata).get("run_id")) in wanted
                 }
-                if dropped and dropped & self._needed_by(history, history.checkpoints.keys() - dropped):
+                if dropped and dropped & self._needed_by(headers, headers.keys() - dropped):
+                    thread_id = headers[dropped.pop()].thread_id
                     raise StateError(f"a DeltaChannel of thread {thread_id!r} still needs these runs: use prune()")
-                _drop(log, dropped)
+                _drop(thread, tuple(dropped), reading.generation)
 
     def copy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
-        with self._logs.locked(source_thread_id) as source:
-            snapshot = source.refresh().snapshot(str(target_thread_id))
-        if not snapshot.checkpoints:
+        thread_id = str(target_thread_id)
+        with self._threads.using(source_thread_id) as source:
+            history = tuple(read(source, _EVERYTHING).checkpoints)
+        if not history:
             return
-        with self._logs.locked(target_thread_id) as target:
-            if target.refresh().checkpoints:
-                raise ConflictError(f"thread {target_thread_id!r} exists: delete it first, or copy to another")
-            with target.writing():
-                target.replace(snapshot)
+        entries: builtins.list[Entry] = []
+        for checkpoint, batches in reversed(history):
+            entries.append(checkpoint._replace(header=checkpoint.header._replace(thread_id=thread_id)))
+            entries.extend(batch._replace(header=batch.header._replace(thread_id=thread_id)) for batch in batches)
+        exists = ConflictError(f"thread {target_thread_id!r} exists: delete it first, or copy to another")
+        with self._threads.using(thread_id) as target:
+            reading = read(target, replace(_EVERYTHING, first_page=1))
+            if next(reading.checkpoints, None):
+                raise exists
+            try:
+                target.write(entries, Fence(reading.generation, {"": None}))
+            except TakenOverError as error:
+                raise exists from error
 
     def prune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
         """`keep_latest` also keeps the ancestors from which a `DeltaChannel` is rebuilt."""
         if strategy not in ("keep_latest", "delete"):
             raise ValueError(f"the strategy is 'keep_latest' or 'delete', not {strategy!r}")
         for thread_id in thread_ids:
-            with self._logs.locked(thread_id) as log:
+            with self._threads.using(thread_id) as thread:
                 if strategy == "delete":
-                    log.delete()
-                else:
-                    history = log.refresh()
-                    _drop(log, history.checkpoints.keys() - self._needed_by(history, history.latest.values()))
+                    thread.delete()
+                    continue
+                reading = read(thread, _EVERYTHING)
+                headers = {saved.header.address: saved.header for saved in reading.checkpoints}
+                latest = {address.namespace: address for address in reversed(headers)}
+                kept = self._needed_by(headers, latest.values())
+                _drop(thread, [address for address in reversed(headers) if address not in kept], reading.generation)
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         return await asyncio.to_thread(self.get_tuple, config)
@@ -180,6 +263,9 @@ class FolkloreSaver(BaseCheckpointSaver[int]):
         found = self.list(config, filter=filter, before=before, limit=limit)
         while checkpoint := await asyncio.to_thread(lambda: next(found, None)):
             yield checkpoint
+
+    async def aforks(self, config: RunnableConfig) -> builtins.list[RunnableConfig]:
+        return await asyncio.to_thread(self.forks, config)
 
     async def aput(
         self,
@@ -212,81 +298,99 @@ class FolkloreSaver(BaseCheckpointSaver[int]):
     async def aprune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
         await asyncio.to_thread(self.prune, thread_ids, strategy=strategy)
 
-    def _list_thread(
-        self, thread_id: str, wanted: dict[str, Any], filter: dict[str, Any], before_id: str | None
-    ) -> Iterator[CheckpointTuple]:
-        with self._logs.locked(thread_id) as log:
-            history = log.refresh()
-            checkpoints = history.before(before_id)
-        for stored in reversed(checkpoints):
-            if wanted.get("checkpoint_ns") not in (None, stored.address.namespace):
-                continue
-            if wanted.get("checkpoint_id") not in (None, "", stored.address.id):
-                continue
-            # The caller may write between two items, so the lock is not held across `yield`.
-            with log.mutex:
-                metadata = self._load(history, stored.metadata)
-                if any(metadata.get(name) != value for name, value in filter.items()):
-                    continue
-                found = self._to_tuple(thread_id, history, stored)
-            yield found
+    def _get_tuple(self, thread: Thread, config: RunnableConfig) -> CheckpointTuple | None:
+        namespace = _namespace(config)
+        turn = self._turns.of_invocation(thread, config)
+        # A turn asks the other members only at its first read.
+        refresh = not (turn and turn.has_read)
+        query = Query(namespace, get_checkpoint_id(config) or None, refresh=refresh, first_page=1)
+        reading = read(thread, query, will_write=turn is not None)
+        saved = next(reading.checkpoints, None)
+        if saved and not turn:
+            turn = self._turns.begin_update(thread, saved.header.address)
+        if turn:
+            turn.observe(namespace, reading)
+        return self._to_tuple(saved, turn) if saved else None
 
-    def _channel_history(
-        self, history: History, ancestors: Iterable[StoredCheckpoint], channel: str
-    ) -> DeltaChannelHistory:
-        found = DeltaChannelHistory(writes=[])
-        for ancestor in ancestors:
-            writes = (write for write in history.writes(ancestor.address) if write.channel == channel)
-            found["writes"][:0] = [self._to_pending(history, write) for write in writes]
-            if channel in ancestor.channels:
-                found["seed"] = self._load(history, ancestor.channels[channel])
-                break
-        return found
+    def _list_thread(self, config: RunnableConfig, query: Query, filter: dict[str, Any]) -> Iterator[CheckpointTuple]:
+        with self._threads.using(_thread_id(config)) as thread:
+            # During a replay, a subgraph finds its checkpoint with `list`.
+            turn = self._turns.of_invocation(thread, config)
+            reading = read(thread, query)
+            if turn:
+                turn.observe(query.namespace or "", reading)
+            yield from self._filter(reading.checkpoints, filter, turn)
 
-    def _needed_by(self, history: History, addresses: Iterable[Address]) -> set[Address]:
+    def _list_all(self, query: Query, filter: dict[str, Any], *, is_limited: bool) -> Iterator[CheckpointTuple]:
+        def history(key: str) -> Iterator[CheckpointTuple]:
+            with self._threads.using_key(key) as thread:
+                try:
+                    reading = read(thread, replace(query, refresh=False))
+                except RefusedError as error:
+                    logger.warning("the list leaves out thread %s: %s", thread, error)
+                    return
+                yield from self._filter(reading.checkpoints, filter, None)
+
+        threads = listed_threads(self._memory)
+        # A thread that is written meanwhile moves to the first page, so a complete list takes all keys at once.
+        yield from newest_first(threads if is_limited else tuple(threads), history)
+
+    def _filter(self, history: Iterable[Saved], filter: dict[str, Any], turn: Turn | None) -> Iterator[CheckpointTuple]:
+        for saved in history:
+            metadata = self._load(saved.header.metadata) if filter else {}
+            if all(metadata.get(name) == value for name, value in filter.items()):
+                # The caller may delete or prune while it iterates.
+                with suppress(NotFoundError):
+                    yield self._to_tuple(saved, turn)
+
+    def _needed_by(self, headers: Mapping[Address, CheckpointHeader], addresses: Iterable[Address]) -> set[Address]:
         """The checkpoints, and their ancestors back to the last snapshot of each `DeltaChannel`."""
         needed = set()
         for address in addresses:
-            needed.add(address)
-            stored = history.checkpoints[address]
-            delta_channels = self._load(history, stored.metadata).get("counters_since_delta_snapshot", ())
-            missing = set(delta_channels).difference(stored.channels)
-            for ancestor in history.ancestors(stored):
-                if not missing:
-                    break
-                needed.add(ancestor.address)
-                missing.difference_update(ancestor.channels)
+            header = headers[address]
+            missing = set(self._load(header.metadata).get(_DELTA_CHANNELS, ())).difference(header.channels)
+            # Ends even if a peer has written a cycle.
+            path = {address}
+            while missing and (parent := header.parent) and parent in headers and parent not in path:
+                path.add(parent)
+                header = headers[parent]
+                missing.difference_update(header.channels)
+            needed |= path
         return needed
 
-    def _to_tuple(self, thread_id: str, history: History, stored: StoredCheckpoint) -> CheckpointTuple:
-        checkpoint = self._load(history, stored.body)
-        checkpoint["channel_values"] = {name: self._load(history, value) for name, value in stored.channels.items()}
+    def _to_tuple(self, saved: Saved, reader: Turn | None) -> CheckpointTuple:
+        if reader:
+            reader.observe_writes(saved)
+        header = saved.header
+        checkpoint = self._load(header.body)
+        checkpoint["channel_values"] = {name: self._load(value) for name, value in saved.channel_values().items()}
         return CheckpointTuple(
-            config=_to_config(thread_id, stored.address),
+            config=_to_config(header.thread_id, header.address),
             checkpoint=checkpoint,
-            metadata=self._load(history, stored.metadata),
-            parent_config=_to_config(thread_id, stored.parent) if stored.parent else None,
-            pending_writes=[self._to_pending(history, write) for write in history.writes(stored.address)],
+            metadata=self._load(header.metadata),
+            parent_config=_to_config(header.thread_id, header.parent) if header.parent else None,
+            pending_writes=[self._to_pending(write) for write in saved.writes()],
         )
 
-    def _to_pending(self, history: History, write: StoredWrite) -> PendingWrite:
-        return write.task_id, write.channel, self._load(history, write.value)
+    def _to_pending(self, write: Write) -> PendingWrite:
+        return write.task_id, write.channel, self._load(write.value)
 
-    def _load(self, history: History, value: Value) -> Any:
-        return deserialize(self.serde, history.load(value))
+    def _dump(self, value: object) -> Serialized:
+        type_tag, data = self.serde.dumps_typed(value)
+        return type_tag, bytes(data)
 
-
-def _drop(log: ThreadLog, dropped: set[Address]) -> None:
-    if dropped:
-        with log.writing() as history:
-            log.replace(history.snapshot(str(log.thread_id), without=dropped))
+    def _load(self, value: Serialized) -> Any:
+        return deserialize(self.serde, value)
 
 
-def _find(history: History, config: RunnableConfig) -> StoredCheckpoint | None:
-    namespace = _namespace(config)
-    checkpoint_id = get_checkpoint_id(config)
-    address = Address(namespace, checkpoint_id) if checkpoint_id else history.latest.get(namespace)
-    return history.checkpoints.get(address) if address else None
+def _drop(thread: Thread, addresses: Sequence[Address], generation: int) -> None:
+    if addresses:
+        prepare_write(thread)
+        thread.drop(addresses, generation)
+
+
+def _written_by(header: CheckpointHeader, turn: Turn) -> CheckpointHeader:
+    return header._replace(writer=turn.writer, known_writers=sorted(turn.known_writers))
 
 
 def _thread_id(config: RunnableConfig) -> str:

@@ -8,7 +8,7 @@ from langgraph.checkpoint.serde.event_hooks import SerdeEvent, register_serde_ev
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
 from .._errors import StateError
-from ._history import Serialized
+from ._entries import Serialized
 
 _blocked_types: ContextVar[list[str]] = ContextVar("blocked_types")
 
