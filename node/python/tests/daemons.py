@@ -2,6 +2,8 @@
 
 import json
 import os
+import secrets
+import signal
 import subprocess
 import time
 from collections.abc import Callable
@@ -55,8 +57,19 @@ class Daemon:
         self.url, self.token = f"http://{info['http']}", info["token"]
         return self
 
+    def start_cut_off(self) -> "Daemon":
+        """With a network key of its own, it can neither reach a peer nor be reached."""
+        key = self.home.with_suffix(".key")
+        key.write_text(f"/key/swarm/psk/1.0.0/\n/base16/\n{secrets.token_hex(32)}\n")
+        key.chmod(0o600)
+        return self.start("--no-listen", "--psk", str(key))
+
     def stop(self) -> None:
         self._run("down")
+
+    def kill(self) -> None:
+        os.kill(self.pid, getattr(signal, "SIGKILL", signal.SIGTERM))
+        wait_for(lambda: self._run("status").returncode, "the daemon's end")
 
     def _run(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         command = [str(PROGRAM), "--data", str(self.home), "--json", *args]

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Callable
 from typing import Annotated, Any, TypedDict
 
+from langgraph.channels import DeltaChannel
 from langgraph.graph import END, START, StateGraph
 from langgraph.types import interrupt
 
@@ -22,6 +23,11 @@ class State(TypedDict, total=False):
     payload: Any
 
 
+class Deltas(TypedDict):
+    done: Annotated[list[Any], DeltaChannel(lambda done, writes: sum(writes, done), snapshot_frequency=4)]
+    goal: int
+
+
 def counter(saver: FolkloreSaver, on_step: Callable[[int], object] = int, schema: type = State) -> Any:
     """Appends the numbers below `goal` to `done`, one in each step."""
 
@@ -32,6 +38,16 @@ def counter(saver: FolkloreSaver, on_step: Callable[[int], object] = int, schema
     builder = StateGraph(schema).add_node(count).add_edge(START, "count")
     builder.add_conditional_edges("count", lambda state: "count" if len(state["done"]) < state["goal"] else END)
     return builder.compile(checkpointer=saver)
+
+
+def chat(saver: Any, on_turn: Callable[[Any], object] = str, schema: type = State) -> Any:
+    """Answers the last item of `done` in one step."""
+
+    def reply(state: Any) -> State:
+        on_turn(state["done"][-1])
+        return {"done": [f"re: {state['done'][-1]}"]}
+
+    return StateGraph(schema).add_node(reply).add_edge(START, "reply").compile(checkpointer=saver)
 
 
 def refund(saver: FolkloreSaver, calls: list[str]) -> Any:

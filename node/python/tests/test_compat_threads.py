@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 from cryptography.fernet import Fernet
 from langchain_core.messages import HumanMessage
+from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.types import Command
 
@@ -105,6 +106,8 @@ def save_threads(writer: Path, holder: Path) -> None:
     count_to(writer, "deleted", 1)
     saver(writer, "deleted").delete_thread("deleted")
 
+    for thread in SHARED_THREADS:
+        assert history(holder, thread)
     stored = client(writer).request("state/list", {"bank": "team"})
     wait_for(lambda: client(holder).request("state/list", {"bank": "team"}) == stored, "the copies")
 
@@ -149,6 +152,14 @@ def test_threads_go_on_without_repeating_a_step(start: Callable[[str], Path], na
     steps: list[int] = []
     assert counter(saver(home, "moved"), steps.append).invoke({"goal": 6}, config("moved"))["done"] == list(range(6))
     assert steps == [4, 5]
+
+
+@pytest.mark.parametrize("thread", ["local", *SHARED_THREADS])
+def test_history_stays_whole_after_the_first_write(release: Path, start: Callable[[str], Path], thread: str) -> None:
+    recorded = dict(map(json.loads, (release / "threads.jsonl").read_text().splitlines()))
+    home = start("writer")
+    saver(home, thread).put(recorded[thread][-1]["config"], empty_checkpoint(), {}, {})
+    assert history(home, thread)[1:] == recorded[thread]
 
 
 if __name__ == "__main__":

@@ -5,79 +5,38 @@ import os
 import random
 import subprocess
 import sys
-import zlib
 from collections.abc import AsyncIterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated, Any, TypedDict
+from typing import Any
 
 import ormsgpack
 import pytest
-from cryptography.fernet import Fernet
-from langgraph.channels import DeltaChannel
+from langchain_core.messages import HumanMessage
 from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.conformance import checkpointer_test, validate
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
+from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import Command
 
 import graphs
-from daemons import TIMEOUT, Daemon, wait_for
-from folklore_memory import (
-    BadRequestError,
-    ConflictError,
-    Memory,
-    NotFoundError,
-    RefusedError,
-    StateError,
-    TakenOverError,
-)
-from folklore_memory.langgraph import FolkloreSaver, _entries, _log
-from graphs import THREAD, counter, refund
+from daemons import TIMEOUT, Daemon
+from folklore_memory import Memory, RefusedError, StateError, TakenOverError
+from folklore_memory.langgraph import FolkloreSaver, _turns
+from folklore_memory.langgraph._chunks import chunk_id
+from folklore_memory.langgraph._entries import key_of
+from folklore_memory.langgraph._sealing import pack, seal
+from graphs import THREAD, Deltas, counter, refund
+from threads import Cipher, Traffic, config, load, save, team, wait_for_copies
 
-KEY = _log.key_of("order-7")
+KEY = key_of("order-7")
 TOKEN = "ghp" + "_" + "a1B2c3" * 6
 
 
 @dataclass
 class Order:
     number: int
-
-
-class Cipher:
-    def __init__(self) -> None:
-        self._fernet = Fernet(Fernet.generate_key())
-
-    def encrypt(self, plaintext: bytes) -> tuple[str, bytes]:
-        return "fernet", self._fernet.encrypt(plaintext)
-
-    def decrypt(self, ciphername: str, ciphertext: bytes) -> bytes:
-        return self._fernet.decrypt(ciphertext)
-
-
-def team(daemon: Daemon) -> Memory:
-    return Memory(home=daemon.home, bank="team", autostart=False, timeout=TIMEOUT)
-
-
-def wait_for_copies(writer: Daemon, holder: Daemon) -> None:
-    stored = team(writer).request("state/list", {"bank": "team"})
-    client = team(holder)
-    wait_for(lambda: client.request("state/list", {"bank": "team"}) == stored, "the copies")
-
-
-def save(saver: FolkloreSaver, payload: object, config: Any = THREAD, **fields: str) -> Any:
-    return saver.put(config, empty_checkpoint() | {"channel_values": {"payload": payload}} | fields, {}, {})
-
-
-def load(saver: FolkloreSaver) -> Any:
-    return saver.get(THREAD)["channel_values"]["payload"]
-
-
-def write(memory: Memory, data: bytes, **fields: object) -> Any:
-    return memory.request("state/write", {"key": KEY, "data": base64.b64encode(data).decode(), **fields})
-
-
-def entries(memory: Memory) -> list[bytes]:
-    return [base64.b64decode(entry) for entry in memory.request("state/read", {"key": KEY})["entries"]]
 
 
 async def test_passes_every_suite_of_the_conformance_tests(memory: Memory) -> None:
@@ -104,12 +63,6 @@ def test_killed_graph_continues_at_another_node(daemon: Daemon, peer: Daemon) ->
     assert steps == [3, 4]
 
 
-@pytest.fixture
-def _fast_sweeps(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Daemon, "speedup", 60)
-
-
-@pytest.mark.usefixtures("_fast_sweeps")
 def test_thread_moves_back_and_forth_is_pruned_and_deleted(daemon: Daemon, peer: Daemon) -> None:
     steps: list[int] = []
     savers = [FolkloreSaver(team(node)) for node in (daemon, peer)]
@@ -123,7 +76,6 @@ def test_thread_moves_back_and_forth_is_pruned_and_deleted(daemon: Daemon, peer:
 
     savers[0].delete_thread("order-7")
     assert [saver.get(THREAD) for saver in savers] == [None, None]
-    wait_for(lambda: not peer.cli("runs")["runs"] and not daemon.cli("runs")["runs"], "the deletion")
     assert counter(savers[1]).invoke({"goal": 1}, THREAD)["done"] == [0]
 
 
@@ -169,104 +121,12 @@ def test_run_that_was_resumed_elsewhere_raises_taken_over(daemon: Daemon, peer: 
             run.step("refund 7")
 
 
-def test_state_is_exact_at_another_node_and_no_route_for_runs_shows_it(daemon: Daemon, peer: Daemon) -> None:
-    payload = [f" {TOKEN} ana@example.com e\u0301\u200b\x00\x1b[0m\r\n", random.Random(1).randbytes(500_000)]
-    save(FolkloreSaver(team(daemon)), payload)
-    # This entry's base64 looks like a credential.
-    write(team(daemon), base64.b64decode("AAA+" + "AKIA" + "Q3ZK7M2XW5TB4NRD" + "+AAA"), bank="team", key="raw")
-    wait_for_copies(daemon, peer)
-    for memory in (team(daemon), team(peer)):
-        run = next(run for run in memory.request("runs", {})["runs"] if run["task_key"] == KEY)
-        assert memory.request("runs/show", {"id": run["id"]})["steps"] == []
-        lease = run["name"] + "@1"
-        for route, body in [
-            ("refine", {"run": run["name"]}),
-            ("episodes/request", {"run": run["name"]}),
-            ("step", {"run": lease, "n": run["steps"] + 1, "action": "ls"}),
-            ("end", {"run": lease, "outcome": "failure"}),
-            ("begin", {"name": "state:mine", "task": "Refund"}),
-        ]:
-            with pytest.raises((BadRequestError, NotFoundError)):
-                memory.request(route, body)
-    reader = Memory(peer.url, token=peer.cli("token", "create", "viewer", "--scope", "read")["token"], bank="team")
-    with pytest.raises(RefusedError):
-        load(FolkloreSaver(reader))
-    daemon.stop()
-    assert load(FolkloreSaver(team(peer))) == payload
-    assert peer.cli("resume", run["name"])["steps"] == []
-
-
 def test_thread_stays_on_its_node_until_the_client_names_the_bank(memory: Memory, daemon: Daemon, peer: Daemon) -> None:
     daemon.cli("bank", "use", "team")
     save(FolkloreSaver(memory), 1)
     assert FolkloreSaver(team(peer)).get(THREAD) is None
     save(FolkloreSaver(team(daemon)), 2)
     assert len(list(FolkloreSaver(team(peer)).list(THREAD))) == 2
-
-
-def test_hundreds_of_threads_are_copied_and_leave_room_for_runs(daemon: Daemon, peer: Daemon) -> None:
-    memory = team(daemon)
-    for number in range(300):
-        write(memory, b"state", bank="team", key=f"thread-{number}")
-        if number % 50 == 49:
-            wait_for_copies(daemon, peer)
-    assert len(team(peer).request("state/list", {"bank": "team"})["states"]) == 300
-    daemon.cli("begin", "Refund")
-
-
-def test_thread_without_a_reachable_copy_is_refused_until_it_is_deleted(daemon: Daemon, peer: Daemon) -> None:
-    save(FolkloreSaver(team(daemon)), "lost")
-    wait_for_copies(daemon, peer)
-    peer.cli("sync", "--wait")
-    daemon.stop()
-    peer.cli("runs", "drop", peer.cli("runs")["runs"][0]["id"])
-    saver = FolkloreSaver(team(peer))
-    with pytest.raises(RefusedError, match="no copy of it can be reached"):
-        counter(saver).invoke({"goal": 1}, THREAD)
-    saver.delete_thread("order-7")
-    save(saver, "new")
-    daemon.start().cli("sync", "--wait")
-    assert load(FolkloreSaver(team(daemon))) == "new"
-
-
-def test_thread_that_was_begun_twice_is_refused_until_one_is_dropped(daemon: Daemon, peer: Daemon) -> None:
-    peer.stop()
-    save(FolkloreSaver(team(daemon)), "first")
-    daemon.stop()
-    save(FolkloreSaver(team(peer.start())), "second")
-    [run] = peer.cli("runs")["runs"]
-    daemon.start().cli("sync", "--wait")
-    with pytest.raises(RefusedError, match=run["name"] + ".*runs drop"):
-        load(FolkloreSaver(team(peer)))
-    peer.cli("runs", "drop", run["name"])
-    assert load(FolkloreSaver(team(peer))) == "first"
-
-
-def test_long_thread_outgrows_one_run_and_keeps_its_history(memory: Memory) -> None:
-    saver = FolkloreSaver(memory)
-    for number in range(2100):
-        save(saver, number)
-    assert len(entries(memory)) < 100
-    history = FolkloreSaver(memory).list(THREAD)
-    assert [it.checkpoint["channel_values"]["payload"] for it in history] == list(reversed(range(2100)))
-
-
-def test_growing_conversation_is_stored_once(memory: Memory) -> None:
-    saver = FolkloreSaver(memory)
-    messages = [random.Random(number).randbytes(2000) for number in range(100)]
-    for count in range(len(messages)):
-        save(saver, messages[: count + 1])
-    assert sum(map(len, entries(memory))) < 2 * sum(map(len, messages))
-    assert load(FolkloreSaver(memory)) == messages
-
-
-def test_oversized_state_is_refused_and_the_thread_goes_on(memory: Memory) -> None:
-    saver = FolkloreSaver(memory)
-    save(saver, "before")
-    with pytest.raises(StateError, match="16 MiB"):
-        save(saver, os.urandom(17 << 20))
-    save(saver, "after")
-    assert len(list(FolkloreSaver(memory).list(THREAD))) == 2
 
 
 def test_latest_checkpoint_does_not_depend_on_the_clock(memory: Memory) -> None:
@@ -280,15 +140,13 @@ def test_earlier_checkpoint_can_be_forked(memory: Memory) -> None:
     counter(FolkloreSaver(memory)).invoke({"goal": 3}, THREAD)
     graph = counter(FolkloreSaver(memory))
     earlier = next(it for it in graph.get_state_history(THREAD) if it.values["done"] == [0])
+    assert graph.checkpointer.forks(THREAD) == []
     graph.invoke(None, graph.update_state(earlier.config, {"done": ["fork"]}))
     assert graph.get_state(THREAD).values["done"] == [0, "fork", 2]
+    assert [graph.get_state(fork).values["done"] for fork in graph.checkpointer.forks(THREAD)] == [[0, 1, 2]]
 
 
 def test_pruning_keeps_what_a_delta_channel_needs(memory: Memory) -> None:
-    class Deltas(TypedDict):
-        done: Annotated[list, DeltaChannel(lambda done, writes: sum(writes, done), snapshot_frequency=4)]
-        goal: int
-
     saver = FolkloreSaver(memory)
     counter(saver, schema=Deltas).invoke({"goal": 10}, THREAD)
     saver.prune(["order-7"])
@@ -321,32 +179,151 @@ def test_encrypted_thread_needs_its_key_to_read_and_to_write(memory: Memory) -> 
         load(FolkloreSaver(memory, serde=serde))
 
 
+def test_state_is_exact_at_another_node_and_a_read_token_does_not_get_it(daemon: Daemon, peer: Daemon) -> None:
+    payload = [f" {TOKEN} ana@example.com e\u0301\u200b\x00\x1b[0m\r\n", random.Random(1).randbytes(500_000)]
+    save(FolkloreSaver(team(daemon)), payload)
+    wait_for_copies(daemon, peer)
+    reader = Memory(peer.url, token=peer.cli("token", "create", "viewer", "--scope", "read")["token"], bank="team")
+    with pytest.raises(RefusedError):
+        load(FolkloreSaver(reader))
+    daemon.stop()
+    assert load(FolkloreSaver(team(peer))) == payload
+
+
+def test_first_read_does_not_grow_with_the_history(memory: Memory) -> None:
+    traffic = Traffic(memory)
+    received = {}
+    for goal in (10, 600):
+        latest = THREAD
+        saver = FolkloreSaver(memory)
+        saver.delete_thread("order-7")
+        for number in range(goal):
+            latest = save(saver, number, latest)
+        traffic.received_bytes = 0
+        assert load(FolkloreSaver(memory)) == goal - 1
+        received[goal] = traffic.received_bytes
+    assert received[600] < 1.2 * received[10]
+    history = FolkloreSaver(memory).list(THREAD)
+    assert [it.checkpoint["channel_values"]["payload"] for it in history] == list(reversed(range(600)))
+
+
+def test_step_takes_one_request(memory: Memory, monkeypatch: pytest.MonkeyPatch) -> None:
+    # However busy the machine is, a task's writes then wait until the checkpoint comes.
+    monkeypatch.setattr(_turns, "LINGER_SECONDS", TIMEOUT)
+    traffic = Traffic(memory)
+    counter(FolkloreSaver(memory)).invoke({"goal": 20}, THREAD, durability="sync")
+    assert traffic.routes.count("threads/read") == 1
+    # The input and the start are steps too. A task's writes are sent apart only if they come after the checkpoint.
+    assert 22 <= traffic.routes.count("threads/write") < 2 * 21
+
+
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_growing_conversation_is_not_sent_again(memory: Memory, is_encrypted: bool) -> None:
+    serde = EncryptedSerializer(Cipher()) if is_encrypted else None
+    traffic = Traffic(memory)
+    messages = [random.Random(number).randbytes(20_000) for number in range(50)]
+    for count in range(len(messages)):
+        # Each turn is taken by a new process.
+        saver = FolkloreSaver(memory, serde=serde)
+        saver.get(THREAD)
+        save(saver, messages[: count + 1])
+    # Whole checkpoints would be 25 times as large as the messages, before base64.
+    assert traffic.sent_bytes < 4 * sum(map(len, messages))
+    assert load(FolkloreSaver(memory, serde=serde)) == messages
+
+
+def test_conversation_of_thirty_images_continues_at_another_node(daemon: Daemon, peer: Daemon) -> None:
+    def build(node: Daemon) -> Any:
+        builder = StateGraph(MessagesState).add_node("look", lambda _: {"messages": [("ai", "A parcel.")]})
+        return builder.add_edge(START, "look").compile(checkpointer=FolkloreSaver(team(node)))
+
+    images = [base64.b64encode(random.Random(number).randbytes(750_000)).decode() for number in range(30)]
+    messages = [HumanMessage([{"type": "image", "base64": image, "mime_type": "image/png"}]) for image in images]
+    graph = build(daemon)
+    for turn in (messages[:24], messages[24:25], messages[25:29]):
+        graph.invoke({"messages": turn}, THREAD)
+    wait_for_copies(daemon, peer)
+    daemon.stop()
+    state = build(peer).invoke({"messages": messages[29:]}, THREAD)
+    assert [message.content[0]["base64"] for message in state["messages"] if message.type == "human"] == images
+
+
+def test_oversized_state_is_refused_and_the_thread_goes_on(memory: Memory) -> None:
+    saver = FolkloreSaver(memory)
+    save(saver, "before")
+    with pytest.raises(StateError, match="128 MiB"):
+        save(saver, bytes(129 << 20))
+    save(saver, "after")
+    assert len(list(FolkloreSaver(memory).list(THREAD))) == 2
+
+
+def test_chunks_that_another_process_has_pruned_are_sent_again(memory: Memory) -> None:
+    saver = FolkloreSaver(memory)
+    payload = os.urandom(100_000)
+    latest = save(saver, "small", save(saver, payload))
+    FolkloreSaver(memory).prune(["order-7"])
+    save(saver, payload, latest)
+    assert load(FolkloreSaver(memory)) == payload
+
+
+def test_list_of_all_threads_gives_the_newest_and_opens_few(memory: Memory) -> None:
+    saver = FolkloreSaver(memory)
+    saved = [save(saver, number, config(f"thread-{number % 40}")) for number in range(100)]
+    saved.reverse()
+    assert [it.config for it in saver.list(None)] == saved
+    assert [it.config for it in saver.list(None, before=saved[50], limit=3)] == saved[51:54]
+    traffic = Traffic(memory)
+    assert [it.config for it in FolkloreSaver(memory).list(None, limit=5)] == saved[:5]
+    assert traffic.routes.count("threads/read") < 20
+
+
+def test_threads_can_be_deleted_while_they_are_listed(memory: Memory) -> None:
+    saver = FolkloreSaver(memory)
+    for number in range(6):
+        saver.put(
+            config(f"thread-{number % 2}"),
+            empty_checkpoint() | {"channel_values": {"payload": os.urandom(10_000)}},
+            {"source": "loop"},
+            {},
+        )
+    for saved in FolkloreSaver(memory).list(None, filter={"source": "loop"}):
+        saver.delete_thread(saved.config["configurable"]["thread_id"])
+    assert list(saver.list(None)) == []
+
+
+def test_many_threads_run_at_once_in_one_process(memory: Memory) -> None:
+    graph = counter(FolkloreSaver(memory))
+    with ThreadPoolExecutor(16) as pool:
+        states = list(pool.map(lambda number: graph.invoke({"goal": 5}, config(number)), range(32)))
+    assert [state["done"] for state in states] == [list(range(5))] * 32
+    assert len(list(FolkloreSaver(memory).list(None))) == 32 * 7
+
+
 def test_malformed_entries_are_refused(memory: Memory) -> None:
-    def sealed(*fields: object) -> bytes:
-        return _entries.seal(ormsgpack.packb(fields), None)
+    def encoded(data: bytes) -> str:
+        return base64.b64encode(data).decode()
+
+    def header(thread_id: str, checkpoint_id: str) -> bytes:
+        return pack([thread_id, ["", checkpoint_id], None, "", [], ["null", b""], ["null", b""], []])
+
+    leaf = seal(b"leaf", None)
+    doubling = [{"id": chunk_id([], leaf), "refs": [], "data": encoded(leaf)}]
+    for _ in range(20):
+        refs = [doubling[-1]["id"]] * 2
+        doubling.append({"id": chunk_id(refs, b""), "refs": refs, "data": ""})
 
     saver = FolkloreSaver(memory)
     for data, reason in [
         (b"\x02", "upgrade"),
         (b"\x01\x07", "malformed"),
-        (b"\x01" + ormsgpack.packb([None, zlib.compress(bytes(99))[:-5]]), "incomplete"),
-        (sealed("order-7"), "malformed"),
-        (sealed("order-8", [], [], []), "another thread"),
-        (sealed("order-7", [(0, 0)], [], []), "missing chunks"),
-        (sealed("order-7", [b"", *((n, n) for n in range(64))], [], []), "larger than"),
+        (seal(pack(["order-7"]), None), "malformed"),
+        (seal(bytes(100_000), None), "too large"),
+        (seal(pack([header("order-8", "1"), b""]), None), "another thread"),
+        (seal(pack([header("order-7", "2"), b""]), None), "another checkpoint"),
+        (seal(pack([doubling[-1]["id"], b""]), None), "larger than"),
     ]:
-        write(memory, data)
+        checkpoint = {"namespace": "", "id": "1", "refs": [doubling[-1]["id"]], "data": encoded(data)}
+        memory.request("threads/write", {"key": KEY, "chunks": doubling, "checkpoints": [checkpoint]})
         with pytest.raises(StateError, match=reason):
             saver.get(THREAD)
         saver.delete_thread("order-7")
-
-
-def test_write_may_be_retried_but_must_follow_the_current_version(memory: Memory) -> None:
-    version = None
-    for data, replace in [(b"first", False), (b"snapshot", True), (bytes(300_000), False)]:
-        written = write(memory, data, version=version, replace=replace)
-        assert write(memory, data, version=version, replace=replace) == written
-        with pytest.raises(ConflictError):
-            write(memory, b"rival", version=version)
-        version = written["version"]
-    assert entries(memory) == [b"snapshot", bytes(300_000)]

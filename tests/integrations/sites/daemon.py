@@ -76,8 +76,8 @@ class Daemon:
         return set(ids)
 
     def thread_versions(self) -> dict[str, str]:
-        """The saved states that this node itself stores, by key."""
-        return {state["key"]: state["version"] for state in self.call("state/list", bank=BANK)["states"]}
+        """The digests of the threads that this node itself stores, by key."""
+        return {thread["key"]: thread["digest"] for thread in self.call("threads/list", bank=BANK)["threads"]}
 
     def _notice(self) -> Any:
         return json.loads((self.home / "daemon.json").read_text())

@@ -61,7 +61,7 @@ def wait_for_copy(writer: Daemon, survivors: list[Daemon]) -> None:
 
 
 def successor(nodes: list[Daemon], site: str) -> Daemon:
-    """Prefers a node without a copy, which must then fetch one."""
+    """Prefers a node that has no copy yet, which must then fetch one."""
     return min((node for node in nodes if node.site == site), key=lambda node: len(node.thread_versions()))
 
 
