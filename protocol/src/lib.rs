@@ -9,9 +9,9 @@
 //! | `node` | dispatches events, messages and timers |
 //! | `overlay` | chooses neighbours, from the address book and presence |
 //! | `replication` | connects broadcast, fetch and reconcile for one bank |
-//! | `membership`, `presence`, `broadcast`, `fetch`, `reconcile`, `query`, `routing`, `runs` | independent sub-protocols |
+//! | `membership`, `presence`, `broadcast`, `fetch`, `reconcile`, `query`, `routing`, `runs`, `threads` | independent sub-protocols |
 //! | `context`, `replica` | state that sub-protocols share, per node and per bank |
-//! | `outbox`, `event`, `query_event`, `peers` | output queue, driver interface, address book |
+//! | `outbox`, `event`, `query_event`, `thread_event`, `peers` | output queue, driver interface, address book |
 //! | `wire` | messages and their limits |
 //! | `model`, `config` | ids, lessons, claims, records, policy, CRDT state, canonical encoding; settings |
 //!
@@ -45,6 +45,8 @@
 //! 8. Pass on a lesson's body only if its [`Disclosure`] is `Shared`. Report the others with [`Node::withhold_bodies`]
 //!    and [`Node::set_bodies_wanted`]. A driver that also erases bodies announces [`Capabilities::ERASURE`].
 //! 9. If storage cannot read what a peer requested, call [`Node::read_failed`] in place of the answer.
+//! 10. For [threads](thread), announce [`Capabilities::THREADS`] besides `QUERIES`, and answer each
+//!     [`QueryEffect::Thread`].
 //!
 //! ```
 //! use folklore_protocol::{
@@ -110,10 +112,24 @@ mod replication;
 mod routing;
 mod runs;
 mod survey;
+mod thread_event;
+mod threads;
 mod wire;
 
 pub use model::{bank, canonical, claim, identity, known, lesson, record, results, tally, time};
 pub use wire::{attempts, message, run_log};
+
+/// Threads: the checkpoints of agent frameworks, and their replication.
+pub mod thread {
+    pub use crate::{
+        model::thread::{
+            Address, Content, Entry, ItemId, MAX_DATA_BYTES, MAX_DROPPED, MAX_REFS, Merge, Payload, Rank, Summary,
+            Sweep, ThreadIndex, ThreadItem, ThreadKey,
+        },
+        thread_event::{StoreOutcome, ThreadEffect, ThreadEvent, ThreadStatus},
+        wire::threads::{LogReply, LogRequest},
+    };
+}
 
 pub use bank::{Access, BankId, Policy, Principal};
 pub use claim::{Claim, Evidence, Outcome, RunDigest, Verdict};

@@ -16,6 +16,7 @@ pub(crate) mod roster;
 pub(crate) mod sketch;
 pub(crate) mod statement;
 pub mod tally;
+pub(crate) mod thread;
 pub mod time;
 pub(crate) mod trust;
 pub(crate) mod version;

@@ -33,6 +33,7 @@ use crate::{
         publisher::{self, Publisher},
     },
     survey::Surveys,
+    threads::Threads,
     wire::message::{Message, RefusalCode},
 };
 
@@ -56,6 +57,8 @@ pub struct Node {
     follower: Follower,
     downloads: Downloads,
     surveys: Surveys,
+    /// The banks whose threads the driver has opened.
+    threads: BTreeMap<BankId, Threads>,
 }
 
 impl Node {
@@ -74,6 +77,7 @@ impl Node {
             follower: Follower::default(),
             downloads: Downloads::default(),
             surveys: Surveys::default(),
+            threads: BTreeMap::new(),
         }
     }
 
@@ -152,6 +156,9 @@ impl Node {
         self.dispatch_event(event);
         self.poll_routing();
         self.surveys.poll(&mut self.cx);
+        self.publisher.poll(&mut self.cx);
+        self.follower.poll(&mut self.cx);
+        self.threads.values_mut().for_each(|threads| threads.poll(&mut self.cx));
         self.presence.values_mut().for_each(|presence| presence.poll(&mut self.cx));
         self.poll_dials();
     }
@@ -378,6 +385,7 @@ impl Node {
         let cx = &mut self.cx;
         cx.peers.dial_soon(only.as_ref(), cx.now);
         self.overlay.probe_now(cx.now);
+        self.threads.values_mut().for_each(|threads| threads.sync(cx.now, only));
         let links = self.subscriptions.values_mut().flat_map(Subscription::links);
         links.filter(|link| only.is_none_or(|only| only == link.peer)).for_each(|link| link.sync(cx.now));
         for (id, bank) in &mut self.banks {

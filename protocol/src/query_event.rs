@@ -8,8 +8,10 @@ use crate::{
         identity::AuthorId,
         lesson::{Lesson, LessonId},
         record::{Record, RecordId},
+        thread::ThreadKey,
         time::Time,
     },
+    thread_event::{ThreadEffect, ThreadEvent},
     wire::query::{QueryMessage, Search, TermStatistics},
 };
 
@@ -83,6 +85,8 @@ pub enum QueryEvent {
     Survey { ask: u64, bank: BankId, route: Option<Vec<AuthorId>>, question: Vec<u8>, deadline: Time },
     /// Answers [`QueryEffect::AnswerSurvey`] with at most 56 KiB; `None` after a failure.
     SurveyAnswered { ticket: Ticket, payload: Option<Vec<u8>> },
+    /// An input of thread replication.
+    Thread { bank: BankId, event: ThreadEvent },
 }
 
 /// An action that the driver must perform.
@@ -106,4 +110,6 @@ pub enum QueryEffect {
     AnswerSurvey { ticket: Ticket, bank: BankId, peer: AuthorId, question: Vec<u8> },
     /// The result of a [`QueryEvent::Survey`].
     Surveyed { ask: u64, outcome: SurveyOutcome },
+    /// Work on the stored log of one thread.
+    Thread { ticket: Ticket, bank: BankId, key: ThreadKey, effect: ThreadEffect },
 }

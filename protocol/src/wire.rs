@@ -8,4 +8,5 @@ pub(crate) mod presence;
 pub(crate) mod query;
 pub mod run_log;
 pub(crate) mod survey;
+pub(crate) mod threads;
 pub(crate) mod validate;

@@ -137,7 +137,7 @@ pub(crate) fn authorise_query(cx: &mut Context, peer: AuthorId, message: &QueryM
     require(cx, peer, |entry| match message.body {
         Body::Request(_) => entry.supplies(&message.bank),
         Body::Response(_) => entry.banks.contains(&message.bank) || entry.serves(&message.bank),
-        Body::Presence(_) | Body::Survey(_) => entry.banks.contains(&message.bank),
+        Body::Presence(_) | Body::Survey(_) | Body::Thread(_) => entry.banks.contains(&message.bank),
     })
 }
 

@@ -11,6 +11,8 @@ use crate::{
     },
     query_event::{QueryEffect, QueryEvent},
     routing::{holder, subscription::Subscription},
+    thread_event::{ThreadEvent, ThreadStatus},
+    threads::{self, Threads},
     wire::{
         capabilities::Capabilities,
         query::{Body, QueryMessage, Response},
@@ -45,6 +47,7 @@ impl Node {
             QueryEvent::Opened { bank, held } => {
                 self.subscriptions.entry(bank).or_insert_with(|| Subscription::new(cx, bank));
                 self.presence.remove(&bank);
+                self.threads.remove(&bank);
                 self.open_bank(bank, held);
             }
             QueryEvent::Search { ask, bank, search, deadline } => self.router.start(cx, ask, bank, search, deadline),
@@ -62,8 +65,25 @@ impl Node {
                 self.surveys.start(cx, ask, bank, route, question, deadline)
             }
             QueryEvent::SurveyAnswered { ticket, payload } => self.surveys.answered(cx, ticket, payload),
+            QueryEvent::Thread { bank, event } => self.dispatch_thread_event(bank, event),
         }
         self.handle(Event::Tick, now);
+    }
+
+    /// How far a bank's threads are replicated. `None` unless they were [opened](ThreadEvent::Opened).
+    pub fn thread_status(&self, bank: &BankId, now: Time) -> Option<ThreadStatus> {
+        Some(self.threads.get(bank)?.status(now))
+    }
+
+    fn dispatch_thread_event(&mut self, bank: BankId, event: ThreadEvent) {
+        if let Some(threads) = self.threads.get_mut(&bank) {
+            threads.handle(&mut self.cx, event);
+        } else if let ThreadEvent::Opened { threads } = event
+            && self.banks.contains_key(&bank)
+            && !self.is_query_only(&bank)
+        {
+            self.threads.insert(bank, Threads::new(bank, threads));
+        }
     }
 
     /// Takes the next action of routed queries. Drain this each time after [`Node::next_effect`].
@@ -90,6 +110,10 @@ impl Node {
                 }
             }
             Body::Survey(message) => self.surveys.receive(cx, peer, bank, request, message),
+            Body::Thread(message) => match self.threads.get_mut(&bank) {
+                Some(threads) => threads.receive(cx, peer, request, message),
+                None => threads::refuse(cx, bank, peer, request, &message),
+            },
             Body::Request(body) => {
                 holder::receive(cx, &mut state.replica, (peer, bank, request), body);
                 state.fetch_if_requested(cx);

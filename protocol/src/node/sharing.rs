@@ -60,6 +60,7 @@ impl Node {
         self.cx.now = now;
         self.subscriptions.remove(&bank);
         self.presence.remove(&bank);
+        self.threads.remove(&bank);
         if self.banks.remove(&bank).is_some() {
             for peer in self.cx.peers.iter().map(|(peer, _)| *peer).collect::<Vec<_>>() {
                 self.stop_sharing(bank, peer);

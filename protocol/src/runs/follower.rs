@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::{
+    config::SERVED_PER_PEER,
     context::Context,
     event::Effect,
-    model::{bank::BankId, identity::AuthorId},
+    model::{bank::BankId, canonical, identity::AuthorId},
     outbox::Timer,
     survey,
     wire::{
@@ -13,6 +14,10 @@ use crate::{
         run_log::{MAX_RUN_STEP_BYTES, MAX_RUNS_OF_PEER, MAX_RUNS_TOLD, RunAbout, RunHead, RunKey, StepPiece},
     },
 };
+
+/// The offers of one peer's state logs that wait for their turn, and the size of one.
+const MAX_WAITING: usize = 8192;
+const MAX_WAITING_BYTES: usize = 1024;
 
 /// The operation in flight for a followed run. Allowing only one keeps responses from racing with state changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,10 +53,14 @@ impl FollowedRun {
     }
 }
 
+type Offers = BTreeMap<(BankId, RunKey), (RunHead, RunAbout)>;
+
 /// The runs being copied, by origin node, bank and run id.
 #[derive(Debug, Default)]
 pub(crate) struct Follower {
     followed: BTreeMap<(AuthorId, BankId, RunKey), FollowedRun>,
+    /// A peer offers all its state logs at once, which may be more than are followed at a time.
+    waiting: BTreeMap<AuthorId, Offers>,
 }
 
 impl Follower {
@@ -84,6 +93,40 @@ impl Follower {
         head: RunHead,
         about: Option<RunAbout>,
     ) {
+        let waited = self.waiting.get_mut(&peer).and_then(|waiting| waiting.remove(&(bank, head.run)));
+        let about = about.or(waited.map(|(_, about)| about));
+        let is_new = head.open && !self.followed.contains_key(&(peer, bank, head.run));
+        match about {
+            Some(about) if is_new && about.is_state_log() && self.is_busy_with(peer) => {
+                let waiting = self.waiting.entry(peer).or_default();
+                if waiting.len() < MAX_WAITING && canonical::encoded_len(&(&head, &about)) <= MAX_WAITING_BYTES {
+                    waiting.insert((bank, head.run), (head, about));
+                }
+            }
+            about => self.follow(cx, peer, bank, head, about),
+        }
+    }
+
+    /// Whether one more fetch would exceed what the peer serves at once.
+    fn is_busy_with(&self, peer: AuthorId) -> bool {
+        let first = (peer, BankId([0; 32]), RunKey([0; 16]));
+        let of_peer = self.followed.range(first..).take_while(|((other, ..), _)| *other == peer);
+        of_peer.filter(|(_, run)| run.operation != Operation::Idle).count() >= SERVED_PER_PEER
+    }
+
+    /// Starts to follow the state logs whose turn has come.
+    pub(crate) fn poll(&mut self, cx: &mut Context) {
+        self.waiting.retain(|_, waiting| !waiting.is_empty());
+        for peer in self.waiting.keys().copied().collect::<Vec<_>>() {
+            while !self.is_busy_with(peer)
+                && let Some(((bank, _), (head, about))) = self.waiting.get_mut(&peer).and_then(BTreeMap::pop_first)
+            {
+                self.follow(cx, peer, bank, head, Some(about));
+            }
+        }
+    }
+
+    fn follow(&mut self, cx: &mut Context, peer: AuthorId, bank: BankId, head: RunHead, about: Option<RunAbout>) {
         let key = (peer, bank, head.run);
         if !self.followed.contains_key(&key) {
             // Such a peer repeats the metadata whenever it writes to one of too many runs.
@@ -230,6 +273,7 @@ impl Follower {
 
     /// Stores any changed heads from `peer`, which may never return, and stops following its runs.
     pub(crate) fn disconnected(&mut self, cx: &mut Context, peer: &AuthorId) {
+        self.waiting.remove(peer);
         let of_peer: Vec<_> = self.followed.keys().filter(|(other, ..)| other == peer).copied().collect();
         for key in of_peer {
             let Some(followed) = self.followed.get_mut(&key) else { continue };

@@ -14,7 +14,7 @@ use crate::{
         identity::AuthorId,
         time::Time,
     },
-    outbox::StorageRequest,
+    outbox::{StorageRequest, Timer},
     survey,
     wire::{
         message::{ITEMS_BUDGET_BYTES, Message},
@@ -28,6 +28,9 @@ const MAX_HOLDERS: usize = 32;
 const IDLE_AFTER_ROUNDS: u64 = 4;
 /// Idle runs are advertised in one of this many rounds.
 const IDLE_EVERY_ROUNDS: u64 = 20;
+/// A node may have thousands of state logs. They are offered in batches, which a peer's send queue has room for.
+const OFFERS_PER_BATCH: usize = 64;
+const BATCH_PAUSE_MS: u64 = 100;
 
 /// A local run advertised to peers.
 #[derive(Debug)]
@@ -40,6 +43,11 @@ struct SharedRun {
 }
 
 impl SharedRun {
+    /// These stay advertised however many they are, because no write may come to bring them back. Storage limits them.
+    fn is_open_state_log(&self) -> bool {
+        self.head.open && self.about.is_state_log()
+    }
+
     /// With the metadata, the peer can start a copy.
     fn send(&mut self, cx: &mut Context, bank: BankId, peer: AuthorId, with_about: bool) {
         if with_about && self.holders.len() <= MAX_HOLDERS && survey::takes_part(cx, &bank, &peer) {
@@ -56,6 +64,9 @@ struct Link {
     /// The runs that ended since the last round. Their end is advertised once more in case it was lost.
     ended: BTreeSet<RunKey>,
     rounds: u64,
+    /// The state logs that remain to be offered, the most recently written last.
+    offers: Vec<RunKey>,
+    next_batch: Time,
 }
 
 /// The local runs that peers may copy.
@@ -82,11 +93,12 @@ impl Publisher {
     pub(crate) fn publish(&mut self, cx: &mut Context, bank: BankId, head: RunHead, about: RunAbout) {
         let key = (bank, head.run);
         let is_new = !self.shared.contains_key(&key);
-        if is_new && self.shared.len() >= MAX_RUNS_TOLD {
+        let evictable = || self.shared.iter().filter(|(_, shared)| !shared.is_open_state_log());
+        if is_new && evictable().count() >= MAX_RUNS_TOLD {
             let ended = self.shared.iter().filter(|(_, shared)| !shared.head.open);
             let oldest_ended = ended.min_by_key(|(_, shared)| shared.about.began_ms);
             // An idle run keeps its copies, and returns with its next write.
-            let idlest = || self.shared.iter().min_by_key(|(_, shared)| (shared.written, shared.about.began_ms));
+            let idlest = || evictable().min_by_key(|(_, shared)| (shared.written, shared.about.began_ms));
             if let Some((&evicted, _)) = oldest_ended.or_else(idlest) {
                 self.shared.remove(&evicted);
             }
@@ -165,10 +177,41 @@ impl Publisher {
         let mut open: Vec<&mut SharedRun> = self.runs_of(bank).filter(|run| run.head.open).collect();
         open.sort_by_key(|run| (Reverse((run.written, run.about.began_ms)), run.head.run));
         let idle_after_ms = cx.config.reconcile_every_ms.saturating_mul(IDLE_AFTER_ROUNDS);
-        for (rank, run) in open.into_iter().enumerate() {
+        let (mut logs, runs): (Vec<_>, Vec<_>) = open.into_iter().partition(|run| run.is_open_state_log());
+        logs.retain(|log| with_idle || cx.now - log.written < idle_after_ms);
+        let offers: Vec<RunKey> = logs.iter().rev().map(|log| log.head.run).collect();
+        for (rank, run) in runs.into_iter().enumerate() {
             if with_idle || cx.now - run.written < idle_after_ms {
                 // A peer follows a limited number of runs. For the rest send only the head, in case it has a copy.
                 run.send(cx, bank, peer, rank < MAX_RUNS_OF_PEER);
+            }
+        }
+        // Releases without surveys refuse state logs.
+        if !offers.is_empty() && survey::takes_part(cx, &bank, &peer) {
+            let link = self.links.entry((peer, bank)).or_default();
+            if with_idle || link.offers.is_empty() {
+                link.offers = offers;
+            }
+        }
+    }
+
+    /// Offers the batches of state logs that are due.
+    pub(crate) fn poll(&mut self, cx: &mut Context) {
+        for (&(peer, bank), link) in &mut self.links {
+            if link.offers.is_empty() || link.next_batch > cx.now {
+                continue;
+            }
+            for key in link.offers.split_off(link.offers.len().saturating_sub(OFFERS_PER_BATCH)).into_iter().rev() {
+                if let Some(log) = self.shared.get_mut(&(bank, key))
+                    && log.head.open
+                    && cx.is_reader(&bank, &peer)
+                {
+                    log.send(cx, bank, peer, true);
+                }
+            }
+            if !link.offers.is_empty() {
+                link.next_batch = cx.now + BATCH_PAUSE_MS;
+                cx.out.set_timer(link.next_batch, Timer::Poll);
             }
         }
     }

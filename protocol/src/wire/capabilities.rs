@@ -34,6 +34,8 @@ impl Capabilities {
     pub const SURVEYS: Self = Self(32);
     /// Publishes and relays presence entries. [`Node::enable_presence`](crate::Node::enable_presence) adds this.
     pub const PRESENCE: Self = Self(64);
+    /// Holds and replicates the [threads](crate::thread) of private banks.
+    pub const THREADS: Self = Self(128);
     /// The features that work with every driver.
     pub const SUPPORTED: Self = Self(Self::EXTENSIONS.0 | Self::MEMBERSHIP.0);
 

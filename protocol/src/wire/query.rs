@@ -9,6 +9,7 @@ use super::{
     message::{MAX_FETCH, MAX_IDS, MAX_MESSAGE_BYTES, MAX_QUERY_BYTES, Member},
     presence::PresenceMessage,
     survey::SurveyMessage,
+    threads::ThreadMessage,
     validate::check_members,
 };
 use crate::model::{
@@ -159,6 +160,7 @@ pub(crate) enum Body {
     Response(Response),
     Presence(PresenceMessage),
     Survey(SurveyMessage),
+    Thread(ThreadMessage),
 }
 
 /// A request to a holder, or its response.
@@ -180,6 +182,7 @@ impl QueryMessage {
             Body::Request(Request::Refresh { .. }) | Body::Response(Response::Refresh { .. }) => "refresh",
             Body::Presence(_) => "presence",
             Body::Survey(_) => "survey",
+            Body::Thread(_) => "thread",
         }
     }
 
@@ -217,6 +220,7 @@ impl QueryMessage {
             Body::Response(Response::Refresh { changed, .. }) => at_most("lessons", changed.len(), MAX_FETCH),
             Body::Presence(message) => message.check(),
             Body::Survey(message) => message.check(),
+            Body::Thread(message) => message.check(),
         }
     }
 }

@@ -104,6 +104,11 @@ impl RunHead {
 }
 
 impl RunAbout {
+    /// Whether the run is a state log, which may wait for its next write indefinitely.
+    pub(crate) fn is_state_log(&self) -> bool {
+        self.name.starts_with("state:")
+    }
+
     /// Checks the limits of the wire format.
     pub fn check(&self) -> Result<(), DecodeError> {
         at_most("bytes of a task", self.task.len(), MAX_RUN_TASK_BYTES)?;

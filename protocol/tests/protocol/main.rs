@@ -14,5 +14,6 @@ mod roster;
 mod routing;
 mod runs;
 mod surveys;
+mod threads;
 mod trust;
 mod vectors;

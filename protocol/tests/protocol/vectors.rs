@@ -1652,3 +1652,66 @@ const COFACTORED: &str = concat!(
     "37c15f7a0f61dafd5284997da049d9b988c656c63b51721abb850f05832243b0314c42a71059259f887045c7f39b42149c97",
     "fd4dfd49a9c3c831f9c4df8ea40f",
 );
+
+#[test]
+fn threads() {
+    use folklore_protocol::{
+        QueryMessage,
+        thread::{Address, Content, Entry, LogReply, LogRequest, Payload, ThreadIndex, ThreadItem, ThreadKey},
+    };
+
+    /// The messages are spelled out as the specification has them, because their types are private.
+    fn message(name: &str, variant: u8, fields: impl Serialize) -> Value {
+        let bytes = canonical::encode(&(27u8, BankId([7; 32]), 5u64, 4u8, variant, fields));
+        json!({"message": name, "bytes": hex(&bytes)})
+    }
+
+    let bank = BankId([7; 32]);
+    let key = ThreadKey::try_from("order-7".to_owned()).unwrap();
+    let leaf = Payload::new(vec![], b"leaf".to_vec());
+    let payload = Payload::new(vec![leaf.chunk_id()], b"state".to_vec());
+    let contents = [
+        Content::Deleted,
+        Content::Writes { namespace: "sub".into(), checkpoint: "a".into(), payload: payload.clone() },
+        Content::Checkpoint { namespace: "sub".into(), id: "b".into(), parent: Some("a".into()), payload },
+        Content::Dropped(vec![Address::new("sub", "c")]),
+    ];
+    let mut items = vec![ThreadItem::Chunk(leaf)];
+    for (clock, content) in (1..).zip(contents) {
+        let entry = Entry::sign(&Keypair::from_seed(&[1; 32]), (&bank, &key), 1, clock, AT_MS, content);
+        items.push(ThreadItem::Entry(Box::new(entry)));
+    }
+    let mut index = ThreadIndex::default();
+    let mut made = Vec::new();
+    for item in &items {
+        let id = item.id(&bank, &key);
+        index.add(id, item);
+        made.push(json!({"id": id.to_string(), "bytes": hex(&canonical::encode(item))}));
+    }
+    let ids: Vec<_> = index.ids_from(0).collect();
+    let threads = vec![(key.clone(), index.summary())];
+    made.extend([
+        message("Have", 0, (1u8, &threads)),
+        message("Ask", 1, &key),
+        message("Compare", 2, vec![Cell { short: [1; 8], check: [2; 4] }]),
+        message("Compared", 3, Some(vec![[3u8; 8]])),
+        message("List", 4, Some(&key)),
+        message("Listed", 5, (&threads, true)),
+        message("Pull since", 6, (&key, LogRequest::Since(index.summary().digest))),
+        message("Pull from", 6, (&key, LogRequest::From(2048))),
+        message("Pull items", 6, (&key, LogRequest::Items(ids.clone()))),
+        message("Pulled ids", 7, LogReply::Ids { ids, next: Some(2048) }),
+        message("Pulled items", 7, LogReply::Items { generation: 1, items, answered: 5 }),
+        message("Busy", 8, ()),
+    ]);
+    for case in committed("threads.json", &Value::Array(made)) {
+        let bytes = unhex(&case["bytes"]);
+        if case["message"].is_null() {
+            let item = canonical::decode::<ThreadItem, MAX_MESSAGE_BYTES>(&bytes).unwrap();
+            assert_eq!(item.id(&bank, &key).to_string(), case["id"]);
+            assert!(!matches!(item, ThreadItem::Entry(entry) if !entry.is_authentic(&bank, &key)));
+        } else {
+            assert_eq!(QueryMessage::decode(&bytes).unwrap().unwrap().encode(), bytes, "{}", case["message"]);
+        }
+    }
+}
