@@ -59,5 +59,6 @@ mod sets;
 mod spelling;
 mod stats;
 mod takeover;
+mod threads;
 mod tidy;
 mod upgrade;

@@ -23,10 +23,19 @@ pub(crate) struct StatusResponse {
     /// The number of lessons that `review` lists for a conflict, in the banks that the caller sees.
     #[serde(default)]
     pub lessons_in_conflict: u64,
+    /// The threads of checkpointers, in the banks that the token reaches.
+    #[serde(default)]
+    pub threads: super::ThreadCounts,
 }
 
 impl From<Status> for StatusResponse {
     fn from(status: Status) -> Self {
-        Self { status, commit: Build::current().commit, wire_traffic: None, lessons_in_conflict: 0 }
+        Self {
+            status,
+            commit: Build::current().commit,
+            wire_traffic: None,
+            lessons_in_conflict: 0,
+            threads: Default::default(),
+        }
     }
 }

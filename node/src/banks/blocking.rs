@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use parking_lot::{Condvar, Mutex};
 use tokio::{sync::RwLock, task::JoinError};
 
 use crate::api::{Answer, ApiError};
@@ -32,6 +33,34 @@ impl BlockingPool {
 
     pub fn panicked(_: JoinError) -> ApiError {
         ApiError::failed("the request failed inside the daemon; see its log")
+    }
+}
+
+/// Lets a limited number of blocking threads through at once.
+pub(crate) struct Gate {
+    free: Mutex<usize>,
+    freed: Condvar,
+}
+
+pub(crate) struct Turn<'a>(&'a Gate);
+
+impl Gate {
+    pub const fn new(width: usize) -> Self {
+        Self { free: Mutex::new(width), freed: Condvar::new() }
+    }
+
+    pub fn enter(&self) -> Turn<'_> {
+        let mut free = self.free.lock();
+        self.freed.wait_while(&mut free, |free| *free == 0);
+        *free -= 1;
+        Turn(self)
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        *self.0.free.lock() += 1;
+        self.0.freed.notify_one();
     }
 }
 

@@ -129,7 +129,10 @@ impl Peers {
             let mut now = self.engine.snapshot().await?;
             now.peers.retain(|peer| only.is_some() || !self.is_former_member(&peer.id, &peer.banks));
             now.peers.retain(|peer| only.is_some() || !peer.banks.is_empty() || !query_only.contains(&peer.id));
-            let answer = sync_progress(&before, &now, only, began, self.engine.clock.now() - began);
+            let mut answer = sync_progress(&before, &now, only, began, self.engine.clock.now() - began);
+            if answer.complete {
+                self.check_threads(&now, began, &mut answer).await?;
+            }
             if answer.complete || Instant::now() >= deadline {
                 self.finish_erasures(deadline).await;
                 return Ok(answer);
@@ -141,6 +144,23 @@ impl Peers {
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// A sync with a peer is complete only once both sides also have each other's threads.
+    async fn check_threads(&self, now: &Snapshot, began: Time, answer: &mut api::SyncResponse) -> Answer<()> {
+        let Some(store) = self.engine.threads() else { return Ok(()) };
+        let is_scanned = store.is_scanned();
+        let mut behind = BTreeSet::new();
+        for bank in now.banks.keys() {
+            let holders = self.engine.thread_holders(*bank).await?.status.into_iter().flat_map(|it| it.holders);
+            behind.extend(holders.filter(|(_, as_of)| *as_of < Some(began)).map(|(peer, _)| peer.to_string()));
+        }
+        for peer in answer.peers.iter_mut().filter(|peer| !is_scanned || behind.contains(&peer.id)) {
+            peer.complete = false;
+            answer.complete = false;
+            answer.missing.push(peer.id.clone());
+        }
+        Ok(())
     }
 
     /// Waits for the erasures that the received records request. After a failure or the deadline, the engine continues.

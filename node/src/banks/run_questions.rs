@@ -5,6 +5,7 @@ use folklore_protocol::{
     attempts::TaskName,
     canonical::{self, Lines},
     run_log::{MAX_RUN_LINE_BYTES, MAX_RUN_STEPS, RunKey},
+    thread::{ItemId, ThreadKey},
 };
 use folklore_store::{
     run::could_be_kept,
@@ -31,6 +32,8 @@ pub(crate) enum Question {
     Attempts(Vec<TaskName>),
     /// Answered with up to `bytes` of a finished run, and the number of bytes left.
     Attempt { run: RunDigest, offset: u32, bytes: u32 },
+    /// Answered with the entry of a thread that the member has stored last, unless its entries have this digest.
+    Thread { key: ThreadKey, digest: ItemId },
 }
 
 /// Selects the shared runs that meet any of its conditions.

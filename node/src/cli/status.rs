@@ -5,7 +5,9 @@ use super::{
     reachability::warn_of_listening,
     words::{bytes, count, fields, indent, short_node, table, with_lines},
 };
-use crate::api::{Answer, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo, Traffic};
+use crate::api::{
+    Answer, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo, ThreadCounts, Traffic,
+};
 
 pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     let code = context.get("status", text).await?;
@@ -13,7 +15,8 @@ pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     Ok(code)
 }
 
-pub(super) fn text(StatusResponse { status: s, commit, wire_traffic, lessons_in_conflict }: &StatusResponse) -> String {
+pub(super) fn text(response: &StatusResponse) -> String {
+    let StatusResponse { status: s, commit, wire_traffic, lessons_in_conflict, threads } = response;
     let commit = commit.as_ref().map(|commit| format!("commit {commit}, ")).unwrap_or_default();
     let listening = if s.listening.is_empty() { "nowhere".to_owned() } else { s.listening.join("\n") };
     let about = fields(&[
@@ -35,6 +38,7 @@ pub(super) fn text(StatusResponse { status: s, commit, wire_traffic, lessons_in_
         ("traffic", &traffic(s.traffic, *wire_traffic)),
         ("secrets", &format!("rule set {}", s.redaction.rules_version)),
         ("database", &storage(&s.storage)),
+        ("threads", &thread_counts(threads)),
         ("recovery", &s.recovery.as_ref().map(|lines| lines.join("\n")).unwrap_or_default()),
     ]);
     let owner = |id: &str| if id == s.node { "own".to_owned() } else { format!("of {}", short_node(id)) };
@@ -46,6 +50,13 @@ pub(super) fn text(StatusResponse { status: s, commit, wire_traffic, lessons_in_
 
 fn conflicts(lessons: u64) -> String {
     if lessons == 0 { String::new() } else { format!("{}: see 'folklore review'", count(lessons, "lesson")) }
+}
+
+fn thread_counts(threads: &ThreadCounts) -> String {
+    if threads.bytes == 0 {
+        return String::new();
+    }
+    format!("{}, {} on disk, {} with too few copies", threads.count, bytes(threads.bytes), threads.too_few_copies)
 }
 
 fn traffic(messages: Traffic, wire: Option<Traffic>) -> String {

@@ -7,7 +7,7 @@ use super::{
     induction::Tuning,
     settings::{
         BankSettings, EmbedderKeys, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings,
-        NodeSettings, ServeSettings, TokenSettings,
+        NodeSettings, ServeSettings, ThreadSettings, TokenSettings,
     },
 };
 
@@ -25,6 +25,7 @@ pub(super) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
         Table::of::<HookSettings>("hooks"),
         Table::of::<McpSettings>("mcp"),
         Table::of::<MailboxSettings>("mailbox"),
+        Table::of::<ThreadSettings>("threads"),
     ]
 });
 

@@ -13,7 +13,7 @@ use super::{
     induction::{InductionError, InductionSettings},
     settings::{
         BankSettings, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings, NodeSettings,
-        ServeSettings, TokenSettings, UpOptions,
+        ServeSettings, ThreadSettings, TokenSettings, UpOptions,
     },
     sources::{Section, ShownSetting, Sources},
 };
@@ -28,6 +28,7 @@ pub(crate) struct Config {
     pub mailbox: MailboxSettings,
     pub mcp: McpSettings,
     pub node: NodeSettings,
+    pub threads: ThreadSettings,
     pub tokens: BTreeMap<String, TokenSettings>,
     pub network: Section<NetworkSettings>,
     pub serve: Section<ServeSettings>,
@@ -75,6 +76,7 @@ impl Config {
             mailbox: sources.plain("mailbox")?,
             mcp: sources.plain("mcp")?,
             node: sources.plain("node")?,
+            threads: sources.plain("threads")?,
             tokens: sources.plain("tokens")?,
             network: sources.section("network", NetworkSettings::checked)?,
             serve: sources.section("serve", |serve: ServeSettings| Ok::<_, Infallible>(serve.relative_to(home)))?,

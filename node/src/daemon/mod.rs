@@ -28,7 +28,7 @@ pub(crate) use self::provision::Provision;
 use crate::{
     activity::{self, Pacer},
     api::{Answer, UpReady},
-    banks::engine,
+    banks::{engine, threads::ThreadStore},
     config::{
         home::{DaemonNotice, Home, HomeError, HomeLock},
         induction::{InductionOptions, InductionSettings},
@@ -147,6 +147,7 @@ impl Node {
             key: key.clone(),
             profile: profile::of(&home.config()),
             members_dir: home.dir().join("members"),
+            threads: ThreadStore::open(home.dir(), me),
         };
         let parts = engine::Parts {
             me,
@@ -179,7 +180,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 11] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 12] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
@@ -197,6 +198,7 @@ impl Node {
             (spawn(memory.mailboxes().clone().maintain(stop.clone())), "syncing with git remotes failed"),
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
             (spawn(memory.services().states.clone().maintain(stop.clone())), "erasing replaced state failed"),
+            (spawn(memory.services().threads.clone().maintain(stop.clone())), "thread retention failed"),
             (spawn(usage.maintain(memory.home().clone(), stop.clone())), "saving the usage statistics failed"),
             (
                 spawn_blocking(move || catalogue.judge_again(|| !until.is_cancelled())),
@@ -253,7 +255,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 11],
+    tasks: [Task; 12],
     stop: CancellationToken,
 }
 

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 pub(crate) use self::load::check_losses;
 pub use self::recovery::Opening;
-use super::jobs::Jobs;
+use super::{jobs::Jobs, threads::Threads};
 use crate::{
     api::{self, Answer, ApiError},
     banks::{blocking::wait, engine::Snapshot, peers::Peers, service::Banks},
@@ -36,6 +36,7 @@ pub(crate) struct Admin {
     pub(super) jobs: Arc<Jobs>,
     pub(super) review: Arc<Review>,
     pub(super) mailboxes: Arc<Mailboxes>,
+    pub(super) threads: Arc<Threads>,
     pub(super) http: SocketAddr,
     pub(super) opening: Opening,
     pub(super) verifying: Arc<Mutex<Option<api::Verifying>>>,
@@ -50,6 +51,7 @@ impl Admin {
         let mut response = api::StatusResponse::from(self.status()?);
         response.lessons_in_conflict =
             self.banks.all().iter().map(|bank| self.review.in_conflict(bank).len() as u64).sum();
+        response.threads = self.threads.counts()?.0;
         if self.banks.view.bank.is_none() {
             let count = self.network.wire_count();
             response.wire_traffic = Some(api::Traffic { bytes_in: count.bytes_in, bytes_out: count.bytes_out });
@@ -147,7 +149,10 @@ impl Admin {
             let lessons = self.banks.catalogue.lesson_count(&id) as u64;
             Some(BankSample { label: bank_label(&health.name, &id), lessons, health })
         };
+        let (threads, overdue_threads) = self.threads.counts()?;
         Ok(HealthSample {
+            threads: threads.count,
+            overdue_threads,
             banks: banks.into_iter().filter_map(sample).take(MAX_BANK_LABELS).collect(),
             duplicate_identities: duplicate_identities.len() as u64,
             load: self.load(),

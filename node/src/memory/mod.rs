@@ -22,6 +22,7 @@ pub(crate) mod retention;
 mod runs;
 mod services;
 mod stats;
+mod threads;
 mod tidy;
 mod waiting;
 

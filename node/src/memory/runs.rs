@@ -31,7 +31,7 @@ pub(super) use self::{
     convert::{to_detail, to_run, to_summary},
     failover::Failover,
     lookup::open_runs_of_task,
-    states::States,
+    states::{StateLogs, States},
 };
 use super::recall::Recall;
 use crate::{

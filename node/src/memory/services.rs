@@ -19,6 +19,7 @@ use super::{
     lessons::Lessons,
     recall::Recall,
     runs::{Failover, Runs, States},
+    threads::Threads,
     tidy::{Tidy, Tidying},
     waiting::Waiting,
 };
@@ -157,6 +158,7 @@ pub(crate) struct Services {
     pub inbox: Inbox,
     pub runs: Arc<Runs>,
     pub states: Arc<States>,
+    pub threads: Arc<Threads>,
     pub history: History,
     pub importer: Importer,
     pub admin: Admin,
@@ -206,6 +208,7 @@ impl Services {
         let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, reflections, banks, remote, pool));
         let failover = Arc::new(wire!(Failover: ingest, banks, deliveries, taking_over));
         let states = Arc::new(wire!(States: ingest, failover, banks, deliveries));
+        let threads = Arc::new(wire!(Threads: ingest, banks, states));
         let runs = Arc::new(wire!(Runs: ingest, failover, banks, recall, deliveries, reflections));
         let joining = Arc::new(wire!(Joining: banks, peers, ingest));
         let governance = Arc::new(wire!(Governance: banks, ingest, deciding));
@@ -226,7 +229,7 @@ impl Services {
             inbox: wire!(Inbox: banks, episodes),
             history: wire!(History: banks, runs, states, finder, episodes, reflections),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
-            admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, jobs, review, mailboxes, http, opening, verifying),
+            admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, jobs, review, mailboxes, threads, http, opening, verifying),
             episodes: episodes.clone(),
             reflections: reflections.clone(),
             ingest: ingest.clone(),
@@ -240,6 +243,7 @@ impl Services {
             jobs,
             runs,
             states,
+            threads,
             shared,
         }
     }

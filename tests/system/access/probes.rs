@@ -158,7 +158,10 @@ impl Fixture {
             "runs" => vec![json!({"all": true})],
             "state/read" | "state/delete" => in_bank(&[json!({"key": "thread"})]),
             "state/write" => in_bank(&[json!({"key": "thread", "data": "AAAA"})]),
-            "state/list" => in_bank(&[json!({})]),
+            "threads/read" | "threads/delete" => in_bank(&[json!({"key": "thread"})]),
+            "threads/write" => in_bank(&[json!({"key": "thread", "checkpoints": [{"id": "1"}]})]),
+            "threads/chunks" => in_bank(&[json!({"key": "thread", "ids": []})]),
+            "state/list" | "threads/list" => in_bank(&[json!({})]),
             "runs/recent" => in_bank(&[json!({}), json!({"finished": true})]),
             "runs/show" => {
                 let listed = ok(self.node.door(), "runs", json!({"all": true}));

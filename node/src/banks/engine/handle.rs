@@ -7,14 +7,14 @@ use std::{
 
 use folklore_protocol::{
     AuthorId, BankId, Event, Lesson, LessonId, Record, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
-    attempts::TaskName, message::MAX_NEAR, run_log::RunKey,
+    attempts::TaskName, message::MAX_NEAR, run_log::RunKey, thread::ThreadKey,
 };
 use folklore_store::error::WriteError;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Answers, BankPeers, BankPresence, Clock, Observations, Snapshot, TaskAnswers, TaskNames};
-use crate::api::ApiError;
+use super::{Answers, BankPeers, BankPresence, Clock, Observations, Snapshot, TaskAnswers, TaskNames, ThreadHolders};
+use crate::{api::ApiError, banks::threads::ThreadStore};
 
 /// Lists the lessons of a bank that its results have stopped. Blocks.
 pub(crate) type StoppedLessons = dyn Fn(&BankId) -> Vec<LessonId> + Send + Sync;
@@ -58,6 +58,8 @@ pub(super) enum Command {
         reply: oneshot::Sender<SurveyOutcome>,
     },
     RunHolders(BankId, RunKey, oneshot::Sender<Option<Vec<AuthorId>>>),
+    NeedThread(BankId, ThreadKey),
+    ThreadHolders(BankId, oneshot::Sender<ThreadHolders>),
     BankPeers(BankId, oneshot::Sender<BankPeers>),
     RefusedBy(BankId, Arc<Roster>, oneshot::Sender<Option<String>>),
     CloseBank(BankId, oneshot::Sender<()>),
@@ -92,6 +94,7 @@ pub struct EngineHandle {
     /// An index of local tasks by the hash of their text.
     pub task_names: Arc<TaskNames>,
     pub(super) stopped: StoppedSlot,
+    pub(super) threads: Option<Arc<ThreadStore>>,
 }
 
 // Keeps the public API unwind safe: parking_lot's mutex lacks this marker.

@@ -140,6 +140,7 @@ impl Engine {
             Event::BankOpened { bank, held } => {
                 self.enable_presence(bank);
                 self.handle(Event::BankOpened { bank, held });
+                self.open_threads(bank);
             }
             event => self.handle(event),
         }

@@ -22,6 +22,7 @@ mod run_access;
 mod snapshot;
 mod storage;
 mod surveys;
+mod threads;
 mod transport;
 
 use std::{
@@ -33,7 +34,7 @@ use std::{
 
 use folklore_protocol::{
     Admission, AuthorId, BankId, Capabilities, Config, Effect, Event, Incoming, Known, Node, QueryEvent, RecordId,
-    Ticket, run_log::RunKey,
+    Ticket, run_log::RunKey, thread::ThreadEvent,
 };
 use folklore_store::{bank::Store, catalogue::Catalogue, replica::Replica, runs::log::RunId};
 use parking_lot::Mutex;
@@ -65,6 +66,7 @@ use requests::Waiter;
 pub use snapshot::{BankView, DialView, PeerView, Snapshot};
 use storage::{complete_records, load, search};
 pub(crate) use surveys::decode_reply;
+use threads::ThreadHolders;
 pub use transport::split_address;
 
 /// Capacity of the command channel.
@@ -115,6 +117,10 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
     if identity.is_some() && introduces && parts.network.handle.reach().serving.is_none() {
         capabilities = capabilities | Capabilities::OVERLAY;
     }
+    let threads = identity.as_ref().map(|identity| Arc::clone(&identity.threads));
+    if threads.is_some() {
+        capabilities = capabilities | Capabilities::THREADS;
+    }
     node.set_capabilities(capabilities);
     let task_names = Arc::new(TaskNames::default());
     let stopped = handle::StoppedSlot::default();
@@ -143,10 +149,11 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
         restored_runs: BTreeSet::new(),
         sweeper: Sweeper::default(),
         stopped: stopped.clone(),
+        are_threads_open: false,
     };
     let recent_tasks = parts.shows_work.then(Arc::default);
     tokio::spawn(engine.run(parts.network.events, receiver, results, parts.dial));
-    EngineHandle { commands, clock, recent_tasks, task_names, stopped }
+    EngineHandle { commands, clock, recent_tasks, task_names, stopped, threads }
 }
 
 struct Engine {
@@ -181,12 +188,15 @@ struct Engine {
     restored_runs: BTreeSet<RunKey>,
     sweeper: Sweeper,
     stopped: handle::StoppedSlot,
+    /// Whether the state machine has been given the stored threads.
+    are_threads_open: bool,
 }
 
 /// What a blocking task reports to the engine.
 enum TaskResult {
     Event(Event),
     Query(QueryEvent),
+    Thread(BankId, ThreadEvent),
     /// The database failed during a read on behalf of a peer.
     ReadFailed(Ticket),
     /// These records of an admission must be relayed without their bodies.
@@ -228,6 +238,7 @@ impl Engine {
             self.add_configured(peer, address);
         }
         let mut maintenance = Pacer::new(MAINTENANCE_INTERVAL);
+        let threads = self.thread_store();
         loop {
             let max_sleep = if self.sweeper.is_owed() { MAINTENANCE_INTERVAL } else { IDLE };
             let wait = self.node.next_deadline().map_or(IDLE, |at| Duration::from_millis(at - self.clock.now()));
@@ -241,6 +252,7 @@ impl Engine {
                     None => break,
                 },
                 Some(result) = results.recv() => self.task_result(result),
+                () = threads::changes(threads.as_deref()) => self.take_thread_changes(),
                 () = tokio::time::sleep(wait) => self.handle(Event::Tick),
                 () = maintenance.next_round(max_sleep) => {
                     self.save_address_book(None);
@@ -265,6 +277,7 @@ impl Engine {
                 self.handle_local(event);
             }
             TaskResult::Query(event) => self.handle_query(event),
+            TaskResult::Thread(bank, event) => self.handle_thread_event(bank, event),
             TaskResult::ReadFailed(ticket) => self.node.read_failed(ticket),
             TaskResult::Withheld(ticket, ids) => self.node.withhold_bodies(ticket, &ids),
             TaskResult::BodiesWanted(bank, records) => self.node.set_bodies_wanted(bank, &records, self.clock.now()),
@@ -296,8 +309,10 @@ impl Engine {
                 let (ask, deadline) = self.register(Waiter::Survey(reply), within_ms);
                 self.handle_query(QueryEvent::Survey { ask, bank, route, question, deadline });
             }
+            Command::NeedThread(bank, key) => self.handle_thread_event(bank, ThreadEvent::Needed { key }),
             // A reply fails only if the caller was cancelled.
             Command::RunHolders(bank, run, reply) => _ = reply.send(self.run_holders(&bank, &run)),
+            Command::ThreadHolders(bank, reply) => _ = reply.send(self.thread_holders(&bank)),
             Command::Snapshot(reply) => _ = reply.send(self.snapshot()),
             Command::BankPeers(bank, reply) => _ = reply.send(self.bank_peers(&bank)),
             Command::RefusedBy(bank, roster, reply) => _ = reply.send(self.refused_by(&bank, &roster)),

@@ -7,20 +7,24 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::{BankPresence, Command, Engine, EngineHandle, Stopped};
-use crate::{banks::visibility::short_bank_id, config::private_files};
+use crate::{
+    banks::{threads::ThreadStore, visibility::short_bank_id},
+    config::private_files,
+};
 
 /// Unchanged members are saved this often while any is connected, which bounds the error of a last contact after a crash.
 const REFRESH_MS: u64 = 600_000;
 /// How long a stopping node still relays the announcements of members that stop with it.
 const LINGER: Duration = Duration::from_millis(150);
 
-/// How this node presents itself.
+/// How this node presents itself, and what it keeps in its home.
 pub(crate) struct Identity {
     pub key: Keypair,
     /// For private banks.
     pub profile: Profile,
     /// Holds one file of members per bank.
     pub members_dir: PathBuf,
+    pub threads: Arc<ThreadStore>,
 }
 
 /// The state of one bank's file.

@@ -94,6 +94,7 @@ impl Engine {
                     let _ = reply.send(outcome);
                 }
             }
+            QueryEffect::Thread { ticket, bank, key, effect } => self.execute_thread(ticket, bank, key, effect),
             _ => tracing::error!("the engine does not implement an effect of routed queries"),
         }
     }

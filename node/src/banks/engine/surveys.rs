@@ -7,20 +7,18 @@ use folklore_protocol::{
     message::{ITEMS_BUDGET_BYTES, MAX_MESSAGE_BYTES},
     run_log::{RunHead, RunKey},
 };
-use folklore_store::{
-    bank::Store,
-    catalogue::Catalogue,
-    runs::log::{RunError, RunId},
-};
+use folklore_store::{bank::Store, catalogue::Catalogue, runs::log::RunId};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
     Command, Engine, EngineHandle, RunTransfers, Stopped, TaskNames, TaskResult,
     finished_runs::{list_tasks, may_read_runs},
 };
+use crate::api::Answer;
 use crate::banks::{
     handovers::branch_id,
     run_questions::{ListedBranch, Question, RunFilter, RunListing},
+    threads::ThreadStore,
 };
 
 /// `None` if the reply is empty or malformed.
@@ -90,6 +88,7 @@ impl Engine {
             now_ms: self.clock.now().0,
             task_names: Arc::clone(&self.task_names),
             transfers: Arc::clone(&self.transfers),
+            threads: self.thread_store(),
         };
         let result = move |payload| TaskResult::Query(QueryEvent::SurveyAnswered { ticket, payload });
         self.spawn_task(Some(result(None)), move |store, catalogue| {
@@ -112,11 +111,12 @@ struct Responder {
     now_ms: u64,
     task_names: Arc<TaskNames>,
     transfers: Arc<RunTransfers>,
+    threads: Option<Arc<ThreadStore>>,
 }
 
 impl Responder {
     /// Empty if there is nothing to report.
-    fn answer(&self, store: &Store, catalogue: &Catalogue, question: Question) -> Result<Vec<u8>, RunError> {
+    fn answer(&self, store: &Store, catalogue: &Catalogue, question: Question) -> Answer<Vec<u8>> {
         let Self { bank, peer, .. } = *self;
         if !may_read_runs(store, catalogue, &bank, &peer) {
             return Ok(Vec::new());
@@ -150,6 +150,10 @@ impl Responder {
                 let (piece, left) = self.transfers.piece((store, catalogue), &peer, (bank, run), offset, budget);
                 (!piece.is_empty()).then(|| canonical::encode(&(piece, left)))
             }
+            Question::Thread { key, digest } => match &self.threads {
+                Some(threads) => threads.last_entry(bank, &key, digest)?.as_ref().map(canonical::encode),
+                None => None,
+            },
         };
         Ok(payload.unwrap_or_default())
     }

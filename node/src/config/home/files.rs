@@ -79,6 +79,9 @@ pub(crate) const FILES: &[HomeFile] = &[
     HomeFile::new(&["store"], Backup::Dumped, "lessons, records, runs, jobs and search indexes")
         .erased_by("`forget`, `runs drop`, `import --undo`")
         .expires("runs, by `runs retention`"),
+    copied(&["threads"], "the threads of checkpointers, which are not redacted")
+        .erased_by("a checkpointer's `delete_thread` and `prune`")
+        .expires("by `threads.keep_seconds`"),
     copied(&["hooks/runs"], "conversations").erased_by("`runs drop`").expires("by the `hooks` settings"),
     copied(&["hooks/receipts"], "the text that gateways added to conversations, and the calls of stored responses")
         .erased_by("`forget`")

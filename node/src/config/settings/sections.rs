@@ -145,6 +145,17 @@ section! {
 }
 
 section! {
+    /// How long the [threads](threads.md) of checkpointers are kept.
+    #[derive(Deserialize)]
+    #[serde(default)]
+    pub(crate) struct ThreadSettings {
+        /// A thread that nobody has written for this long is deleted, at every member of its bank. By default none is.
+        #[setting(kind = Kind::Seconds)]
+        pub keep_seconds: Option<u64>,
+    }
+}
+
+section! {
     /// A second listener for the HTTP API, which [serves other machines](../guides/fleets.md).
     #[derive(Debug, Clone, Deserialize)]
     #[serde(default, deny_unknown_fields)]

@@ -53,6 +53,7 @@ pub(super) struct LimitedBody {
     limit: usize,
     /// `Content-Length`, or 0.
     declared: u64,
+    is_declared: bool,
     received: usize,
     /// How long to wait for the next chunk.
     patience: Duration,
@@ -61,8 +62,15 @@ pub(super) struct LimitedBody {
 impl LimitedBody {
     pub fn new(body: Body, limit: usize) -> Self {
         let declared = body.size_hint().lower();
+        let is_declared = body.size_hint().exact().is_some();
         let chunks = (!body.is_end_stream()).then(|| body.into_data_stream());
-        Self { chunks, limit, declared, received: 0, patience: MAX_LAG }
+        Self { chunks, limit, declared, is_declared, received: 0, patience: MAX_LAG }
+    }
+
+    /// The most that reading the body can yield.
+    pub fn max_bytes(&self) -> Result<usize, RequestError> {
+        self.check_size()?;
+        Ok(if self.is_declared { self.declared as usize } else { self.limit })
     }
 
     pub async fn chunk(&mut self) -> Result<Option<Bytes>, RequestError> {
@@ -124,8 +132,8 @@ pub(super) fn to_json<R: Serialize>(response: &R) -> Answer<String> {
 }
 
 /// A successful response with this JSON text.
-pub(super) fn json_response(text: String) -> Response {
-    with_type(StatusCode::OK, "application/json", Body::from(text))
+pub(super) fn json_response(text: impl Into<Body>) -> Response {
+    with_type(StatusCode::OK, "application/json", text.into())
 }
 
 /// A successful JSON response.

@@ -8,6 +8,7 @@
 //! the table in `routes`, which checks the caller's permission and calls a service.
 
 mod body;
+mod budget;
 mod calls;
 mod compat;
 mod connections;
@@ -48,6 +49,8 @@ pub const MAX_TEACH_BYTES: usize = 64 * 1024;
 pub const MAX_STEP_BODY_BYTES: usize = 6 * MAX_STEP_BYTES + 4 * 1024;
 /// Body limit of `state/write`. Fits the largest entry in base64.
 const MAX_STATE_BODY_BYTES: usize = crate::api::MAX_STATE_ENTRY_BYTES / 3 * 4 + 4 * 1024;
+/// Body limit of `threads/write`. A larger value is sent in several requests.
+const MAX_THREAD_BODY_BYTES: usize = 8 * 1024 * 1024;
 /// Body limit of `recall`. Fits the largest query, doubled by JSON escapes.
 const MAX_RECALL_BODY_BYTES: usize = 2 * MAX_RECALL_QUERY_BYTES;
 /// The limit for a request with a system prompt and tool definitions, which JSON may have escaped.

@@ -15,6 +15,7 @@ use tracing::Instrument;
 use super::{
     MAX_BODY_BYTES,
     body::{LimitedBody, Reply, json_response, parse_json, to_json},
+    budget,
     calls::Calls,
 };
 use crate::{
@@ -91,6 +92,7 @@ pub(super) struct Route {
     handler: Handler,
     watch_reads: bool,
     waits_its_turn: bool,
+    has_large_response: bool,
 }
 
 /// A JSON document that needs no token.
@@ -155,7 +157,7 @@ impl Route {
         };
         let (method, body_limit) = (Method::GET, MAX_BODY_BYTES);
         let operation = Operation { method, path, summary, access, body_limit, header: None, request: None, response };
-        Self { operation, handler, watch_reads, waits_its_turn: false }
+        Self { operation, handler, watch_reads, waits_its_turn: false, has_large_response: false }
     }
 
     /// A route uses `POST` if it has a request body, and `GET` otherwise.
@@ -184,6 +186,11 @@ impl Route {
         Self { waits_its_turn: true, ..self }
     }
 
+    /// For a read whose response may have megabytes. It is refused while too many such responses are being sent.
+    pub fn large_response(self) -> Self {
+        Self { has_large_response: true, ..self }
+    }
+
     pub fn is_json(&self) -> bool {
         matches!(self.handler, Handler::Json(..))
     }
@@ -202,11 +209,19 @@ impl Route {
             Handler::Streamed(action, handler) => handler(caller?.authorize(*action)?, call).await,
             Handler::Json(action, handler) => {
                 let services = caller?.authorize(*action)?;
+                let room = budget::reserve_request(call.body.max_bytes()?).await?;
                 let input = Input { headers: call.headers, body: call.body.read_all().await? };
-                let work = self.run(handler, services, input).boxed();
-                let answer =
-                    if self.waits_its_turn { call.calls.run_in_turn(work).await } else { call.calls.run(work).await };
-                Ok(json_response(answer?))
+                let work = async move {
+                    let _room = room;
+                    self.run(handler, services, input).await
+                };
+                let work = work.boxed();
+                let text = if self.waits_its_turn {
+                    call.calls.run_in_turn(work).await?
+                } else {
+                    call.calls.run(work).await?
+                };
+                Ok(json_response(if self.has_large_response { budget::hold_response(text)? } else { text.into() }))
             }
         }
     }

@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 
 use super::{
     MAX_ANSWER_BODY_BYTES, MAX_PROMPT_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_SCANNED_BODY_BYTES, MAX_STATE_BODY_BYTES,
-    MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES,
+    MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES, MAX_THREAD_BODY_BYTES,
     body::{Reply, error_response, parse_json, reply, with_type},
     import, openapi,
     operation::{Call, Content, Input, Route, get, post, post_async, post_input, public, streamed},
@@ -99,11 +99,17 @@ fn runs() -> Vec<Route> {
         post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| {
             Retention { ingest: s.ingest.clone(), conversations: s.conversations.clone() }.configure(&q)
         }),
-        post("/v1/state/read", ReadSteps, "Read an agent's saved state", |s, q| s.states.read(&q)),
+        post("/v1/state/read", ReadSteps, "Read an agent's saved state", |s, q| s.states.read(&q)).large_response(),
         post("/v1/state/write", RecordRuns, "Add to an agent's saved state", |s, q| s.states.write(q))
             .body_limit(MAX_STATE_BODY_BYTES),
-        post("/v1/state/delete", RecordRuns, "Delete an agent's saved state", |s, q| s.states.delete(&q)),
+        post("/v1/state/delete", RecordRuns, "Delete an agent's saved state", |s, q| s.threads.delete_state(&q)),
         post("/v1/state/list", ReadSteps, "List the saved states on this node", |s, q| s.states.list(&q)),
+        post("/v1/threads/read", ReadSteps, "Read a thread's checkpoints", |s, q| s.threads.read(&q)).large_response(),
+        post("/v1/threads/chunks", ReadSteps, "Read a thread's chunks", |s, q| s.threads.chunks(&q)).large_response(),
+        post("/v1/threads/write", RecordRuns, "Add to a thread", |s, q| s.threads.write(q))
+            .body_limit(MAX_THREAD_BODY_BYTES),
+        post("/v1/threads/delete", RecordRuns, "Delete a thread at every member", |s, q| s.threads.delete(&q)),
+        post("/v1/threads/list", ReadSteps, "List the threads on this node", |s, q| s.threads.list(&q)),
         post_async("/v1/attempts", ReadBank, "List the runs of a task", |s, q| async move { s.attempts.list(q).await }),
         post_async(
             "/v1/refine",

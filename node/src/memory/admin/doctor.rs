@@ -53,6 +53,7 @@ impl Admin {
         checks.extend(self.check_shared_rules()?);
         checks.extend(self.review.check_leftovers()?);
         checks.extend(self.check_open_runs());
+        checks.extend(self.threads.checks()?);
         let health = self.health_at(snapshot)?;
         checks.push(check_peers(snapshot, &health));
         checks.extend(health.banks.iter().filter_map(check_replication));

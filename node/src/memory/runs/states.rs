@@ -1,5 +1,7 @@
 //! State logs: the exact bytes of a framework's checkpointer, stored, copied and taken over as runs.
 //!
+//! Clients of release 0.1.1 use them, and later ones import them into [threads](crate::memory::threads).
+//!
 //! Clients hold no lease. Each write names the version that it follows (compare-and-swap), and takes the run over if
 //! another node has it. Replacing a log's entries starts a branch too, which is how a log outlasts a run's limits.
 
@@ -31,7 +33,7 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, ErrorCode, MAX_STATE_ENTRY_BYTES},
-    banks::{engine::local_bank::is_local, service::Banks},
+    banks::{blocking::Gate, engine::local_bank::is_local, service::Banks},
     config::home::refuse_secret,
     learning::ingest::Ingest,
     recall::deliveries::Deliveries,
@@ -51,6 +53,17 @@ pub(crate) struct States {
     pub(in crate::memory) deliveries: Arc<Deliveries>,
 }
 
+/// Whether a key has a state log, as far as this node knows without asking.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum StateLogs {
+    None,
+    Local,
+    Shared,
+}
+
+/// Bounds the whole logs that reads have in memory.
+static LOADING: Gate = Gate::new(4);
+
 /// The newest reachable copy of a log.
 struct Log {
     info: RunInfo,
@@ -68,6 +81,7 @@ impl States {
         if request.version == Some(version(&log.info, log.info.state)) {
             return Ok(api::StateEntries { version: request.version.clone(), from_start: false, entries: Vec::new() });
         }
+        let _turn = LOADING.enter();
         let (_, entries) = self.load(&log)?;
         let known = entries.iter().position(|entry| request.version == Some(version(&log.info, entry.state)));
         Ok(api::StateEntries {
@@ -108,7 +122,24 @@ impl States {
         Ok(api::StateList { states: states.collect() })
     }
 
-    fn bank(&self, name: Option<&str>) -> Answer<BankInfo> {
+    pub(in crate::memory) fn logs_with(&self, bank: BankId, key: &str) -> Answer<StateLogs> {
+        let stored = self.banks.store.state_logs(&bank, key);
+        Ok(if stored.iter().any(|run| run.shared) || !self.registered(bank, key)?.is_empty() {
+            StateLogs::Shared
+        } else if stored.is_empty() {
+            StateLogs::None
+        } else {
+            StateLogs::Local
+        })
+    }
+
+    /// The number of logs that count towards the limit.
+    pub(in crate::memory) fn own_count(&self) -> usize {
+        let runs = self.banks.store.runs_here().into_iter();
+        runs.filter(|run| run.is_state() && run.copy_of.is_none() && run.ended.is_none()).count()
+    }
+
+    pub(in crate::memory) fn bank(&self, name: Option<&str>) -> Answer<BankInfo> {
         let bank = self.banks.resolve(name)?;
         if name.is_some() && bank.is_public() {
             return Err(ApiError::refused("a public bank does not copy saved state: name a private bank, or none"));
@@ -274,8 +305,7 @@ impl States {
     }
 
     fn check_room(&self) -> Answer<()> {
-        let runs = self.banks.store.runs_here().into_iter();
-        if runs.filter(|run| run.is_state() && run.copy_of.is_none() && run.ended.is_none()).count() < MAX_STATE_LOGS {
+        if self.own_count() < MAX_STATE_LOGS {
             return Ok(());
         }
         Err(ApiError::refused(format!(

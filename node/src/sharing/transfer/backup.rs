@@ -22,6 +22,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError},
+    banks::threads,
     config::home::{Home, IDENTITY, STORE, files::is_copied},
     learning::ingest::is_continued,
 };
@@ -140,6 +141,7 @@ pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> Answer<Restored> 
     let staging = create_staging(dir).map_err(&failed)?;
     let (staged, mut entries) = (Home::at(staging.path()), container.entries().map_err(&failed)?);
     unpack_files(&mut entries, staged.dir()).map_err(&failed)?;
+    threads::keep_erasures(dir, staged.dir()).map_err(&failed)?;
     // This also refuses a newer layout.
     staged.bank()?;
     let node = staged.node()?.to_string();

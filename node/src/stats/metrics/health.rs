@@ -21,6 +21,9 @@ pub(crate) struct HealthSample {
     pub load: LoadHealth,
     pub writable: bool,
     pub store_bytes: u64,
+    pub threads: u64,
+    /// Those with too few copies, unless they were written a moment ago.
+    pub overdue_threads: u64,
 }
 
 #[derive(Debug)]
@@ -69,6 +72,8 @@ impl Collector for HealthGauges {
             ("folklore_duplicate_identities", "Node ids that two nodes appear to use", sample.duplicate_identities),
             ("folklore_store_writable", "Whether the store accepts writes", sample.writable.into()),
             ("folklore_store_bytes", "Size of the database file", sample.store_bytes),
+            ("folklore_threads", "Threads stored", sample.threads),
+            ("folklore_threads_too_few_copies", "Shared threads that no connected member has", sample.overdue_threads),
         ] {
             gauge(value).encode(encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)?;
         }

@@ -41,6 +41,21 @@ impl Plan<'_> {
         self.logs.get_or_insert_default()
     }
 
+    /// Saved state is not redacted, so a compaction must follow the erasure of a state log's steps.
+    fn owe_rewrite_for_state(&mut self) -> Result<(), WriteError> {
+        let runs = &self.index.logs.runs;
+        let erases_state = |change: &ChangeKind| match change {
+            ChangeKind::Cleared(id) | ChangeKind::Forgotten(id) => {
+                runs.get(id).is_some_and(|state| is_state(&state.head.name) && !state.steps.is_empty())
+            }
+            _ => false,
+        };
+        if self.logs.as_ref().is_some_and(|logs| logs.what.iter().any(erases_state)) {
+            self.owe(super::SETTING_REWRITE_OWED)?;
+        }
+        Ok(())
+    }
+
     /// Writes a step, a started mark or given lessons.
     pub(super) fn log_add(&mut self, entry: Entry) -> Result<(), WriteError> {
         let slot = self.log_entry(&entry)?;
@@ -179,7 +194,7 @@ impl Store {
             // A refusal may depend on queued writes, so it is reported only once those are durable.
             match plan(planned, index) {
                 Err(RunError::Write(error)) => Err(error),
-                result => Ok(result),
+                result => planned.owe_rewrite_for_state().map(|()| result),
             }
         })?
     }
@@ -463,6 +478,14 @@ impl Store {
             key(a).cmp(&key(b)).then_with(|| a.name.cmp(&b.name))
         });
         out
+    }
+
+    /// The open state logs and copies with this key. Unlike [`Store::runs_here`], it describes no other run.
+    pub fn state_logs(&self, bank: &folklore_protocol::BankId, key: &str) -> Vec<RunInfo> {
+        let is_wanted = |head: &Head| head.task_key == key && head.bank == *bank && head.ended.is_none();
+        let index = self.index();
+        let found = index.logs.runs.values().filter(|state| is_wanted(&state.head) && is_state(&state.head.name));
+        found.map(State::info).collect()
     }
 
     /// Looks up a run's metadata by name.

@@ -22,6 +22,8 @@ const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LONGEST_RETRY: Duration = Duration::from_secs(60);
 /// Delay after a failed compaction, and the longest sleep of the thread.
 const REWRITE_PAUSE: Duration = Duration::from_secs(600);
+/// After a purge, the next waits this many times as long as it took. A client may erase saved state continually.
+const PURGE_PAUSE_FACTOR: u32 = 20;
 
 /// Most recovery messages retained.
 const MAX_RECOVERED: usize = 100;
@@ -110,10 +112,14 @@ fn run(store: &Store) {
         let owed = store.rewrite_owed().is_some();
         if (owed || store.wasteful()) && Instant::now() >= no_rewrite_before {
             // Rechecked under the lock: a concurrent `forget` may already be compacting.
+            let began = Instant::now();
             let done = if owed { store.rewrite_if_owed().map(|()| None) } else { store.rewrite().map(Some) };
             match done {
                 Ok(Some(done)) => tracing::info!("compacted the database: {done}"),
-                Ok(None) => tracing::info!("purged forgotten lessons from the database"),
+                Ok(None) => {
+                    no_rewrite_before = Instant::now() + (began.elapsed() * PURGE_PAUSE_FACTOR).min(REWRITE_PAUSE);
+                    tracing::info!("purged erased data from the database");
+                }
                 Err(error) => {
                     no_rewrite_before = Instant::now() + REWRITE_PAUSE;
                     tracing::warn!(%error, "compaction failed; continuing with the existing database");

@@ -20,16 +20,18 @@ const IDLE_SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
 
 impl States {
     pub fn delete(&self, request: &api::DeleteStateRequest) -> Answer<Empty> {
-        let bank = self.bank(request.bank.as_deref())?.id;
-        let _lock = lock(&request.key)?;
-        for found in self.search(bank, &request.key)?.iter().filter(|found| !is_deleted(found)) {
+        self.delete_in(self.bank(request.bank.as_deref())?.id, &request.key).map(|()| Empty {})
+    }
+
+    pub(in crate::memory) fn delete_in(&self, bank: BankId, key: &str) -> Answer<()> {
+        let _lock = lock(key)?;
+        for found in self.search(bank, key)?.iter().filter(|found| !is_deleted(found)) {
             self.delete_shared(found)?;
         }
-        for lost in self.registered(bank, &request.key)? {
-            self.record_deletion(bank, &request.key, lost.id)?;
+        for lost in self.registered(bank, key)? {
+            self.record_deletion(bank, key, lost.id)?;
         }
-        self.own_branches(bank, &request.key).iter().try_for_each(|run| self.erase(run, Outcome::Unknown))?;
-        Ok(Empty {})
+        self.own_branches(bank, key).iter().try_for_each(|run| self.erase(run, Outcome::Unknown))
     }
 
     /// Deletes an open log or branch of this node, if one has that name or id and `may_erase` is no refusal.

@@ -1,0 +1,208 @@
+//! The threads on this node: one append-only file each, a catalogue of all, and a cache of the indexes in use.
+//!
+//! They are kept apart from the database, so that erasing a thread's bytes costs no compaction of anything else.
+
+mod cache;
+mod catalogue;
+mod log;
+mod records;
+mod replica;
+mod scan;
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Instant,
+};
+
+use folklore_protocol::{
+    AuthorId, BankId, canonical,
+    thread::{Summary, ThreadKey},
+};
+use parking_lot::{Condvar, Mutex, MutexGuard};
+use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
+
+use self::{cache::Cache, catalogue::Catalogue};
+pub(crate) use self::{
+    catalogue::{Listing, Totals},
+    log::{LogError, ThreadLog},
+    replica::LastEntry,
+    scan::keep_erasures,
+};
+
+/// The directory in a home.
+pub(crate) const DIR: &str = "threads";
+/// Keys share this many locks.
+const LOCKS: usize = 1024;
+
+/// The shared threads of a bank, or those that stay on this node. The same key may occur in both.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Space {
+    pub bank: BankId,
+    pub is_shared: bool,
+}
+
+impl Space {
+    pub fn shared(bank: BankId) -> Self {
+        Self { bank, is_shared: true }
+    }
+
+    pub fn local(bank: BankId) -> Self {
+        Self { bank, is_shared: false }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct ThreadId {
+    space: Space,
+    key: ThreadKey,
+}
+
+impl ThreadId {
+    /// The name is a hash, because keys may differ only in case.
+    fn path_in(&self, dir: &Path) -> PathBuf {
+        let hash = blake3::hash(&canonical::encode(self)).to_hex();
+        dir.join(&hash[..2]).join(&hash[2..32])
+    }
+}
+
+/// Lock order: a key's lock, then `cache` or `catalogue`.
+pub(crate) struct ThreadStore {
+    dir: PathBuf,
+    me: AuthorId,
+    locks: Vec<Mutex<()>>,
+    cache: Mutex<Cache>,
+    catalogue: Mutex<Catalogue>,
+    /// Signals each change of the catalogue.
+    catalogue_changed: Condvar,
+    /// Tells the engine to call [`ThreadStore::take_changes`].
+    pub has_changes: Notify,
+}
+
+/// Exclusive access to the threads with one key.
+pub(crate) struct Locked<'a> {
+    store: &'a ThreadStore,
+    key: &'a ThreadKey,
+    _guard: MutexGuard<'a, ()>,
+}
+
+impl ThreadStore {
+    /// Threads can be read and written at once. The catalogue fills in the background.
+    pub fn open(home: &Path, me: AuthorId) -> Arc<Self> {
+        let store = Arc::new(Self {
+            dir: home.join(DIR),
+            me,
+            locks: (0..LOCKS).map(|_| Mutex::new(())).collect(),
+            cache: Mutex::default(),
+            catalogue: Mutex::default(),
+            catalogue_changed: Condvar::new(),
+            has_changes: Notify::new(),
+        });
+        scan::start(&store);
+        store
+    }
+
+    pub fn lock<'a>(&'a self, key: &'a ThreadKey) -> Locked<'a> {
+        let hash = blake3::hash(key.as_str().as_bytes());
+        let number = u16::from_le_bytes([hash.as_bytes()[0], hash.as_bytes()[1]]);
+        Locked { store: self, key, _guard: self.locks[usize::from(number) % LOCKS].lock() }
+    }
+
+    /// Whether the catalogue has every stored thread.
+    pub fn is_scanned(&self) -> bool {
+        self.catalogue.lock().is_scanned
+    }
+
+    /// Waits until the catalogue has every stored thread.
+    fn scanned(&self) -> MutexGuard<'_, Catalogue> {
+        let mut catalogue = self.catalogue.lock();
+        self.catalogue_changed.wait_while(&mut catalogue, |catalogue| !catalogue.is_scanned);
+        catalogue
+    }
+
+    /// Up to `limit` threads with content that sort before `before`, most recently written first.
+    pub fn newest(&self, space: Space, before: Option<&(u64, ThreadKey)>, limit: usize) -> Vec<(ThreadKey, Listing)> {
+        self.scanned().newest(space, before, limit)
+    }
+
+    /// The threads with content that were last written before this time, oldest first.
+    pub fn written_before(&self, space: Space, time_ms: u64) -> Vec<ThreadKey> {
+        self.scanned().written_before(space, time_ms)
+    }
+
+    /// The shared threads of a bank to which this node has added nothing.
+    pub fn copies(&self, bank: BankId) -> Vec<ThreadKey> {
+        let catalogue = self.scanned();
+        let copies = catalogue.all(Space::shared(bank)).filter(|(_, listing)| !listing.has_own_entry);
+        copies.map(|(key, _)| key.clone()).collect()
+    }
+
+    /// Incomplete until [`ThreadStore::is_scanned`].
+    pub fn totals(&self, space: Space) -> Totals {
+        self.catalogue.lock().totals(space)
+    }
+
+    /// The number of files in which damage was found since the start.
+    pub fn damaged(&self) -> usize {
+        self.catalogue.lock().damaged.len()
+    }
+
+    pub fn summaries(&self, bank: BankId) -> Vec<(ThreadKey, Summary)> {
+        let catalogue = self.catalogue.lock();
+        catalogue.all(Space::shared(bank)).map(|(key, listing)| (key.clone(), listing.summary)).collect()
+    }
+
+    /// The present state of the shared threads that have changed since the last call.
+    pub fn take_changes(&self) -> Vec<(BankId, Vec<(ThreadKey, Summary)>)> {
+        self.catalogue.lock().take_changes()
+    }
+
+    /// Waits until a thread's file has another size than `bytes`. Returns false at the deadline.
+    pub fn wait_for_change(&self, space: Space, key: &ThreadKey, bytes: u64, deadline: Instant) -> bool {
+        let is_unchanged = |catalogue: &mut Catalogue| catalogue.get(space, key).map_or(0, |it| it.bytes) == bytes;
+        !self.catalogue_changed.wait_while_until(&mut self.catalogue.lock(), is_unchanged, deadline).timed_out()
+    }
+
+    fn note(&self, id: &ThreadId, listing: Listing) {
+        if self.catalogue.lock().set(id, listing) {
+            self.catalogue_changed.notify_all();
+            if id.space.is_shared {
+                self.has_changes.notify_one();
+            }
+        }
+    }
+}
+
+impl Locked<'_> {
+    /// Calls `work` with the thread's log, which is empty if the thread is unknown.
+    pub fn with<T, E: From<LogError>>(
+        &self,
+        space: Space,
+        work: impl FnOnce(&mut ThreadLog) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let store = self.store;
+        let id = ThreadId { space, key: self.key.clone() };
+        let cached = store.cache.lock().take(&id);
+        let mut log = match cached {
+            Some(log) => log,
+            None => ThreadLog::load(id.path_in(&store.dir), id.clone(), store.me)?,
+        };
+        if log.was_damaged {
+            store.catalogue.lock().damaged.insert(id.path_in(&store.dir));
+        }
+        let result = work(&mut log);
+        if log.is_stale() {
+            // Loading repairs the file. If that fails too, the next use reports it.
+            drop(log);
+            let Ok(reloaded) = ThreadLog::load(id.path_in(&store.dir), id.clone(), store.me) else { return result };
+            log = reloaded;
+        }
+        store.note(&id, log.listing());
+        if !log.index().is_empty() || log.was_damaged {
+            log.close();
+            store.cache.lock().put(id, log);
+        }
+        result
+    }
+}

@@ -1,0 +1,107 @@
+//! A few numbers about every thread, in memory.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+    path::PathBuf,
+};
+
+use folklore_protocol::{
+    BankId,
+    thread::{Summary, ThreadKey},
+};
+use serde::{Deserialize, Serialize};
+
+use super::{Space, ThreadId};
+
+/// What is known about a thread without its index. Each commit record of its file repeats this.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Listing {
+    pub summary: Summary,
+    pub updated_ms: u64,
+    /// False for a deleted thread.
+    pub has_content: bool,
+    pub has_own_entry: bool,
+    /// The file's size.
+    #[serde(skip)]
+    pub bytes: u64,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Totals {
+    /// Without the deleted ones.
+    pub threads: u64,
+    pub bytes: u64,
+}
+
+#[derive(Default)]
+struct SpaceCatalogue {
+    listings: BTreeMap<ThreadKey, Listing>,
+    /// The threads with content.
+    by_time: BTreeSet<(u64, ThreadKey)>,
+    bytes: u64,
+}
+
+#[derive(Default)]
+pub(super) struct Catalogue {
+    spaces: BTreeMap<Space, SpaceCatalogue>,
+    changed: BTreeMap<BankId, BTreeMap<ThreadKey, Summary>>,
+    pub is_scanned: bool,
+    pub damaged: BTreeSet<PathBuf>,
+}
+
+impl Catalogue {
+    /// Returns whether anything changed. A listing without bytes removes the thread.
+    pub fn set(&mut self, id: &ThreadId, listing: Listing) -> bool {
+        let old = self.get(id.space, &id.key).unwrap_or_default();
+        if old == listing {
+            return false;
+        }
+        let space = self.spaces.entry(id.space).or_default();
+        space.bytes = space.bytes - old.bytes + listing.bytes;
+        space.by_time.remove(&(old.updated_ms, id.key.clone()));
+        if listing.has_content {
+            space.by_time.insert((listing.updated_ms, id.key.clone()));
+        }
+        if listing.bytes == 0 {
+            space.listings.remove(&id.key);
+        } else {
+            space.listings.insert(id.key.clone(), listing);
+        }
+        // Until the scan is done, the engine knows no thread, and then it takes them all.
+        if self.is_scanned && id.space.is_shared && old.summary != listing.summary {
+            self.changed.entry(id.space.bank).or_default().insert(id.key.clone(), listing.summary);
+        }
+        true
+    }
+
+    pub fn get(&self, space: Space, key: &ThreadKey) -> Option<Listing> {
+        self.spaces.get(&space)?.listings.get(key).copied()
+    }
+
+    pub fn all(&self, space: Space) -> impl Iterator<Item = (&ThreadKey, &Listing)> {
+        self.spaces.get(&space).into_iter().flat_map(|space| &space.listings)
+    }
+
+    pub fn totals(&self, space: Space) -> Totals {
+        let totals = |space: &SpaceCatalogue| Totals { threads: space.by_time.len() as u64, bytes: space.bytes };
+        self.spaces.get(&space).map(totals).unwrap_or_default()
+    }
+
+    pub fn newest(&self, space: Space, before: Option<&(u64, ThreadKey)>, limit: usize) -> Vec<(ThreadKey, Listing)> {
+        let Some(space) = self.spaces.get(&space) else { return Vec::new() };
+        let end = before.cloned().map_or(Bound::Unbounded, Bound::Excluded);
+        let keys = space.by_time.range((Bound::Unbounded, end)).rev().take(limit);
+        keys.filter_map(|(_, key)| Some((key.clone(), *space.listings.get(key)?))).collect()
+    }
+
+    pub fn written_before(&self, space: Space, time_ms: u64) -> Vec<ThreadKey> {
+        let by_time = self.spaces.get(&space).into_iter().flat_map(|space| &space.by_time);
+        by_time.take_while(|(updated_ms, _)| *updated_ms < time_ms).map(|(_, key)| key.clone()).collect()
+    }
+
+    pub fn take_changes(&mut self) -> Vec<(BankId, Vec<(ThreadKey, Summary)>)> {
+        let changed = std::mem::take(&mut self.changed).into_iter();
+        changed.map(|(bank, threads)| (bank, threads.into_iter().collect())).collect()
+    }
+}

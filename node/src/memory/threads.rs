@@ -1,0 +1,101 @@
+//! The thread service: the checkpoints of agent frameworks, which every holder of a private bank keeps.
+
+mod counts;
+mod read;
+mod refresh;
+mod retention;
+mod write;
+
+use std::sync::Arc;
+
+use data_encoding::HEXLOWER;
+use folklore_protocol::{
+    canonical::{DecodeError, shorten},
+    thread::{ItemId, ThreadKey},
+};
+use folklore_store::bank::BankInfo;
+
+use super::runs::{StateLogs, States};
+use crate::{
+    api::{Answer, ApiError},
+    banks::{
+        engine::local_bank::is_local,
+        service::Banks,
+        threads::{Locked, LogError, Space, ThreadStore},
+    },
+    learning::ingest::Ingest,
+};
+
+pub(crate) struct Threads {
+    pub(super) ingest: Ingest,
+    pub(super) banks: Arc<Banks>,
+    pub(super) states: Arc<States>,
+}
+
+/// The thread that a request is about.
+struct Target {
+    bank: BankInfo,
+    key: ThreadKey,
+    /// Whether the request has named a bank whose members get copies.
+    shares: bool,
+}
+
+fn can_share(bank: &BankInfo) -> bool {
+    !bank.is_public() && !is_local(bank)
+}
+
+impl Threads {
+    fn store(&self) -> Answer<&Arc<ThreadStore>> {
+        self.banks.engine.threads().ok_or_else(|| ApiError::refused("only a daemon keeps threads: run 'folklore up'"))
+    }
+
+    fn target(&self, bank: Option<&str>, key: &str) -> Answer<Target> {
+        let key = ThreadKey::try_from(key.to_owned()).map_err(invalid)?;
+        let is_named = bank.is_some();
+        let bank = self.states.bank(bank)?;
+        Ok(Target { shares: is_named && can_share(&bank), bank, key })
+    }
+
+    /// Where the thread is, or would begin. One that was kept on this node stays there until a write shares it.
+    fn locate(&self, locked: &Locked<'_>, target: &Target) -> Answer<Space> {
+        let has_content = |space| locked.with(space, |log| Ok::<_, LogError>(log.index().has_content()));
+        let local = Space::local(target.bank.id);
+        let shared = Space::shared(target.bank.id);
+        if !can_share(&target.bank) || has_content(local)? {
+            return Ok(local);
+        }
+        let is_shared = target.shares
+            || has_content(shared)?
+            || self.states.logs_with(target.bank.id, target.key.as_str())? == StateLogs::Shared;
+        Ok(if is_shared { shared } else { local })
+    }
+}
+
+fn invalid(error: DecodeError) -> ApiError {
+    match error {
+        DecodeError::Invalid(text) => ApiError::bad_request(text),
+        other => ApiError::bad_request(other.to_string()),
+    }
+}
+
+fn parse_id(text: &str) -> Answer<ItemId> {
+    let bytes = HEXLOWER.decode(text.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
+    let malformed =
+        || ApiError::bad_request(format!("{:?} is no id: give 32 lower-case hex digits", shorten(text, 40)));
+    bytes.map(ItemId).ok_or_else(malformed)
+}
+
+fn parse_ids(texts: &[String]) -> Answer<Vec<ItemId>> {
+    texts.iter().map(|text| parse_id(text)).collect()
+}
+
+fn page_size(limit: Option<usize>, default: usize) -> Answer<usize> {
+    match limit.unwrap_or(default) {
+        size @ ..=crate::api::MAX_THREAD_PAGE => Ok(size),
+        _ => Err(ApiError::bad_request(format!("'limit' must be at most {}", crate::api::MAX_THREAD_PAGE))),
+    }
+}
+
+fn bad_cursor() -> ApiError {
+    ApiError::bad_request("'cursor' must be the 'next' of the previous page")
+}

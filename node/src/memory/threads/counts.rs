@@ -1,0 +1,132 @@
+//! Lists and counts threads, for clients, `status`, `doctor` and the metrics.
+
+use folklore_protocol::{BankId, thread::ThreadKey};
+use folklore_store::{bank::BankInfo, runs::state::MAX_STATE_LOGS};
+
+use super::{Threads, bad_cursor, can_share, page_size};
+use crate::{
+    api::{self, Answer, Check, MAX_THREAD_PAGE},
+    banks::{blocking::wait, threads::Space},
+    privacy::sanitize::brief,
+};
+
+/// `doctor` announces the limit on state logs from this many on.
+const MANY_STATE_LOGS: usize = MAX_STATE_LOGS / 5 * 4;
+
+/// The shared threads of a bank that only this node is known to have.
+#[derive(Default)]
+struct Uncopied {
+    all: u64,
+    /// Without those that were written a moment ago.
+    overdue: u64,
+}
+
+fn spaces(bank: BankId) -> [Space; 2] {
+    [Space::local(bank), Space::shared(bank)]
+}
+
+impl Threads {
+    pub fn list(&self, request: &api::ListThreadsRequest) -> Answer<api::ThreadList> {
+        let bank = self.states.bank(request.bank.as_deref())?;
+        let limit = page_size(request.limit, MAX_THREAD_PAGE)?;
+        let before = request.cursor.as_deref().map(|cursor| parse_cursor(cursor).ok_or_else(bad_cursor)).transpose()?;
+        let store = self.store()?;
+        let mut threads = spaces(bank.id).map(|space| store.newest(space, before.as_ref(), limit + 1)).concat();
+        threads.sort_by(|(a, first), (b, second)| (second.updated_ms, b).cmp(&(first.updated_ms, a)));
+        let has_more = threads.len() > limit;
+        threads.truncate(limit);
+        let last = threads.last().filter(|_| has_more);
+        let next = last.map(|(key, listing)| format!("{}-{key}", listing.updated_ms));
+        let threads = threads.into_iter().map(|(key, listing)| api::ListedThread {
+            key: key.into(),
+            updated_ms: listing.updated_ms,
+            digest: listing.summary.digest.to_string(),
+        });
+        Ok(api::ThreadList {
+            threads: threads.collect(),
+            next,
+            total: spaces(bank.id).into_iter().map(|space| store.totals(space).threads).sum(),
+            too_few_copies: self.uncopied(&bank)?.all,
+        })
+    }
+
+    /// In a bank without other members, one copy is all that there can be.
+    fn uncopied(&self, bank: &BankInfo) -> Answer<Uncopied> {
+        let engine = &self.banks.engine;
+        let totals = self.store()?.totals(Space::shared(bank.id));
+        if !can_share(bank) || totals.bytes == 0 || wait(engine.bank_peers(bank.id))?.sharing.is_empty() {
+            return Ok(Uncopied::default());
+        }
+        Ok(match wait(engine.thread_holders(bank.id))?.status {
+            Some(status) => Uncopied { all: status.unconfirmed as u64, overdue: status.overdue as u64 },
+            None => Uncopied { all: totals.threads, overdue: totals.threads },
+        })
+    }
+
+    /// Over the visible banks. Also returns how many of those with too few copies are overdue.
+    pub fn counts(&self) -> Answer<(api::ThreadCounts, u64)> {
+        let mut counts = api::ThreadCounts::default();
+        let mut overdue = 0;
+        let Some(store) = self.banks.engine.threads() else { return Ok((counts, overdue)) };
+        for bank in self.banks.all() {
+            for totals in spaces(bank.id).map(|space| store.totals(space)) {
+                counts.count += totals.threads;
+                counts.bytes += totals.bytes;
+            }
+            let uncopied = self.uncopied(&bank)?;
+            counts.too_few_copies += uncopied.all;
+            overdue += uncopied.overdue;
+        }
+        Ok((counts, overdue))
+    }
+
+    /// The checks of `doctor`. A node without threads has none.
+    pub fn checks(&self) -> Answer<Vec<Check>> {
+        let mut checks = Vec::from_iter(self.check_state_logs());
+        let Some(store) = self.banks.engine.threads() else { return Ok(checks) };
+        let mut problems = Vec::new();
+        for bank in self.banks.all() {
+            let overdue = self.uncopied(&bank)?.overdue;
+            if overdue > 0 {
+                problems.push(format!(
+                    "{overdue} in bank {} with too few copies: no connected member has confirmed them. Check 'folklore \
+                     peers', the members' disks, and that they run this release",
+                    brief(&bank.name)
+                ));
+            }
+            if self.is_retention_waiting(&bank)? {
+                problems.push(format!(
+                    "expired threads of bank {} are kept until its members can be asked: see 'folklore peers'",
+                    brief(&bank.name)
+                ));
+            }
+        }
+        if store.damaged() > 0 {
+            problems.push(format!(
+                "{} with a damaged file since the start: members supply what they have, and the log names the files",
+                store.damaged()
+            ));
+        }
+        let count = self.counts()?.0.count;
+        if count > 0 || !problems.is_empty() {
+            let is_ok = problems.is_empty();
+            problems.insert(0, format!("{count} stored"));
+            checks.push(Check::new("threads", is_ok, problems.join("; ")));
+        }
+        Ok(checks)
+    }
+
+    fn check_state_logs(&self) -> Option<Check> {
+        let count = Some(self.states.own_count()).filter(|count| *count >= MANY_STATE_LOGS)?;
+        let detail = format!(
+            "{count} of at most {MAX_STATE_LOGS} state logs, which clients of release 0.1.1 write: upgrade the Python \
+             package, whose threads have no limit, or delete the threads that have finished"
+        );
+        Some(Check::new("state logs", false, detail))
+    }
+}
+
+fn parse_cursor(cursor: &str) -> Option<(u64, ThreadKey)> {
+    let (updated_ms, key) = cursor.split_once('-')?;
+    Some((updated_ms.parse().ok()?, key.to_owned().try_into().ok()?))
+}

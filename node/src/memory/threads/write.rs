@@ -1,0 +1,226 @@
+//! Adds entries to a thread, and deletes it.
+
+use data_encoding::BASE64;
+use folklore_protocol::thread::{Address, Content, Entry, ItemId, MAX_DROPPED, Payload, ThreadItem};
+
+use super::{Target, Threads, invalid, parse_id, parse_ids};
+use crate::{
+    api::{self, Answer, ApiError, ErrorCode},
+    banks::threads::{Locked, LogError, Space, ThreadLog},
+    config::home::refuse_secret,
+    memory::runs::StateLogs,
+};
+
+/// The items that are held in memory while a thread is being shared.
+const ITEMS_PER_BATCH: usize = 128;
+
+/// The checked contents of a write.
+#[derive(Default)]
+struct Batch {
+    chunks: Vec<(ItemId, ThreadItem)>,
+    /// Writes come first, because a checkpoint may build on those of its parent.
+    contents: Vec<Content>,
+}
+
+fn payload(refs: &[String], data: &str) -> Answer<Payload> {
+    let data = BASE64.decode(data.as_bytes()).map_err(|_| ApiError::bad_request("'data' must be base64"))?;
+    Ok(Payload::new(parse_ids(refs)?, data))
+}
+
+impl Batch {
+    fn parse(request: &api::WriteThreadRequest) -> Answer<Self> {
+        let mut batch = Self::default();
+        for chunk in &request.chunks {
+            let payload = payload(&chunk.refs, &chunk.data)?;
+            let id = payload.chunk_id();
+            if id != parse_id(&chunk.id)? {
+                return Err(ApiError::bad_request(format!("chunk {} has the contents of chunk {id}", chunk.id)));
+            }
+            batch.chunks.push((id, ThreadItem::Chunk(payload)));
+        }
+        for api::NewWrites { namespace, checkpoint, refs, data } in &request.writes {
+            let payload = payload(refs, data)?;
+            batch.contents.push(Content::Writes {
+                namespace: namespace.clone(),
+                checkpoint: checkpoint.clone(),
+                payload,
+            });
+        }
+        for api::NewCheckpoint { namespace, id, parent, refs, data } in &request.checkpoints {
+            batch.contents.push(Content::Checkpoint {
+                namespace: namespace.clone(),
+                id: id.clone(),
+                parent: parent.clone(),
+                payload: payload(refs, data)?,
+            });
+        }
+        Ok(batch)
+    }
+
+    /// Whether the log has all contents already. Of a checkpoint's writes, only the `last` so many are compared.
+    fn is_stored_in(&self, log: &ThreadLog, last: usize) -> Result<bool, LogError> {
+        for content in &self.contents {
+            let Some(address) = content.address() else { return Ok(false) };
+            let candidates: Vec<ItemId> = match content {
+                Content::Checkpoint { .. } => log.index().checkpoint(&address).into_iter().collect(),
+                _ => log.index().writes(address).rev().take(last).collect(),
+            };
+            let mut is_stored = false;
+            for id in &candidates {
+                is_stored = is_stored || log.entry(id)?.content == *content;
+            }
+            if !is_stored {
+                return Ok(false);
+            }
+        }
+        Ok(!self.contents.is_empty())
+    }
+}
+
+/// Fails if the writer has been replaced. The repetition of a write that has succeeded passes, and is emptied.
+fn check_fence(log: &ThreadLog, request: &api::WriteThreadRequest, batch: &mut Batch) -> Answer<()> {
+    let conflict = |what: &str| {
+        ApiError::new(ErrorCode::Conflict, format!("thread '{}' {what} since it was read: read it again", request.key))
+    };
+    if request.generation.is_some_and(|generation| generation != log.generation()) {
+        return Err(conflict("has been deleted"));
+    }
+    let is_current = request.expect.iter().all(|api::ExpectedLatest { namespace, latest }| {
+        log.index().latest(namespace) == latest.as_ref().map(|id| Address::new(namespace, id))
+    });
+    if batch.is_stored_in(log, if is_current { 1 } else { usize::MAX })? {
+        *batch = Batch::default();
+    } else if !is_current {
+        return Err(conflict("has been continued"));
+    }
+    Ok(())
+}
+
+impl Threads {
+    pub fn write(&self, request: api::WriteThreadRequest) -> Answer<api::ThreadGeneration> {
+        let target = self.target(request.bank.as_deref(), &request.key)?;
+        self.ingest.check_may_write(&target.bank.id)?;
+        let mut batch = Batch::parse(&request)?;
+        let locked = self.store()?.lock(&target.key);
+        let mut space = self.locate(&locked, &target)?;
+        locked.with(space, |log| {
+            if log.index().is_empty() {
+                refuse_secret("thread", &request.key)?;
+            }
+            check_fence(log, &request, &mut batch)
+        })?;
+        if target.shares && !space.is_shared {
+            space = self.share(&locked, space)?;
+        }
+        locked.with(space, |log| {
+            let mut dropped: Vec<Address> = request.drop.iter().map(|it| Address::new(&it.namespace, &it.id)).collect();
+            dropped.retain(|address| !log.index().is_dropped(address));
+            batch.contents.extend(dropped.chunks(MAX_DROPPED).map(|some| Content::Dropped(some.to_vec())));
+            self.append(log, log.generation(), batch)?;
+            Ok(api::ThreadGeneration { generation: log.generation() })
+        })
+    }
+
+    /// Signs and durably stores a batch.
+    fn append(&self, log: &mut ThreadLog, generation: u32, batch: Batch) -> Answer<()> {
+        let (bank, key) = log.name();
+        let at_ms = self.ingest.now_ms();
+        let mut items = batch.chunks;
+        let mut clock = log.index().clock();
+        for content in batch.contents {
+            clock = clock.saturating_add(1);
+            let entry = Entry::sign(&self.banks.key, (bank, key), generation, clock, at_ms, content);
+            let item = ThreadItem::Entry(Box::new(entry));
+            items.push((item.id(bank, key), item));
+        }
+        items.iter().try_for_each(|(_, item)| item.check()).map_err(invalid)?;
+        let merge = log.index().merge(generation, items);
+        if merge.is_incomplete {
+            return Err(ApiError::not_found(format!(
+                "thread '{key}' lacks a chunk that this write needs: send them all"
+            )));
+        }
+        if merge.items.is_empty() {
+            log.sync()?;
+        }
+        Ok(log.commit(merge)?)
+    }
+
+    /// Moves a thread that has stayed on this node among the bank's shared ones. After a crash, this is repeated.
+    fn share(&self, locked: &Locked<'_>, local: Space) -> Answer<Space> {
+        let shared = Space::shared(local.bank);
+        let append = |batch| locked.with(shared, |log| self.append(log, log.generation(), batch));
+        locked.with(local, |log| {
+            let mut batch = Batch::default();
+            let mut tombstones = Vec::new();
+            for id in log.index().ids_from(0) {
+                match log.item(&id)? {
+                    ThreadItem::Entry(entry) => match entry.content {
+                        Content::Deleted => {}
+                        // A sweep must not run between a chunk and the entry that needs it.
+                        tombstone @ Content::Dropped(_) => tombstones.push(tombstone),
+                        content => batch.contents.push(content),
+                    },
+                    chunk => batch.chunks.push((id, chunk)),
+                }
+                if batch.chunks.len() + batch.contents.len() >= ITEMS_PER_BATCH {
+                    append(std::mem::take(&mut batch))?;
+                }
+            }
+            batch.contents.extend(tombstones);
+            append(batch)?;
+            log.erase()?;
+            Ok(shared)
+        })
+    }
+
+    pub fn delete(&self, request: &api::DeleteThreadRequest) -> Answer<api::ThreadGeneration> {
+        let target = self.target(request.bank.as_deref(), &request.key)?;
+        self.ingest.check_may_write(&target.bank.id)?;
+        self.refresh(&target)?;
+        let locked = self.store()?.lock(&target.key);
+        self.bury_all(&locked, &target)?;
+        drop(locked);
+        self.delete_state_log(&target)?;
+        let locked = self.store()?.lock(&target.key);
+        let space = self.locate(&locked, &target)?;
+        locked.with(space, |log| Ok(api::ThreadGeneration { generation: log.generation() }))
+    }
+
+    /// Deletes a state log, and the thread into which a later client has imported it.
+    pub fn delete_state(&self, request: &api::DeleteStateRequest) -> Answer<api::Empty> {
+        let target = self.target(request.bank.as_deref(), &request.key)?;
+        if let Some(store) = self.banks.engine.threads() {
+            let locked = store.lock(&target.key);
+            let space = self.locate(&locked, &target)?;
+            if locked.with(space, |log| Ok::<_, LogError>(log.index().has_content()))? {
+                self.ingest.check_may_write(&target.bank.id)?;
+                self.bury_all(&locked, &target)?;
+            }
+        }
+        self.states.delete(request)
+    }
+
+    pub(super) fn delete_state_log(&self, target: &Target) -> Answer<()> {
+        if self.states.logs_with(target.bank.id, target.key.as_str())? != StateLogs::None {
+            self.states.delete_in(target.bank.id, target.key.as_str())?;
+        }
+        Ok(())
+    }
+
+    /// Writes a tombstone even if the thread is unknown here, because another site may have begun it.
+    fn bury_all(&self, locked: &Locked<'_>, target: &Target) -> Answer<()> {
+        let found = self.locate(locked, target)?;
+        if target.shares || found.is_shared {
+            locked.with(Space::shared(target.bank.id), |log| self.bury(log))?;
+        }
+        locked.with(Space::local(target.bank.id), |log| {
+            if target.shares && log.index().is_empty() { Ok(()) } else { self.bury(log) }
+        })
+    }
+
+    pub(super) fn bury(&self, log: &mut ThreadLog) -> Answer<()> {
+        let batch = Batch { chunks: Vec::new(), contents: vec![Content::Deleted] };
+        self.append(log, log.generation().saturating_add(1), batch)
+    }
+}
