@@ -58,6 +58,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses writes. Check its disk."
 
+      - alert: FolkloreThreadsTooFewCopies
+        expr: folklore_threads_too_few_copies > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has threads that no other member has. Run 'folklore doctor' there."
+
       - alert: FolkloreModelJobsFailed
         expr: sum without (state) (folklore_induction_jobs{state="failed"}) > 0
         for: 15m
