@@ -48,7 +48,9 @@ def build(saver: Any, on_step: Callable[[], object] = int) -> Any:
     review = StateGraph(Review).add_sequence([("check", lambda _: {}), ask]).add_edge(START, "check").compile()
     builder = StateGraph(State).add_node(note).add_node("review", review)
     builder.add_node("reply", lambda state: {"done": [f"reply to {state.get('payload')}"]})
-    builder.add_edge(START, "note").add_edge(START, "review").add_edge(["note", "review"], "reply")
+    # Not one joining edge, whose set LangGraph changes while it is being saved in the background.
+    for branch in ("note", "review"):
+        builder.add_edge(START, branch).add_edge(branch, "reply")
     return builder.compile(checkpointer=saver)
 
 
