@@ -12,11 +12,12 @@
 mod link;
 mod pull;
 mod round;
+mod route;
 mod table;
 
 use std::collections::BTreeMap;
 
-use self::{link::Link, table::Table};
+use self::{link::Link, route::Route, table::Table};
 use crate::{
     context::Context,
     model::{
@@ -60,7 +61,7 @@ pub(crate) fn refuse(cx: &mut Context, bank: BankId, peer: AuthorId, request: u6
     let is_request =
         matches!(message, ThreadMessage::Compare { .. } | ThreadMessage::List { .. } | ThreadMessage::Pull { .. });
     if is_request && connection_to(cx, &bank, &peer).is_some() {
-        link::Route { bank, peer }.send(cx, request, ThreadMessage::Busy);
+        Route { bank, peer }.send(cx, request, ThreadMessage::Busy);
     }
 }
 
@@ -119,7 +120,7 @@ impl Threads {
         self.links.retain(|peer, link| connection_to(cx, &bank, peer) == Some(link.connection));
         for peer in cx.peers.sharing(&bank) {
             if let Some(connection) = connection_to(cx, &bank, &peer) {
-                let route = link::Route { bank, peer };
+                let route = Route { bank, peer };
                 self.links.entry(peer).or_insert_with(|| Link::new(route, connection, &self.table, cx.now));
             }
         }

@@ -5,23 +5,18 @@ use std::collections::{BTreeMap, VecDeque};
 use super::{
     pull::{Awaited, Pull},
     round::Rounds,
+    route::{Route, Want},
     table::Table,
 };
 use crate::{
     context::Context,
     event::EffectId,
     model::{
-        bank::BankId,
-        identity::AuthorId,
         thread::{ItemId, Summary, ThreadKey},
         time::Time,
     },
-    query_event::QueryEffect,
     thread_event::{StoreOutcome, ThreadEffect},
-    wire::{
-        query::{Body, QueryMessage},
-        threads::{Cause, LogReply, MAX_SUMMARIES, ShortDigest, ThreadMessage},
-    },
+    wire::threads::{Cause, LogReply, MAX_SUMMARIES, ShortDigest, ThreadMessage},
 };
 
 /// Threads that are pulled from one neighbour at once.
@@ -30,59 +25,6 @@ const MAX_PULLS: usize = 8;
 const MAX_SERVED: usize = 2 * MAX_PULLS;
 /// Threads that wait for a pull. A later round finds any overflow.
 const MAX_QUEUED: usize = 8192;
-
-/// Where a link's messages go.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Route {
-    pub bank: BankId,
-    pub peer: AuthorId,
-}
-
-impl Route {
-    pub fn send(self, cx: &mut Context, request: u64, message: ThreadMessage) {
-        let message = QueryMessage { bank: self.bank, request, body: Body::Thread(message) };
-        cx.out.emit_query(QueryEffect::Send { peer: self.peer, message });
-    }
-
-    /// Returns the request's number and deadline.
-    pub fn request(self, cx: &mut Context, message: ThreadMessage) -> (u64, Time) {
-        let request = cx.out.next_number();
-        self.send(cx, request, message);
-        (request, cx.now + cx.config.request_timeout_ms)
-    }
-
-    pub fn announce(self, cx: &mut Context, cause: Cause, threads: &[(ThreadKey, Summary)]) {
-        for page in threads.chunks(MAX_SUMMARIES) {
-            self.send(cx, 0, ThreadMessage::Have { cause, threads: page.to_vec() });
-        }
-    }
-
-    pub fn emit(self, cx: &mut Context, key: ThreadKey, effect: ThreadEffect) -> EffectId {
-        let ticket = EffectId(cx.out.next_number());
-        cx.out.emit_query(QueryEffect::Thread { ticket, bank: self.bank, key, effect });
-        ticket
-    }
-}
-
-/// A neighbour's state of a thread that differs from this node's.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Want {
-    theirs: Summary,
-    cause: Cause,
-    since: Time,
-}
-
-impl Want {
-    /// A neighbour that announces less progress is usually just behind. If it has other entries too, it will have more
-    /// once it has pulled. A round does not rely on that, because the neighbour may be unable to store anything.
-    fn is_worth_a_pull(&self, own: &Summary) -> bool {
-        let may_have_more = match self.cause {
-            Cause::Changed => self.theirs.progress() >= own.progress(),
-            Cause::Reconciled | Cause::Asked => self.theirs.erasures() >= own.erasures(),
-        };
-        may_have_more && self.theirs.entries > 0 && self.theirs.digest != own.digest
-    }
-}
 
 #[derive(Debug)]
 pub(super) struct Link {

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::link::{Route, Want};
+use super::route::{Route, Want};
 use crate::{
     context::Context,
     event::EffectId,

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{link::Route, table::Table};
+use super::{route::Route, table::Table};
 use crate::{
     context::Context,
     model::{thread::ThreadKey, time::Time},

@@ -61,12 +61,12 @@ pub use neighbours::dht_key;
 pub(crate) use presence::Identity;
 use presence::MembersFiles;
 pub(crate) use replies::BankPresence;
+use replies::ThreadHolders;
 pub use replies::{Answers, BankPeers, TaskAnswers};
 use requests::Waiter;
 pub use snapshot::{BankView, DialView, PeerView, Snapshot};
 use storage::{complete_records, load, search};
 pub(crate) use surveys::decode_reply;
-use threads::ThreadHolders;
 pub use transport::split_address;
 
 /// Capacity of the command channel.

@@ -1,6 +1,6 @@
 //! What the engine answers to a request.
 
-use folklore_protocol::{Answer, AuthorId, MemberPresence, Profile, TaskAnswer};
+use folklore_protocol::{Answer, AuthorId, Contact, MemberPresence, Profile, TaskAnswer, thread::ThreadStatus};
 
 /// The result of a recall query to peers.
 #[derive(Debug, Clone, Default)]
@@ -44,4 +44,13 @@ pub(crate) struct BankPresence {
     pub own_profile: Profile,
     /// Another running node uses this node's key.
     pub has_clone: bool,
+}
+
+/// Who holds the threads of one bank.
+#[derive(Debug, Default)]
+pub(crate) struct ThreadHolders {
+    /// `None` if the bank's threads are not replicated, or not yet.
+    pub status: Option<ThreadStatus>,
+    /// The other members that hold threads, whether they can be reached or not.
+    pub members: Vec<(AuthorId, Contact)>,
 }

@@ -4,20 +4,11 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{
     AuthorId, BankId, Capabilities, Contact, QueryEvent, Ticket,
-    thread::{StoreOutcome, ThreadEffect, ThreadEvent, ThreadKey, ThreadStatus},
+    thread::{StoreOutcome, ThreadEffect, ThreadEvent, ThreadKey},
 };
 
-use super::{Command, Engine, EngineHandle, Stopped, TaskResult};
+use super::{Command, Engine, EngineHandle, Stopped, TaskResult, ThreadHolders};
 use crate::banks::threads::{LogError, ThreadStore};
-
-/// Who holds the threads of one bank.
-#[derive(Debug, Default)]
-pub(crate) struct ThreadHolders {
-    /// `None` if the bank's threads are not replicated, or not yet.
-    pub status: Option<ThreadStatus>,
-    /// The other members that hold threads, whether they can be reached or not.
-    pub members: Vec<(AuthorId, Contact)>,
-}
 
 impl EngineHandle {
     /// `None` for an engine that was started without a home.
