@@ -13,8 +13,8 @@ from typing import Literal
 
 from ._daemon import Endpoint, LocalDaemon, default_home
 from ._errors import ConflictError, NotFoundError, RefusedError
-from ._proxy import proxy_for
 from ._prompt import begin, fill
+from ._proxy import proxy_for
 from ._run import Run, end_run
 from ._run_lock import RunLock, RunLocks
 from ._selection import select
@@ -126,7 +126,9 @@ class Memory:
             request = {"name": name or uuid.uuid4().hex[:16], "bank": self.bank, **fields}
             opened = begin(self._transport, request, system_prompt, tools)
         lock = lock or locks.create(opened["name"])
-        run = Run(self._transport, opened, self.project, lock, reads_followed=not self.bank, system_prompt=system_prompt)
+        run = Run(
+            self._transport, opened, self.project, lock, reads_followed=not self.bank, system_prompt=system_prompt
+        )
         with ExitStack() as on_error:
             on_error.callback(lock.release)
             run.context = run.recall(task) if recall else Context()

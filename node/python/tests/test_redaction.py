@@ -229,7 +229,7 @@ def test_a_declaration_releases_what_waits_and_leaves_only_secrets_to_redact(dae
     assert stored(daemon) == [NEEDS_WORD]
     assert not waiting(daemon)
 
-    correction = "The expected concept is 271737000, variant rs1801133. The password is Blue-Heron-42."
+    correction = "The expected concept is 271737000, variant rs1801133.\nThe password is Blue-Heron-42."
     rule = "For Hashimoto thyroiditis, give 271737000 with variant=rs1801133."
     author.writes("The expected concept is 271737000", f"{rule} Log in with Blue-Heron-42.", when=["thyroiditis"])
     through_python(daemon, "", "Code Hashimoto thyroiditis.", "21983002", correction, reply="No.", bank="team")
@@ -257,7 +257,14 @@ def test_a_word_of_the_system_prompt_reaches_only_the_agents_that_have_it(daemon
     system = "You book ferries. Our best fare is Skerry Flex."
     rule = "A large group needs Skerry Flex."
     author.writes("A large group needs the best one.", rule, when=["large group"])
-    through_python(daemon, system, "Book my large group on Skerry Flex.", "No.", "A large group needs the best one.", reply="Thanks.")
+    through_python(
+        daemon,
+        system,
+        "Book my large group on Skerry Flex.",
+        "No.",
+        "A large group needs the best one.",
+        reply="Thanks.",
+    )
     assert not waiting(daemon)
     assert "Skerry" not in stored(daemon)[0]
     with Memory(home=daemon.home) as memory:

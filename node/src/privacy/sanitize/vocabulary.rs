@@ -111,7 +111,7 @@ impl Vocabulary {
             let tokens: Vec<&str> = clause.split_whitespace().map(|it| it.trim_matches(['.', '"', '*', '-'])).collect();
             // In "Holder: SMITH", a word that stands by itself is a value.
             let is_value = tokens.len() == 1 && text.contains(&format!(": {}", tokens[0]));
-            let is_name_part = |token: &&str| is_name(token) && !is_function_word(token) && !is_possessive(token);
+            let is_name_part = |token: &&str| is_name(token) && !begins_phrase(token) && !is_possessive(token);
             let groups: Vec<&[&str]> = tokens.chunk_by(|one, next| is_name_part(one) && is_name_part(next)).collect();
             for (at, group) in groups.iter().enumerate().filter(|(_, group)| group.iter().all(|token| is_word(token))) {
                 let before = groups[..at].last().map_or("", |group| group[0]);
@@ -226,6 +226,11 @@ fn names_thing(before: &str, name: &str, after: &str) -> bool {
     // In "the Smith invoice" and "the Smiths' invoice", the article belongs to the invoice.
     let qualifies_noun = !after.is_empty() && !is_function_word(after) || name.contains(['\'', '’']);
     is_acronym || among(before, "a an the") && !qualifies_noun || is_possessive(before)
+}
+
+/// In "Under GAAP" and "Using GAAP", the first capital only begins the sentence.
+fn begins_phrase(word: &str) -> bool {
+    is_function_word(word) || word.ends_with("ing") && is_listed(&word.to_lowercase())
 }
 
 /// "It's" and "name's" stand for "it is" and "name is".
