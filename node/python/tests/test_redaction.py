@@ -193,8 +193,9 @@ def test_a_lesson_with_an_essential_word_waits_on_its_node_until_it_is_approved(
     token = daemon.cli("token", "create", "agent", "--scope", "write")["token"]
     with Memory(url=daemon.url, token=token) as agent:
         assert agent.request("review", {})["total"] == 0
-        with pytest.raises(RefusedError):
-            agent.request("hook/approve", {"id": item["id"]})
+        for route in ("hook/approve", "review/discard"):
+            with pytest.raises(RefusedError):
+                agent.request(route, {"id": item["id"]})
 
     assert daemon.cli("approve", item["id"][:16])["stored_in"]["bank_name"] == "team"
     assert not waiting(daemon)

@@ -32,6 +32,14 @@ pub(crate) struct DisputeRequest {
     pub bank: Option<String>,
 }
 
+/// Request and response of `review/discard`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct WaitingLessonId {
+    /// The id that `review` gives. A request may have a prefix.
+    pub id: String,
+}
+
 /// Request body of `review`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]

@@ -94,6 +94,7 @@ fn a_read_token_writes_nothing_and_learns_no_full_bank_id() {
         "bank/resolve",
         "briefing",
         "context",
+        "context/fill",
         "cure",
         "export",
         "lessons",

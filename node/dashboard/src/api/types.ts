@@ -408,7 +408,7 @@ export interface Routes {
   withdraw: [InBank<{ id: string; reason: string }>, { standing: Standing }];
   dispute: [InBank<{ id: string; reason: string }>, object];
   endorse: [InBank<{ id: string }>, object];
-  forget: [{ id: string }, { erased: boolean }];
+  "review/discard": [{ id: string }, object];
   "hook/approve": [{ id: string }, { banks: { bank_name: string }[] }];
   review: [InBank<Page & { allow_partial: true }>, { lessons: ReviewItem[]; total: number; partial: boolean }];
   tidy: [InBank<{ project: string }>, TidyWork];

@@ -59,7 +59,7 @@ const DECISIONS: Record<Choice, Definition> = {
     label: "Discard",
     effect: "The lesson is deleted. No agent or peer has had it.",
     isAllowed: () => may("admin", "node"),
-    send: ({ id }) => call("forget", { id }).then(() => "Discarded."),
+    send: ({ id }) => call("review/discard", { id }).then(() => "Discarded."),
   },
 };
 

@@ -130,6 +130,7 @@ fn runs() -> Vec<Route> {
         }),
         get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals().list())
             .watch_reads(true),
+        post("/v1/review/discard", Approve, "Delete a lesson that waits for a private word", discard),
         post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q: crate::recall::ApproveRequest| {
             if let Some(stored) = s.waiting.approve(&q)? {
                 return Ok(stored);
@@ -351,6 +352,14 @@ fn review(s: &Authorized, request: api::ReviewRequest) -> Answer<api::ReviewQueu
     let may_see_words = s.require(Approve).is_ok();
     let unstored = if may_see_words { s.waiting.review_items(request.bank.as_deref())? } else { Vec::new() };
     s.review.queue(&request, unstored)
+}
+
+/// Whoever may share a waiting lesson may also drop it, which `forget` does not allow a dashboard login.
+fn discard(s: &Authorized, request: api::WaitingLessonId) -> Answer<api::WaitingLessonId> {
+    match s.waiting.discard(&request.id)? {
+        Some(id) => Ok(api::WaitingLessonId { id: id.to_string() }),
+        None => Err(api::ApiError::not_found("no such lesson waits: see 'folklore review'")),
+    }
 }
 
 fn forget(s: &Authorized, request: api::DetailedForgetRequest) -> Answer<api::DetailedForget> {
