@@ -137,7 +137,10 @@ impl Episodes {
         // Each wording of one fact was confirmed apart. Rival corrections both have their ancestor's count.
         let inherited =
             if stated.is_rewording { supports.fold(0, u32::saturating_add) } else { supports.fold(0, u32::max) };
-        draft.evidence.attempts = draft.evidence.attempts.max(inherited);
+        // Every lesson has a support of one. As a count of attempts, that would claim a run behind a taught lesson.
+        if inherited > 1 {
+            draft.evidence.attempts = draft.evidence.attempts.max(inherited);
+        }
         Ok(Successor { draft, bank, old: old.to_vec() })
     }
 

@@ -109,8 +109,8 @@ impl Vocabulary {
         };
         for clause in text.split(['\n', ',', ';', ':', '?', '!', '(', ')', '=']).flat_map(|part| part.split(". ")) {
             let tokens: Vec<&str> = clause.split_whitespace().map(|it| it.trim_matches(['.', '"', '*', '-'])).collect();
-            // In "Holder: SMITH", a word that stands by itself is a value.
-            let is_value = tokens.len() == 1 && text.contains(&format!(": {}", tokens[0]));
+            // In "Holder: SMITH, JOHN", a word that stands by itself is a value.
+            let is_value = matches!(tokens[..], [word] if !is_defined_in(text, word));
             let is_name_part = |token: &&str| is_name(token) && !begins_phrase(token) && !is_possessive(token);
             let groups: Vec<&[&str]> = tokens.chunk_by(|one, next| is_name_part(one) && is_name_part(next)).collect();
             for (at, group) in groups.iter().enumerate().filter(|(_, group)| group.iter().all(|token| is_word(token))) {
@@ -226,6 +226,11 @@ fn names_thing(before: &str, name: &str, after: &str) -> bool {
     // In "the Smith invoice" and "the Smiths' invoice", the article belongs to the invoice.
     let qualifies_noun = !after.is_empty() && !is_function_word(after) || name.contains(['\'', '’']);
     is_acronym || among(before, "a an the") && !qualifies_noun || is_possessive(before)
+}
+
+/// As in "net present value (NPV)" and "NPV = 12".
+fn is_defined_in(text: &str, word: &str) -> bool {
+    [format!("({word})"), format!("{word} ="), format!("{word}=")].iter().any(|form| text.contains(form))
 }
 
 /// In "Under GAAP" and "Using GAAP", the first capital only begins the sentence.
