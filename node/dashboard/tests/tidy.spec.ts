@@ -24,7 +24,10 @@ test("review shows what awaits the tidy pass, until a pass has settled it", asyn
 test("review surveys a large bank only when the user asks", async ({ ui, daemon }) => {
   const tags = [`project:${project}`];
   const lesson = (n: number) => ({ kind: "strategy", title: `Port ${n}`, content: `Shop${n} uses port ${n}.`, tags });
-  await Promise.all(Array.from({ length: 501 }, (_, n) => daemon.post("teach", lesson(n))));
+  // The daemon refuses more than 256 requests at once.
+  for (const first of [0, 167, 334]) {
+    await Promise.all(Array.from({ length: 167 }, (_, n) => daemon.post("teach", lesson(first + n))));
+  }
   const surveys: string[] = [];
   ui.on("request", (request) => {
     if (request.url().endsWith("/tidy")) surveys.push(request.url());

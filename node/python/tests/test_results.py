@@ -287,10 +287,16 @@ def test_a_failure_with_only_a_verdict_gives_a_guess_which_the_next_failure_repl
 
 
 def test_a_guess_keeps_its_subject_and_loses_the_names_of_its_run(fleet):
-    text = "Give the demurrage tariff as a fraction, as for Ottilie Brandvold."
-    fleet.answer(lambda prompt: [operation("demurrage tariff", text, quote="2", kind="pitfall")])
+    def guess(prompt):
+        ending = "." if "with holes" in prompt else ", as for Ottilie Brandvold."
+        text = f"Give the demurrage tariff as a fraction{ending}"
+        return [operation("demurrage tariff", text, quote="2", kind="pitfall")]
+
+    fleet.answer(guess)
     fleet.owner.work("demurrage tariff for Ottilie Brandvold", always(False))
     fleet.settle()
+    [objection] = fleet.prompts("with holes")
+    assert "Give the demurrage tariff as a fraction, as for [REDACTED:" in objection
     block = fleet.owner.offered("demurrage tariff")
     assert "Give the demurrage tariff as a fraction" in block
     assert "Brandvold" not in block
