@@ -20,6 +20,7 @@ use super::{
     state::Inner,
     tags::{support, tagged},
     task_key,
+    versions::all_versions,
 };
 use crate::sameness::is_same_text;
 use crate::search::{
@@ -28,7 +29,8 @@ use crate::search::{
         lexical::{Corpus, Statistics},
     },
     recall::{
-        EmptyReason, External, ExternalVectors, Keys, RankOptions, Ranked, Scored, Source, TASK_KINDS, beside, is_gated,
+        EmptyReason, External, ExternalVectors, Keys, RankOptions, Ranked, Scored, Source, TASK_KINDS, Versions,
+        beside, is_gated,
     },
 };
 
@@ -132,12 +134,16 @@ impl Search<'_> {
             prepared: None,
             blames_filter: blames_filter && (is_filtered || !skip_recoveries),
         };
+        let versions: Versions<'_> = &|source| all_versions(self, source);
+        // Many procedures have the same steps, so a lead says little about one.
+        let needs_lead = options.kinds != [LessonKind::Procedure];
         inner.ranker.rank_across(
             &self.query.passages,
             self.prepared,
             &rank_options,
             &self.remote.externals(admits),
             &self.remote.statistics_of(&options.kinds),
+            needs_lead.then_some(versions),
         )
     }
 
@@ -158,7 +164,7 @@ impl Search<'_> {
 
     fn rank_all_kinds(&self, options: &RankOptions<'_>, externals: &[External<'_>]) -> Ranked {
         let remote = self.remote.statistics_of(&[]);
-        self.inner.ranker.rank_across(&self.query.passages, self.prepared, options, externals, &remote)
+        self.inner.ranker.rank_across(&self.query.passages, self.prepared, options, externals, &remote, None)
     }
 
     /// The recovery lessons whose command the task names, scored like [`Search::score`].

@@ -96,6 +96,20 @@ pub(super) fn has_later_version(index: &Index, bank: &BankId, lesson: &Lesson) -
     most_recent(&inner, slots.collect(), Some(number)).into_iter().filter_map(own_seq).any(|other| other > seq)
 }
 
+/// The lessons with the title and task of `source`, and its rivals. Reads no lesson but that one.
+pub(super) fn all_versions(search: &Search<'_>, source: Source) -> Vec<Source> {
+    let Some(lesson) = search.lesson(source) else { return Vec::new() };
+    let inner = search.inner;
+    let topic = Key::topic(&lesson);
+    let mut slots: Vec<u32> = inner.keys.slots(topic).rev().take(MAX_TOPIC_SLOTS).collect();
+    for state in &inner.bank_states {
+        let is_current = |id: &LessonId| inner.slot(id).is_some_and(|slot| state.live.contains(slot));
+        slots.extend(state.trust.history.rivals(&lesson.id(), is_current).iter().filter_map(|id| inner.slot(id)));
+    }
+    let remote = search.remote.offers.iter().enumerate().filter(|(_, offer)| Key::topic(&offer.lesson) == topic);
+    slots.into_iter().map(Source::Slot).chain(remote.map(|(at, _)| Source::External(at))).collect()
+}
+
 /// Puts later versions before those they replace. A missing latest version is added if it reaches the minimum score and
 /// was taught directly or, for a query that is not an error, is relevant.
 pub(super) fn latest_first(search: &Search<'_>, hits: Vec<Hit>, best_bm25: f32) -> Vec<Hit> {

@@ -1,8 +1,8 @@
 //! The catalogue over a real bank on disk: what is shown, what is kept back, and why an answer is empty.
 
 use folklore_protocol::{
-    BankId, Claim, Evidence, Keypair, Lesson, LessonDraft, LessonId, LessonKind, Policy, Principal, Record, State,
-    Verdict,
+    BankId, Claim, Evidence, History, Keypair, Lesson, LessonDraft, LessonId, LessonKind, Policy, Principal, Record,
+    State, Verdict,
 };
 use folklore_store::{
     bank::{BankInfo, Batch, Incoming, OpenOptions, Store},
@@ -387,4 +387,80 @@ fn only_what_adds_nothing_or_is_vouched_for_stands_for_a_lesson_in_nearly_the_sa
     assert_eq!(stands(&bench), Some(longer.id()));
     bench.hear(9, Claim::Disputed { lesson_id: longer.id(), reason: String::new() }, None);
     assert_eq!(stands(&bench), None, "it is trusted no longer");
+}
+
+/// Different lessons on one subject.
+const CARD_ADVICE: [&str; 10] = [
+    "Freeze a lost bank card in the app before anything else.",
+    "A new bank card arrives by post within five days.",
+    "Activate the bank card with its last four digits.",
+    "An expired bank card is renewed automatically.",
+    "Three wrong PIN entries block the bank card.",
+    "A virtual bank card works only for online shopping.",
+    "Abroad, the bank card adds a currency fee.",
+    "A cash machine that kept the bank card destroys it.",
+    "Contactless limits of a bank card reset after a chip payment.",
+    "Teenagers get a bank card with a parent's consent.",
+];
+/// Each of those lessons resembles it about equally, and none answers it.
+const NEAR_MISS: &str = "can my bank card have a photo of my dog playing football on the beach";
+
+fn card_lessons() -> [Lesson; 10] {
+    CARD_ADVICE.map(|advice| lesson(advice, advice, advice))
+}
+
+fn bench_with(lessons: &[Lesson]) -> Bench {
+    let bench = Bench::new();
+    lessons.iter().for_each(|lesson| bench.teach(lesson));
+    bench
+}
+
+#[test]
+fn a_weak_match_that_does_not_stand_out_is_withheld_and_explained() {
+    let bench = bench_with(&card_lessons());
+    assert_eq!(bench.ask(NEAR_MISS), (vec![], Some(EmptyReason::BelowThreshold)));
+    let recall = |options: Wish| bench.catalogue.recall(NEAR_MISS, &Wish { explain: true, ..options }, &[]).unwrap();
+    let (_, nearest) = recall(Wish::default()).nearest.unwrap();
+    assert!(!nearest.scored.gate.passes());
+    let ungated = recall(Wish { min_score: Some(0.0), ..Wish::default() });
+    assert!(ungated.hits[0].explained.as_ref().unwrap().scored.gate.passes(), "only the lead withholds it");
+    let filtered = recall(Wish { exclude: vec![card_lessons()[9].id()], ..Wish::default() });
+    assert_eq!(filtered.reason, Some(EmptyReason::BelowThreshold));
+}
+
+#[test]
+fn a_strong_match_and_a_small_bank_need_no_lead() {
+    let lessons = card_lessons();
+    let bench = bench_with(&lessons);
+    assert_eq!(bench.ask("I lost my bank card").0[0], lessons[0].id());
+    assert_eq!(bench.ask("bank card").0.len(), 3, "all lessons are right");
+    for size in 1..=5 {
+        assert!(!bench_with(&lessons[..size]).ask(NEAR_MISS).0.is_empty(), "{size}");
+    }
+}
+
+#[test]
+fn copies_versions_and_rivals_of_a_lesson_do_not_erase_its_lead() {
+    let copies = Vec::from_iter((0..9).map(|n| format!("{} ({n})", CARD_ADVICE[0])));
+    let copies = Vec::from_iter(copies.iter().map(|text| lesson(text, text, text)));
+    let versions = CARD_ADVICE.map(|advice| lesson("Advice", "advise a customer", advice));
+    let mut rivals = vec![refund()];
+    for own in card_lessons() {
+        rivals.push(
+            Lesson::new(LessonDraft { tags: vec![History::tag(&refund().id())], ..own.fields().clone() }).unwrap(),
+        );
+    }
+    for (name, lessons) in [("copies", &copies[..]), ("versions", &versions), ("rivals", &rivals)] {
+        assert!(!bench_with(lessons).ask(NEAR_MISS).0.is_empty(), "{name}");
+    }
+}
+
+#[test]
+fn the_lessons_of_peers_count_for_the_lead_like_stored_ones() {
+    let offers = card_lessons().map(|lesson| Offered { lesson, author: key(2).author(), peer: key(2).author() });
+    let bench = Bench::new();
+    let hits = |query, offers| bench.catalogue.recall(query, &Wish::default(), offers).unwrap().hits.len();
+    assert_eq!(hits(NEAR_MISS, &offers), 0);
+    assert_eq!(hits(NEAR_MISS, &offers[..3]), 1);
+    assert_eq!(hits("I lost my bank card", &offers), 1);
 }

@@ -7,11 +7,12 @@
 //! share of the passage's words that the lesson contains replaces the cosine.
 //!
 //! Some lesson always has the best score, even for nonsense. The [`gate`] therefore decides separately whether a lesson
-//! is relevant.
+//! is relevant. In the catalogue's searches, its threshold also [rises](LeadRule) if no lesson stands out.
 
 mod calibration;
 pub mod gate;
 mod language;
+mod lead;
 mod passages;
 mod procedures;
 mod ranker;
@@ -22,6 +23,8 @@ mod stop_words;
 mod surprisal;
 mod types;
 
+pub use lead::LeadRule;
+pub(crate) use lead::Versions;
 pub(crate) use passages::Passages;
 pub use procedures::{TASK_KINDS, beside};
 pub(crate) use ranker::{Document, erase_in_closed_spaces, has_space, list_spaces, remove_unused_spaces};

@@ -10,6 +10,7 @@ use ndarray::ArrayView1;
 
 use super::gate::Gate;
 use super::language::{EnglishTerms, has_english_terms};
+use super::lead::{Versions, unmet_rise};
 use super::passages::Passages;
 use super::scoring::{Candidate, Pair, Scorer, cosines};
 use super::select::{Similarity, choose};
@@ -137,6 +138,8 @@ struct Selection {
     folded: Vec<Vec<Source>>,
     pool: Vec<u32>,
     nearest: Option<Scored>,
+    /// Whether lessons passed the gate, but none of them stood out.
+    lacks_lead: bool,
     best_bm25: f32,
     /// The number of eligible lessons, indexed and external.
     lessons: usize,
@@ -396,10 +399,11 @@ impl Ranker {
         options: &RankOptions<'_>,
         externals: &[External<'_>],
     ) -> Ranked {
-        self.rank_across(query, prepared, options, externals, &Statistics::default())
+        self.rank_across(query, prepared, options, externals, &Statistics::default(), None)
     }
 
-    /// Like [`Ranker::rank_passages`], as if the lessons that `remote` describes were indexed here too.
+    /// Like [`Ranker::rank_passages`], as if the lessons that `remote` describes were indexed here too. With
+    /// `versions`, a gated ranking also abstains if the first hit's [lead](super::LeadRule) is too small.
     pub(crate) fn rank_across(
         &self,
         query: &Passages,
@@ -407,6 +411,7 @@ impl Ranker {
         options: &RankOptions<'_>,
         externals: &[External<'_>],
         remote: &Statistics,
+        versions: Option<Versions<'_>>,
     ) -> Ranked {
         if remote.documents == 0 && self.is_empty() && externals.is_empty() {
             return Ranked { reason: Some(EmptyReason::BankEmpty), ..Ranked::default() };
@@ -432,10 +437,11 @@ impl Ranker {
         let candidates = external_candidates(&probe.scorer, query, externals, &counts, &vectors);
         let outside = ExternalCandidates { counts, vectors, candidates };
         let held = self.gather(&probe, options);
-        let selected = self.select(&probe, options, &held, &outside);
+        let selected = self.select(&probe, options, &held, &outside, versions);
+        let blames_filter = options.blames_filter && !selected.lacks_lead;
         let reason = if !selected.hits.is_empty() {
             None
-        } else if options.blames_filter && self.would_pass_unfiltered(&probe, options, &held, &outside) {
+        } else if blames_filter && self.would_pass_unfiltered(&probe, options, &held, &outside) {
             Some(EmptyReason::Filtered)
         } else if embedder_error.is_some() {
             Some(EmptyReason::EmbedderUnavailable)
@@ -577,16 +583,29 @@ impl Ranker {
         options: &RankOptions<'_>,
         held: &[Candidate],
         outside: &ExternalCandidates,
+        versions: Option<Versions<'_>>,
     ) -> Selection {
         let competing = || held.iter().chain(&outside.candidates).filter(|candidate| candidate.weight > 0.0);
         let best = best_bm25(competing().map(|candidate| candidate.bm25));
         // The gate's threshold rises with the number of lessons, so count only eligible ones.
         let given = outside.candidates.iter().filter(|candidate| candidate.weight > 0.0).count();
         let lessons = options.filter.map_or(self.len(), SlotSet::len) + given.max(probe.remote_lessons);
+        let score = |candidate| probe.scorer.score(candidate, best, lessons, probe.space.is_asynchronous);
+        let mut all: Vec<Scored> = competing().map(score).collect();
+        let mut rise = None;
+        if let Some(versions) = versions
+            && is_gated(options.min_score)
+        {
+            all.sort_by(|a, b| b.fused.total_cmp(&a.fused));
+            rise = unmet_rise(&all, versions, &mut CandidateFeatures::new(self, probe.space, outside, &all));
+        }
         let mut passed: Vec<Scored> = Vec::new();
         let mut nearest: Option<Scored> = None;
-        for candidate in competing() {
-            let scored = probe.scorer.score(candidate, best, lessons, probe.space.is_asynchronous);
+        for mut scored in all {
+            if let Some(rise) = rise {
+                scored.gate.bar += rise;
+                scored.relevant = false;
+            }
             let reaches = options.min_score.is_none_or(|min| scored.score >= min);
             if !is_gated(options.min_score) || (scored.relevant && reaches) {
                 passed.push(scored);
@@ -603,6 +622,7 @@ impl Ranker {
             folded: chosen.iter().map(|c| c.folded.iter().filter_map(at).map(|s| s.source).collect()).collect(),
             pool: held.iter().filter(|c| c.weight > 0.0).filter_map(|c| c.source.slot()).collect(),
             nearest,
+            lacks_lead: rise.is_some(),
             best_bm25: best,
             lessons,
         }
@@ -628,7 +648,7 @@ impl Ranker {
         let held: Vec<Candidate> = if refused { self.gather(probe, &open) } else { unweighted(held) };
         let outside =
             ExternalCandidates { candidates: unweighted(&outside.candidates), ..ExternalCandidates::default() };
-        !self.select(probe, &open, &held, &outside).hits.is_empty()
+        !self.select(probe, &open, &held, &outside, None).hits.is_empty()
     }
 }
 
