@@ -40,6 +40,7 @@ mod spaces;
 mod state;
 mod summaries;
 mod tags;
+mod tool_match;
 mod types;
 mod versions;
 
@@ -423,6 +424,12 @@ impl Catalogue {
     /// [`Catalogue::recall_output`].
     pub fn quoting(&self, error: &folklore_fixes::ErrorSignature, options: &Wish) -> Vec<Listed> {
         quoting::quoting(&self.index, error, options)
+    }
+
+    /// Up to `options.k` stored lessons for the same message of the same tool, however a framework wrapped it. Nothing
+    /// is ranked.
+    pub fn for_tool_error(&self, error: &folklore_fixes::ToolError, options: &Wish) -> Vec<Listed> {
+        tool_match::for_tool_error(&self.index, &self.index.read(), error, options)
     }
 
     /// Like [`Catalogue::recall_each`] for an analysed query, among the local banks and `remote`.

@@ -4,6 +4,7 @@
 //! | --- | --- | --- | --- | --- |
 //! | one of the lesson's trigger phrases occurs | yes | yes | yes | [`phrases`] |
 //! | the lesson has the error's tag, or quotes its line | if it quotes an error | yes | no | the catalogue |
+//! | the lesson is for the tool's message in another framework's wrapper | if it is such a message | yes | yes | the catalogue |
 //! | the lesson is bound to the error, because it helped there | if it quotes an error | yes | no | [`ErrorHistory`] |
 //! | the lesson describes the error, or shares rare names with it | if it quotes an error | yes | no | the catalogue |
 //! | the lesson is similar, or fixes a command that the text names | yes | no | no | the catalogue |
@@ -18,7 +19,7 @@ mod source;
 use std::iter::once_with;
 
 use folklore_fixes::{
-    Analysis,
+    Analysis, ToolError,
     tags::{DECISION, FACT, Tags},
 };
 use folklore_protocol::{Lesson, LessonDraft, LessonId, State};
@@ -74,7 +75,7 @@ impl Selector<'_> {
         self.finish()
     }
 
-    /// The lessons that the phrases in a tool call bring, if nothing shows that the call failed.
+    /// The lessons that the phrases in a tool call bring, or its result does, if nothing shows that it failed.
     pub fn for_step(mut self, action: &str, output: &str) -> Selection {
         if !source::shows_source(action) {
             self.take_triggered(output, Place::Output);
@@ -84,6 +85,10 @@ impl Selector<'_> {
             self.take_triggered(action, Place::Edit);
         } else {
             self.take_triggered(action, Place::Command);
+        }
+        // Some frameworks send an exception's message with no sign of a failure.
+        if let Some(error) = ToolError::of_unmarked(action, output) {
+            self.take(self.for_tool_error(&error), 1);
         }
         self.finish()
     }
@@ -112,9 +117,10 @@ impl Selector<'_> {
     pub fn working(&self, output: &str, errors: &Analysis) -> Option<Candidate> {
         let tagged = errors.tags.iter().flat_map(|tag| self.tagged(&[tag]));
         let quoting = once_with(|| self.quoting(errors)).flatten();
+        let wrapped = errors.tool_error.iter().flat_map(|error| self.for_tool_error(error));
         let bound = self.bound_to(&errors.tags).into_iter().filter_map(|id| self.load(&id));
         let triggered = once_with(|| self.triggered(output, Place::Failure)).flatten();
-        let mut known = tagged.chain(quoting).chain(bound).chain(triggered.map(|hit| hit.candidate));
+        let mut known = tagged.chain(wrapped).chain(quoting).chain(bound).chain(triggered.map(|hit| hit.candidate));
         known.find(|it| self.applies(&it.lesson) && !self.is_stopped(it))
     }
 
@@ -262,7 +268,9 @@ pub(crate) fn covered_error(lesson: &LessonDraft, failure: &Analysis) -> Option<
     }
     let error = failure.error.as_ref()?;
     let is_quoted = error.occurs_in(&lesson.applies_when) || error.occurs_in(&lesson.task);
-    is_quoted.then(|| error.tag())
+    let is_wrapped =
+        || failure.tool_error.as_ref().is_some_and(|it| it.is_answered_by(&lesson.applies_when, &lesson.tags));
+    (is_quoted || is_wrapped()).then(|| error.tag())
 }
 
 /// Search also weighs a part of a phrase, such as "unknown flag", which its author did not mean. A lesson with phrases

@@ -6,6 +6,7 @@ use crate::goal::{failed_command, runs_program, same_command};
 use crate::outcome::{Outcome, awaits_input, did_not_finish, has_complaint, has_failure_status};
 use crate::retry::{Goal, Retry};
 use crate::signature::{ErrorSignature, Output};
+use crate::tool_error::ToolError;
 
 /// What a step did, how it ended, and the tags under which lessons about its errors may be stored.
 #[derive(Debug, Clone)]
@@ -24,6 +25,8 @@ pub struct Analysis {
     pub lookup_tags: Vec<String>,
     /// The tags of the causes, followed by the lookup tags.
     pub tags: Vec<String>,
+    /// The tool's own message. Absent if the step did not fail, or ran a shell command.
+    pub tool_error: Option<ToolError>,
     /// Whether it finished, and no error was seen. A pipe or a script may have hidden one: see [`Self::passed`].
     pub succeeded: bool,
     /// Whether a status is hidden, and the output has what may be an error.
@@ -75,6 +78,7 @@ impl Analysis {
             stated: Vec::new(),
             lookup_tags: Vec::new(),
             tags: Vec::new(),
+            tool_error: None,
             succeeded: false,
             is_doubtful: false,
         }
@@ -84,7 +88,8 @@ impl Analysis {
         let lookup_tags = output.lookup_tags();
         let cause_tags = self.causes.iter().flat_map(Cause::tags).map(str::to_owned);
         let tags = cause_tags.chain(lookup_tags.iter().cloned()).collect();
-        Self { stated: output.stated().to_vec(), lookup_tags, tags, ..self }
+        let tool_error = ToolError::of_action(&self.action, output.text);
+        Self { stated: output.stated().to_vec(), lookup_tags, tags, tool_error, ..self }
     }
 
     /// Whether an error or a cause was found. A step that was interrupted has neither failed nor succeeded.
@@ -105,7 +110,8 @@ impl Analysis {
         }
         let error = self.error.clone().filter(|error| error.tag() == cause.exact_tag);
         let tags = cause.tags().map(str::to_owned).chain(error.iter().flat_map(ErrorSignature::tags)).collect();
-        Self { error, causes: vec![cause.clone()], tags, ..self.clone() }
+        let tool_error = error.as_ref().and(self.tool_error.clone());
+        Self { error, causes: vec![cause.clone()], tags, tool_error, ..self.clone() }
     }
 
     /// Whether its exit status shows that every program in it succeeded.

@@ -4,7 +4,7 @@ use crate::platform::MARK;
 use crate::text::head;
 
 /// Characters of a line that are read. Longer lines are minified code or data.
-const MAX_LINE_CHARS: usize = 500;
+pub(crate) const MAX_LINE_CHARS: usize = 500;
 /// Lines that are returned.
 const MAX_LINES: usize = 32;
 

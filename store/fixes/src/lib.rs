@@ -56,8 +56,10 @@ mod signature;
 pub mod step;
 pub mod tags;
 mod text;
+mod tool_error;
 mod trace;
 mod trigger;
+mod wrapper;
 
 pub use action::ToolKind;
 pub use advice::Recovery;
@@ -73,3 +75,4 @@ pub use recovery::recoveries;
 pub use retry::same_goal;
 pub use signature::{ErrorSignature, lookup_tags};
 pub use step::Step;
+pub use tool_error::ToolError;

@@ -5,6 +5,7 @@ use crate::goal::runs_tests;
 use crate::shell::Command;
 use crate::signature::{ErrorSignature, Output};
 use crate::text::among;
+use crate::wrapper::announces_failure;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -36,7 +37,9 @@ impl Outcome {
         }
         // A pipe hides the exit code, and some agents do not record it.
         let error = match action {
-            Action::Call(_) if starts_with_error(start) => output.likely().first().cloned(),
+            Action::Call(call) if starts_with_error(start) || announces_failure(start, &call.name) => {
+                output.likely().first().cloned()
+            }
             Action::Call(_) if action.kind() != ToolKind::Execute => None,
             _ if only_looks => regex!(r"^\S*sh: .*").find(start).and_then(|line| ErrorSignature::of(line.as_str())),
             _ if tests_passed(observation) || action.commands().iter().any(shows_files) => None,

@@ -5,10 +5,11 @@
 use std::borrow::Cow;
 use std::cell::OnceCell;
 
-use crate::error_line::{Confidence, error_lines, plain};
+use crate::error_line::{Confidence, MAX_LINE_CHARS, error_lines, plain};
 use crate::error_tag;
 use crate::platform::restate;
 use crate::text::{among, basename, has_extension, head, mentions};
+use crate::wrapper::{below_call, hides_message};
 
 /// Words of a message that identify it. What follows is usually a list of values.
 const MAX_WORDS: usize = 20;
@@ -47,7 +48,7 @@ pub struct ErrorSignature {
     line: String,
     message: String,
     tokens: Vec<Token>,
-    /// The output's tags without [`restate`], under which earlier releases stored lessons.
+    /// The output's tags without [`restate`] and [`below_call`], under which earlier releases stored lessons.
     earlier_tags: Vec<String>,
 }
 
@@ -86,7 +87,8 @@ impl<'a> Output<'a> {
     fn parse(&self) -> &(Confidence, Vec<ErrorSignature>) {
         self.parsed.get_or_init(|| {
             let plain = plain(self.text);
-            let Cow::Owned(restated) = restate(&plain) else { return best(&plain) };
+            let restated = below_call(&plain).map_or_else(|| restate(&plain), Cow::Owned);
+            let Cow::Owned(restated) = restated else { return best(&plain) };
             let (confidence, mut errors) = best(&restated);
             if let Some(main) = errors.first_mut() {
                 let own = main.tags();
@@ -145,6 +147,11 @@ impl ErrorSignature {
         lines.map(|(_, line)| Self::from_line(line))
     }
 
+    /// The signature of a message that has one line, of any length.
+    pub(crate) fn from_message(message: &str) -> Self {
+        Self::from_line(head(message, MAX_LINE_CHARS).to_owned())
+    }
+
     pub(crate) fn from_line(line: String) -> Self {
         let message = message(&line);
         Self { tokens: tokens(&message), message, line, earlier_tags: Vec::new() }
@@ -188,6 +195,9 @@ impl ErrorSignature {
             path does not exist found to could cannot unable open";
         let key = self.key();
         if key.starts_with("usage ") && self.line.contains("[options]") || key.starts_with("resourcewarning ") {
+            return false;
+        }
+        if hides_message(&self.line) {
             return false;
         }
         let telling: Vec<&str> = key.split(' ').filter(|word| !among(word, VAGUE)).collect();

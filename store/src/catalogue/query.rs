@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use folklore_fixes::{Cause, CauseKind, ErrorSignature, causes_in, lookup_tags};
+use folklore_fixes::{Cause, CauseKind, ErrorSignature, ToolError, causes_in, lookup_tags};
 use folklore_protocol::{
     LessonDraft, LessonId, LessonKind, Search,
     canonical::{Lines, normalise, shorten},
@@ -162,6 +162,12 @@ impl Query {
         Some(self.matcher.get_or_init(|| NameMatcher::new(&self.command, output, causes)))
     }
 
+    /// The tool's own message, if the query is the output of a failed tool.
+    pub(super) fn tool_error(&self) -> Option<ToolError> {
+        let (output, _) = self.output.as_ref().filter(|_| self.is_output)?;
+        ToolError::of_failure(&self.command, output)
+    }
+
     /// The `error:` tags of the query's errors.
     pub fn error_tags(&self) -> &[String] {
         &self.tags
@@ -234,9 +240,10 @@ impl Query {
         self.error.as_ref().map(ErrorSignature::line)
     }
 
-    /// Whether `lesson` is tagged with the signature of an error in the query.
+    /// Whether `lesson` is tagged with the signature of an error in the query, in any framework's wrapper.
     pub fn matches_signature(&self, lesson: &LessonDraft) -> bool {
-        self.tags.iter().any(|tag| lesson.tags.contains(tag))
+        let is_wrapped = || self.tool_error().is_some_and(|it| it.is_answered_by(&lesson.applies_when, &lesson.tags));
+        self.tags.iter().any(|tag| lesson.tags.contains(tag)) || is_wrapped()
     }
 
     /// The main error, if the query is tool output.

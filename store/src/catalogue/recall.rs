@@ -1,6 +1,7 @@
 //! Recall over the local banks and the lessons that peers returned.
 //!
-//! Error signature matches come first, then similar lessons. If the query is tool output, a similar lesson must also
+//! Error signature matches come first, also [across frameworks](super::tool_match), then similar lessons.
+//! If the query is tool output, a similar lesson must also
 //! [quote or describe](super::error_match) the error, or [share rare names](super::name_match) with it.
 //! Finally, [later versions](super::versions) move ahead.
 
@@ -278,7 +279,8 @@ fn assemble(search: &Search<'_>, ranked: Ranked, required_error: Option<&ErrorSi
         }
     });
     let mut seen = BTreeSet::new();
-    let all = main.chain(similar.flatten()).chain(others);
+    let wrapped = std::iter::once_with(|| search.tool_error_hits());
+    let all = main.chain(wrapped.flatten()).chain(similar.flatten()).chain(others);
     let mut hits = search.take_best(all.filter(|hit| seen.insert(hit.lesson.id())));
     let ids: BTreeSet<LessonId> = hits.iter().map(|hit| hit.lesson.id()).collect();
     hits.iter_mut().for_each(|hit| hit.also.retain(|id| !ids.contains(id)));

@@ -20,6 +20,7 @@ use super::{
     state::Inner,
     tags::{support, tagged},
     task_key,
+    tool_match::for_tool_error,
     versions::all_versions,
 };
 use crate::sameness::is_same_text;
@@ -197,11 +198,23 @@ impl Search<'_> {
 
     /// Up to `k` stored lessons with this tag, and the matching lessons that peers offered, best supported first.
     pub fn signature_hits(&self, tag: &str) -> Vec<Hit> {
-        let stored = tagged(self.index, self.inner, &[tag], self.options).into_iter().map(|listed| {
+        let stored = tagged(self.index, self.inner, &[tag], self.options);
+        self.exact_hits(stored, |lesson| lesson.tags.iter().any(|other| other == tag))
+    }
+
+    /// Like [`Search::signature_hits`], for the query's error in the wrappers of other frameworks.
+    pub fn tool_error_hits(&self) -> Vec<Hit> {
+        let Some(error) = self.query.tool_error() else { return Vec::new() };
+        let stored = for_tool_error(self.index, self.inner, &error, self.options);
+        self.exact_hits(stored, |lesson| error.is_answered_by(&lesson.applies_when, &lesson.tags))
+    }
+
+    fn exact_hits(&self, stored: Vec<Listed>, is_match: impl Fn(&Lesson) -> bool) -> Vec<Hit> {
+        let stored = stored.into_iter().map(|listed| {
             let weight = self.inner.slot(&listed.lesson.id()).map_or(0.0, |slot| self.weight(slot));
             new_hit(listed, weight, None)
         });
-        let remote = self.remote.offers.iter().filter(|offer| offer.lesson.tags.iter().any(|other| other == tag));
+        let remote = self.remote.offers.iter().filter(|offer| is_match(&offer.lesson));
         let remote = remote.filter(|offer| self.admits_remote(&offer.lesson, self.options));
         let mut hits: Vec<Hit> = stored.chain(remote.map(|offer| self.remote.hit(offer))).collect();
         hits.retain(|hit| self.options.min_score.is_none_or(|min| hit.score >= min));

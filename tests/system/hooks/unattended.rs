@@ -137,3 +137,30 @@ fn a_dangerous_uncertain_fix_is_held() {
     let reply = second.call("sh print.sh", blank);
     assert!(reply.contains("Folklore held") && !reply.contains("chmod"), "{reply}");
 }
+
+#[test]
+fn a_fix_answers_the_same_message_of_its_tool_in_any_wrapper() {
+    const SEALED: &str = "Greenhouse vents are sealed";
+    const MIST: &str = r#"start_mister {"zone":3}"#;
+    let node = Node::started("a");
+    let wrapped = format!("Error: ValueError('{SEALED}')");
+    let cases = [
+        (MIST, SEALED.to_owned(), true),
+        (MIST, format!("Error executing tool start_mister: {SEALED}"), true),
+        (r#"startMister {"zone":8}"#, json!({"error": SEALED}).to_string(), true),
+        (MIST, "Greenhouse vents are jammed".to_owned(), false),
+        (MIST, "Error: ValueError('The water tank is empty')".to_owned(), false),
+        (r#"get_vents {"zone":8}"#, SEALED.to_owned(), false),
+    ];
+    // They start before the lesson exists, so that no briefing gives it.
+    let names = Vec::from_iter((0..cases.len()).map(|n| format!("later-{n}")));
+    let later = Vec::from_iter(names.iter().map(|name| Unattended::new(&node, name, "Work through the queue")));
+    let steps = [(MIST, wrapped.as_str()), (r#"unseal_vents {"zone":3}"#, "ok"), (MIST, "started")];
+    play(&node, "first", "Mist the seedlings", &steps, None);
+    for (mut conversation, (action, result, is_answered)) in later.into_iter().zip(cases) {
+        let reply = conversation.call(action, &result);
+        assert_eq!(reply.contains("unseal_vents"), is_answered, "{result}: {reply}");
+    }
+    let recalled = node.recall(&json!({"task": format!("ToolException: {SEALED}")}));
+    assert_eq!(recalled["hits"][0]["error_match"], true, "{recalled}");
+}

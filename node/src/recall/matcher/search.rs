@@ -1,6 +1,6 @@
 //! Asks the catalogue for the candidates of a selection, with no more ranking than the answer needs.
 
-use folklore_fixes::Analysis;
+use folklore_fixes::{Analysis, ToolError};
 use folklore_store::catalogue::{Hit, Listed, Query, RemoteHits, Wish};
 
 use super::covered_error;
@@ -66,6 +66,21 @@ impl Selector<'_> {
             }
         }
         found.sort_by_key(|it| self.counts(it).is_blocked);
+        found
+    }
+
+    /// The trusted lessons for the same message of the same tool.
+    pub(super) fn for_tool_error(&self, error: &ToolError) -> Vec<Candidate> {
+        let mut found = Vec::new();
+        for &bank in &self.banks {
+            let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
+            for Listed { lesson, standing, .. } in self.library.catalogue.for_tool_error(error, &options) {
+                if self.trusts(bank, &lesson.id()) {
+                    found.push(Candidate { lesson, bank, standing });
+                }
+            }
+        }
+        found.sort_by_key(|it| (self.counts(it).is_blocked, self.is_foreign(&it.lesson)));
         found
     }
 
