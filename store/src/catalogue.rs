@@ -23,6 +23,7 @@ mod lifecycle;
 mod listing;
 mod maintenance;
 mod name_match;
+mod neighbors;
 mod phrase_match;
 mod query;
 mod quoting;
@@ -83,7 +84,7 @@ use crate::{
     search::{
         embed::{Embedder, EmbedderIdentity},
         index::dense::{DenseError, SpaceOnDisk, VectorFileError},
-        recall::gate::Gate,
+        recall::{Scored, gate::Gate},
     },
     storage::{
         bank::{BankInfo, Incoming},
@@ -435,6 +436,12 @@ impl Catalogue {
     /// Like [`Catalogue::recall_each`] for an analysed query, among the local banks and `remote`.
     pub fn recall_query(&self, query: &Query, options: &[Wish], remote: &RemoteHits) -> Vec<Recalled> {
         recall::recall_query(&self.index, query, options, remote)
+    }
+
+    /// The `k` lessons of `bank` that are most similar to `text` by the built-in embedder and BM25, best first, whether
+    /// or not they pass the gate. Procedures and the extractor's fixes for errors are left out.
+    pub fn neighbors(&self, bank: &BankId, text: &str, k: usize) -> Vec<(LessonId, Scored)> {
+        neighbors::neighbors(&self.index, bank, text, k)
     }
 
     /// Answers a peer's query: the best lessons of `bank`, each with a record that teaches it.

@@ -93,6 +93,9 @@ pub(crate) struct GivenLesson {
     pub state: GivenState,
     /// The trigger phrase that brought it up.
     pub phrase: Option<String>,
+    /// Whether search found it similar to the step's prompt, command or plan item.
+    #[serde(default)]
+    pub similar: bool,
 }
 
 /// What came of a selected lesson.

@@ -181,7 +181,7 @@ fn set_aside(SetAsideLesson { lesson, reason, detail, folded, stopped }: &SetAsi
 }
 
 fn given(report: &ConversationReport) -> String {
-    let row = |GivenLesson { lesson, step, subagent, state, phrase, .. }: &GivenLesson| {
+    let row = |GivenLesson { lesson, step, subagent, state, phrase, similar, .. }: &GivenLesson| {
         let when = step.map_or("briefing".to_owned(), |step| format!("step {step}"));
         let state = match state {
             GivenState::Injected => "injected",
@@ -191,8 +191,12 @@ fn given(report: &ConversationReport) -> String {
             GivenState::Held => "not injected: held",
             GivenState::Disputed => "not injected: disputed",
         };
-        let phrase = phrase.as_ref().map_or_else(String::new, |phrase| format!(" (by the phrase \"{phrase}\")"));
-        vec![when + subagent.as_ref().map_or("", |_| " (subagent)"), state.to_owned(), name(lesson) + &phrase]
+        let cause = match phrase {
+            Some(phrase) => format!(" (by the phrase \"{phrase}\")"),
+            None if *similar => " (by similarity)".to_owned(),
+            None => String::new(),
+        };
+        vec![when + subagent.as_ref().map_or("", |_| " (subagent)"), state.to_owned(), name(lesson) + &cause]
     };
     let lessons = match report.given.as_slice() {
         [] if report.control => "Nothing: it is in the control group, which gets no lessons.".to_owned(),

@@ -136,6 +136,9 @@ pub(super) struct Offer {
     /// The trigger phrase that brought it up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub phrase: Option<String>,
+    /// Its size, if the search at a prompt, a command or a plan item brought it up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub searched_chars: Option<usize>,
     /// The event whose reply told the agent to disregard it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retracted_by: Option<String>,
@@ -258,6 +261,11 @@ impl Context {
             Some(_) => Some(Seen::Injected),
         };
         self.offers.iter().filter_map(|(key, offer)| Some((key.clone(), seen(offer)?))).collect()
+    }
+
+    /// The size of the lessons that search has added since the last compaction.
+    pub fn searched_chars(&self) -> usize {
+        self.offers.values().filter(|offer| !offer.compacted).filter_map(|offer| offer.searched_chars).sum()
     }
 
     /// The request for a lesson that the next reply is to carry.

@@ -16,9 +16,10 @@ use super::{
     folding::Wordings,
     ranked::Ranked,
     ranking::Section,
-    relevance::{briefing_score, is_mostly_irrelevant},
+    relevance::{UNIT, briefing_score, is_mostly_irrelevant},
     support,
     tag_cache::CANDIDATES,
+    triggers,
 };
 use crate::{
     api::ReportCounts,
@@ -30,6 +31,8 @@ use crate::{
 const BRIEFING_CHARS: usize = 1_450;
 /// The part of that size which is reserved for pitfalls, if there are any.
 const PITFALL_CHARS: usize = BRIEFING_CHARS / 2;
+/// The part for unconfirmed lessons with phrases, in a project with many lessons: about one of the usual length.
+const UNCONFIRMED_CHARS: usize = 400;
 /// The room for rules of all projects, on top of a project's briefing.
 const GENERAL_RULE_CHARS: usize = 1_000;
 /// The rules that are examined for a list of those that do not fit.
@@ -42,7 +45,8 @@ impl Selector<'_> {
     /// Matches that do not belong to the project, and the rules of all projects, come on top of the briefing's size.
     pub(super) fn brief(&mut self, task: &str, mut matches: Vec<Candidate>, history: &ErrorHistory) {
         matches.retain(|it| self.has_tool_of(&it.lesson));
-        let mut rules = self.in_order(&self.of_project(Section::Rules, CANDIDATES), |it| support(&it.standing));
+        let rules = self.in_order(&self.of_project(Section::Rules, CANDIDATES), |it| support(&it.standing));
+        let mut rules: Vec<Candidate> = rules.into_iter().map(|(_, rule)| rule).collect();
         let pitfalls = self.facts(history);
         let reserved = pitfalls.iter().map(|it| compact::size(it.lesson.fields())).sum::<usize>().min(PITFALL_CHARS);
         let mut used = self.take_pinned();
@@ -150,6 +154,7 @@ impl Selector<'_> {
             }
         }
         let mut known = self.of_project(Section::Facts, CANDIDATES);
+        let has_many = known.len() >= CANDIDATES;
         let mut ids: BTreeSet<_> = known.iter().map(|it| it.candidate.lesson.id()).collect();
         for_errors.retain(|it| ids.insert(it.lesson.id()) && !it.lesson.tags.is_users_word() && self.may_brief(it));
         for candidate in for_errors {
@@ -165,11 +170,34 @@ impl Selector<'_> {
                 u64::from(here.copied().max().unwrap_or(0u32)) + u64::from(standing.taught_by.saturating_sub(1));
             support(standing).max(counted + u64::from(standing.helped))
         };
-        self.in_order(&known, cost)
+        let mut facts = self.in_order(&known, cost);
+        if has_many {
+            self.limit_unconfirmed(&mut facts);
+        }
+        facts.into_iter().map(|(_, fact)| fact).collect()
     }
 
-    /// Merges candidates into one order. `evidence` says how often one was taught, confirmed or needed for its error.
-    fn in_order(&self, known: &[Ranked], evidence: impl Fn(&Candidate) -> u64) -> Vec<Candidate> {
+    /// Among many lessons, being the latest says little about being needed. Those that nothing else speaks for are left
+    /// to their phrases and to search, apart from the first that fit [`UNCONFIRMED_CHARS`].
+    fn limit_unconfirmed(&self, facts: &mut Vec<(u64, Candidate)>) {
+        let mut room = UNCONFIRMED_CHARS;
+        facts.retain(|(score, Candidate { lesson, .. })| {
+            let can_wait = triggers::phrases(lesson).next().is_some() && lesson.tags.errors().next().is_none();
+            if *score > UNIT || !can_wait || self.is_held(lesson) {
+                return true;
+            }
+            let size = compact::size(lesson.fields());
+            let fits = size <= room;
+            if fits {
+                room -= size;
+            }
+            fits
+        });
+    }
+
+    /// Merges candidates into one order, each with its score. `evidence` says how often one was taught, confirmed or
+    /// needed for its error.
+    fn in_order(&self, known: &[Ranked], evidence: impl Fn(&Candidate) -> u64) -> Vec<(u64, Candidate)> {
         let mut groups = self.wordings(&Vec::from_iter(known.iter().map(|it| &it.candidate)));
         groups.sort_by_key(Wordings::latest);
         let mut ranked = Vec::new();
@@ -186,7 +214,7 @@ impl Selector<'_> {
             let candidate = &known[*at].candidate;
             Reverse((!self.counts(candidate).is_blocked, *is_latest, *rank, candidate.lesson.tags.is_by_model()))
         });
-        ranked.into_iter().map(|(.., at)| known[at].candidate.clone()).collect()
+        ranked.into_iter().map(|(_, rank, at)| (rank, known[at].candidate.clone())).collect()
     }
 
     /// False for a lesson about the failure of a tool or program that the agent cannot call.

@@ -8,12 +8,15 @@
 //! | the lesson is bound to the error, because it helped there | if it quotes an error | yes | no | [`ErrorHistory`] |
 //! | the lesson describes the error, or shares rare names with it | if it quotes an error | yes | no | the catalogue |
 //! | the lesson is similar, or fixes a command that the text names | yes | no | no | the catalogue |
+//! | the lesson stands out as similar, and the conversation has room | yes | no | a command or a plan | [`similar`] |
 //!
 //! [`search`] makes the queries to the catalogue. The first prompt also gets the project's
 //! [briefing](super::briefing). Whatever is found must then pass the checks of the [selector](super::selector).
 
+mod activity;
 mod phrases;
 mod search;
+mod similar;
 mod source;
 
 use std::iter::once_with;
@@ -25,8 +28,8 @@ use folklore_fixes::{
 use folklore_protocol::{Lesson, LessonDraft, LessonId, State};
 use folklore_store::catalogue::{Query, Wish};
 
-pub(crate) use self::phrases::Place;
 use self::search::Matches;
+pub(crate) use self::{activity::Activity, phrases::Place};
 use super::{
     network_recall::{Plan, Policy},
     selection::{Candidate, Selection},

@@ -63,7 +63,7 @@ pub(crate) use self::{
     guidance::{OptionNames, teach_guidance},
     lesson_use::LessonUse,
     library::Library,
-    matcher::{Place, covered_error},
+    matcher::{Activity, Place, covered_error},
     pins::Pin,
     relevance::support,
     results::Recipients,

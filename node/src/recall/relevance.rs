@@ -18,7 +18,7 @@ const REPORT_WEIGHT: u64 = 3;
 /// One conversation's task says too little about those of others.
 const MIN_IRRELEVANT: u32 = 2;
 /// The score of a lesson that was taught once and has no reports.
-const UNIT: u64 = 1_000;
+pub(super) const UNIT: u64 = 1_000;
 /// About the 50 words that an author is asked for.
 const USUAL_CHARS: u64 = 350;
 

@@ -36,6 +36,8 @@ pub(crate) struct Selection {
     pub reliance: BTreeMap<LessonId, Reliance>,
     /// The phrase of each injected lesson that a phrase brought up.
     pub phrases: BTreeMap<LessonId, String>,
+    /// Whether the lessons were found by the search at a prompt, a command or a plan item.
+    pub is_by_similarity: bool,
     /// The note that comes before each injected lesson that disagrees with another.
     pub conflicts: BTreeMap<LessonId, String>,
     /// The age of each injected lesson, by its author's clock.

@@ -25,6 +25,7 @@ mod reports;
 mod retention;
 mod scope;
 mod sharing;
+mod similar;
 mod slow_disk;
 pub mod triggers;
 mod unasked;

@@ -194,6 +194,9 @@ section! {
         /// The share of conversations, from 0 to 1, in the [control group](../guides/control-group.md), which gets no
         /// lessons.
         pub control_share: f64,
+        /// The tokens that [search](../concepts/learning.md#search-during-a-conversation) at prompts, commands and plan
+        /// items may add to an agent's context. 0 turns that search off.
+        pub search_tokens: usize = 400,
         /// A conversation that is idle for this long is learned from and ended. Its next step reopens it.
         pub idle_seconds: u64 = 30 * 60,
         /// An ended conversation is deleted after this time. Its lessons stay.

@@ -122,12 +122,13 @@ impl Conversations {
 
     fn given(&self, subagent: Option<&str>, context: &Context, offer: &Offer) -> GivenLesson {
         let is_briefing = offer.step == 0 || context.briefed_by.as_ref() == Some(&offer.event);
+        let similar = offer.searched_chars.is_some();
         let state = match &offer.trial {
             None => GivenState::Held,
             Some(_) if offer.withheld => GivenState::Disputed,
             Some(Trial::Rated(Verdict::Helped)) => GivenState::Helped,
             Some(Trial::Rated(_)) => GivenState::Hurt,
-            Some(Trial::Waiting) if is_briefing || offer.phrase.is_some() => GivenState::Injected,
+            Some(Trial::Waiting) if is_briefing || similar || offer.phrase.is_some() => GivenState::Injected,
             Some(_) => GivenState::Unrated,
         };
         GivenLesson {
@@ -137,6 +138,7 @@ impl Conversations {
             subagent: subagent.map(String::from),
             state,
             phrase: offer.phrase.as_deref().map(brief),
+            similar,
         }
     }
 

@@ -1,4 +1,5 @@
-//! Builds the reply to an event: a briefing, the lessons for a phrase, a failure or a file, and a request or an invitation.
+//! Builds the reply to an event: a briefing, the lessons for a phrase, a failure or a file, similar lessons, and a
+//! request or an invitation.
 
 use std::collections::BTreeMap;
 
@@ -14,9 +15,11 @@ use crate::{
     },
     learning::episodes::trial::{ToolCall, Trial},
     privacy::sanitize::{INVITATION_START, RETRACTION_START},
-    recall::{Audience, BUDGET, Candidate, Seen, Selection, needs, results::TrialRun},
+    recall::{Activity, Audience, BUDGET, Candidate, Seen, Selection, compact, needs, results::TrialRun},
     scope::PATHS_TAG,
 };
+
+const CHARS_PER_TOKEN: usize = 4;
 
 /// A reply, and the entries that keep its parts from being repeated.
 struct Draft<'a> {
@@ -78,7 +81,8 @@ impl Conversations {
             self.brief_on_arrivals(&mut draft, &audience, task.unwrap_or_default());
         }
         if !session.is_control() {
-            self.answer_paths(&mut draft, audience);
+            self.answer_paths(&mut draft, audience.clone());
+            self.answer_activity(&mut draft, audience, call);
         }
         if let (Kind::Prompt { text }, None) = (&event.kind, &event.subagent) {
             self.episodes.note_prompt(text);
@@ -188,13 +192,30 @@ impl Conversations {
             return;
         }
         let files = draft.event.touched_paths();
-        for entry in &draft.entries {
-            if let Entry::Offer { identity, offer } = entry {
-                let seen = if offer.was_injected() { Seen::Injected } else { Seen::Held };
-                audience.seen.insert(identity.clone(), seen);
-            }
-        }
+        audience.seen.extend(draft.offered());
         let selection = self.episodes.selector(Audience { files: &files, ..audience }).for_files();
+        self.give_unless_own(draft, selection, None);
+    }
+
+    /// Gives the lessons that are similar to a prompt, a command or a plan, while the agent's budget for them lasts.
+    fn answer_activity(&self, draft: &mut Draft<'_>, mut audience: Audience<'_>, call: Option<&ToolCall<'_>>) {
+        let Draft { session, event, .. } = *draft;
+        let budget = self.settings.search_tokens.saturating_mul(CHARS_PER_TOKEN);
+        let room = budget.saturating_sub(session.context(event.subagent.as_deref()).searched_chars());
+        if room == 0 {
+            return;
+        }
+        let activity = match (&event.kind, call) {
+            (Kind::Prompt { text } | Kind::SubagentStart { text }, _) => Some(Activity::Prompt(text.clone())),
+            // A lesson that comes with a failure would be taken for its fix.
+            (_, Some(call)) if call.analysis.as_failure().is_none() && !uses::calls_folklore(call.action) => {
+                Activity::of_call(call.action, event.tools.is_empty())
+            }
+            _ => None,
+        };
+        let Some(activity) = activity else { return };
+        audience.seen.extend(draft.offered());
+        let selection = self.episodes.selector(audience).for_activity(&activity, room);
         self.give_unless_own(draft, selection, None);
     }
 
@@ -231,7 +252,9 @@ impl Conversations {
         for candidate in &selection.injected {
             let trial = failure.map(|call| Trial::start(candidate.lesson.fields(), draft.session.steps, call));
             let phrase = selection.phrases.get(&candidate.lesson.id()).cloned();
-            let offer = Offer { phrase, ..draft.new_offer(candidate, Some(trial.unwrap_or(Trial::Waiting))) };
+            let searched_chars = selection.is_by_similarity.then(|| compact::size(candidate.lesson.fields()));
+            let offer =
+                Offer { phrase, searched_chars, ..draft.new_offer(candidate, Some(trial.unwrap_or(Trial::Waiting))) };
             draft.offer(candidate, offer);
             draft.reply.notices.push(notice("recalled", &candidate.lesson));
             draft.reply.needs.extend(needs(&candidate.lesson));
@@ -293,6 +316,14 @@ impl Draft<'_> {
         self.reply.context = Some(earlier.map_or(text.to_owned(), |earlier| format!("{earlier}\n{text}")));
     }
 
+    /// The lessons that the reply has so far, by their identity.
+    fn offered(&self) -> impl Iterator<Item = (String, Seen)> {
+        self.entries.iter().filter_map(|entry| {
+            let Entry::Offer { identity, offer } = entry else { return None };
+            Some((identity.clone(), if offer.was_injected() { Seen::Injected } else { Seen::Held }))
+        })
+    }
+
     fn new_offer(&self, candidate: &Candidate, trial: Option<Trial>) -> Offer {
         Offer {
             lesson: candidate.lesson.id(),
@@ -303,6 +334,7 @@ impl Draft<'_> {
             compacted: false,
             withheld: false,
             phrase: None,
+            searched_chars: None,
             retracted_by: None,
         }
     }

@@ -22,6 +22,11 @@ pub(super) fn is_teaching(action: &str) -> bool {
     ["folklore teach", "folklore__teach", "folklore_teach", "folklore-teach"].iter().any(|name| action.contains(name))
 }
 
+/// Whether a call teaches, rates or asks for lessons, and so says nothing about the agent's next step.
+pub(super) fn calls_folklore(action: &str) -> bool {
+    is_teaching(action) || is_reporting(action) || action.starts_with("folklore") || action.starts_with("mcp__folklore")
+}
+
 /// Whether this agent wrote the lesson, and so need not be told it.
 pub(super) fn is_own(session: &Session, subagent: Option<&str>, lesson: &Lesson) -> bool {
     let start = comparable(&lesson.content.split_whitespace().take(QUOTED_WORDS).collect::<Vec<_>>().join(" "));

@@ -27,6 +27,7 @@ fn offer(trial: Option<Trial>) -> Offer {
         withheld: false,
         retracted_by: None,
         phrase: None,
+        searched_chars: None,
     }
 }
 

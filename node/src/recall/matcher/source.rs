@@ -39,9 +39,7 @@ fn pattern(text: &str) -> Regex {
 pub(super) fn shows_source(action: &str) -> bool {
     let Some((tool, arguments)) = tool_call(action) else { return only_views(action) };
     match ToolKind::of_tool(tool) {
-        ToolKind::Execute => {
-            ["command", "cmd"].iter().find_map(|key| arguments.get(*key)?.as_str()).is_some_and(only_views)
-        }
+        ToolKind::Execute => script(&arguments).is_some_and(only_views),
         ToolKind::Read | ToolKind::Search | ToolKind::Edit => {
             let files: Vec<&Value> = FILE_ARGUMENTS.split(' ').filter_map(|key| arguments.get(key)).collect();
             !files.is_empty() && !files.iter().any(|file| LOG.is_match(&file.to_string()))
@@ -58,9 +56,14 @@ pub(super) fn edited_files(action: &str) -> Option<String> {
 }
 
 /// The name and the arguments of a structured call.
-fn tool_call(action: &str) -> Option<(&str, Map<String, Value>)> {
+pub(super) fn tool_call(action: &str) -> Option<(&str, Map<String, Value>)> {
     let (name, arguments) = action.split_once(' ')?;
     Some((name, serde_json::from_str(arguments).ok()?))
+}
+
+/// The shell commands in the arguments of a tool that runs them.
+pub(super) fn script(arguments: &Map<String, Value>) -> Option<&str> {
+    ["command", "cmd"].iter().find_map(|key| arguments.get(*key)?.as_str())
 }
 
 fn only_views(script: &str) -> bool {
