@@ -9,6 +9,7 @@ mod joining;
 mod messages;
 mod outline;
 mod passages;
+mod triggers;
 
 use std::{
     collections::BTreeSet,
@@ -260,7 +261,8 @@ impl NoteBytes {
             _ => name,
         };
         let is_respelled = !crate::dropped_characters(std::str::from_utf8(&self.0)).is_empty();
-        Ok(Contents { source, front, passages, notes, documents, is_respelled })
+        let triggers = triggers::declared(&front);
+        Ok(Contents { source, triggers, front, passages, notes, documents, is_respelled })
     }
 }
 

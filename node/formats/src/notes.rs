@@ -29,6 +29,9 @@ pub enum NoteKind {
     /// Lessons and note files that were imported without their invisible characters. It is sent only as `exact_kind`.
     #[schemars(skip)]
     Respelled,
+    /// Triggers that a note file declares, and that its lessons lack. It is sent only as `exact_kind`.
+    #[schemars(skip)]
+    UnusedTrigger,
 }
 
 /// Occurrences with the same kind and reason.

@@ -85,6 +85,7 @@ pub struct ContextResponse {
     pub needs: Vec<String>,
     /// By lesson id, the names in a lesson that its author's checkout had, such as `path:db/seed.sh`. The other kinds
     /// are `script`, `make`, `just` and `identifier`. A lesson may be outdated if the caller's checkout lacks one.
+    /// `scope` names a file or folder that the lesson is limited to, and which need never have existed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub anchors: BTreeMap<String, Vec<String>>,
     /// Names the query-only banks that did not answer, for which the cache was searched instead.

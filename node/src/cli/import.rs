@@ -234,6 +234,7 @@ fn note_line(note: &ImportNote) -> String {
         NoteKind::Withheld => ("kept back", "item"),
         NoteKind::Outdated => ("found", "outdated lesson"),
         NoteKind::Respelled => ("changed", "item"),
+        NoteKind::UnusedTrigger => ("left out", "trigger"),
         _ => ("noted", "item"),
     };
     // A file may have several lessons.

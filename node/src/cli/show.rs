@@ -16,7 +16,7 @@ use crate::{
     },
     interfaces::client::typed,
     timing,
-    workspace::project::{Checkout, ProjectHistory, anchors},
+    workspace::project::{Checkout, ProjectHistory, anchors, lack_notice},
 };
 
 /// How long the checkout may be searched for the names in lessons.
@@ -75,7 +75,7 @@ impl Here {
             let own = self.tags.iter().filter_map(|tag| lesson.anchors.get(tag));
             recorded.insert(lesson.shown.lesson.id.clone(), own.flat_map(|names| anchors::decode(names)).collect());
         }
-        self.checkout.lacking(recorded).into_iter().map(|(id, gone)| (id, anchors::lack_notice(&gone))).collect()
+        self.checkout.lacking(recorded).into_iter().map(|(id, gone)| (id, lack_notice(&gone))).collect()
     }
 }
 

@@ -80,9 +80,27 @@ pub(crate) struct Event {
     /// lessons for their paths, and are never recorded. Without these and `origin.os`, they are read from the action.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) files: Vec<String>,
+    /// The checkouts below the working directory that the call works in. They bring their projects' lessons, and are
+    /// never recorded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) checkouts: Vec<CheckoutBelow>,
     /// How many events a client on another machine has dropped since it last said so. The daemon adds them to its health.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) dropped: Option<u64>,
+}
+
+/// A checkout that a call works in from a folder above it.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "HookCheckout")]
+pub(crate) struct CheckoutBelow {
+    pub project: String,
+    /// Other names of the project.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub aliases: Vec<String>,
+    /// The call's files and working directories, from the checkout's root.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<String>,
 }
 
 /// The conversation that an event belongs to.
@@ -174,6 +192,7 @@ pub(crate) struct Reply {
     pub(crate) needs: Vec<String>,
     /// By lesson id, the names in a lesson that its author's checkout had, such as `path:db/seed.sh`. The other kinds
     /// are `script`, `make`, `just` and `identifier`. A lesson may be outdated if the caller's checkout lacks one.
+    /// `scope` names a file or folder that the lesson is limited to, and which need never have existed.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) anchors: BTreeMap<String, Vec<String>>,
 }
@@ -198,6 +217,7 @@ impl Event {
             instructions: String::new(),
             operator: None,
             files: Vec::new(),
+            checkouts: Vec::new(),
             dropped: None,
         }
     }
@@ -257,6 +277,7 @@ impl Event {
     pub(crate) fn without_workplace(&self) -> Self {
         let mut plain = self.clone();
         plain.files.clear();
+        plain.checkouts.clear();
         plain.dropped = None;
         plain.read_only = false;
         plain.origin.os = None;
@@ -292,8 +313,12 @@ impl Event {
             visit.from.truncate(MAX_NAMES);
         }
         self.loaded.truncate(crate::workspace::notes::MAX_LOADED);
-        self.files.truncate(touched::MAX_FILES);
-        self.files.retain(|file| file.len() <= touched::MAX_PATH_BYTES);
+        self.checkouts.truncate(touched::MAX_CHECKOUTS);
+        self.checkouts.iter_mut().for_each(|it| it.aliases.truncate(MAX_NAMES));
+        for files in self.checkouts.iter_mut().map(|it| &mut it.files).chain([&mut self.files]) {
+            files.truncate(touched::MAX_FILES);
+            files.retain(|file| file.len() <= touched::MAX_PATH_BYTES);
+        }
         self.missing.truncate(MAX_NAMES);
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
         for text in self.texts() {
@@ -325,9 +350,11 @@ impl Event {
         let Origin { agent, session, branch, project, aliases, bank, visit, confined: _, unattended: _, os: _ } =
             &mut self.origin;
         let aliases = aliases.iter_mut().chain(visit.iter_mut().flat_map(|visit| &mut visit.from));
+        let below = self.checkouts.iter_mut().flat_map(|it| it.aliases.iter_mut().chain([&mut it.project]));
         let names = [&mut self.id, agent, session, project]
             .into_iter()
             .chain(aliases)
+            .chain(below)
             .chain(bank)
             .chain(branch)
             .chain(&mut self.subagent);

@@ -19,7 +19,7 @@ mod session;
 mod spool;
 
 pub(crate) use ending::{Ended, Ending, Judge};
-pub(crate) use event::{Event, Kind, MAX_EVENT_BYTES, Origin, Reply, Visit, digest};
+pub(crate) use event::{CheckoutBelow, Event, Kind, MAX_EVENT_BYTES, Origin, Reply, Visit, digest};
 pub(crate) use losses::{DropCause, Losses};
 pub(crate) use service::{Conversations, finish::Finished};
 pub(crate) use spool::{Spool, Spooled};

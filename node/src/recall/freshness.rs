@@ -9,7 +9,7 @@ use super::{Candidate, Selector, compact};
 use crate::{
     api::{Answer, ApiError, ContextResponse, short_id},
     timing,
-    workspace::project::{Checkout, Project, anchors},
+    workspace::project::{Checkout, Lack, Project, anchors, lack_notice},
 };
 
 /// How long an MCP tool may search the checkout.
@@ -51,7 +51,10 @@ pub(crate) fn warn_of_lost_anchors(
             CorrectWith::Command => format!("`folklore teach --supersedes {id} NOTE`"),
             CorrectWith::McpTool => format!("call teach with supersedes={id}"),
         };
-        let warning = format!("{} If the note is outdated, correct it: {how}.", anchors::lack_notice(&gone));
+        let mut warning = lack_notice(&gone);
+        if gone.iter().any(Lack::questions_text) {
+            warning += &format!(" If the note is outdated, correct it: {how}.");
+        }
         compact::add_remark(text, id, &warning);
     }
 }

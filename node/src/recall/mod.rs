@@ -67,7 +67,7 @@ pub(crate) use self::{
     pins::Pin,
     relevance::support,
     results::Recipients,
-    selection::{BUDGET, Candidate, Selection, shown_anchors},
+    selection::{BUDGET, Candidate, Selection, scope_anchors, shown_anchors},
     selector::Selector,
     state::SelectionState,
     validity::{expiry_tag, needs},

@@ -10,7 +10,11 @@ use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Standing};
 use folklore_store::sameness::{Profile, identity};
 
 use super::{approval::redacted, compact, danger::Danger};
-use crate::{api::Reliance, workspace::project::anchors};
+use crate::{
+    api::Reliance,
+    scope::{PATHS_TAG, PathPattern, Reach, Scope},
+    workspace::project::{Anchor, anchors},
+};
 
 /// The default size of a block in characters.
 pub(crate) const BUDGET: usize = 2 * compact::DEFAULT_BUDGET;
@@ -128,5 +132,18 @@ pub(crate) fn shown_anchors(lesson: &Lesson, standing: &Standing, projects: &[St
         let visible = anchors::named_in(&redacted(lesson).content);
         recorded.retain(|anchor| visible.contains(anchor));
     }
+    if lesson.tags.has(PATHS_TAG) {
+        recorded.extend(scope_anchors(&redacted(lesson), projects));
+    }
     anchors::encode(&recorded)
+}
+
+/// The files and folders that a lesson is limited to, if it is only for the project with these tags.
+pub(crate) fn scope_anchors(lesson: &LessonDraft, projects: &[String]) -> Vec<Anchor> {
+    let scope = Scope::of(lesson);
+    if scope.reach != Reach::Project || !projects.iter().any(|tag| lesson.tags.has(tag)) {
+        return Vec::new();
+    }
+    let starts: BTreeSet<String> = scope.paths.iter().flat_map(PathPattern::fixed_starts).collect();
+    starts.iter().filter_map(|start| Anchor::scope(start)).collect()
 }

@@ -85,6 +85,16 @@ impl PathPattern {
         self.alternatives.iter().map(fixed).min().unwrap_or(0)
     }
 
+    /// For each alternative, the file or folder that all its matches are in, as in `web/src` or `**/migrations`.
+    pub fn fixed_starts(&self) -> Vec<String> {
+        let start = |segments: &Vec<String>| {
+            let floating = segments.iter().take_while(|it| *it == ANY_DEPTH).count();
+            let fixed = segments[floating..].iter().take_while(|it| !it.contains(WILDCARDS)).count();
+            (fixed > 0).then(|| segments[floating.saturating_sub(1)..floating + fixed].join("/"))
+        };
+        self.alternatives.iter().filter_map(start).collect()
+    }
+
     /// A text that every matching path contains. It may be empty.
     pub fn required_text(&self) -> &str {
         let plain = self.text.split(['{', '[']).next().unwrap_or_default();

@@ -1,73 +1,78 @@
 //! Finds the files that a tool call reads or edits. A listing or a search result that mentions a file is not work on it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use folklore_os::dirs::canonicalize;
-use serde_json::{Map, Value};
 
-use super::project::{Platform, Project, native};
+pub(crate) use super::project::shell::MAX_PATH_BYTES;
+use super::project::{
+    Moves, Project, native,
+    shell::{Mention, Reader, Role},
+};
 
 /// The files of one call that count.
 pub(crate) const MAX_FILES: usize = 16;
-/// A longer word is not taken for a path.
-pub(crate) const MAX_PATH_BYTES: usize = 512;
-/// The words of a command that are tried as paths.
-const MAX_WORDS: usize = 128;
-/// How clients' file tools call the argument that names their file.
-const PATH_ARGUMENTS: [&str; 8] =
-    ["file_path", "filePath", "path", "paths", "absolute_path", "notebook_path", "target_file", "file"];
-const PATCH_HEADERS: [&str; 3] = ["*** Update File: ", "*** Add File: ", "*** Move to: "];
-/// The words that precede a working directory.
-const ENTERING: [&str; 7] = ["cd", "pushd", "Set-Location", "-C", "--cwd", "--dir", "--prefix"];
+/// The checkouts of one call that count, apart from that of its working directory.
+pub(crate) const MAX_CHECKOUTS: usize = 4;
 
-/// A path in a tool call, as it is written.
-enum Mention {
-    /// The argument of a file tool, or a file in a patch.
-    File(String),
-    /// A working directory.
-    Entered(String),
-    /// Any other word of a command.
-    Word(String),
-}
+/// The files and working directories of one call.
+pub(crate) struct Touched(Vec<PathBuf>);
 
-/// The files and working directories of `action`, from the root of `project`. It runs in `folder`, which is among them.
-pub(crate) fn in_checkout(project: &Project, folder: &Path, action: &str) -> Vec<String> {
-    let mut folder = folder.to_owned();
-    let mut paths = vec![folder.clone()];
-    for mention in mentions(action) {
-        let (Mention::File(name) | Mention::Entered(name) | Mention::Word(name)) = &mention;
-        let path = folder.join(native(name));
-        let counts = match mention {
-            Mention::File(_) => !path.is_dir(),
-            Mention::Word(_) => path.is_file(),
-            Mention::Entered(_) if path.is_dir() => {
-                folder.clone_from(&path);
-                true
+impl Touched {
+    /// `action` runs in `folder`, which is among them.
+    pub fn by(action: &str, folder: &Path) -> Self {
+        let mut paths = vec![folder.to_owned()];
+        for Mention { role, path, .. } in Reader::new(folder).read(action) {
+            let counts = match role {
+                Role::File => !path.is_dir(),
+                Role::Word => path.is_file(),
+                Role::Directory => path.is_dir(),
+            };
+            if counts && !paths.contains(&path) {
+                paths.push(path);
             }
-            Mention::Entered(_) => false,
-        };
-        if counts && !paths.contains(&path) {
-            paths.push(path);
         }
+        Self(paths)
     }
-    let relative = paths.iter().filter_map(|path| from_root(project, path));
-    relative.filter(|path| !path.is_empty()).take(MAX_FILES).collect()
+
+    /// Those in `project`, from its root, and then the paths that they had before their folders were renamed.
+    pub fn in_checkout(&self, project: &Project, moves: &Moves) -> Vec<String> {
+        let relative = self.0.iter().filter_map(|path| from_root(project, path));
+        let current: Vec<String> = relative.filter(|path| !path.is_empty()).take(MAX_FILES).collect();
+        let former: Vec<String> = current.iter().flat_map(|path| moves.former_paths(path)).collect();
+        current.into_iter().chain(former).take(MAX_FILES).collect()
+    }
+
+    /// The other projects that have one of them in a checkout below the root of `above`.
+    pub fn checkouts_below(&self, above: &Project) -> Vec<Project> {
+        let mut found: Vec<Project> = Vec::new();
+        for real in self.0.iter().filter_map(|path| path.ancestors().find_map(|it| canonicalize(it).ok())) {
+            let mut below = real.ancestors().take_while(|dir| *dir != above.root && dir.starts_with(&above.root));
+            let Some(root) = below.find(|dir| dir.join(".git").exists()) else { continue };
+            if found.len() < MAX_CHECKOUTS && !found.iter().any(|known| known.root == root) {
+                found.push(Project::of(root));
+            }
+        }
+        // A submodule is part of the checkout that contains it.
+        let is_submodule = |it: &Project| above.is_checkout() && !it.root.join(".git").is_dir();
+        found.retain(|it| !it.opted_out && !is_submodule(it) && it.name != above.name);
+        found
+    }
 }
 
 /// What look like the files of `action`, for an agent whose checkout is out of reach. Any folder of an absolute path
 /// may be the project's root, so each of its ends is listed.
 pub(crate) fn by_spelling(action: &str) -> Vec<String> {
-    let named = mentions(action).into_iter().filter_map(|mention| match mention {
-        Mention::File(name) | Mention::Entered(name) => Some(name),
-        Mention::Word(word) => Some(word).filter(|it| Path::new(it).extension().is_some() && !it.contains("://")),
-    });
+    let is_path = |it: &Mention| {
+        it.role != Role::Word || (it.name.extension().is_some() && !it.name.to_string_lossy().contains("://"))
+    };
     let mut paths = Vec::new();
-    for name in named.take(MAX_FILES) {
-        let name = name.replace('\\', "/");
+    for mention in Reader::without_disk().read(action).into_iter().filter(is_path).take(MAX_FILES) {
+        let name = mention.path.to_string_lossy().replace('\\', "/");
         if name.starts_with('/') || name.contains(":/") {
             paths.extend(name.rmatch_indices('/').take(MAX_FILES).map(|(at, _)| name[at + 1..].to_owned()));
         } else {
-            paths.push(name.trim_start_matches("./").to_owned());
+            paths.push(name);
         }
     }
     paths
@@ -93,47 +98,6 @@ pub(crate) fn pattern_from_root(project: &Project, folder: &Path, pattern: &str)
         return if relative.contains('/') { relative } else { format!("./{relative}") };
     }
     pattern.to_owned()
-}
-
-fn mentions(action: &str) -> Vec<Mention> {
-    let arguments = action.split_once(' ').and_then(|(_, rest)| serde_json::from_str::<Map<_, _>>(rest).ok());
-    let mut mentions = match &arguments {
-        Some(arguments) => in_arguments(arguments),
-        None => in_patch(action).chain(in_command(action)).collect(),
-    };
-    mentions.retain(|(Mention::File(it) | Mention::Entered(it) | Mention::Word(it))| it.len() <= MAX_PATH_BYTES);
-    mentions.truncate(MAX_WORDS);
-    mentions
-}
-
-fn in_arguments(arguments: &Map<String, Value>) -> Vec<Mention> {
-    let values = PATH_ARGUMENTS.iter().filter_map(|name| arguments.get(*name));
-    let named = values.flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice));
-    let files = named.filter_map(Value::as_str).map(|name| Mention::File(name.to_owned()));
-    files.chain(arguments.values().filter_map(Value::as_str).flat_map(in_patch)).collect()
-}
-
-fn in_patch(text: &str) -> impl Iterator<Item = Mention> {
-    let names = text.lines().filter_map(|line| PATCH_HEADERS.iter().find_map(|header| line.strip_prefix(header)));
-    names.map(|name| Mention::File(name.trim().to_owned()))
-}
-
-fn in_command(command: &str) -> Vec<Mention> {
-    // The lines of a here-document are a file's content.
-    let end = command.find("<<").and_then(|at| command[at..].find('\n').map(|length| at + length));
-    let mut command = command[..end.unwrap_or(command.len())].to_owned();
-    if Platform::CURRENT == Platform::Windows {
-        command = command.replace('\\', "/");
-    }
-    let words = shlex::split(&command).unwrap_or_else(|| command.split_whitespace().map(str::to_owned).collect());
-    let words = words.iter().flat_map(|word| word.split([';', '&', '|', '<', '>']));
-    let mut mentions = Vec::new();
-    let mut is_entered = false;
-    for word in words.map(|word| word.trim_matches(['(', ')'])).filter(|word| !word.is_empty()).take(MAX_WORDS) {
-        mentions.push(if is_entered { Mention::Entered(word.into()) } else { Mention::Word(word.into()) });
-        is_entered = ENTERING.contains(&word);
-    }
-    mentions
 }
 
 #[cfg(test)]
@@ -164,9 +128,14 @@ mod tests {
             ("cat <<E >README.md\nweb/src/a.ts\nE", vec!["README.md"]),
             ("ls web; cd ..", vec![]),
         ] {
-            assert_eq!(in_checkout(&project, &project.root, action), expected, "{action}");
+            assert_eq!(
+                Touched::by(action, &project.root).in_checkout(&project, &Moves::default()),
+                expected,
+                "{action}"
+            );
         }
         assert_eq!(by_spelling("cat /repo/web/a.ts ./b.md x"), ["a.ts", "web/a.ts", "repo/web/a.ts", "b.md"]);
+        assert_eq!(by_spelling("(cd web && cat a.ts); cat b.md"), ["web", "web/a.ts", "b.md"]);
     }
 
     #[test]

@@ -10,6 +10,7 @@ pub mod conversation;
 mod danger;
 pub mod episodes;
 mod findings;
+mod following;
 mod injection;
 mod invitation;
 mod locking;

@@ -2,7 +2,7 @@
 
 use folklore_protocol::LessonDraft;
 use folklore_store::{
-    phrases::{add_phrase, phrases},
+    phrases::{add_phrase, is_too_general, phrases},
     redact::{Classes, redact},
     run::shorten_unredacted,
 };
@@ -14,6 +14,7 @@ use super::{
     messages,
     outline::{Document, Role, declared_status, is_retired},
     passages::Passage,
+    triggers::implies,
 };
 use crate::parts::RawLesson;
 
@@ -28,6 +29,8 @@ pub struct Contents {
     /// The name by which a reader can find the file.
     pub(super) source: String,
     pub(super) front: FrontMatter,
+    /// The phrases at which the file says that it applies.
+    pub(super) triggers: Vec<String>,
     pub(super) passages: Vec<Passage>,
     /// One for each of `passages`.
     pub(super) notes: Vec<Note>,
@@ -51,12 +54,34 @@ impl Contents {
             lessons.extend(apart.into_iter().map(|at| self.notes[at].clone()));
             lessons.extend(self.join(document, &joined));
         }
-        for (note, _) in self.notes.iter().zip(is_in_document).filter(|(_, is_in_document)| !is_in_document) {
-            let declared = self.with_declarations(note.clone());
+        for (at, note) in self.notes.iter().enumerate().filter(|(at, _)| !is_in_document[*at]) {
+            let declared = self.with_declarations(note.clone(), at == 0);
             let is_changed = declared.fields != note.fields || !declared.paths.is_empty();
             lessons.push(if is_changed && stays(note) { note.clone() } else { declared });
         }
         lessons
+    }
+
+    /// The declared triggers at which none of the file's `lessons` comes. They are too general, or too many.
+    #[must_use]
+    pub fn unused_triggers(&self, lessons: &[Note]) -> Vec<&str> {
+        let is_used = |trigger: &str| lessons.iter().any(|it| phrases(&it.fields).any(|own| implies(trigger, own)));
+        self.triggers.iter().map(String::as_str).filter(|trigger| !is_used(trigger)).collect()
+    }
+
+    /// A trigger that contains a shorter one would only take the room of another.
+    fn add_triggers(&self, lesson: &mut LessonDraft) {
+        let usable: Vec<&String> = self.triggers.iter().filter(|trigger| !is_too_general(trigger)).collect();
+        if usable.is_empty() {
+            return;
+        }
+        // A whole description may leave no room.
+        lesson.applies_when = shorten_unredacted(&lesson.applies_when, MAX_OCCASION_BYTES).replace('"', "'");
+        for trigger in &usable {
+            if !usable.iter().any(|other| other != trigger && implies(trigger, other)) {
+                add_phrase(lesson, trigger);
+            }
+        }
     }
 
     fn passage_of(&self, document: &Document, at: usize) -> Note {
@@ -82,6 +107,7 @@ impl Contents {
             }
             let (mut fields, evidence) = raw.into_draft();
             if notes.is_empty() && !document.status.as_deref().is_some_and(is_retired) {
+                self.add_triggers(&mut fields);
                 add_phrases(&mut fields, &found);
             }
             notes.push(Note {
@@ -99,7 +125,7 @@ impl Contents {
     }
 
     /// A passage that stands alone, with what the front matter says about the whole file.
-    fn with_declarations(&self, mut note: Note) -> Note {
+    fn with_declarations(&self, mut note: Note, is_first: bool) -> Note {
         note.paths = self.front.paths();
         // The description of a memory, or of a rule that always applies, only sums it up.
         if self.front.occasion().is_some() || (self.front.has("alwaysapply", "false") && note.paths.is_empty()) {
@@ -108,8 +134,11 @@ impl Contents {
         if let Some(status) = declared_status(&self.front).filter(|status| is_retired(status)) {
             note.fields.content = format!("Status: {status}\n{}", note.fields.content);
             note.is_rule = false;
-        } else if self.notes.len() == 1 {
-            add_phrases(&mut note.fields, &self.declared_phrases());
+        } else if is_first {
+            self.add_triggers(&mut note.fields);
+            if self.notes.len() == 1 {
+                add_phrases(&mut note.fields, &self.declared_phrases());
+            }
         }
         note
     }

@@ -10,6 +10,13 @@ const MEMORY_TYPES: [&str; 4] = ["user", "feedback", "project", "reference"];
 const PATH_KEYS: [&str; 4] = ["globs", "applyto", "paths", "filematchpattern"];
 const OCCASION_KEYS: [&str; 5] = ["applies_when", "applies-when", "when_to_use", "use_when", "read_when"];
 const SYMPTOM_KEYS: [&str; 5] = ["symptoms", "symptom", "error_messages", "error_message", "errors"];
+const TRIGGER_KEYS: [&str; 5] = ["triggers", "trigger", "triggerphrases", "triggerkeywords", "triggerwords"];
+/// The keys below a key for triggers that have phrases. Others have regular expressions or prose.
+const PHRASE_KEYS: [&str; 6] = ["", "keywords", "phrases", "words", "commands", "errors"];
+/// The same for globs.
+const GLOB_KEYS: [&str; 5] = ["files", "paths", "globs", "filepatterns", "pathpatterns"];
+/// The values of Windsurf's `trigger`, which say how a rule is loaded.
+const LOADING_MODES: [&str; 4] = ["always_on", "glob", "manual", "model_decision"];
 
 /// Values by lower-case key. Nesting is ignored, and a list is joined with commas.
 #[derive(Debug, Default)]
@@ -17,6 +24,8 @@ pub(super) struct FrontMatter {
     values: BTreeMap<String, String>,
     /// The items of each list that has one on a line, still in their quotes.
     items: BTreeMap<String, Vec<String>>,
+    /// The lines of the values that declare triggers, where nesting matters. An empty line precedes each value.
+    trigger_lines: Vec<String>,
 }
 
 impl FrontMatter {
@@ -33,6 +42,7 @@ impl FrontMatter {
         }
         let mut values = BTreeMap::<String, String>::new();
         let mut items = BTreeMap::<String, Vec<String>>::new();
+        let mut trigger_lines = Vec::new();
         // The key whose value may continue on the next line, and its indentation.
         let mut open: Option<(String, usize)> = None;
         while !rest.is_empty() {
@@ -40,7 +50,7 @@ impl FrontMatter {
             (line, rest) = rest.split_once('\n').unwrap_or((rest, ""));
             if is_delimiter(line) || ["...", "+++"].contains(&line.trim_end()) {
                 let values = values.into_iter().map(|(key, value)| (key, unquote(&value))).collect();
-                return Ok((Self { values, items }, rest));
+                return Ok((Self { values, items, trigger_lines }, rest));
             }
             let indent = line.len() - line.trim_start().len();
             let continues = |(key, depth): &(String, usize)| indent > *depth && key != "metadata";
@@ -49,11 +59,17 @@ impl FrontMatter {
             {
                 let is_block = value.len() <= 2 && value.starts_with(['>', '|']);
                 values.insert(key.clone(), if is_block { String::new() } else { value.to_owned() });
+                if is_trigger_key(&key) {
+                    trigger_lines.extend([String::new(), values[&key].clone()]);
+                }
                 open = Some((key, indent));
             } else if is_content(&line)
                 && let Some((key, _)) = &open
                 && let Some(value) = values.get_mut(key)
             {
+                if is_trigger_key(key) {
+                    trigger_lines.push(line.trim().to_owned());
+                }
                 let item = line.trim().strip_prefix("- ");
                 if let Some(item) = item {
                     items.entry(key.clone()).or_default().push(item.to_owned());
@@ -95,13 +111,46 @@ impl FrontMatter {
     /// The globs that the note is limited to. Empty if it holds for all files.
     pub fn paths(&self) -> Vec<String> {
         let mut paths = Vec::new();
-        for item in self.lists(&PATH_KEYS) {
+        for item in [self.lists(&PATH_KEYS), self.triggers_under(&GLOB_KEYS)].concat() {
             let globs = item.split(" #").next().unwrap_or_default().trim().replace(['"', '\''], "");
             let globs = globs.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(&globs);
             paths.extend(split_at_commas(globs).into_iter().filter(|glob| !glob.is_empty()).map(str::to_owned));
         }
         let is_unlimited = paths.iter().any(|glob| ["*", "**", "**/*"].contains(&glob.as_str()));
         if is_unlimited || self.has("alwaysapply", "true") { Vec::new() } else { paths }
+    }
+
+    /// The phrases that the note lists as its triggers.
+    pub fn triggers(&self) -> Vec<String> {
+        let mut phrases = self.triggers_under(&PHRASE_KEYS);
+        phrases.retain(|phrase| !LOADING_MODES.contains(&phrase.as_str()));
+        phrases
+    }
+
+    /// The triggers whose innermost key is among `keys`. That of a plain list is empty.
+    fn triggers_under(&self, keys: &[&str]) -> Vec<String> {
+        let mut found = Vec::new();
+        let mut key = String::new();
+        for line in &self.trigger_lines {
+            let line = line.split(" #").next().unwrap_or_default().trim();
+            let items = if line.is_empty() {
+                key.clear();
+                Vec::new()
+            } else if let Some(item) = line.strip_prefix("- ") {
+                vec![item]
+            } else {
+                let nested = entry(line, ':').filter(|_| line.ends_with(':') || line.contains(": "));
+                if let Some((inner, _)) = &nested {
+                    key = inner.replace(['_', '-'], "");
+                }
+                let list = nested.map_or(line, |(_, value)| value);
+                split_at_commas(list.trim_start_matches('[').trim_end_matches(']'))
+            };
+            if keys.contains(&key.as_str()) {
+                found.extend(items.into_iter().map(unquote).filter(|item| !is_null(item)));
+            }
+        }
+        found
     }
 
     pub fn symptoms(&self) -> Vec<String> {
@@ -153,6 +202,10 @@ impl FrontMatter {
     pub fn always_applies(&self) -> bool {
         self.patterns().is_none() && !self.has("alwaysapply", "false") && !self.values.contains_key("name")
     }
+}
+
+fn is_trigger_key(key: &str) -> bool {
+    TRIGGER_KEYS.contains(&key.replace(['_', '-'], "").as_str())
 }
 
 fn is_null(value: &str) -> bool {

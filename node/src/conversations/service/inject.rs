@@ -1,6 +1,8 @@
 //! Builds the reply to an event: a briefing, the lessons for a phrase, a failure or a file, similar lessons, and a
 //! request or an invitation.
 
+mod checkouts;
+
 use std::collections::BTreeMap;
 
 use folklore_protocol::BankId;
@@ -81,7 +83,8 @@ impl Conversations {
             self.brief_on_arrivals(&mut draft, &audience, task.unwrap_or_default());
         }
         if !session.is_control() {
-            self.answer_paths(&mut draft, audience.clone());
+            self.answer_paths(&mut draft, audience.clone(), None);
+            self.answer_checkouts(&mut draft, &audience, call);
             self.answer_activity(&mut draft, audience, call);
         }
         if let (Kind::Prompt { text }, None) = (&event.kind, &event.subagent) {
@@ -187,12 +190,13 @@ impl Conversations {
     }
 
     /// Gives the lessons for the files that the agent works on, apart from those that the reply has already.
-    fn answer_paths(&self, draft: &mut Draft<'_>, mut audience: Audience<'_>) {
+    /// `files` are those in another checkout than the event's own.
+    fn answer_paths(&self, draft: &mut Draft<'_>, mut audience: Audience<'_>, files: Option<&[String]>) {
         if !self.ingest.catalogue().has_tagged(&[PATHS_TAG]) {
             return;
         }
-        let files = draft.event.touched_paths();
-        audience.seen.extend(draft.offered());
+        let files = files.map_or_else(|| draft.event.touched_paths(), <[String]>::to_vec);
+        draft.mark_offers(&mut audience);
         let selection = self.episodes.selector(Audience { files: &files, ..audience }).for_files();
         self.give_unless_own(draft, selection, None);
     }
@@ -214,7 +218,7 @@ impl Conversations {
             _ => None,
         };
         let Some(activity) = activity else { return };
-        audience.seen.extend(draft.offered());
+        draft.mark_offers(&mut audience);
         let selection = self.episodes.selector(audience).for_activity(&activity, room);
         self.give_unless_own(draft, selection, None);
     }
@@ -316,12 +320,14 @@ impl Draft<'_> {
         self.reply.context = Some(earlier.map_or(text.to_owned(), |earlier| format!("{earlier}\n{text}")));
     }
 
-    /// The lessons that the reply has so far, by their identity.
-    fn offered(&self) -> impl Iterator<Item = (String, Seen)> {
-        self.entries.iter().filter_map(|entry| {
-            let Entry::Offer { identity, offer } = entry else { return None };
-            Some((identity.clone(), if offer.was_injected() { Seen::Injected } else { Seen::Held }))
-        })
+    /// Notes in `audience` the lessons that the reply has already.
+    fn mark_offers(&self, audience: &mut Audience<'_>) {
+        for entry in &self.entries {
+            if let Entry::Offer { identity, offer } = entry {
+                let seen = if offer.was_injected() { Seen::Injected } else { Seen::Held };
+                audience.seen.insert(identity.clone(), seen);
+            }
+        }
     }
 
     fn new_offer(&self, candidate: &Candidate, trial: Option<Trial>) -> Offer {

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     api::json::strip_bom,
-    conversations::{DropCause, Event, Kind, Origin, Reply, digest},
+    conversations::{CheckoutBelow, DropCause, Event, Kind, Origin, Reply, digest},
     interfaces::client::remote::Remote,
     recall::{CorrectWith, warn_of_lost_anchors},
     scope::Os,
@@ -30,7 +30,7 @@ use crate::{
         coding_agents::Agent,
         notes,
         project::{Checkout, Project, ProjectHistory, TeamFile, native},
-        touched,
+        touched::Touched,
     },
 };
 
@@ -41,6 +41,8 @@ const REPLY_TIMEOUT: Duration = Duration::from_millis(800);
 const STARVED_REPLY_AGE: Duration = Duration::from_millis(2_800);
 /// How long the checkout may be searched for the names in lessons, within [`REPLY_TIMEOUT`].
 const SEARCH_LIMIT: Duration = Duration::from_millis(300);
+/// How long a prompt's hook may read new commits for renamed folders, once it has the daemon's reply.
+const MOVES_LIMIT: Duration = Duration::from_millis(150);
 /// The folder that an agent was started in. Its opt-out still holds after a `cd`.
 pub(crate) const PROJECT_VARIABLES: [&str; 4] =
     ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR", "COPILOT_PROJECT_DIR"];
@@ -51,6 +53,15 @@ pub(crate) struct Options {
     pub remote: Option<Remote>,
     pub source: Source,
     pub sandbox_teams: SandboxTeams,
+}
+
+/// An event, and the checkouts with which the lessons in its reply are compared.
+struct Placed {
+    event: Event,
+    /// The project that it happened in.
+    project: Project,
+    /// The projects of the event's `checkouts`.
+    below: Vec<Project>,
 }
 
 /// Handles the event in `input` and returns the object to print, if any.
@@ -78,9 +89,12 @@ pub(crate) fn run(
     }
     let mut deferred = Deferred::new(Daemon { home, remote: options.remote.as_ref() }, sandbox.is_some());
     let reports = input.reports(home, &project, progress)?;
-    let mut events = events(reports, options.bank.as_deref(), &input, &project, sandbox.is_some(), &mut deferred)?;
-    let lost_replies = progress.track(&events.iter().map(|(event, _)| event).collect::<Vec<_>>());
-    events.splice(..0, lost_replies.into_iter().map(|event| (event, project.clone())));
+    let history = ProjectHistory::new(home);
+    let bank = options.bank.as_deref();
+    let mut events = events(reports, bank, &input, &project, &history, sandbox.is_some(), &mut deferred)?;
+    let lost_replies = progress.track(&events.iter().map(|it| &it.event).collect::<Vec<_>>());
+    let placed = |event| Placed { event, project: project.clone(), below: Vec::new() };
+    events.splice(..0, lost_replies.into_iter().map(placed));
     if events.is_empty() {
         return Ok(None);
     }
@@ -110,9 +124,10 @@ fn events(
     bank: Option<&str>,
     input: &Input<'_>,
     project: &Project,
+    history: &ProjectHistory,
     is_sandbox: bool,
     deferred: &mut Deferred<'_>,
-) -> Result<Vec<(Event, Project)>, ClientError> {
+) -> Result<Vec<Placed>, ClientError> {
     let agent = input.agent;
     let mut events = Vec::new();
     for (mut report, place) in reports {
@@ -145,13 +160,21 @@ fn events(
         if is_sandbox {
             brief_copilot_at_start(input, &mut event);
         }
+        let mut below = Vec::new();
         if !event.replayed && !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
             event.loaded = notes::loaded_by(agent, project, input.folders.first());
             let action = if let Kind::Tool { action, .. } = &event.kind { action.as_str() } else { "" };
-            event.files = touched::in_checkout(&place.project, &folder, action);
+            let touched = Touched::by(action, &folder);
+            let files_in = |project: &Project| touched.in_checkout(project, &history.moves(project));
+            event.files = files_in(&place.project);
+            below = touched.checkouts_below(project);
+            for checkout in &below {
+                let Project { name, aliases, .. } = checkout.clone();
+                event.checkouts.push(CheckoutBelow { project: name, aliases, files: files_in(checkout) });
+            }
         }
         event.bound();
-        events.push((event, place.project));
+        events.push(Placed { event, project: place.project, below });
     }
     Ok(events)
 }
@@ -161,16 +184,17 @@ fn reply_with_notices(
     delivery: &Delivery,
     home: &Path,
     project: &Project,
-    events: Vec<(Event, Project)>,
+    events: Vec<Placed>,
     sandbox: Option<&Sandbox>,
     deadline: Deadline,
 ) -> Result<Reply, ClientError> {
-    let is_start = events.iter().any(|(event, _)| event.kind == Kind::SessionStart);
-    let has_prompt = events.iter().any(|(event, _)| matches!(event.kind, Kind::Prompt { .. }));
+    let is_start = events.iter().any(|it| it.event.kind == Kind::SessionStart);
+    let has_prompt = events.iter().any(|it| matches!(it.event.kind, Kind::Prompt { .. }));
+    let history = ProjectHistory::new(home);
     let mut notices = Vec::new();
     if delivery.is_local()
         && (is_start || has_prompt || sandbox.is_some())
-        && let Some(renamed) = ProjectHistory::new(home).observe(project)
+        && let Some(renamed) = history.observe(project)
     {
         notices.push(format!("Folklore: {renamed}"));
     }
@@ -179,7 +203,11 @@ fn reply_with_notices(
     if let Some(sandbox) = sandbox {
         notices.extend(runtime.block_on(sandbox.fetch(delivery)));
     }
-    let reply = deliver_all(events, deadline.usual, |event| runtime.block_on(delivery.deliver(event, deadline)));
+    let reply =
+        deliver_all(events, &history, deadline.usual, |event| runtime.block_on(delivery.deliver(event, deadline)));
+    if delivery.is_local() && has_prompt {
+        history.note_moves(project, timing::wait(MOVES_LIMIT));
+    }
     if let Some(sandbox) = sandbox {
         notices.extend(runtime.block_on(sandbox.push(delivery)));
     }
@@ -217,19 +245,22 @@ fn team_invitation(home: &Path, project: &Project) -> Option<String> {
 
 /// Delivers or queues every event, and joins the replies. Fails only if no reply has text for the model.
 fn deliver_all(
-    events: Vec<(Event, Project)>,
+    events: Vec<Placed>,
+    history: &ProjectHistory,
     deadline: Instant,
     deliver: impl Fn(Event) -> Result<Reply, ClientError>,
 ) -> Result<Reply, ClientError> {
     let mut contexts = Vec::new();
     let mut notices = Vec::new();
     let mut failure = None;
-    for (mut event, project) in events {
+    for Placed { mut event, project, below } in events {
         // The daemon may be on another machine, so only the hook can see that a lesson's file is gone. The event is
         // then sent again with the missing files, and gets a reply without that lesson.
         let reply = loop {
             let reply = deliver(event.clone());
-            if !reply.as_ref().is_ok_and(|reply| project.find_missing(&reply.needs, &mut event.missing)) {
+            let mut needs = reply.as_ref().map(|reply| reply.needs.clone()).unwrap_or_default();
+            needs.retain(|need| below.iter().all(|checkout| checkout.lacks(need)));
+            if !project.find_missing(&needs, &mut event.missing) {
                 break reply;
             }
         };
@@ -237,7 +268,12 @@ fn deliver_all(
             Ok(reply) => {
                 if let Some(mut context) = reply.context {
                     let limit = timing::wait(SEARCH_LIMIT).min(deadline.saturating_duration_since(Instant::now()));
-                    let checkout = Checkout::new(&project.root, limit);
+                    // A reply does not say which project a lesson is for, so several checkouts are not searched.
+                    let searched = match &below[..] {
+                        [only] if !project.is_checkout() => only,
+                        _ => &project,
+                    };
+                    let checkout = Checkout::new(&searched.root, limit).with_moves(history.moves(searched));
                     warn_of_lost_anchors(&mut context, &reply.anchors, &checkout, CorrectWith::Command);
                     contexts.push(context);
                 }

@@ -131,7 +131,8 @@ impl Tree<'_> {
 /// The names that the checkout lacks, the lesson's other anchors, and then its code spans.
 fn names(entry: &Entry) -> Vec<String> {
     let content = &entry.lesson.content;
-    let encoded = anchors::encode(&[entry.lacking.clone(), anchors::named_in(content)].concat());
+    let lacking = entry.lacking.iter().map(|it| it.anchor.clone());
+    let encoded = anchors::encode(&Vec::from_iter(lacking.chain(anchors::named_in(content))));
     let anchors = encoded.iter().filter_map(|anchor| anchor.split_once(':')).map(|(_, name)| name);
     let spans = content.split('`').skip(1).step_by(2).filter(|span| !span.contains('\n'));
     let mut seen = BTreeSet::new();

@@ -16,19 +16,23 @@ use super::{
     similar::Similarity,
 };
 use crate::{
-    api::{Answer, ReportCounts, TidyBacklog},
+    api::{Answer, ReportCounts, TidyBacklog, short_id},
     privacy::{personal::is_personal, readers::PRIVATE_TAG},
-    recall::{Candidate, triggers},
+    recall::{Candidate, scope_anchors, triggers},
     scope::Scope,
     workspace::{
         notes,
-        project::{Anchor, Checkout, anchors},
+        project::{Cause, Checkout, Lack, anchors, lack_notice},
     },
 };
 
 const DAY_MS: u64 = 24 * 3_600_000;
 /// A lesson is checked again after this time. About a sixth of real notes are outdated by then.
 const OLD_DAYS: u64 = 90;
+/// For this long, a lesson may name what its author has yet to merge or to push.
+const NEW_DAYS: u64 = 14;
+/// The lessons that a warning names.
+const MAX_NAMED: usize = 3;
 const MAX_GROUP: usize = 24;
 /// A lesson is often needed if this many reports say so, and it is among the few that have most.
 const MIN_HELPED: u32 = 3;
@@ -39,7 +43,7 @@ const SEARCH_LIMIT: Duration = Duration::from_secs(45);
 #[derive(PartialEq)]
 pub(super) enum Concern {
     Similar,
-    Lacking(Vec<Anchor>),
+    Lacking(Vec<Lack>),
     ReportedWrong,
     Old { days: u64 },
     Unchecked,
@@ -57,9 +61,18 @@ impl fmt::Display for Concern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Similar => f.write_str("similar"),
-            Self::Lacking(names) => {
-                let names: Vec<_> = names.iter().map(Anchor::to_string).collect();
-                write!(f, "doubtful: the checkout no longer has {}", names.join(", "))
+            Self::Lacking(lacks) => {
+                let (removed, others): (Vec<_>, Vec<_>) =
+                    lacks.iter().cloned().partition(|it| it.cause == Cause::Removed);
+                let mut parts = Vec::new();
+                if !removed.is_empty() {
+                    let names: Vec<_> = removed.iter().map(|it| it.anchor.to_string()).collect();
+                    parts.push(format!("the checkout no longer has {}", names.join(", ")));
+                }
+                if !others.is_empty() {
+                    parts.push(lack_notice(&others).trim_end_matches('.').to_owned());
+                }
+                write!(f, "doubtful: {}", parts.join(". "))
             }
             Self::ReportedWrong => f.write_str("doubtful: reported as wrong"),
             Self::Old { days } => write!(f, "doubtful: not checked for {days} days"),
@@ -82,7 +95,9 @@ pub(super) struct Entry {
     pub concerns: Vec<Concern>,
     /// The positions of the lessons that resemble it, unless it was compared before.
     pub neighbours: Vec<usize>,
-    pub lacking: Vec<Anchor>,
+    pub lacking: Vec<Lack>,
+    /// It names something that is yet to reach the checkout, whose code therefore cannot show whether it holds.
+    is_ahead: bool,
     helped_reports: u32,
     wrong_reports: u32,
 }
@@ -97,6 +112,7 @@ impl Entry {
             concerns: Vec::new(),
             neighbours: Vec::new(),
             lacking: Vec::new(),
+            is_ahead: false,
             helped_reports: reports.helped,
             wrong_reports: reports.wrong.saturating_add(standing.hurt + standing.disputed),
             lesson,
@@ -126,7 +142,7 @@ impl Entry {
     /// Adds today's evidence to a judgement.
     pub fn weighed(&self, judgement: Judgement) -> Judgement {
         Judgement {
-            lacking: self.lacking.iter().map(|name| digest(&name.to_string())).collect(),
+            lacking: self.lacking.iter().map(|it| digest(&it.anchor.to_string())).collect(),
             wrong_reports: self.wrong_reports,
             was_often_needed: judgement.was_often_needed || self.is_often_needed(),
             ..judgement
@@ -137,7 +153,7 @@ impl Entry {
         let id = self.lesson.id();
         let judgement = pass.journal.judgement(&id).cloned().unwrap_or_default();
         let mut doubts = Vec::new();
-        if self.lacking.iter().any(|name| !judgement.lacking.contains(&digest(&name.to_string()))) {
+        if self.lacking.iter().any(|it| !judgement.lacking.contains(&digest(&it.anchor.to_string()))) {
             doubts.push(Concern::Lacking(self.lacking.clone()));
         }
         if self.wrong_reports > judgement.wrong_reports {
@@ -146,11 +162,24 @@ impl Entry {
         if let Some(teaching) = pass.banks.catalogue.teaching(&id, Some(&self.bank)) {
             let checked_ms = judgement.at_ms.unwrap_or(teaching.fields().at_ms);
             let days = pass.ingest.now_ms().saturating_sub(checked_ms) / DAY_MS;
-            if days >= OLD_DAYS && self.lesson.tags.has_project() {
+            if days >= OLD_DAYS && !self.is_ahead && self.lesson.tags.has_project() {
                 doubts.push(Concern::Old { days });
             }
         }
         doubts
+    }
+
+    /// Whether the checkout is expected to get what it lacks. An old branch may never be merged.
+    fn awaits(&self, lack: &Lack, pass: &Pass<'_>) -> bool {
+        let teaching = pass.banks.catalogue.teaching(&self.lesson.id(), Some(&self.bank));
+        let is_new =
+            teaching.is_some_and(|it| pass.ingest.now_ms().saturating_sub(it.fields().at_ms) < NEW_DAYS * DAY_MS);
+        match lack.cause {
+            Cause::Behind(_) => true,
+            Cause::OnBranch(_) => is_new,
+            Cause::NeverCommitted => is_new && !self.standing.authors.contains(&pass.banks.me),
+            Cause::Removed | Cause::Moved(_) => false,
+        }
     }
 
     fn lacks_triggers(&self) -> bool {
@@ -213,9 +242,24 @@ impl Survey {
             return;
         };
         let projects = pass.projects();
-        let recorded = self.entries.iter().map(|it| anchors::recorded(&it.lesson, &it.standing.evidence, &projects));
-        for (position, names) in Checkout::new(&project.root, SEARCH_LIMIT).lacking(recorded.enumerate().collect()) {
-            self.entries[position].lacking = names;
+        let named = self.entries.iter().map(|Entry { lesson, standing, .. }| {
+            [anchors::recorded(lesson, &standing.evidence, &projects), scope_anchors(lesson, &projects)].concat()
+        });
+        let mut notices = Vec::new();
+        for (position, lacks) in Checkout::new(&project.root, SEARCH_LIMIT).lacking(named.enumerate().collect()) {
+            let entry = &mut self.entries[position];
+            let (awaited, lacking): (Vec<_>, Vec<_>) = lacks.into_iter().partition(|lack| entry.awaits(lack, pass));
+            entry.lacking = lacking;
+            entry.is_ahead = !awaited.is_empty();
+            if entry.is_ahead {
+                let id = entry.lesson.id().to_string();
+                notices.push(format!("{} is not checked against the code. {}", short_id(&id), lack_notice(&awaited)));
+            }
+        }
+        let further = notices.len().saturating_sub(MAX_NAMED);
+        self.warnings.extend(notices.into_iter().take(MAX_NAMED));
+        if further > 0 {
+            self.warnings.push(format!("further lessons that name what this checkout does not have yet: {further}"));
         }
     }
 
@@ -267,7 +311,8 @@ impl Survey {
         for (position, entry) in self.entries.iter_mut().enumerate() {
             let judgement = pass.journal.judgement(&entry.lesson.id());
             let doubts = entry.doubts(pass);
-            let is_unchecked = entry.lesson.tags.has_project() && judgement.is_none_or(|it| it.commit != pass.commit);
+            let is_checkable = entry.lesson.tags.has_project() && !entry.is_ahead;
+            let is_unchecked = is_checkable && judgement.is_none_or(|it| it.commit != pass.commit);
             if pass.checks_all && is_unchecked && doubts.is_empty() {
                 entry.concerns.push(Concern::Unchecked);
             }

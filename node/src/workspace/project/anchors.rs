@@ -27,8 +27,7 @@ const FINGERPRINTS_PER_ENTRY: usize = 8;
 /// The anchors of one lesson.
 const MAX_ANCHORS: usize = 32;
 const MAX_NAME_BYTES: usize = 160;
-/// The names that a warning lists.
-const MAX_LISTED: usize = 3;
+pub(super) const ANY_DEPTH: &str = "**/";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
@@ -40,10 +39,14 @@ pub(super) enum Kind {
     JustRecipe,
     /// A word in the source.
     Identifier,
+    /// The file or folder that a lesson is limited to: from the root, or after [`ANY_DEPTH`] below any folder. It is
+    /// never recorded, so only the checkout's history shows whether it has existed.
+    Scope,
 }
 
 impl Kind {
-    const ALL: [Self; 5] = [Self::Path, Self::Script, Self::MakeTarget, Self::JustRecipe, Self::Identifier];
+    const ALL: [Self; 6] =
+        [Self::Path, Self::Script, Self::MakeTarget, Self::JustRecipe, Self::Identifier, Self::Scope];
 
     fn prefix(self) -> &'static str {
         match self {
@@ -52,11 +55,12 @@ impl Kind {
             Self::MakeTarget => "make:",
             Self::JustRecipe => "just:",
             Self::Identifier => "identifier:",
+            Self::Scope => "scope:",
         }
     }
 }
 
-/// A name that a checkout may have. It is one word, and as a path it stays below the folder that it is joined to.
+/// A name that a checkout may have. It is one line, and as a path it stays below the folder that it is joined to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Anchor {
     pub(super) kind: Kind,
@@ -65,13 +69,27 @@ pub(crate) struct Anchor {
 
 impl Anchor {
     fn new(kind: Kind, name: &str) -> Option<Self> {
-        let is_allowed = |c: char| is_path_char(c) || (c == ':' && kind != Kind::Path);
+        let (checked, further) = match kind {
+            Kind::Path => (name, ""),
+            Kind::Scope => (name.strip_prefix(ANY_DEPTH).unwrap_or(name), " ()"),
+            _ => (name, ":"),
+        };
+        let is_allowed = |c: char| is_path_char(c) || further.contains(c);
         let is_inside = |part| matches!(part, Component::Normal(name) if !name.eq_ignore_ascii_case(".git"));
         let is_valid = name.len() <= MAX_NAME_BYTES
             && name.contains(char::is_alphabetic)
-            && name.chars().all(is_allowed)
+            && checked.chars().all(is_allowed)
             && Path::new(name).components().all(is_inside);
         is_valid.then(|| Self { kind, name: name.to_owned() })
+    }
+
+    /// The anchor for the fixed start of a lesson's path pattern.
+    pub(crate) fn scope(start: &str) -> Option<Self> {
+        Self::new(Kind::Scope, start)
+    }
+
+    pub(crate) fn is_scope(&self) -> bool {
+        self.kind == Kind::Scope
     }
 
     fn encoded(&self) -> String {
@@ -86,13 +104,19 @@ impl fmt::Display for Anchor {
             Kind::Script => "the script ",
             Kind::MakeTarget => "the make target ",
             Kind::JustRecipe => "the recipe ",
+            Kind::Scope => "the lesson's path ",
         };
-        write!(f, "{noun}`{}`", self.name)
+        write!(f, "{noun}`{}`", self.name.trim_start_matches(ANY_DEPTH))
     }
 }
 
 fn is_path_char(c: char) -> bool {
     c.is_alphanumeric() || "_-./@+".contains(c)
+}
+
+/// Whether a name from a repository can stand in a line of Folklore's own, between backticks.
+pub(super) fn is_plain(name: &str) -> bool {
+    name.len() <= MAX_NAME_BYTES && name.chars().all(is_path_char)
 }
 
 /// Anchors as the HTTP API spells them, such as `path:scripts/seed.sh`.
@@ -105,15 +129,6 @@ pub(crate) fn decode(texts: &[String]) -> Vec<Anchor> {
     let decode_one =
         |text: &String| Kind::ALL.into_iter().find_map(|kind| Anchor::new(kind, text.strip_prefix(kind.prefix())?));
     texts.iter().filter_map(decode_one).collect()
-}
-
-/// The sentence that tells a reader which anchors are `gone`.
-pub(crate) fn lack_notice(gone: &[Anchor]) -> String {
-    let names: Vec<String> = gone.iter().take(MAX_LISTED).map(Anchor::to_string).collect();
-    match gone.len() - names.len() {
-        0 => format!("This checkout lacks {}.", names.join(", ")),
-        more => format!("This checkout lacks {} and {more} more.", names.join(", ")),
-    }
 }
 
 /// Records in `evidence` that the checkout of the project with the tag `project` has these anchors of `lesson`.

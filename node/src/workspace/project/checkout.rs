@@ -1,8 +1,11 @@
 //! Looks for [anchors](super::anchors) in a working tree, within a time limit.
 //!
 //! An anchor is present, absent or in doubt. An author records only what is present, and a reader is warned only of what
-//! is absent. Only files that git lists are read, and no name becomes an argument of a program.
+//! is absent, with the cause that git's history shows. Only files that git lists are read, and git never takes a name for
+//! an option.
 
+mod causes;
+mod lack;
 mod scripts;
 #[cfg(test)]
 mod tests;
@@ -10,14 +13,17 @@ mod tests;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,
+    ops::Range,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
 use aho_corasick::AhoCorasick;
 
+pub(crate) use self::lack::{Cause, Lack, lack_notice};
 use super::{
-    anchors::{Anchor, Kind},
+    Moves,
+    anchors::{ANY_DEPTH, Anchor, Kind},
     source::{ListedFile, list_files},
 };
 
@@ -55,17 +61,34 @@ enum Presence {
 pub(crate) struct Checkout {
     root: PathBuf,
     deadline: Instant,
+    /// The renamed folders, if the caller knows them.
+    moves: Option<Moves>,
 }
 
 impl Checkout {
     /// Whatever is not decided within `limit` from now stays in doubt.
     pub fn new(root: &Path, limit: Duration) -> Self {
-        Self { root: root.to_owned(), deadline: Instant::now() + limit }
+        Self { root: root.to_owned(), deadline: Instant::now() + limit, moves: None }
+    }
+
+    /// For an agent's call: only these `moves` are known, and a lesson's path is searched for only if it is among them.
+    /// Giving a lesson for a path then starts no process.
+    pub fn with_moves(self, moves: Moves) -> Self {
+        Self { moves: Some(moves), ..self }
     }
 
     /// Keeps the anchors that are absent, and drops the groups without one.
-    pub fn lacking<K: Ord>(&self, groups: BTreeMap<K, Vec<Anchor>>) -> BTreeMap<K, Vec<Anchor>> {
-        self.keep(groups, Presence::Absent)
+    pub fn lacking<K: Ord>(&self, mut groups: BTreeMap<K, Vec<Anchor>>) -> BTreeMap<K, Vec<Lack>> {
+        if let Some(moves) = &self.moves {
+            for anchors in groups.values_mut() {
+                anchors.retain(|anchor| !anchor.is_scope() || moves.destination(anchor).is_some());
+            }
+        }
+        let groups = self.keep(groups, Presence::Absent);
+        let causes = self.causes(groups.values().flatten().collect());
+        let explain = |anchor: Anchor| Some(Lack { cause: causes.get(&anchor)?.clone(), anchor });
+        let explained = groups.into_iter().map(|(key, all)| (key, Vec::from_iter(all.into_iter().filter_map(explain))));
+        explained.filter(|(_, lacks)| !lacks.is_empty()).collect()
     }
 
     /// Keeps the anchors that are present, and drops the groups without one.
@@ -101,6 +124,7 @@ impl Checkout {
             let names: Vec<&str> = group.iter().map(|anchor| anchor.name.as_str()).collect();
             let presences = match group[0].kind {
                 Kind::Path => self.find_paths(&files, &names)?,
+                Kind::Scope => self.find_scopes(&files, &names),
                 Kind::Identifier => self.find_identifiers(&files, &names)?,
                 kind => self.find_scripts(&files, kind, &names),
             };
@@ -153,6 +177,21 @@ impl Checkout {
         Ok(found)
     }
 
+    /// Ignored files do not count: they stay behind when a pull renames their folder.
+    fn find_scopes(&self, files: &[ListedFile], names: &[&str]) -> Vec<Presence> {
+        self.scan(files, names.len(), |file, found| {
+            for (name, presence) in names.iter().zip(found) {
+                if *presence != Presence::Present
+                    && is_in_scope(&file.path, name)
+                    && (file.is_sparse || self.metadata(&file.path)?.is_some())
+                {
+                    *presence = Presence::Present;
+                }
+            }
+            Ok(())
+        })
+    }
+
     /// Whether git ignores the path, or it is in a submodule or behind a symbolic link. No link is followed.
     fn may_be_unlisted(&self, name: &str) -> bool {
         let mut path = PathBuf::new();
@@ -183,7 +222,6 @@ impl Checkout {
 
     fn find_identifiers(&self, files: &[ListedFile], names: &[&str]) -> io::Result<Vec<Presence>> {
         let matcher = AhoCorasick::new(names).map_err(io::Error::other)?;
-        let is_word_byte = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
         Ok(self.scan(files, names.len(), |file, found| {
             if !NOT_SOURCE.iter().any(|end| file.path.ends_with(end))
                 && let Some(bytes) = self.read(file)?
@@ -220,11 +258,30 @@ impl Checkout {
     }
 }
 
+/// Whether `file` is at or below the path that an anchor of [`Kind::Scope`] names.
+fn is_in_scope(file: &str, name: &str) -> bool {
+    match name.strip_prefix(ANY_DEPTH) {
+        Some(name) => has_whole(file, name, |byte| byte != b'/'),
+        None => file.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
+    }
+}
+
+fn is_word_byte(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || byte == b'_'
+}
+
+/// Whether `name` occurs in `text` without a neighbouring byte that `continues` it.
+fn has_whole(text: &str, name: &str, continues: fn(u8) -> bool) -> bool {
+    text.match_indices(name).any(|(at, _)| is_whole(text.as_bytes(), at..at + name.len(), continues))
+}
+
+fn is_whole(text: &[u8], found: Range<usize>, continues: fn(u8) -> bool) -> bool {
+    let neighbours = [text[..found.start].last(), text.get(found.end)];
+    !neighbours.into_iter().flatten().any(|byte| continues(*byte))
+}
+
 /// The indexes of the patterns that occur in `text` without a neighbouring byte that `continues` them.
 fn whole_matches(matcher: &AhoCorasick, text: &[u8], continues: fn(u8) -> bool) -> impl Iterator<Item = usize> {
-    let is_whole = move |found: &aho_corasick::Match| {
-        let neighbours = [text[..found.start()].last(), text.get(found.end())];
-        !neighbours.into_iter().flatten().any(|byte| continues(*byte))
-    };
-    matcher.find_overlapping_iter(text).filter(is_whole).map(|found| found.pattern().as_usize())
+    let whole = matcher.find_overlapping_iter(text).filter(move |found| is_whole(text, found.range(), continues));
+    whole.map(|found| found.pattern().as_usize())
 }

@@ -24,7 +24,7 @@ impl super::Project {
     }
 
     /// Whether `need`, a relative path or `script:NAME`, exists in none of the project's folders. False if in doubt.
-    fn lacks(&self, need: &str) -> bool {
+    pub(crate) fn lacks(&self, need: &str) -> bool {
         // The name comes from a lesson, so it must not probe the rest of the disk.
         if !Path::new(need).components().all(|part| matches!(part, Component::Normal(_))) {
             return false;

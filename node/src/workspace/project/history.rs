@@ -6,6 +6,7 @@
 //!
 //! ```text
 //! checkout-ID  the names that a checkout had when it was last seen
+//! moves-ID     the folders that a working tree's history has renamed
 //! project-ID   a project's former names on this machine, and its folders
 //! team-ID      the names that a project has in its team's bank
 //! tree-ID      the working tree in which a project was last used
@@ -14,15 +15,17 @@
 use std::{
     fs, io,
     path::{Path, PathBuf},
-    time::UNIX_EPOCH,
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 
 use folklore_os::{Replacement, private};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{Project, common_git_dir, distinct, folder_name, main_tree, tag, tags};
+use super::{Moves, OPT_OUT_FILE, Project, common_git_dir, distinct, folder_name, main_tree, tag, tags};
 
 const DIR: &str = "projects";
+/// The entries of a folder among which checkouts are looked for.
+const MAX_ENTRIES_BELOW: usize = 256;
 /// The other names that are kept for one project, the latest first.
 pub(crate) const MAX_OTHER_NAMES: usize = 16;
 const MAX_FOLDERS: usize = 8;
@@ -77,6 +80,34 @@ impl ProjectHistory {
                 && let Err(error) = self.write_unsynced(&file, &project.root)
             {
                 tracing::warn!(%error, "cannot note the working tree, so new lessons may be compared with another");
+            }
+        }
+    }
+
+    /// The renamed folders of a checkout, as [`Self::note_moves`] last saw them. Starts no process.
+    pub fn moves(&self, project: &Project) -> Moves {
+        self.read(&moves_file(&project.root)).unwrap_or_default()
+    }
+
+    /// Reads the renames in the commits that the checkout has gained, for at most `limit`. For a folder without git,
+    /// does so for the checkouts directly below it.
+    pub fn note_moves(&self, project: &Project, limit: Duration) {
+        if project.opted_out || !self.home.join("home.json").exists() {
+            return;
+        }
+        let deadline = Instant::now() + limit;
+        let mut roots = vec![project.root.clone()];
+        if !project.is_checkout() {
+            let entries = fs::read_dir(&project.root).into_iter().flatten().flatten().take(MAX_ENTRIES_BELOW);
+            roots = entries.map(|entry| entry.path()).filter(|root| !root.join(OPT_OUT_FILE).exists()).collect();
+        }
+        for root in roots.iter().filter(|root| root.join(".git").exists()) {
+            let file = moves_file(root);
+            let known: Moves = self.read(&file).unwrap_or_default();
+            if let Some(moves) = known.updated(root, deadline.saturating_duration_since(Instant::now()))
+                && let Err(error) = self.write_unsynced(&file, &moves)
+            {
+                tracing::warn!(%error, "cannot note the renamed folders, so their lessons may not follow them");
             }
         }
     }
@@ -214,6 +245,10 @@ impl ProjectHistory {
 
 fn file_of(kind: &str, project: &[String]) -> String {
     format!("{kind}-{}", short_hash(&project.join("\n")))
+}
+
+fn moves_file(root: &Path) -> String {
+    format!("moves-{}", short_hash(&root.to_string_lossy()))
 }
 
 fn short_hash(text: &str) -> String {

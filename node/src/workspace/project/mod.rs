@@ -1,16 +1,18 @@
 //! Identifies the project that a folder belongs to.
 //!
 //! Git's files are read directly: starting `git` would double a hook's latency, and it may not be installed. Only
-//! the search for a lesson's anchors starts it.
+//! the searches for a lesson's anchors and for renamed folders start it.
 
 pub(crate) mod anchors;
 mod checkout;
 mod files;
 mod history;
 mod joined_names;
+mod moves;
 mod opt_out;
 mod paths;
 pub(crate) mod remote;
+pub(crate) mod shell;
 mod source;
 mod team_file;
 mod visit;
@@ -30,8 +32,9 @@ use folklore_store::redact::{Classes, fires};
 
 pub(crate) use self::{
     anchors::Anchor,
-    checkout::Checkout,
+    checkout::{Cause, Checkout, Lack, lack_notice},
     history::{MAX_OTHER_NAMES, ProjectHistory},
+    moves::Moves,
     opt_out::touches_excluded_folder,
     paths::{Platform, native},
     source::{read_git, tracked_lines},
@@ -118,10 +121,15 @@ pub(crate) fn name_in(tag: &str) -> &str {
     tag.strip_prefix(PROJECT_PREFIX).unwrap_or(tag)
 }
 
-/// Follows the `.git` file of a linked worktree or a submodule to the directory that holds the configuration.
-pub(crate) fn common_git_dir(root: &Path) -> PathBuf {
+/// Follows the `.git` file of a linked worktree or a submodule to the directory that holds its `HEAD`.
+fn git_dir(root: &Path) -> PathBuf {
     let link = fs::read_to_string(root.join(".git")).unwrap_or_default();
-    let dir = root.join(link.strip_prefix("gitdir:").map_or(".git", str::trim));
+    root.join(link.strip_prefix("gitdir:").map_or(".git", str::trim))
+}
+
+/// The directory that holds the configuration, which linked worktrees share.
+pub(crate) fn common_git_dir(root: &Path) -> PathBuf {
+    let dir = git_dir(root);
     fs::read_to_string(dir.join("commondir")).and_then(|common| canonicalize(dir.join(common.trim()))).unwrap_or(dir)
 }
 

@@ -1,8 +1,8 @@
 //! Finds tool calls that reach into a folder with `.folklore-ignore` from outside it.
 //!
-//! No command is parsed. Every word of the arguments is tried as a path, and so is every word of the output that has
-//! a slash. A relative path is tried in the working directory and in each directory that the arguments name, which
-//! covers `cd`, `git -C` and a tool's own working directory alike.
+//! Every word of the arguments is tried as a path, and so is every word of the output that has a slash. A relative
+//! path is tried in the working directory and in each directory that the arguments name, because a program may enter
+//! one in a way that no reader of its command can follow.
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -13,7 +13,10 @@ use std::{
 use folklore_os::dirs;
 use serde_json::Value;
 
-use super::{OPT_OUT_FILE, Platform, Project, native};
+use super::{
+    OPT_OUT_FILE, Platform, Project, native,
+    shell::{Reader, Role, expand_environment, fragments, strings},
+};
 
 /// A longer argument is a file's content, and is read like output.
 const MAX_ARGUMENT_BYTES: usize = 16 * 1024;
@@ -32,18 +35,20 @@ pub(crate) fn touches_excluded_folder(folders: &[PathBuf], arguments: &Value, ou
         if text.len() > MAX_ARGUMENT_BYTES {
             mentioned.extend(paths_in(text));
         } else {
-            // Whole lines and shell words keep the spaces in a name; patches name a file after a colon.
-            named.extend(text.lines().map(|line| line.rsplit(": ").next().unwrap_or(line).to_owned()));
-            let quoted = shlex::split(text).unwrap_or_default();
-            named.extend(quoted.iter().map(|word| word.trim_end_matches([';', ')']).to_owned()));
-            named.extend(words(text).map(String::from));
+            // A whole line keeps the spaces in a name; patches name a file after a colon.
+            named.extend(text.lines().map(|line| expand_environment(line.rsplit(": ").next().unwrap_or(line))));
+            for mention in Reader::new(&cwd).with_fragments().read(text) {
+                if mention.role == Role::Directory {
+                    named.push(mention.path);
+                }
+                named.push(mention.name);
+            }
         }
     }
     mentioned.extend(paths_in(&output));
 
     let mut seen = HashSet::new();
-    named.retain(|word| !word.is_empty() && seen.insert(word.clone()));
-    let named: Vec<_> = named.iter().map(|word| expand(word)).collect();
+    named.retain(|path| !path.as_os_str().is_empty() && seen.insert(path.clone()));
     let bases = bases(cwd, &named);
     let mut search = Search::default();
     bases.iter().skip(1).any(|base| Project::of(base).opted_out)
@@ -53,43 +58,17 @@ pub(crate) fn touches_excluded_folder(folders: &[PathBuf], arguments: &Value, ou
         })
 }
 
-fn strings(value: &Value) -> Vec<&str> {
-    match value {
-        Value::String(text) => vec![text],
-        Value::Array(elements) => elements.iter().flat_map(strings).collect(),
-        Value::Object(fields) => fields.values().flat_map(strings).collect(),
-        _ => Vec::new(),
-    }
-}
-
-pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| c.is_whitespace() || "\"'`;&|<>()=:,@\\".contains(c)).filter(|word| !word.is_empty())
-}
-
 /// The possible paths near both ends of a long text: words, and the start of each line as `grep` prints it.
 fn paths_in(text: &str) -> impl Iterator<Item = &str> {
     let boundary = |at| (at..text.len()).find(|at| text.is_char_boundary(*at)).unwrap_or(text.len());
     let head = boundary(OUTPUT_END_BYTES);
     let tail = boundary(text.len().saturating_sub(OUTPUT_END_BYTES)).max(head);
     let lines = text[..head].lines().chain(text[tail..].lines());
-    let candidates = lines.flat_map(|line| words(line).chain(line.split(':').next()));
+    let candidates = lines.flat_map(|line| fragments(line).chain(line.split(':').next()));
     // Diffs put `a/` or `b/` before a path.
     candidates
         .filter(|word| word.contains('/'))
         .flat_map(|word| [Some(word), word.strip_prefix("a/").or(word.strip_prefix("b/"))].into_iter().flatten())
-}
-
-/// Resolves a leading `~` or variable, and drops an option's letter, as in `-Cdir`.
-pub(super) fn expand(word: &str) -> PathBuf {
-    let (first, rest) = word.split_once('/').unwrap_or((word, ""));
-    let start = match first.strip_prefix('$').map(|name| name.trim_matches(['{', '}'])) {
-        Some("PWD") => None,
-        Some("HOME") => dirs::home(),
-        Some(name) => std::env::var_os(name).map(PathBuf::from),
-        None if first == "~" => dirs::home(),
-        None => return native(word.strip_prefix('-').and_then(|option| option.get(1..)).unwrap_or(word)),
-    };
-    start.unwrap_or_default().join(rest)
 }
 
 /// The working directory, and the directories that `named` leads to from there or from each other.

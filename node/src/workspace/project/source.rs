@@ -1,4 +1,4 @@
-//! Runs git to search and list the files of a checkout.
+//! Runs git to search and list the files of a checkout, and to read its history.
 
 use std::{
     collections::BTreeSet,
@@ -56,6 +56,26 @@ pub(super) fn list_files(checkout: &Path, deadline: Instant) -> io::Result<Vec<L
     Ok(entries.map(|(state, path)| ListedFile { path: path.to_owned(), is_sparse: state == "S" }).collect())
 }
 
+/// The output of a git command that reads a checkout's history. `None` if it fails or exceeds a limit.
+pub(super) fn query(checkout: &Path, args: &[&str], deadline: Instant) -> Option<String> {
+    let output = query_with(checkout, args, "", deadline).ok()?;
+    output.status?.success().then_some(output.text)
+}
+
+/// Like [`query`], with an input, and with the output up to a limit or a failure.
+pub(super) fn query_with(checkout: &Path, args: &[&str], input: &str, deadline: Instant) -> io::Result<Output> {
+    if Instant::now() >= deadline {
+        return Err(io::ErrorKind::TimedOut.into());
+    }
+    let mut git = git(checkout);
+    git.args(["-c", "log.showSignature=false", "-c", "log.follow=false", "-c", "core.quotePath=false"]).args(args);
+    git.env("GIT_CEILING_DIRECTORIES", checkout.parent().unwrap_or(checkout)).env("GIT_FLUSH", "1");
+    let mut stdin = tempfile::tempfile()?;
+    stdin.write_all(input.as_bytes())?;
+    stdin.rewind()?;
+    run(git.stdin(stdin), deadline.min(Instant::now() + TIMEOUT), MAX_OUTPUT_BYTES)
+}
+
 fn git(checkout: &Path) -> Command {
     let mut git = Command::new("git");
     git.args(["-c", "core.fsmonitor=false", "-c", "submodule.recurse=false"]);
@@ -65,10 +85,10 @@ fn git(checkout: &Path) -> Command {
     git
 }
 
-struct Output {
-    text: String,
+pub(super) struct Output {
+    pub text: String,
     /// `None` if a limit cut the text short.
-    status: Option<ExitStatus>,
+    pub status: Option<ExitStatus>,
 }
 
 fn run(git: &mut Command, deadline: Instant, max_bytes: u64) -> io::Result<Output> {

@@ -10,13 +10,10 @@ use std::{
 use folklore_os::dirs::{self, canonicalize};
 
 use super::{
-    Platform, Project,
-    opt_out::{expand, words},
+    Project,
+    shell::{DIRECTORY_ARGUMENTS, Mention, Reader, Role},
 };
 
-/// The commands, options and argument names that precede a working directory.
-const ENTERING: [&str; 9] =
-    ["cd", "pushd", "Set-Location", "-C", "cwd", "workdir", "working_directory", "directory", "dir_path"];
 /// A longer action holds a file's content, and is searched this far from each end.
 const END_BYTES: usize = 8 * 1024;
 
@@ -27,41 +24,17 @@ impl Project {
 
     /// The working directory that a tool call's arguments set, if any.
     pub(crate) fn directory_argument(arguments: &serde_json::Value) -> Option<&str> {
-        ENTERING.iter().find_map(|name| arguments[name].as_str())
+        DIRECTORY_ARGUMENTS.iter().find_map(|name| arguments[name].as_str())
     }
 
     /// The other project that an action enters or names a path in, if it is run in `folder`.
     pub(crate) fn other_in(&self, folder: &Path, action: &str) -> Option<Self> {
-        ends(&Platform::CURRENT.posix(action)).into_iter().find_map(|text| {
-            // Shell words keep the spaces in a name, and plain words see into a quoted script.
-            let quoted = shlex::split(text).unwrap_or_default();
-            let quoted = quoted.iter().map(|word| word.trim_matches([';', '(', ')', '{', '}', ',', ':']));
-            self.other_among(folder, words(text)).or_else(|| self.other_among(folder, quoted))
+        let mut mentions = ends(action).into_iter().flat_map(|text| Reader::new(folder).with_fragments().read(text));
+        mentions.find_map(|Mention { role, name, path }| match role {
+            Role::Directory => self.other_entered(&path),
+            _ if name.to_string_lossy().contains(std::path::is_separator) => self.other_named(&path),
+            _ => None,
         })
-    }
-
-    fn other_among<'a>(&self, folder: &Path, words: impl Iterator<Item = &'a str>) -> Option<Self> {
-        let mut folder = folder.to_owned();
-        let mut is_entered = false;
-        for word in words {
-            if is_entered {
-                let path = expand(word);
-                let next = folder.join(&path);
-                // A relative path that leads nowhere was meant for another working directory.
-                if next.is_dir() || path.is_absolute() {
-                    if let Some(other) = self.other_entered(&next) {
-                        return Some(other);
-                    }
-                    folder = next;
-                }
-            } else if word.contains('/')
-                && let Some(other) = self.other_named(&folder.join(expand(word)))
-            {
-                return Some(other);
-            }
-            is_entered = ENTERING.contains(&word);
-        }
-        None
     }
 
     /// The project of a working directory, unless that is this one, a submodule, a scratch folder or a tool's.

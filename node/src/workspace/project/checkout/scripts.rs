@@ -11,7 +11,7 @@ pub(super) fn is_manifest(kind: Kind, path: &str) -> bool {
         Kind::Script => ["package.json", "composer.json", "deno.json", "deno.jsonc"].contains(&name.as_str()),
         Kind::MakeTarget => name.contains("makefile") || [".mk", ".mak", ".make"].iter().any(|it| name.ends_with(it)),
         Kind::JustRecipe => name.ends_with("justfile") || name.ends_with(".just"),
-        Kind::Path | Kind::Identifier => false,
+        Kind::Path | Kind::Identifier | Kind::Scope => false,
     }
 }
 

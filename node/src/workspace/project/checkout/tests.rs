@@ -91,7 +91,7 @@ fn nothing_is_concluded_without_time_or_without_a_listing() {
     let root = repository(&[("README", "")]);
     let anchors = BTreeMap::from([((), decode(&["path:gone.sh".into()]))]);
     let lacking = |limit| Checkout::new(root.path(), limit).lacking(anchors.clone());
-    assert_eq!(lacking(AMPLE_TIME), anchors);
+    assert_eq!(lacking(AMPLE_TIME)[&()], [Lack { anchor: anchors[&()][0].clone(), cause: Cause::Removed }]);
     assert!(lacking(Duration::ZERO).is_empty());
 
     let files = list_files(root.path(), Instant::now() + AMPLE_TIME).unwrap();
