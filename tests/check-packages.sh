@@ -41,7 +41,8 @@ isolated() {
     local prefix=$1
     shift
     mkdir -p "$prefix/home"
-    (cd "$prefix/home" && env -i POWERSHELL_TELEMETRY_OPTOUT=1 HOME="$prefix/home" PATH="$prefix/bin:$work/system" "$@")
+    (cd "$prefix/home" && env -i HF_HUB_OFFLINE=1 POWERSHELL_TELEMETRY_OPTOUT=1 HOME="$prefix/home" \
+        PATH="$prefix/bin:$work/system" "$@")
 }
 
 clean_up() {

@@ -3,6 +3,7 @@
 # All run by default. See docs/reference/compatibility.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+export HF_HUB_OFFLINE=1
 
 # The first release speaks protocol 6 without any of the later capabilities.
 first_release=7ebee13

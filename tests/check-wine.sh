@@ -5,7 +5,7 @@ set -euo pipefail
 (($# == 2)) || { echo "usage: $0 FOLKLORE.EXE FOLKLORE" >&2; exit 2; }
 
 scratch=$(mktemp -d)
-export HOME=$scratch WINEPREFIX=$scratch/wine WINEDEBUG=-all WINEDLLOVERRIDES=mscoree,mshtml=
+export HF_HUB_OFFLINE=1 HOME=$scratch WINEPREFIX=$scratch/wine WINEDEBUG=-all WINEDLLOVERRIDES=mscoree,mshtml=
 unset XDG_DATA_HOME
 native=$(realpath "$2")
 trap '"$native" --data "$scratch/linux" down >/dev/null; wineserver -k || true; wineserver -w; rm -rf "$scratch"' EXIT

@@ -32,6 +32,7 @@ mod recent_reads;
 mod refresh;
 mod remote;
 mod remote_cache;
+mod reranking;
 mod rescan;
 mod saving;
 mod search;
@@ -69,6 +70,7 @@ pub use self::{
         merge::{RemoteHits, RemoteLesson},
         query_only::QueryOnly,
     },
+    reranking::RerankError,
     types::{Explained, FindError, Hit, Listed, Offered, Recalled, Wish},
 };
 use self::{
@@ -442,6 +444,12 @@ impl Catalogue {
     /// or not they pass the gate. Procedures and the extractor's fixes for errors are left out.
     pub fn neighbors(&self, bank: &BankId, text: &str, k: usize) -> Vec<(LessonId, Scored)> {
         neighbors::neighbors(&self.index, bank, text, k)
+    }
+
+    /// From now on, `model` re-ranks the best hits of the queries that [ask for it](Query::rerank_within). The
+    /// thresholds suit `granite-embedding-30m-english`.
+    pub fn rerank_with(&self, model: Arc<dyn crate::search::embed::Embedder>) {
+        self.index.write().reranker = Some(Arc::new(reranking::Reranker::new(model)));
     }
 
     /// Answers a peer's query: the best lessons of `bank`, each with a record that teaches it.

@@ -91,6 +91,8 @@ def main() -> int:
     if data := os.environ.get("FOLKLORE_SHARED_DATA"):
         # The tests run in their crates' directories.
         os.environ["FOLKLORE_SHARED_DATA"] = str(ROOT / data)
+    # No daemon downloads a model or finds the user's. The test of the real model overrides both variables.
+    os.environ.update(HF_HUB_OFFLINE="1", HF_HUB_CACHE=str(ROOT / "target/no-models"))
 
     tally = run_suites(args.suites or SUITES, args.filter, args.jobs)
     if args.strict:

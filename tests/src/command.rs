@@ -79,6 +79,8 @@ pub fn bare(command: &mut Command) {
     let kept: &[&str] = if cfg!(windows) { &["SYSTEMROOT", "TEMP", "TMP"] } else { &["LD_LIBRARY_PATH"] };
     command.envs(kept.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
     command.envs([(WAIT_FACTOR, DEADLINE_FACTOR), (LIMIT_FACTOR, DEADLINE_FACTOR)]);
+    // Only the tests of real models download them.
+    command.env("HF_HUB_OFFLINE", "1");
 }
 
 /// Calls a verb on the home in `data` with `--json`.

@@ -5,6 +5,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 const PROGRAM = process.env.FOLKLORE_PROGRAM ?? join(import.meta.dirname, "../../../target/debug/folklore");
+/** Keeps a daemon from downloading a model. */
+const OFFLINE = { HF_HUB_OFFLINE: "1" };
 
 export type Step = [action: string, observation: string];
 
@@ -19,7 +21,7 @@ export class Daemon {
   /** A restart keeps the HTTP port. */
   async start(): Promise<this> {
     const http = this.url ? new URL(this.url).host : "127.0.0.1:0";
-    const child = spawn(PROGRAM, ["up", "--json", "--data", this.home, "--http", http], { env: {} });
+    const child = spawn(PROGRAM, ["up", "--json", "--data", this.home, "--http", http], { env: OFFLINE });
     this.child = child;
     let log = "";
     child.stderr.on("data", (chunk) => (log += String(chunk)));

@@ -27,6 +27,7 @@ def pytest_configure(config: pytest.Config) -> None:
         LANGSMITH_TRACING="false",
         LITELLM_LOCAL_MODEL_COST_MAP="True",
         HF_HUB_OFFLINE="1",
+        HF_HUB_CACHE=scratch.name,
         DO_NOT_TRACK="1",
     )
 

@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use super::{Context, background::ensure_running, up::stop_on_signals};
+use super::{Context, background::ensure_running, download_notice, up::stop_on_signals};
 use crate::{
     api::{Answer, ApiError, ErrorCode},
     config::settings::ServeSettings,
@@ -80,6 +80,9 @@ async fn serve(args: GatewayArgs, context: &mut Context) -> Answer<()> {
     let listener = ProxyListener::bind(args.listen, serve).await?;
     let ready = async {
         if remote.is_none() {
+            if download_notice::lacks_home(context) {
+                download_notice::for_new_home(context);
+            }
             ensure_running(&home, &[]).await?;
         }
         context.client()?.post("bank/resolve", &json!({"bank": bank})).await

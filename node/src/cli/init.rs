@@ -54,7 +54,7 @@ pub(super) async fn run(args: InitArgs, context: &mut Context) -> Answer<u8> {
     if ticket.as_ref().is_some_and(|ticket| ticket.is_expired(TimeMs::now().0) && !is_saved(&dir, ticket)) {
         return Err(ApiError::refused(Denial::InvitationExpired.to_string()));
     }
-    let (home, new) = Home::create(&dir, &args.name)?;
+    let (home, new) = Home::create_for_user(&dir, &args.name)?;
     let own = home.bank()?;
     let default_moved = match &ticket {
         Some(ticket) => join(&home, ticket, context).await?,

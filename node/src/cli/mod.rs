@@ -16,6 +16,7 @@ mod deferral;
 mod demo;
 mod doctor;
 mod down;
+mod download_notice;
 mod edit;
 mod end;
 mod eval;
@@ -432,7 +433,14 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: up::BoxedLaunch, contex
             team::observe_checkout(context);
         }
         let deferral = deferral::Deferral::of(&cli.command, &args);
-        match (dispatch(cli.command, cli.global.verbose, launch, context), deferral) {
+        let subcommand = matches.subcommand_name().unwrap_or_default();
+        let may_make_home = matches!(subcommand, "init" | "install" | "scan" | "service" | "team");
+        let lacked_home = may_make_home && download_notice::lacks_home(context);
+        let result = dispatch(cli.command, cli.global.verbose, launch, context);
+        if lacked_home && result.is_ok() && (subcommand == "install" || !download_notice::lacks_home(context)) {
+            download_notice::for_new_home(context);
+        }
+        match (result, deferral) {
             (Err(error), Some(deferral)) => Err(deferral.explain(error, context)),
             (result, _) => result,
         }

@@ -122,7 +122,7 @@ async fn install(service: &Service, up: &UpArgs, dry_run: bool, context: &mut Co
             Plan { file: service.file.display().to_string(), contents: Some(contents), flags: flags.flags, commands };
         return context.show_own(&plan, |plan| plan_text(plan, dir));
     }
-    Home::create(dir, &config.bank.name)?;
+    Home::create_for_user(dir, &config.bank.name)?;
     let was_installed = service.is_installed();
     flags.write(dir)?;
     if let Err(error) = start(service, &contents).await {

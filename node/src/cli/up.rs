@@ -20,7 +20,7 @@ use crate::{
         settings::{LogFormat, UpOptions},
     },
     daemon::Provision,
-    embedding::EmbedderSettings,
+    embedding::{EmbedderSettings, reranker::download_notice},
     interfaces::client::detach::{self, RestartLock},
 };
 
@@ -70,13 +70,19 @@ pub(super) fn run(args: UpArgs, verbose: u8, launch: BoxedLaunch, context: &mut 
 
 fn start(args: &UpArgs, config: Arc<Config>, json_log: bool, launch: BoxedLaunch, context: &mut Context) -> Answer<u8> {
     prepare_models(args, &config, context)?;
+    let reranks_by_default = Home::open(&context.data()?).map_or(true, |home| home.reranks_by_default());
+    match download_notice(&config, reranks_by_default) {
+        Some(notice) if json_log => tracing::warn!("{notice}"),
+        Some(notice) => context.out.note(&notice),
+        None => {}
+    }
     if args.detaches() {
         return wait(start_detached(args, config, context));
     }
     if args.is_background() {
         process::leave_session().map_err(|error| ApiError::failed(format!("cannot detach: {error}")))?;
     }
-    let (home, created) = Home::create(&context.data()?, &config.bank.name).map_err(|error| match error {
+    let (home, created) = Home::create_for_user(&context.data()?, &config.bank.name).map_err(|error| match error {
         HomeError::BankName | HomeError::SecretName { .. } => config.sources.error("bank.name", error),
         _ => error.into(),
     })?;

@@ -7,7 +7,7 @@ use super::{
     induction::Tuning,
     settings::{
         BankSettings, EmbedderKeys, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings,
-        NodeSettings, ServeSettings, ThreadSettings, TokenSettings,
+        NodeSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
     },
 };
 
@@ -21,6 +21,7 @@ pub(super) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
         Table::of::<ServeSettings>("serve"),
         Table::of::<TokenSettings>("tokens.*"),
         Table::of::<EmbedderKeys>("embedder"),
+        Table::of::<RecallSettings>("recall"),
         Table::of::<Tuning>("induction"),
         Table::of::<HookSettings>("hooks"),
         Table::of::<McpSettings>("mcp"),

@@ -31,7 +31,7 @@ pub(crate) use self::{
     embedder::{EMBEDDERS, EmbedderKeys},
     sections::{
         BankSettings, DEFAULT_BANK_NAME, HookSettings, LOG_FORMATS, LogFormat, LogSettings, MailboxSettings,
-        McpSettings, NodeSettings, ServeSettings, ThreadSettings, TokenSettings,
+        McpSettings, NodeSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
     },
 };
 use super::{

@@ -13,7 +13,7 @@ use super::{
     induction::{InductionError, InductionSettings},
     settings::{
         BankSettings, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings, NodeSettings,
-        ServeSettings, ThreadSettings, TokenSettings, UpOptions,
+        RecallSettings, ServeSettings, ThreadSettings, TokenSettings, UpOptions,
     },
     sources::{Section, ShownSetting, Sources},
 };
@@ -28,6 +28,7 @@ pub(crate) struct Config {
     pub mailbox: MailboxSettings,
     pub mcp: McpSettings,
     pub node: NodeSettings,
+    pub recall: RecallSettings,
     pub threads: ThreadSettings,
     pub tokens: BTreeMap<String, TokenSettings>,
     pub network: Section<NetworkSettings>,
@@ -76,6 +77,7 @@ impl Config {
             mailbox: sources.plain("mailbox")?,
             mcp: sources.plain("mcp")?,
             node: sources.plain("node")?,
+            recall: sources.plain("recall")?,
             threads: sources.plain("threads")?,
             tokens: sources.plain("tokens")?,
             network: sources.section("network", NetworkSettings::checked)?,

@@ -180,7 +180,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 12] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 13] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
@@ -199,6 +199,10 @@ impl Node {
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
             (spawn(memory.services().states.clone().maintain(stop.clone())), "erasing replaced state failed"),
             (spawn(memory.services().threads.clone().maintain(stop.clone())), "thread retention failed"),
+            (
+                spawn(memory.services().admin.reranker.clone().provide(self.catalogue.clone(), stop.clone())),
+                "loading the re-ranking model failed",
+            ),
             (spawn(usage.maintain(memory.home().clone(), stop.clone())), "saving the usage statistics failed"),
             (
                 spawn_blocking(move || catalogue.judge_again(|| !until.is_cancelled())),
@@ -255,7 +259,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 12],
+    tasks: [Task; 13],
     stop: CancellationToken,
 }
 

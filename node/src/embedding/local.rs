@@ -1,8 +1,5 @@
 //! The local transformer embedder. Without the `local-embedder` feature, loading one fails with advice.
 
-#[cfg(feature = "local-embedder")]
-mod hub;
-#[cfg(feature = "local-embedder")]
 mod model;
 
 use std::{
@@ -12,6 +9,8 @@ use std::{
 
 use folklore_store::embed::Embedder;
 use serde::{Deserialize, Serialize};
+
+pub(super) use self::model::load_pinned;
 
 const DEFAULT_MODEL: &str = "all-MiniLM-L6-v2";
 const NOT_BUILT: &str = "this build has no local embedder: reinstall with 'cargo install --features local-embedder', \
@@ -67,16 +66,5 @@ impl LocalOptions {
     pub fn fetch_blocking(&self, show_progress: bool) -> Result<PathBuf, String> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         runtime.map_err(|error| format!("cannot start the download: {error}"))?.block_on(self.fetch(show_progress))
-    }
-}
-
-#[cfg(not(feature = "local-embedder"))]
-impl LocalOptions {
-    pub async fn fetch(&self, _show_progress: bool) -> Result<PathBuf, String> {
-        Err(NOT_BUILT.into())
-    }
-
-    pub fn load(&self, _folder: &Path) -> Result<Arc<dyn Embedder>, String> {
-        Err(NOT_BUILT.into())
     }
 }

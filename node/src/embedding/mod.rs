@@ -11,8 +11,10 @@
 
 mod backend;
 mod compat;
+mod hub;
 pub mod local;
 mod options;
+pub(crate) mod reranker;
 mod settings;
 mod texts;
 

@@ -101,15 +101,17 @@ impl EmbedderOptions {
     }
 
     fn service(self, provider: Provider, key: Option<Secret>) -> Result<RemoteEmbedder, String> {
+        let model = self.model.ok_or("an embedding service needs a model: --embedder-model NAME")?;
+        let query_prefix = self.query_prefix.unwrap_or_else(|| default_query_prefix(&model).into());
         RemoteEmbedder::new(EmbedConfig {
             provider,
             url: self.url.unwrap_or_else(|| provider.default_url().into()),
-            model: self.model.ok_or("an embedding service needs a model: --embedder-model NAME")?,
+            model,
             revision: self.revision.unwrap_or_else(|| DEFAULT_REVISION.into()),
             dim: self.dim,
             key,
             batch: self.batch.unwrap_or(DEFAULT_BATCH),
-            query_prefix: self.query_prefix.unwrap_or_default(),
+            query_prefix,
             document_prefix: self.document_prefix.unwrap_or_default(),
         })
     }
@@ -133,6 +135,12 @@ impl EmbedderOptions {
         let service = before.service(provider, key_in(&names, variable));
         service.inspect_err(|error| tracing::warn!(error, "the previous embedder is unavailable")).ok()
     }
+}
+
+/// `gemini-embedding-2` ignores the task in a request's fields, and reads it from the text. Documents get no prefix by
+/// default, because stored vectors would have to be computed and paid for again.
+fn default_query_prefix(model: &str) -> &'static str {
+    if model.contains("gemini-embedding-2") { "task: search result | query: " } else { "" }
 }
 
 /// The first key that there is in these variables.
@@ -172,6 +180,21 @@ mod tests {
         let there = keys(&now, of(OpenAi, Some("http://127.0.0.1:1"), "old")).unwrap();
         assert_eq!(there, [FORMER_KEY, "FOLKLORE_EMBEDDER_KEY", "OPENAI_API_KEY"]);
         assert_eq!(keys(&now, of(Gemini, None, "old")).unwrap(), [FORMER_KEY, "GEMINI_API_KEY"]);
+    }
+
+    #[test]
+    fn only_a_model_that_reads_its_task_from_the_text_gets_a_default_prefix() {
+        let tells_apart = |model: &str, query_prefix: Option<&str>| {
+            let options = EmbedderOptions {
+                model: Some(model.into()),
+                query_prefix: query_prefix.map(str::to_owned),
+                ..EmbedderOptions::default()
+            };
+            options.service(Provider::OpenAi, None).unwrap().tells_apart()
+        };
+        assert!(tells_apart("google/gemini-embedding-2-preview", None));
+        assert!(!tells_apart("gemini-embedding-2", Some("")));
+        assert!(!tells_apart("gemini-embedding-001", None));
     }
 
     #[test]

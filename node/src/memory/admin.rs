@@ -19,6 +19,7 @@ use super::{jobs::Jobs, threads::Threads};
 use crate::{
     api::{self, Answer, ApiError},
     banks::{blocking::wait, engine::Snapshot, peers::Peers, service::Banks},
+    embedding::reranker::Reranker,
     learning::induction::Induction,
     network::{NetworkHandle, Route},
     recall::{embedders::Embedders, review::Review},
@@ -33,6 +34,7 @@ pub(crate) struct Admin {
     pub(super) banks: Arc<Banks>,
     pub(super) peers: Arc<Peers>,
     pub(super) embedders: Arc<Embedders>,
+    pub reranker: Arc<Reranker>,
     pub(super) jobs: Arc<Jobs>,
     pub(super) review: Arc<Review>,
     pub(super) mailboxes: Arc<Mailboxes>,

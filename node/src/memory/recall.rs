@@ -24,10 +24,11 @@ use crate::{
         Approvals, Audience, Library, Recipients,
         deliveries::Deliveries,
         embedders::{Embedders, to_embedder},
-        network_recall::{Gathered, Plan, Policy, Responses},
+        network_recall::{Gathered, Plan, Policy, RERANK_EXPLICIT, Responses},
         results::TrialRun,
     },
     stats::metrics::Metrics,
+    timing,
 };
 
 /// Default diversity when recalling for several attempts.
@@ -161,6 +162,7 @@ impl Recall {
             options.exclude.extend(self.stopped(options.bank)?);
         }
         let catalogue = &self.banks.catalogue;
+        let query = query.rerank_within(timing::wait(RERANK_EXPLICIT));
         let gathered = responses.judge(catalogue, &query);
         let of_kinds = |kinds: &[LessonKind]| Wish { kinds: kinds.to_vec(), ..options.clone() };
         let rankings = if is_step {
@@ -183,6 +185,10 @@ impl Recall {
         let dangers = self.dangers(&recalled.hits);
         let standings: Vec<Standing> = recalled.hits.iter().map(|hit| hit.standing.clone()).collect();
         let mut response = self.to_response(recalled, &gathered, options.explain);
+        if let Some(error) = query.rerank_error() {
+            let note = format!("not re-ranked: {error}");
+            response.note = Some(response.note.map_or(note.clone(), |earlier| format!("{earlier}; {note}")));
+        }
         let banks = catalogue.banks();
         for (((hit, id), danger), standing) in response.hits.iter_mut().zip(ids).zip(dangers).zip(standings) {
             hit.held = danger;

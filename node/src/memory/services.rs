@@ -33,7 +33,7 @@ use crate::{
         visibility::View,
     },
     config::home::{Home, HomeLock},
-    embedding::Embedding,
+    embedding::{Embedding, reranker::Reranker},
     learning::{
         episodes::Episodes, induce::Inducer, induction::Induction, ingest::Ingest, reflections::Reflections,
         run_finder::RunFinder,
@@ -96,6 +96,7 @@ pub(super) struct Shared {
     conflicts: Arc<Conflicts>,
     lineage: Arc<Lineage>,
     tidying: Arc<Tidying>,
+    reranker: Arc<Reranker>,
     /// The engine has only a weak reference.
     _stopped: Arc<StoppedLessons>,
 }
@@ -115,6 +116,7 @@ impl Shared {
         let reflections = Reflections::open(parts.home.dir(), ingest.clone(), induction, episodes.clone());
         let mailboxes = Arc::new(Mailboxes::new(&parts.home, ingest.clone(), approvals.clone(), parts.network.clone()));
         Self {
+            reranker: Arc::new(Reranker::new(&parts.home)),
             parts,
             ingest,
             approvals,
@@ -191,6 +193,7 @@ impl Services {
             conflicts,
             lineage,
             tidying,
+            reranker,
             _stopped,
         } = &*shared;
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
@@ -229,7 +232,7 @@ impl Services {
             inbox: wire!(Inbox: banks, episodes),
             history: wire!(History: banks, runs, states, finder, episodes, reflections),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
-            admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, jobs, review, mailboxes, threads, http, opening, verifying),
+            admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, reranker, jobs, review, mailboxes, threads, http, opening, verifying),
             episodes: episodes.clone(),
             reflections: reflections.clone(),
             ingest: ingest.clone(),

@@ -31,13 +31,13 @@ use folklore_store::catalogue::{Query, Wish};
 use self::search::Matches;
 pub(crate) use self::{activity::Activity, phrases::Place};
 use super::{
-    network_recall::{Plan, Policy},
+    network_recall::{Plan, Policy, RERANK_EXPLICIT, RERANK_UNASKED},
     selection::{Candidate, Selection},
     selector::Selector,
     tag_cache::CANDIDATES,
     triggers,
 };
-use crate::{api::OtherBanks, stats::errors::ErrorHistory};
+use crate::{api::OtherBanks, stats::errors::ErrorHistory, timing};
 
 /// The causes of one failure that get a lesson each.
 const MAX_CAUSES: usize = 3;
@@ -184,12 +184,16 @@ impl Selector<'_> {
             }
             _ => task.to_owned(),
         };
-        let query = self.refine(Query::new(task));
+        let time = if self.audience.is_explicit { RERANK_EXPLICIT } else { RERANK_UNASKED };
+        let query = self.refine(Query::new(task)).rerank_within(timing::wait(time));
         self.ask_holders(&query, with_project, None);
         if task.trim().is_empty() {
             return Vec::new();
         }
         let mut matches = self.search_for_task(&query, Analysis::of_prompt(task).as_ref());
+        if let Some(error) = query.rerank_error() {
+            tracing::debug!(%error, "the lessons for a task were not re-ranked");
+        }
         if !self.audience.is_explicit {
             matches.similar.retain(|it| !triggers::is_for_another_subject(&it.lesson, task));
         }

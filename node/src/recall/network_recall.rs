@@ -2,7 +2,7 @@
 //!
 //! Explicit recall and automatic injection differ only in their [`Policy`]. The cache stands in for silent banks.
 
-use std::{cell::LazyCell, collections::BTreeSet};
+use std::{cell::LazyCell, collections::BTreeSet, time::Duration};
 
 use folklore_fixes::tags::{TRIGGERS, Tags};
 use folklore_protocol::{BankId, LessonId, Search, SearchOutcome, canonical::shorten, message::MAX_QUERY_BYTES};
@@ -23,6 +23,10 @@ use crate::{
 
 /// Half of the time that a hook waits for the daemon.
 const HOOK_DEADLINE_MS: u64 = 400;
+/// The re-ranker's time for a prompt: half of what a hook has left after the holders' deadline.
+pub(crate) const RERANK_UNASKED: Duration = Duration::from_millis(HOOK_DEADLINE_MS / 2);
+/// Its time for a caller that asks for lessons. That suffices to embed all candidates.
+pub(crate) const RERANK_EXPLICIT: Duration = Duration::from_secs(2);
 
 /// What a query is for. This decides which holders are asked, for what, and for how long.
 #[derive(Clone, Copy)]

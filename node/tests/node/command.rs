@@ -14,7 +14,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 fn folklore(data: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_folklore"));
-    command.env_clear().arg("--data").arg(data).stdin(Stdio::null());
+    command.env_clear().env("HF_HUB_OFFLINE", "1").arg("--data").arg(data).stdin(Stdio::null());
     command
 }
 
@@ -167,6 +167,7 @@ fn without_a_home_directory_or_flag_the_command_says_what_is_missing() {
     let ended = Command::new(env!("CARGO_BIN_EXE_folklore"))
         .env_clear()
         .env("HOME", dir.path())
+        .env("HF_HUB_OFFLINE", "1")
         .args(["init", "--json"])
         .output()
         .unwrap();

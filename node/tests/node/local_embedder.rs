@@ -38,7 +38,13 @@ mod built {
         let mut node = Node::new("local");
         node.up_args = ["--embedder", "local", "--embedder-model", model].map(Into::into).to_vec();
         let home = node.scratch().display().to_string();
-        let variables = [("HF_ENDPOINT", url), ("HF_TOKEN", "sesame"), ("HOME", &home), ("RAYON_NUM_THREADS", "1")];
+        let variables = [
+            ("HF_ENDPOINT", url),
+            ("HF_HUB_OFFLINE", "0"),
+            ("HF_TOKEN", "sesame"),
+            ("HOME", &home),
+            ("RAYON_NUM_THREADS", "1"),
+        ];
         node.env = variables.map(|(name, value)| (name.into(), value.into())).to_vec();
         node
     }
@@ -59,8 +65,9 @@ mod built {
     async fn a_download_is_atomic_and_the_model_then_works_offline_and_from_a_folder() {
         std::thread::spawn(|| local::open(None, false).unwrap()).join().unwrap();
         let cache = env::var("XDG_CACHE_HOME").unwrap_or_else(|_| env::var("HOME").unwrap() + "/.cache");
-        let cached = format!("folklore/models/sentence-transformers/{MINILM}");
-        let source = PathBuf::from(cache).join(&cached);
+        let cached = format!("huggingface/hub/models--sentence-transformers--{MINILM}");
+        let repository = PathBuf::from(cache).join(&cached);
+        let source = repository.join("snapshots").join(fs::read_to_string(repository.join("refs/main")).unwrap());
         let hub = Fake::serve([], true, move |is_flaky, path: String, _| {
             let file = source.join(path.split_once("/resolve/main/").unwrap().1);
             let breaks = is_flaky && file.ends_with("model.safetensors");
@@ -68,9 +75,9 @@ mod built {
         })
         .await;
         let mut node = node_with_hub(&hub.url, MINILM);
-        let folder = node.scratch().join(".cache").join(cached);
+        let folder = node.scratch().join(".cache").join(cached).join("snapshots/main");
         assert!(finish(node.up_command(), None).code(1).stderr.contains("check the network"));
-        assert!(!folder.exists());
+        assert!(!folder.join("model.safetensors").exists());
 
         hub.seen.lock().unwrap().otherwise = false;
         node.up();
@@ -80,7 +87,18 @@ mod built {
         let identity = recall_by_meaning(&node);
         node.stop();
 
-        fs::rename(folder, node.data().join(MINILM)).unwrap();
+        for name in [
+            "config.json",
+            "modules.json",
+            "1_Pooling/config.json",
+            "sentence_bert_config.json",
+            "tokenizer.json",
+            "model.safetensors",
+        ] {
+            let copy = node.data().join(MINILM).join(name);
+            fs::create_dir_all(copy.parent().unwrap()).unwrap();
+            fs::copy(folder.join(name), copy).unwrap();
+        }
         fs::write(node.data().join("embedder.json"), json!({"provider": "local", "model": MINILM}).to_string())
             .unwrap();
         node.up_args.clear();

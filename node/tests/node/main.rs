@@ -20,6 +20,7 @@ mod merging;
 mod network;
 mod providers;
 mod recall_gate;
+mod reranker;
 mod runs;
 mod second_embedder;
 mod secrets;

@@ -1,7 +1,11 @@
-//! Sentence embeddings from a BERT model in the sentence-transformers layout, computed on the CPU with candle.
+//! Sentence embeddings from a BERT or RoBERTa model in the sentence-transformers layout, computed on the CPU.
 
+mod bpe;
 mod config;
+mod encoder;
 mod model;
+mod tokenizer;
+mod weights;
 
 pub use config::ModelConfig;
 pub use model::SentenceModel;

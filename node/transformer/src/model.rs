@@ -1,17 +1,19 @@
-//! Tokenization, batching, the forward pass and pooling.
+//! Batching and pooling.
 
-use std::{cmp::Reverse, fs, iter, path::Path};
+use std::{ops::Range, path::Path};
 
-use candle_core::{DType, Device, IndexOp, Tensor};
-use candle_nn::VarBuilder;
-use candle_transformers::models::bert::BertModel;
-use tokenizers::{Tokenizer, TruncationParams};
+use ndarray::{Axis, s};
+use rayon::prelude::*;
 
-use crate::{Error, ModelConfig, config::Pooling};
+use crate::{
+    Error, ModelConfig,
+    config::Pooling,
+    encoder::Encoder,
+    tokenizer::{TOKENIZER, Tokenizer},
+    weights::{WEIGHTS, Weights},
+};
 
-const TOKENIZER: &str = "tokenizer.json";
-const WEIGHTS: &str = "model.safetensors";
-/// Tokens in one forward pass, padding included. Bounds the memory of attention.
+/// Tokens in one forward pass. Larger batches are no faster.
 const BATCH_TOKENS: usize = 512;
 /// Bounds the cost of tokenizing a text of which only the beginning is used.
 const MAX_CHARS_PER_TOKEN: usize = 32;
@@ -20,7 +22,7 @@ const MAX_CHARS_PER_TOKEN: usize = 32;
 pub struct SentenceModel {
     config: ModelConfig,
     tokenizer: Tokenizer,
-    bert: BertModel,
+    encoder: Encoder,
 }
 
 impl SentenceModel {
@@ -33,17 +35,26 @@ impl SentenceModel {
     /// If a file is missing or malformed, or the model is unsupported.
     pub fn load(folder: &Path) -> Result<Self, Error> {
         let config = ModelConfig::read(folder)?;
-        let tokenizer = load_tokenizer(folder, config.max_tokens).map_err(|error| Error::file(TOKENIZER, error))?;
-        let weights = fs::read(folder.join(WEIGHTS)).map_err(|error| Error::file(WEIGHTS, error))?;
-        let bert = VarBuilder::from_buffered_safetensors(weights, DType::F32, &Device::Cpu)
-            .and_then(|tensors| BertModel::load(tensors, &config.bert))
-            .map_err(|error| Error::file(WEIGHTS, error))?;
-        Ok(Self { config, tokenizer, bert })
+        let tokenizer = Tokenizer::load(folder, config.network.model_type)?;
+        let encoder = Encoder::load(&Weights::open(folder)?, &config.network)?;
+        Ok(Self { config, tokenizer, encoder })
+    }
+
+    /// The configuration that it was loaded with.
+    pub fn config(&self) -> &ModelConfig {
+        &self.config
     }
 
     /// The length of its vectors.
     pub fn dim(&self) -> usize {
-        self.config.bert.hidden_size
+        self.config.network.hidden_size
+    }
+
+    /// Reads at most `max_tokens` of a text, even if the model could read more.
+    #[must_use]
+    pub fn truncating(mut self, max_tokens: usize) -> Self {
+        self.config.limit_tokens(max_tokens);
+        self
     }
 
     /// One unit vector per text, in order. Texts are truncated to the model's sequence length.
@@ -51,53 +62,44 @@ impl SentenceModel {
     /// # Errors
     /// If the tokenizer and the weights do not match, or the weights are corrupt.
     pub fn embed(&self, texts: &[impl AsRef<str>]) -> Result<Vec<Vec<f32>>, Error> {
-        let tokens = texts.iter().map(|text| self.tokenize(text.as_ref())).collect::<Result<Vec<_>, _>>()?;
-        // Batching texts of similar length wastes little on padding.
-        let mut order: Vec<usize> = (0..tokens.len()).collect();
-        order.sort_by_key(|&index| Reverse(tokens[index].len()));
-        let mut vectors = vec![Vec::new(); tokens.len()];
-        let mut pending = order.as_slice();
-        while let Some(&longest) = pending.first() {
-            let width = tokens[longest].len().max(1);
-            let (batch, rest) = pending.split_at((BATCH_TOKENS / width).clamp(1, pending.len()));
-            let rows: Vec<&[u32]> = batch.iter().map(|&index| tokens[index].as_slice()).collect();
-            let pooled = self.forward(&rows, width).map_err(|error| Error::Inference(error.to_string()))?;
-            for (&index, vector) in batch.iter().zip(pooled) {
-                vectors[index] = vector;
-            }
-            pending = rest;
-        }
-        if vectors.iter().flatten().any(|component| !component.is_finite()) {
-            return Err(Error::Inference("a vector is not finite".into()));
-        }
-        Ok(vectors)
+        self.embed_tokens(texts.iter().map(|text| self.tokenize(text.as_ref())).collect::<Result<_, _>>()?)
     }
 
     fn tokenize(&self, text: &str) -> Result<Vec<u32>, Error> {
         let text: String = text.trim().chars().take(self.config.max_tokens * MAX_CHARS_PER_TOKEN).collect();
         let text = if self.config.lowercase { text.to_lowercase() } else { text };
-        let encoding = self.tokenizer.encode_fast(text, true).map_err(|error| Error::Inference(error.to_string()))?;
-        Ok(encoding.get_ids().to_vec())
+        self.tokenizer.encode(&text, self.config.max_tokens)
     }
 
-    fn forward(&self, rows: &[&[u32]], width: usize) -> candle_core::Result<Vec<Vec<f32>>> {
-        let matrix = |cell: fn(&u32) -> u32| {
-            let padded = rows.iter().flat_map(|row| row.iter().map(cell).chain(iter::repeat(0)).take(width));
-            Tensor::from_vec(padded.collect(), (rows.len(), width), &Device::Cpu)
-        };
-        let (ids, mask) = (matrix(|id| *id)?, matrix(|_| 1)?);
-        let hidden = self.bert.forward(&ids, &ids.zeros_like()?, Some(&mask))?;
-        let pooled = match self.config.pooling {
-            // After normalisation, the sum equals the mean.
-            Pooling::Mean => mask.to_dtype(DType::F32)?.unsqueeze(1)?.matmul(&hidden)?.squeeze(1)?,
-            Pooling::Cls => hidden.i((.., 0))?,
-        };
-        pooled.broadcast_div(&pooled.sqr()?.sum_keepdim(1)?.sqrt()?)?.to_vec2()
+    fn embed_tokens(&self, texts: Vec<Vec<u32>>) -> Result<Vec<Vec<f32>>, Error> {
+        let mut batches: Vec<Vec<Vec<u32>>> = Vec::new();
+        for tokens in texts {
+            match batches.last_mut() {
+                Some(batch) if batch.iter().map(Vec::len).sum::<usize>() + tokens.len() <= BATCH_TOKENS => {
+                    batch.push(tokens);
+                }
+                _ => batches.push(vec![tokens]),
+            }
+        }
+        // A single batch runs on the calling thread.
+        let vectors: Result<Vec<_>, _> = batches.par_iter().map(|batch| self.embed_batch(batch)).collect();
+        Ok(vectors?.concat())
     }
-}
 
-fn load_tokenizer(folder: &Path, max_length: usize) -> tokenizers::Result<Tokenizer> {
-    let mut tokenizer = Tokenizer::from_file(folder.join(TOKENIZER))?;
-    tokenizer.with_padding(None).with_truncation(Some(TruncationParams { max_length, ..Default::default() }))?;
-    Ok(tokenizer)
+    fn embed_batch(&self, texts: &[Vec<u32>]) -> Result<Vec<Vec<f32>>, Error> {
+        let (hidden, spans) = self.encoder.forward(texts)?;
+        let pool = |span: Range<usize>| {
+            let pooled = match self.config.pooling {
+                // After normalisation, the sum equals the mean.
+                Pooling::Mean => hidden.slice(s![span, ..]).sum_axis(Axis(0)),
+                Pooling::Cls => hidden.row(span.start).to_owned(),
+            };
+            let length = pooled.dot(&pooled).sqrt();
+            if !length.is_normal() {
+                return Err(Error::Inference("a vector is not finite".into()));
+            }
+            Ok((pooled / length).to_vec())
+        };
+        spans.into_iter().map(pool).collect()
+    }
 }

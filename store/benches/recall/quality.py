@@ -14,6 +14,8 @@ from typing import Any
 
 from retrieval_sets import RetrievalSet, build, distractors, merged, read_json, small_banks
 
+RETRIES = 5
+
 
 class Node:
     def __init__(self, home: Path) -> None:
@@ -27,6 +29,10 @@ class Node:
 
     def best(self, query: str, **options: Any) -> str | None:
         result = self.call("recall", task=query, **options)
+        # On a busy machine, the re-ranker may need a second query's time for lessons that are new to it.
+        for _ in range(RETRIES):
+            if "not re-ranked" in (result.get("note") or ""):
+                result = self.call("recall", task=query, **options)
         if result.get("note"):
             raise SystemExit(f"the configured embedder did not answer: {result['note']}")
         return str(result["hits"][0]["lesson"]["id"]) if result["hits"] else None
@@ -35,6 +41,16 @@ class Node:
         title = task.encode()[:180].decode(errors="ignore")
         result = self.call("teach", kind="strategy", title=title, task=task, content=text)
         return str(result["merged_into"] or result["id"])
+
+    def wait_for_reranker(self) -> None:
+        while True:
+            checks = self.call("doctor", verify=False)["checks"]
+            state = next((check["detail"] for check in checks if check["name"] == "re-ranking"), "")
+            if state.startswith("cannot") or "HF_HUB_OFFLINE" in state:
+                raise SystemExit(f"{state}\nFOLKLORE_RECALL_RERANK=false measures without re-ranking")
+            if not state.startswith("downloading"):
+                return
+            time.sleep(0.2)
 
     def wait_for_vectors(self) -> None:
         while (embedding := self.call("status").get("embedding")) and embedding["waiting"] != 0:
@@ -79,6 +95,7 @@ def measure(args: argparse.Namespace, data: RetrievalSet, padding: list[str]) ->
     with started(args.binary, args.model, padding) as node:
         ids = [node.teach(*lesson) for lesson in data.lessons]
         node.wait_for_vectors()
+        node.wait_for_reranker()
         for kind, every_query in data.queries.items():
             queries = every_query[: round(len(every_query) * args.share)]
             counts = Counter(queries=len(queries))

@@ -1,6 +1,9 @@
 //! Query analysis: finds the errors in a query and distinguishes raw tool output from a task written in prose.
 
-use std::sync::OnceLock;
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use folklore_fixes::{Cause, CauseKind, ErrorSignature, ToolError, causes_in, lookup_tags};
 use folklore_protocol::{
@@ -9,7 +12,7 @@ use folklore_protocol::{
     message::MAX_QUERY_BYTES,
 };
 
-use super::{NameMatcher, Wish, excluded_tasks};
+use super::{NameMatcher, RerankError, Wish, excluded_tasks, reranking};
 use crate::{
     redact::{Classes, redact},
     run::clean,
@@ -63,6 +66,7 @@ pub struct Query {
     /// The lessons that the caller knows to answer it.
     pub(super) answers: Vec<LessonId>,
     pub(super) is_strict: bool,
+    pub(super) reranking: Option<Arc<reranking::Request>>,
 }
 
 impl Query {
@@ -135,6 +139,7 @@ impl Query {
             matcher: OnceLock::new(),
             answers: Vec::new(),
             is_strict: false,
+            reranking: None,
         }
     }
 
@@ -154,6 +159,18 @@ impl Query {
     #[must_use]
     pub fn strict(self, is_strict: bool) -> Self {
         Self { is_strict, ..self }
+    }
+
+    /// Lets the catalogue's [re-ranker](super::Catalogue::rerank_with) take this long for all searches of the query
+    /// together. After that, the first ranking is the answer.
+    #[must_use]
+    pub fn rerank_within(self, time: Duration) -> Self {
+        Self { reranking: Some(Arc::new(reranking::Request::new(time))), ..self }
+    }
+
+    /// Why a search of this query that should have been re-ranked was not.
+    pub fn rerank_error(&self) -> Option<&RerankError> {
+        self.reranking.as_ref()?.error.get()
     }
 
     /// The matcher for the failure that the query reports, if any.
@@ -227,6 +244,7 @@ impl Query {
             matcher: OnceLock::new(),
             answers: Vec::new(),
             is_strict: false,
+            reranking: None,
         }
     }
 

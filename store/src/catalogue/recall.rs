@@ -18,6 +18,7 @@ use super::{
     index::Index,
     keys::{Key, is_recovery},
     name_match::{STRICT_THRESHOLD, THRESHOLD},
+    reranking::{Compared, Shortlist},
     rescan::{apply_scan_results, find_secrets, matching_rule},
     search::{MAX_HITS_PER_AUTHOR_SET, RemoteLessons, Search},
     secret_in,
@@ -150,7 +151,9 @@ fn judged_lessons<'a>(index: &Index, query: &Query, hits: &'a RemoteHits) -> Rem
     RemoteLessons { judged: Some(hits), statistics: hits.statistics(query), ..lessons }
 }
 
-/// Searches, and searches again if the current redaction rules quarantine a lesson in the result.
+/// Searches, with a pause for the re-ranker during which the catalogue is unlocked.
+///
+/// Searches again if the current redaction rules quarantine a lesson in the result.
 fn answer(
     index: &Index,
     query: &Query,
@@ -163,6 +166,8 @@ fn answer(
     // A long lesson that quotes the error may miss the relevance threshold, so the error check replaces it.
     let widened =
         required_error.map(|_| Wish { k: options.k.max(ERROR_CANDIDATES), min_score: Some(0.0), ..options.clone() });
+    let mut may_rerank = true;
+    let mut compared: Option<Compared> = None;
     loop {
         let inner = index.read();
         let search = Search {
@@ -178,7 +183,15 @@ fn answer(
         if let Some(recalled) = by_signature_alone(&search) {
             return recalled;
         }
-        let ranked = search.rank(widened.as_ref().unwrap_or(options));
+        if std::mem::take(&mut may_rerank)
+            && let Some(shortlist) = Shortlist::of(&search)
+        {
+            drop(inner);
+            compared = shortlist.compare(query);
+            continue;
+        }
+        let reranked = compared.take().and_then(|compared| compared.into_ranking(&search));
+        let ranked = reranked.unwrap_or_else(|| search.rank(widened.as_ref().unwrap_or(options)));
         let chosen = ranked.hits.iter().chain(&ranked.nearest).filter_map(Scored::slot);
         let mut to_hide = find_secrets(index, &inner.pending_rescan(chosen));
         if to_hide.is_empty() {

@@ -78,9 +78,7 @@ impl Search<'_> {
     /// threshold.
     pub fn rank(&self, options: &Wish) -> Ranked {
         let inner = self.inner;
-        let has_remote_procedure = self.remote.statistics[1].documents > 0
-            || self.remote.offers.iter().any(|offer| offer.lesson.kind == LessonKind::Procedure);
-        if !inner.has(LessonKind::Procedure) && !has_remote_procedure {
+        if !self.has_procedures() {
             return self.rank_in(options, Corpus::All, true);
         }
         let (tasks, steps) = (inner.of_kinds(TASK_KINDS), inner.of_kinds(&[LessonKind::Procedure]));
@@ -106,6 +104,29 @@ impl Search<'_> {
         } else {
             self.rank_in(options, Corpus::All, true)
         }
+    }
+
+    fn has_procedures(&self) -> bool {
+        self.inner.has(LessonKind::Procedure)
+            || self.remote.statistics[1].documents > 0
+            || self.remote.offers.iter().any(|offer| offer.lesson.kind == LessonKind::Procedure)
+    }
+
+    /// Like [`Search::rank`], from the ungated ranking of the task lessons and a re-ranker's cosines for the first ones.
+    pub fn rescore(&self, lessons: Ranked, cosines: &[f32]) -> Ranked {
+        let options = self.options;
+        let versions: Versions<'_> = &|source| all_versions(self, source);
+        let externals = self.remote.externals(|_| true);
+        let mut ranked = self.inner.ranker.rescore(lessons, cosines, options.min_score, &externals, versions);
+        if options.kinds.is_empty() && self.has_procedures() {
+            let procedures = self.rank(&Wish { kinds: vec![LessonKind::Procedure], ..options.clone() });
+            ranked = beside(ranked, procedures, rank_limit(options), is_gated(options.min_score));
+        }
+        if ranked.hits.is_empty() {
+            // Only a gated ranking finds out whether a filter is to blame.
+            ranked.reason = self.rank(options).reason.or(Some(EmptyReason::BelowThreshold));
+        }
+        ranked
     }
 
     fn rank_in(&self, options: &Wish, corpus: Corpus<'_>, blames_filter: bool) -> Ranked {
@@ -322,7 +343,7 @@ impl Search<'_> {
         self.entry(slot).and_then(|entry| entry.best_view(self.only)).map_or(0.0, |view| view.weight)
     }
 
-    fn id(&self, source: Source) -> Option<LessonId> {
+    pub fn id(&self, source: Source) -> Option<LessonId> {
         match source {
             Source::Slot(slot) => self.entry(slot).map(|entry| entry.id),
             Source::External(at) => self.remote.offers.get(at).map(|offer| offer.lesson.id()),

@@ -20,6 +20,7 @@ use super::{
     keys::{Key, KeyIndex},
     recent_reads::RecentReads,
     remote_cache::Cache,
+    reranking::Reranker,
     summaries::SummaryCache,
 };
 use crate::{
@@ -49,6 +50,7 @@ pub(super) struct Inner {
     pub unjudged: Range<u32>,
     /// External embedders and their backlog.
     pub embedders: ExternalEmbedders,
+    pub reranker: Option<Arc<Reranker>>,
     /// Cached standings of lessons with many claims.
     pub summaries: SummaryCache,
     pub reads: Arc<RecentReads>,
@@ -118,6 +120,7 @@ impl Inner {
             unjudged: 0..0,
             embedders: ExternalEmbedders::default(),
             summaries: SummaryCache::default(),
+            reranker: None,
             reads: Arc::new(RecentReads::new()),
             unsettled: Unsettled::default(),
             cache: Default::default(),
@@ -317,6 +320,9 @@ impl Inner {
     pub fn forget(&mut self, id: &LessonId) {
         self.cache.forget(id);
         self.reads.forget(id);
+        if let Some(reranker) = &self.reranker {
+            reranker.forget(id);
+        }
         let Some(slot) = self.slot(id) else { return };
         let claims: Vec<(u16, Vec<ClaimKey>)> =
             (0..self.bank_states.len() as u16).map(|number| (number, self.claims_of(number, id))).collect();

@@ -1,5 +1,7 @@
 //! The catalogue over a real bank on disk: what is shown, what is kept back, and why an answer is empty.
 
+mod reranking;
+
 use folklore_protocol::{
     BankId, Claim, Evidence, History, Keypair, Lesson, LessonDraft, LessonId, LessonKind, Policy, Principal, Record,
     State, Verdict,

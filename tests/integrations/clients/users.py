@@ -44,6 +44,7 @@ class User(ABC):
             (self.bin / tool).symlink_to(shutil.which(tool) or tool)
         self.model = Model(root / "requests.jsonl")
         self.env = {"HOME": str(self.home), "PATH": f"{self.bin}:/usr/bin:/bin", "TMPDIR": str(root / "tmp")}
+        self.env["HF_HUB_OFFLINE"] = "1"
         self.env |= {"SHELL": "/bin/bash", "LANG": "C.UTF-8", "TERM": "xterm-256color"}
         self.is_plugin = False
         self.write(self.home / ".gitconfig", "[user]\nname = Test\nemail = test@example.com\n")

@@ -34,6 +34,7 @@ class Machine:
         self.program, self.home, self.enter = program, home, enter
         self.folder, self.data = home, home / ".local/share/folklore"
         self.environment = {"PATH": os.environ["PATH"], "HOME": str(home), "GIT_CONFIG_NOSYSTEM": "1"}
+        self.environment["HF_HUB_OFFLINE"] = "1"
         self.environment |= LONG_DEADLINES
         (home / ".claude").mkdir(parents=True)
         (home / ".gitconfig").write_text(f"[user]\nname = {home.name}\nemail = {home.name}@example.com\n")

@@ -85,8 +85,9 @@ impl Machine {
     }
 
     fn environment(&self) -> Vec<(OsString, OsString)> {
-        let variables: [(&str, OsString); 4] = [
+        let variables: [(&str, OsString); 5] = [
             ("HOME", self.home().into()),
+            ("HF_HUB_OFFLINE", "1".into()),
             ("PATH", self.home().join("bin").into()),
             ("GIT_ALLOW_PROTOCOL", "file".into()),
             ("GIT_CONFIG_NOSYSTEM", "1".into()),

@@ -15,7 +15,17 @@ use super::definition::Definition;
 use crate::{api::ApiError, cli::install::program_path, config::private_files::optional, interfaces::client::detach};
 
 /// What the daemon needs to find `git`, a coding agent, its models and certificates. None holds a secret.
-const VARIABLES: [&str; 6] = ["HOME", "PATH", "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "SSL_CERT_FILE", "SSL_CERT_DIR"];
+const VARIABLES: [&str; 9] = [
+    "HOME",
+    "PATH",
+    "XDG_CACHE_HOME",
+    "XDG_CONFIG_HOME",
+    "SSL_CERT_FILE",
+    "SSL_CERT_DIR",
+    "HF_HOME",
+    "HF_HUB_CACHE",
+    "HF_HUB_OFFLINE",
+];
 /// The kinds of launchd domain: that of a desktop login, and the one that a login over SSH has too.
 const DESKTOP_DOMAIN: &str = "gui";
 const BACKGROUND_DOMAIN: &str = "user";

@@ -37,8 +37,17 @@ pub(crate) fn refuse_secret(what: &'static str, name: &str) -> Result<(), HomeEr
 
 impl Home {
     /// Creates a home in `dir` that owns a bank named `bank`, or opens the existing one. The flag says whether the home
-    /// is new.
+    /// is new. Its daemon downloads nothing unless a setting says so.
     pub fn create(dir: &Path, bank: &str) -> Result<(Self, bool), HomeError> {
+        Self::create_from(dir, bank, Manifest::default())
+    }
+
+    /// Like [`Home::create`], with re-ranking on by default if the home is new.
+    pub(crate) fn create_for_user(dir: &Path, bank: &str) -> Result<(Self, bool), HomeError> {
+        Self::create_from(dir, bank, Manifest { rerank: true, ..Manifest::default() })
+    }
+
+    fn create_from(dir: &Path, bank: &str, defaults: Manifest) -> Result<(Self, bool), HomeError> {
         let bank = normalise(bank, Lines::One);
         if bank.is_empty() || bank.len() > MAX_BANK_NAME_BYTES {
             return Err(HomeError::BankName);
@@ -61,7 +70,7 @@ impl Home {
             .and_then(|()| getrandom::fill(&mut salt))
             .map_err(|error| HomeError::Io { path: dir.join(IDENTITY), source: io::Error::other(error) })?;
         let salt = HEXLOWER.encode(&salt);
-        home.write_json(MANIFEST, &Manifest { version: LAYOUT, bank, salt, ..Manifest::default() })?;
+        home.write_json(MANIFEST, &Manifest { version: LAYOUT, bank, salt, ..defaults })?;
         // Last, since this file is what makes the directory a home.
         home.write_key(IDENTITY, &Keypair::from_seed(&seed))?;
         Ok((home, true))

@@ -38,6 +38,9 @@ pub(super) struct Manifest {
     /// The node's first key, once it has been rotated. It is part of the id of the bank that the home owns.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub founder: Option<String>,
+    /// The default of `recall.rerank`. Only a user who was told of the download gets it without asking.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rerank: bool,
 }
 
 /// The part of [`Manifest`] that every layout has.
@@ -128,6 +131,11 @@ impl Home {
             Manifest { version: COMPRESSED_LAYOUT, .. } => Ok(()),
             manifest => self.write_json(MANIFEST, &Manifest { version: COMPRESSED_LAYOUT, ..manifest }),
         }
+    }
+
+    /// The default of `recall.rerank`. Whoever opens the home reports a damaged manifest.
+    pub(crate) fn reranks_by_default(&self) -> bool {
+        self.manifest().is_ok_and(|manifest| manifest.rerank)
     }
 
     /// Whether a daemon has ever opened the store. If so, an empty store means that it was lost.

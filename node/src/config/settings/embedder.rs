@@ -36,10 +36,11 @@ section! {
         batch: usize = DEFAULT_BATCH,
         /// The hourly budget of texts to embed. Queries do not count.
         texts_an_hour: u32 = DEFAULT_TEXTS_AN_HOUR,
-        /// Text that the model expects before a query.
+        /// Text that the model expects before a query. The default is a local model's own prompt, or the search task
+        /// for `gemini-embedding-2`.
         #[setting(tied_to = &["provider"])]
         query_prefix: Option<String>,
-        /// Text that the model expects before a lesson.
+        /// Text that the model expects before a lesson. The default is a local model's own prompt.
         #[setting(tied_to = &["provider"])]
         document_prefix: Option<String>,
     }

@@ -145,6 +145,17 @@ section! {
 }
 
 section! {
+    /// How lessons are found.
+    #[derive(Deserialize)]
+    #[serde(default)]
+    pub(crate) struct RecallSettings {
+        /// [Re-rank](../guides/embedders.md#re-ranking) the best hits with a small transformer, which is downloaded
+        /// once. By default this is on, except in a home that release 0.1.2 or an earlier one made.
+        pub rerank: Option<bool>,
+    }
+}
+
+section! {
     /// How long the [threads](threads.md) of checkpointers are kept.
     #[derive(Deserialize)]
     #[serde(default)]

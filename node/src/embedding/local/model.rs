@@ -10,14 +10,18 @@ use std::{
 use folklore_store::embed::{EmbedError, Embedder, EmbedderIdentity};
 use folklore_transformer::{ModelConfig, SentenceModel};
 
-use super::{LocalOptions, hub};
+use super::LocalOptions;
+use crate::embedding::hub::{HubError, Snapshot};
+
+const DEFAULT_OWNER: &str = "sentence-transformers";
 
 impl LocalOptions {
     /// The model's folder. A repository is downloaded unless it is cached.
     pub async fn fetch(&self, show_progress: bool) -> Result<PathBuf, String> {
+        Self::check_built()?;
         let (model, folder) = (self.model(), PathBuf::from(self.model()));
         if folder.is_relative() {
-            return hub::fetch(model, show_progress).await.map_err(|error| format!("cannot download {model}: {error}"));
+            return download(model, show_progress).await.map_err(|error| format!("cannot download {model}: {error}"));
         }
         ModelConfig::read(&folder).map_err(|error| format!("{model} is not a usable model folder: {error}"))?;
         match SentenceModel::FILES.iter().find(|name| !folder.join(name).is_file()) {
@@ -31,10 +35,50 @@ impl LocalOptions {
             if Path::new(self.model()).is_relative() { "delete it to download it again" } else { "replace it" };
         let failed = |error: String| format!("the model in {} is unusable ({error}); {remedy}", folder.display());
         let model = SentenceModel::load(folder).map_err(|error| failed(error.to_string()))?;
-        let revision = fingerprint(folder, &self.document_prefix).map_err(|error| failed(error.to_string()))?;
+        let or_prompt = |prefix: &str, prompt: &str| if prefix.is_empty() { prompt } else { prefix }.to_owned();
+        let query_prefix = or_prompt(&self.query_prefix, model.config().query_prompt());
+        let document_prefix = or_prompt(&self.document_prefix, model.config().document_prompt());
+        let revision = fingerprint(folder, &document_prefix).map_err(|error| failed(error.to_string()))?;
         let identity = EmbedderIdentity { name: self.name(), revision, dim: model.dim() };
-        Ok(Arc::new(LocalEmbedder { model, identity, options: self.clone() }))
+        Ok(Arc::new(LocalEmbedder { model, identity, query_prefix, document_prefix }))
     }
+}
+
+/// Loads a model that needs no prefixes, and whose files are known to be those of `commit`.
+pub(in crate::embedding) fn load_pinned(
+    folder: &Path,
+    name: &str,
+    commit: &str,
+    max_tokens: usize,
+) -> Result<Arc<dyn Embedder>, folklore_transformer::Error> {
+    let model = SentenceModel::load(folder)?.truncating(max_tokens);
+    let identity = EmbedderIdentity { name: name.to_owned(), revision: commit.to_owned(), dim: model.dim() };
+    Ok(Arc::new(LocalEmbedder { model, identity, query_prefix: String::new(), document_prefix: String::new() }))
+}
+
+/// The cached folder of a model, downloaded if necessary.
+async fn download(model: &str, show_progress: bool) -> Result<PathBuf, HubError> {
+    let model = if model.contains('/') { model.to_owned() } else { format!("{DEFAULT_OWNER}/{model}") };
+    let mut snapshot = Snapshot::open(&model, show_progress)?;
+    // Releases up to 0.1.2 had a cache of their own.
+    let former = folklore_os::dirs::cache().map(|cache| cache.join("folklore/models").join(&model));
+    if let Some(folder) = former.filter(|folder| folder.is_dir()) {
+        return Ok(folder);
+    }
+    snapshot.fetch(ModelConfig::REQUIRED_FILE).await?;
+    for name in [ModelConfig::OPTIONAL_FILES, ModelConfig::INPUT_FILES].concat() {
+        match snapshot.fetch_optional(name).await {
+            // The cache may have been filled by a library that does not mark absent files.
+            Err(HubError::Offline) => {}
+            other => other?,
+        }
+    }
+    // Refuse an unsupported model before downloading its weights.
+    ModelConfig::read(&snapshot.folder())?;
+    for name in SentenceModel::FILES {
+        snapshot.fetch(name).await?;
+    }
+    Ok(snapshot.folder())
 }
 
 /// Hashes everything that stored vectors depend on.
@@ -50,7 +94,8 @@ fn fingerprint(folder: &Path, document_prefix: &str) -> io::Result<String> {
 struct LocalEmbedder {
     model: SentenceModel,
     identity: EmbedderIdentity,
-    options: LocalOptions,
+    query_prefix: String,
+    document_prefix: String,
 }
 
 impl LocalEmbedder {
@@ -67,10 +112,10 @@ impl Embedder for LocalEmbedder {
     }
 
     fn embed(&self, texts: &[&str]) -> Result<Vec<Option<Vec<f32>>>, EmbedError> {
-        self.embed_with(&self.options.query_prefix, texts)
+        self.embed_with(&self.query_prefix, texts)
     }
 
     fn embed_documents(&self, texts: &[&str]) -> Result<Vec<Option<Vec<f32>>>, EmbedError> {
-        self.embed_with(&self.options.document_prefix, texts)
+        self.embed_with(&self.document_prefix, texts)
     }
 }

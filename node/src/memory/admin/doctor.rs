@@ -47,6 +47,7 @@ impl Admin {
         checks.extend(check_limits(&info.limit_hits));
         checks.extend(self.check_embedder());
         checks.push(self.check_vectors());
+        checks.push(self.reranker.check());
         checks.extend(self.check_jobs());
         checks.extend(self.check_load());
         checks.extend(self.induction.withheld_from_client().map(|detail| Check::new("client", true, detail)));

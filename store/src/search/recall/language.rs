@@ -34,6 +34,11 @@ pub(super) enum Language {
     Foreign,
 }
 
+/// Whether a text is clearly in another language than English.
+pub(crate) fn is_foreign(text: &str) -> bool {
+    Votes::count(text).language() == Language::Foreign
+}
+
 /// The evidence that a text is not English.
 #[derive(Clone, Copy)]
 pub(super) struct Votes {

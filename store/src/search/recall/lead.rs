@@ -59,8 +59,12 @@ impl LeadRule {
 pub(crate) type Versions<'a> = &'a dyn Fn(Source) -> Vec<Source>;
 
 /// The rise of the gate's threshold, if no candidate clears it. `candidates` are sorted by fused score, best first.
-pub(super) fn unmet_rise(candidates: &[Scored], versions: Versions<'_>, alike: &mut dyn Similarity) -> Option<f32> {
-    let rule = LeadRule::FUSED;
+pub(super) fn unmet_rise(
+    rule: LeadRule,
+    candidates: &[Scored],
+    versions: Versions<'_>,
+    alike: &mut dyn Similarity,
+) -> Option<f32> {
     let (first, leader) = candidates.iter().enumerate().find(|(_, scored)| scored.relevant)?;
     let margin = candidates.iter().map(|scored| scored.gate.margin()).fold(0.0, f32::max);
     let others = || candidates.iter().enumerate().filter(|(place, _)| *place != first);

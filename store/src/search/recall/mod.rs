@@ -16,6 +16,7 @@ mod lead;
 mod passages;
 mod procedures;
 mod ranker;
+mod rescoring;
 mod scoring;
 mod select;
 mod shared;
@@ -23,6 +24,7 @@ mod stop_words;
 mod surprisal;
 mod types;
 
+pub(crate) use language::is_foreign;
 pub use lead::LeadRule;
 pub(crate) use lead::Versions;
 pub(crate) use passages::Passages;

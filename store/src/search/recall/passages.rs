@@ -144,6 +144,11 @@ impl Passages {
         std::iter::once(self.text()).chain(sentences).collect()
     }
 
+    /// Whether the query as a whole is clearly in another language than English.
+    pub fn is_foreign(&self) -> bool {
+        self.all.first().is_some_and(|whole| whole.language == Language::Foreign)
+    }
+
     /// Whether every passage is English, so that the lessons' languages do not matter.
     pub(super) fn is_english(&self) -> bool {
         self.all.iter().all(|passage| passage.language == Language::English)

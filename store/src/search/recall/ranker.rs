@@ -10,8 +10,9 @@ use ndarray::ArrayView1;
 
 use super::gate::Gate;
 use super::language::{EnglishTerms, has_english_terms};
-use super::lead::{Versions, unmet_rise};
+use super::lead::{LeadRule, Versions, unmet_rise};
 use super::passages::Passages;
+use super::rescoring;
 use super::scoring::{Candidate, Pair, Scorer, cosines};
 use super::select::{Similarity, choose};
 use super::types::{External, ExternalVectors, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Source};
@@ -460,6 +461,22 @@ impl Ranker {
         Ranked { hits, folded, pool, nearest, reason, embedder_error, query }
     }
 
+    /// Reorders and gates an ungated ranking among `externals`, given a transformer's cosines for its leading hits.
+    pub(crate) fn rescore(
+        &self,
+        ranked: Ranked,
+        cosines: &[f32],
+        min_score: Option<f32>,
+        externals: &[External<'_>],
+        versions: Versions<'_>,
+    ) -> Ranked {
+        let outside = ExternalCandidates { counts: term_counts(externals), ..ExternalCandidates::default() };
+        rescoring::rescore(ranked, cosines, min_score, |candidates| {
+            let mut features = CandidateFeatures::new(self, &self.space, &outside, candidates);
+            unmet_rise(rescoring::LEAD_RULE, candidates, versions, &mut features)
+        })
+    }
+
     /// Up to `k` slots that share the rarest terms of `text`, best first: cheap near-duplicate candidates.
     #[must_use]
     pub fn nearest_by_rare_words(&self, text: &str, k: usize, filter: Option<&SlotSet>) -> Vec<u32> {
@@ -597,7 +614,12 @@ impl Ranker {
             && is_gated(options.min_score)
         {
             all.sort_by(|a, b| b.fused.total_cmp(&a.fused));
-            rise = unmet_rise(&all, versions, &mut CandidateFeatures::new(self, probe.space, outside, &all));
+            rise = unmet_rise(
+                LeadRule::FUSED,
+                &all,
+                versions,
+                &mut CandidateFeatures::new(self, probe.space, outside, &all),
+            );
         }
         let mut passed: Vec<Scored> = Vec::new();
         let mut nearest: Option<Scored> = None;

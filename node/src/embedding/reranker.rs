@@ -1,0 +1,152 @@
+//! Provides the catalogue with the model that re-ranks its best hits: decides whether, downloads it and loads it.
+
+use std::{sync::Arc, time::Duration};
+
+use folklore_store::catalogue::Catalogue;
+use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    EmbedderSettings,
+    hub::{self, HubError, PinnedFile, Snapshot},
+    local,
+};
+use crate::{
+    api::Check,
+    config::{Config, home::Home},
+    timing,
+};
+
+const MODEL: &str = "ibm-granite/granite-embedding-30m-english";
+const COMMIT: &str = "9b5b096411652ec1189c68fcfb90d0a82c5b45af";
+const FILES: [PinnedFile; 4] = [
+    PinnedFile { name: "config.json", etag: "2f152bf24541647a571880635fa3dabb5fd1919f", bytes: 683 },
+    PinnedFile { name: "1_Pooling/config.json", etag: "7bee187588eb931bb73f2ccf257e06f09d52a8a4", bytes: 191 },
+    PinnedFile { name: "tokenizer.json", etag: "75801df688e89a96f642b98cbdd97288f5207518", bytes: 1_355_881 },
+    PinnedFile {
+        name: "model.safetensors",
+        etag: "3b1fcdc9c5eb954f603bc386474e321505ff29c6c67f21e3aa8db3d2d1a533cf",
+        bytes: 60_602_024,
+    },
+];
+/// Half of what the model can read. It bounds the time for one text.
+const MAX_TOKENS: usize = 256;
+/// The pause after a failed download doubles from the first value to the second.
+const FIRST_RETRY: Duration = Duration::from_secs(30);
+const LAST_RETRY: Duration = Duration::from_secs(6 * 3600);
+
+#[derive(Clone, PartialEq)]
+enum State {
+    /// The home is older than re-ranking, and its user has not chosen.
+    Undecided,
+    Disabled,
+    /// The user chose another embedder, whose order stands.
+    Superseded,
+    Preparing,
+    Offline,
+    Failed(String),
+    Ready,
+}
+
+impl State {
+    fn initial(config: &Config, is_default: bool) -> Self {
+        let has_embedder = config.embedder.as_ref().is_ok_and(|embedder| *embedder != EmbedderSettings::default());
+        match config.recall.rerank {
+            Some(false) => Self::Disabled,
+            _ if has_embedder => Self::Superseded,
+            None if !is_default => Self::Undecided,
+            _ => Self::Preparing,
+        }
+    }
+}
+
+pub(crate) struct Reranker(Mutex<State>);
+
+impl Reranker {
+    pub fn new(home: &Home) -> Self {
+        Self(Mutex::new(State::initial(&home.config(), home.reranks_by_default())))
+    }
+
+    /// Loads the model if it is wanted, and retries until that succeeds or `stop` is cancelled.
+    pub async fn provide(self: Arc<Self>, catalogue: Arc<Catalogue>, stop: CancellationToken) {
+        if *self.0.lock() == State::Preparing {
+            stop.run_until_cancelled(self.retry(&catalogue)).await;
+        }
+    }
+
+    async fn retry(&self, catalogue: &Catalogue) {
+        let mut pause = FIRST_RETRY;
+        loop {
+            let state = match install(catalogue).await {
+                Ok(()) => State::Ready,
+                Err(HubError::Offline) => State::Offline,
+                Err(error) => {
+                    tracing::warn!(%error, "cannot get the re-ranking model; recall works without it");
+                    State::Failed(error.to_string())
+                }
+            };
+            let has_failed = matches!(state, State::Failed(_));
+            *self.0.lock() = state;
+            if !has_failed {
+                return;
+            }
+            tokio::time::sleep(timing::interval(pause)).await;
+            pause = LAST_RETRY.min(2 * pause);
+        }
+    }
+
+    /// Never a trouble, because recall works without the model.
+    pub fn check(&self) -> Check {
+        let detail = match &*self.0.lock() {
+            State::Undecided => format!(
+                "off: for better recall, set recall.rerank = true and restart, which downloads {MODEL} ({} MB)",
+                megabytes()
+            ),
+            State::Disabled => "off, as recall.rerank says".to_owned(),
+            State::Superseded => "off: the configured embedder ranks the lessons".to_owned(),
+            State::Preparing => format!("downloading or loading {MODEL}; recall works without it meanwhile"),
+            State::Offline => format!("off: {MODEL} is not in the cache, and HF_HUB_OFFLINE is set"),
+            State::Failed(error) => format!(
+                "cannot get {MODEL}: {error}. Recall works without it, and it is tried again later; \
+                 recall.rerank = false stops that"
+            ),
+            State::Ready => format!("{MODEL} re-ranks the best hits"),
+        };
+        Check::new("re-ranking", true, detail)
+    }
+}
+
+/// What to tell a user whose daemon is about to download the model.
+pub(crate) fn download_notice(config: &Config, is_default: bool) -> Option<String> {
+    if State::initial(config, is_default) != State::Preparing || hub::is_offline() {
+        return None;
+    }
+    let snapshot = snapshot().ok()?;
+    if FILES.iter().all(|file| snapshot.has(file.name)) {
+        return None;
+    }
+    Some(format!(
+        "the daemon downloads {MODEL} ({} MB) from Hugging Face in the background, for better recall; \
+         the setting recall.rerank = false prevents that",
+        megabytes()
+    ))
+}
+
+async fn install(catalogue: &Catalogue) -> Result<(), HubError> {
+    let snapshot = snapshot()?;
+    for file in &FILES {
+        snapshot.fetch_pinned(file).await?;
+    }
+    let load = move || local::load_pinned(&snapshot.folder(), MODEL, COMMIT, MAX_TOKENS);
+    catalogue.rerank_with(tokio::task::spawn_blocking(load).await.map_err(std::io::Error::from)??);
+    tracing::info!(model = MODEL, "re-ranking is ready");
+    Ok(())
+}
+
+fn snapshot() -> Result<Snapshot, HubError> {
+    Snapshot::open(&format!("{MODEL}@{COMMIT}"), false)
+}
+
+fn megabytes() -> u64 {
+    FILES.iter().map(|file| file.bytes).sum::<u64>().div_ceil(1_000_000)
+}

@@ -1,0 +1,156 @@
+//! Who downloads the re-ranking model, how, and what it changes. One test fetches the real model into `target/tmp`.
+
+use std::{
+    env, fs, io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use axum::{
+    body::{Body, Bytes},
+    http::{Response, StatusCode},
+};
+use folklore_node::home::Home;
+use folklore_tests::{Node, PATIENCE, command::SPEEDUP, node::text, until};
+use futures::{StreamExt, stream};
+use serde_json::json;
+
+use crate::fake_service::{Fake, refuses, says};
+
+const REPOSITORY: &str = "models--ibm-granite--granite-embedding-30m-english";
+const COMMIT: &str = "9b5b096411652ec1189c68fcfb90d0a82c5b45af";
+const WEIGHTS_SHA256: &str = "3b1fcdc9c5eb954f603bc386474e321505ff29c6c67f21e3aa8db3d2d1a533cf";
+const READY: &str = "re-ranks the best hits";
+
+fn set(node: &mut Node, name: &str, value: impl AsRef<std::ffi::OsStr>) {
+    node.env.push((name.into(), value.as_ref().into()));
+}
+
+/// A node without a home, which may download from `url` into `HF_HOME`.
+fn online(url: &str) -> Node {
+    let mut node = Node::unmade("reranker");
+    let hub_home = node.scratch().join("huggingface");
+    set(&mut node, "HF_HOME", hub_home);
+    set(&mut node, "HF_ENDPOINT", url);
+    set(&mut node, "HF_HUB_OFFLINE", "0");
+    set(&mut node, SPEEDUP, "100");
+    node
+}
+
+/// Waits until `doctor` says `words` about re-ranking, which is never a trouble.
+fn await_report(node: &Node, words: &str) {
+    until(words, 3 * PATIENCE, || {
+        let report = node.json(["doctor"]);
+        let check = report["checks"].as_array().unwrap().iter().find(|check| check["name"] == "re-ranking").unwrap();
+        assert_eq!(check["ok"], true);
+        text(&check["detail"]).contains(words).then_some(())
+    });
+}
+
+/// The title of the best lesson for a query whose words mislead the built-in embedder.
+fn best_title(node: &Node) -> String {
+    for (title, content) in [
+        ("Free disk space", "When the volume is full, delete old container images and build caches."),
+        ("Book a meeting room", "If there is no room left, ask the front desk to write you on the waiting list."),
+    ] {
+        node.teach(&json!({"kind": "strategy", "title": title, "content": content}));
+    }
+    let answer = node.recall(&json!({"task": "my ssd has no room left to write files", "min_score": 0.0}));
+    assert_eq!(answer["note"], json!(null));
+    text(&answer["hits"][0]["lesson"]["title"])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_home_a_setting_and_offline_mode_download_nothing() {
+    let hub = Fake::serve([], (), async |(), _, _| refuses(503, None, "")).await;
+    let mut older = online(&hub.url);
+    Home::create(older.data(), "home").unwrap();
+    older.up();
+    await_report(&older, "set recall.rerank = true");
+    assert!(!older.logged().contains("download"));
+    older.stop();
+    for (variable, value, report) in
+        [("FOLKLORE_RECALL_RERANK", "false", "as recall.rerank says"), ("HF_HUB_OFFLINE", "1", "HF_HUB_OFFLINE is set")]
+    {
+        let mut node = online(&hub.url);
+        set(&mut node, variable, value);
+        node.up();
+        await_report(&node, report);
+        assert!(!node.logged().contains("download"));
+    }
+    assert!(hub.requests().is_empty());
+
+    fs::write(older.data().join("folklore.toml"), "[recall]\nrerank = true\n").unwrap();
+    older.up();
+    await_report(&older, "HTTP 503");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_home_announces_its_download_and_retries_a_bad_one_while_recall_works() {
+    let hub = Fake::serve([], (), async |(), _, _| says("a login page")).await;
+    let mut node = online(&hub.url);
+    node.up();
+    assert!(node.logged().contains("recall.rerank = false prevents that"), "{}", node.logged());
+    await_report(&node, "checksum mismatch in config.json");
+    until("a second attempt", PATIENCE, || (hub.requests().len() > 1).then_some(()));
+    assert!(hub.requests().iter().all(|request| request.0.ends_with(&format!("/resolve/{COMMIT}/config.json"))));
+    assert_eq!(best_title(&node), "Book a meeting room");
+}
+
+/// Sends `bytes`, and breaks off once they are in the file `partial`.
+fn breaks_after(bytes: Vec<u8>, partial: PathBuf) -> Response<Body> {
+    let sent = bytes.len() as u64;
+    let failure = async move {
+        while !fs::metadata(&partial).is_ok_and(|file| file.len() == sent) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        Err(io::Error::other("the cable was pulled"))
+    };
+    says(Body::from_stream(stream::iter([Ok(Bytes::from(bytes))]).chain(stream::once(failure))))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Hugging Face"]
+async fn the_real_model_is_downloaded_resumed_and_finds_a_lesson_by_its_meaning() {
+    const BREAK_AT: usize = 1_000_000;
+    let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("hub");
+    let mut first = Node::unmade("reranker");
+    let is_for_network = |name: &str| name.starts_with("SSL_CERT_") || name.to_uppercase().ends_with("_PROXY");
+    for (name, value) in env::vars().filter(|(name, _)| name.starts_with("HF_") || is_for_network(name)) {
+        set(&mut first, &name, value);
+    }
+    set(&mut first, "HF_HUB_OFFLINE", "0");
+    set(&mut first, "HF_HUB_CACHE", &cache);
+    first.up();
+    await_report(&first, READY);
+    assert_eq!(best_title(&first), "Free disk space");
+    first.stop();
+
+    let snapshot = cache.join(REPOSITORY).join("snapshots").join(COMMIT);
+    let mut second = online("");
+    let partial = second.scratch().join(format!("huggingface/hub/{REPOSITORY}/blobs/{WEIGHTS_SHA256}.incomplete"));
+    let mirror = Fake::serve([true; 4], false, move |is_first_attempt, path: String, _| {
+        let mut bytes = fs::read(snapshot.join(path.split_once(&format!("{COMMIT}/")).unwrap().1)).unwrap();
+        let response = match (path.ends_with(".safetensors"), is_first_attempt) {
+            (false, _) => says(bytes),
+            (true, true) => breaks_after(bytes[..BREAK_AT].to_vec(), partial.clone()),
+            (true, false) => {
+                Response::builder().status(StatusCode::PARTIAL_CONTENT).body(bytes.split_off(BREAK_AT).into()).unwrap()
+            }
+        };
+        async { response }
+    })
+    .await;
+    set(&mut second, "HF_ENDPOINT", &mirror.url);
+    second.up();
+    await_report(&second, READY);
+    let requests = mirror.requests();
+    assert_eq!(requests.len(), 5);
+    assert_eq!(requests[4].1["range"], format!("bytes={BREAK_AT}-"));
+
+    second.stop();
+    set(&mut second, "HF_HUB_OFFLINE", "1");
+    second.up();
+    await_report(&second, READY);
+    assert_eq!(mirror.requests().len(), 5);
+}
