@@ -150,7 +150,7 @@ section! {
     #[serde(default)]
     pub(crate) struct RecallSettings {
         /// [Re-rank](../guides/embedders.md#re-ranking) the best hits with a small transformer, which is downloaded
-        /// once. By default this is on, except in a home that release 0.1.2 or an earlier one made.
+        /// once. By default this is on, except in a home that release 0.1.1 or an earlier one made.
         pub rerank: Option<bool>,
     }
 }

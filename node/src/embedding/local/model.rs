@@ -60,7 +60,7 @@ pub(in crate::embedding) fn load_pinned(
 async fn download(model: &str, show_progress: bool) -> Result<PathBuf, HubError> {
     let model = if model.contains('/') { model.to_owned() } else { format!("{DEFAULT_OWNER}/{model}") };
     let mut snapshot = Snapshot::open(&model, show_progress)?;
-    // Releases up to 0.1.2 had a cache of their own.
+    // Releases up to 0.1.1 had a cache of their own.
     let former = folklore_os::dirs::cache().map(|cache| cache.join("folklore/models").join(&model));
     if let Some(folder) = former.filter(|folder| folder.is_dir()) {
         return Ok(folder);
