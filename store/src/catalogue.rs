@@ -37,6 +37,7 @@ mod rescan;
 mod saving;
 mod search;
 mod serve;
+mod shortlist;
 pub(crate) mod snapshot;
 mod spaces;
 mod state;

@@ -11,7 +11,7 @@ pub(super) fn lacks_home(context: &Context) -> bool {
 /// For a command other than `up` that makes a home, or whose hooks will. The daemon reports invalid settings.
 pub(super) fn for_new_home(context: &mut Context) {
     let config = context.data().and_then(|dir| SavedFlags::default().parse()?.config(&dir));
-    if let Some(notice) = config.ok().and_then(|config| download_notice(&config, true)) {
+    if let Some(notice) = config.ok().and_then(|config| download_notice(config.reranking(true))) {
         context.out.note(&notice);
     }
 }

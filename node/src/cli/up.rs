@@ -71,7 +71,7 @@ pub(super) fn run(args: UpArgs, verbose: u8, launch: BoxedLaunch, context: &mut 
 fn start(args: &UpArgs, config: Arc<Config>, json_log: bool, launch: BoxedLaunch, context: &mut Context) -> Answer<u8> {
     prepare_models(args, &config, context)?;
     let reranks_by_default = Home::open(&context.data()?).map_or(true, |home| home.reranks_by_default());
-    match download_notice(&config, reranks_by_default) {
+    match download_notice(config.reranking(reranks_by_default)) {
         Some(notice) if json_log => tracing::warn!("{notice}"),
         Some(notice) => context.out.note(&notice),
         None => {}

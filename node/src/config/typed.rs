@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError},
-    embedding::{EmbedderError, EmbedderSettings},
+    embedding::{EmbedderError, EmbedderSettings, reranker},
 };
 
 pub(crate) struct Config {
@@ -41,6 +41,12 @@ pub(crate) struct Config {
 }
 
 impl Config {
+    /// `is_default` is the home's default for `recall.rerank`.
+    pub fn reranking(&self, is_default: bool) -> reranker::Choice {
+        let has_other_embedder = self.embedder.as_ref().is_ok_and(|embedder| *embedder != EmbedderSettings::default());
+        reranker::Choice { setting: self.recall.rerank, is_default, has_other_embedder }
+    }
+
     /// Reads all sources for the home in `dir`, which need not exist. The id of a flag is the key that it sets.
     pub fn load(dir: &Path, flags: &ArgMatches) -> Answer<Self> {
         let sources = Sources::load(dir, flags)?;

@@ -7,15 +7,10 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    EmbedderSettings,
     hub::{self, HubError, PinnedFile, Snapshot},
     local,
 };
-use crate::{
-    api::Check,
-    config::{Config, home::Home},
-    timing,
-};
+use crate::{api::Check, timing};
 
 const MODEL: &str = "ibm-granite/granite-embedding-30m-english";
 const COMMIT: &str = "9b5b096411652ec1189c68fcfb90d0a82c5b45af";
@@ -48,13 +43,22 @@ enum State {
     Ready,
 }
 
+/// What the user has chosen.
+#[derive(Clone, Copy)]
+pub(crate) struct Choice {
+    /// `recall.rerank`.
+    pub setting: Option<bool>,
+    /// The home's default for that setting.
+    pub is_default: bool,
+    pub has_other_embedder: bool,
+}
+
 impl State {
-    fn initial(config: &Config, is_default: bool) -> Self {
-        let has_embedder = config.embedder.as_ref().is_ok_and(|embedder| *embedder != EmbedderSettings::default());
-        match config.recall.rerank {
+    fn initial(choice: Choice) -> Self {
+        match choice.setting {
             Some(false) => Self::Disabled,
-            _ if has_embedder => Self::Superseded,
-            None if !is_default => Self::Undecided,
+            _ if choice.has_other_embedder => Self::Superseded,
+            None if !choice.is_default => Self::Undecided,
             _ => Self::Preparing,
         }
     }
@@ -63,8 +67,8 @@ impl State {
 pub(crate) struct Reranker(Mutex<State>);
 
 impl Reranker {
-    pub fn new(home: &Home) -> Self {
-        Self(Mutex::new(State::initial(&home.config(), home.reranks_by_default())))
+    pub fn new(choice: Choice) -> Self {
+        Self(Mutex::new(State::initial(choice)))
     }
 
     /// Loads the model if it is wanted, and retries until that succeeds or `stop` is cancelled.
@@ -117,8 +121,8 @@ impl Reranker {
 }
 
 /// What to tell a user whose daemon is about to download the model.
-pub(crate) fn download_notice(config: &Config, is_default: bool) -> Option<String> {
-    if State::initial(config, is_default) != State::Preparing || hub::is_offline() {
+pub(crate) fn download_notice(choice: Choice) -> Option<String> {
+    if State::initial(choice) != State::Preparing || hub::is_offline() {
         return None;
     }
     let snapshot = snapshot().ok()?;

@@ -116,7 +116,7 @@ impl Shared {
         let reflections = Reflections::open(parts.home.dir(), ingest.clone(), induction, episodes.clone());
         let mailboxes = Arc::new(Mailboxes::new(&parts.home, ingest.clone(), approvals.clone(), parts.network.clone()));
         Self {
-            reranker: Arc::new(Reranker::new(&parts.home)),
+            reranker: Arc::new(Reranker::new(parts.home.config().reranking(parts.home.reranks_by_default()))),
             parts,
             ingest,
             approvals,

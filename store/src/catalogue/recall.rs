@@ -18,10 +18,10 @@ use super::{
     index::Index,
     keys::{Key, is_recovery},
     name_match::{STRICT_THRESHOLD, THRESHOLD},
-    reranking::{Compared, Shortlist},
     rescan::{apply_scan_results, find_secrets, matching_rule},
     search::{MAX_HITS_PER_AUTHOR_SET, RemoteLessons, Search},
     secret_in,
+    shortlist::{Compared, Shortlist},
     versions::{is_taught_directly, latest_first},
 };
 use crate::{

@@ -14,20 +14,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{Lesson, LessonId, LessonKind};
+use folklore_protocol::{Lesson, LessonId};
 use ndarray::ArrayView1;
 
-use super::{Query, Wish, search::Search};
 use crate::{
     memo::Memo,
-    search::{
-        embed::{EmbedError, Embedder},
-        recall::{Ranked, TASK_KINDS, is_foreign},
-    },
+    search::embed::{EmbedError, Embedder},
 };
 
-/// The number of hits that the model reads.
-const CANDIDATES: usize = 10;
 /// The lessons whose vectors are kept in memory: 25 MB at 384 dimensions.
 const CACHED_LESSONS: usize = 16_384;
 /// Bounds the model's threads. Later queries get the first ranking at once.
@@ -35,7 +29,7 @@ const JOBS_PER_CORE: usize = 2;
 
 type Vectors = Result<Vec<Vec<f32>>, EmbedError>;
 /// The place for a lesson's vector. It is cached while still empty, so a job cannot bring back what was erased.
-type Cell = Arc<OnceLock<Vectors>>;
+pub(super) type Cell = Arc<OnceLock<Vectors>>;
 
 /// Why a query that should be re-ranked was not.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -81,6 +75,32 @@ impl Reranker {
     pub fn forget(&self, id: &LessonId) {
         self.vectors.remove(id);
     }
+
+    pub fn with_cell(&self, lesson: Lesson) -> (Lesson, Cell) {
+        let cell = self.vectors.get_or_compute(lesson.id(), Cell::default);
+        (lesson, cell)
+    }
+
+    /// Waits for each lesson's cosine with the query's `passages`, until the request's deadline.
+    pub fn cosines(
+        self: &Arc<Self>,
+        request: Arc<Request>,
+        passages: Vec<String>,
+        lessons: Vec<(Lesson, Cell)>,
+    ) -> Result<Vec<f32>, RerankError> {
+        let deadline = *request.deadline.get_or_init(|| Instant::now() + request.within);
+        let permit = Permit::acquire(self.clone()).ok_or(RerankError::Late)?;
+        let (sender, receiver) = mpsc::channel();
+        let job = move || {
+            let cosines = compute_cosines(&*permit.0.model, &request, &passages, &lessons);
+            drop(permit);
+            // Nobody listens after the deadline.
+            let _ = sender.send(cosines);
+        };
+        thread::Builder::new().name("rerank".into()).spawn(job).map_err(|_| RerankError::Late)?;
+        let answer = receiver.recv_timeout(deadline.saturating_duration_since(Instant::now()));
+        Ok(answer.map_err(|_| RerankError::Late)??)
+    }
 }
 
 /// Counts as one of a [`Reranker`]'s jobs until it is dropped.
@@ -97,91 +117,6 @@ impl Permit {
 impl Drop for Permit {
     fn drop(&mut self) {
         self.0.jobs.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
-/// The ungated ranking of a query's task lessons, and the first of them for the model to read.
-pub(super) struct Shortlist {
-    reranker: Arc<Reranker>,
-    request: Arc<Request>,
-    ranked: Ranked,
-    lessons: Vec<(Lesson, Cell)>,
-}
-
-impl Shortlist {
-    /// `None` if the search is not to be re-ranked. The model reads only English, and errors are matched by their text.
-    pub fn of(search: &Search<'_>) -> Option<Self> {
-        let Search { inner, query, options, .. } = search;
-        let (reranker, request) = inner.reranker.clone().zip(query.reranking.clone())?;
-        let is_for_task = !query.is_output() && !options.kinds.contains(&LessonKind::Procedure);
-        let has_own_order = search.prepared.is_some() || options.diversity > 0.0;
-        if !is_for_task || has_own_order || query.passages.is_foreign() || request.error.get().is_some() {
-            return None;
-        }
-        let kinds = if options.kinds.is_empty() { TASK_KINDS.to_vec() } else { options.kinds.clone() };
-        let ranked =
-            search.rank(&Wish { k: options.k.max(CANDIDATES), min_score: Some(0.0), kinds, ..Wish::clone(options) });
-        let lessons = ranked.hits.iter().take(CANDIDATES).map(|scored| search.lesson(scored.source));
-        let lessons: Vec<Lesson> = lessons.collect::<Option<_>>()?;
-        if is_foreign(&lessons.first()?.text()) {
-            return None;
-        }
-        let with_cell = |lesson: Lesson| {
-            let cell = reranker.vectors.get_or_compute(lesson.id(), Cell::default);
-            (lesson, cell)
-        };
-        let lessons = lessons.into_iter().map(with_cell).collect();
-        Some(Self { reranker, request, ranked, lessons })
-    }
-
-    /// Waits for the model, so no lock may be held. A failure is noted in the query.
-    pub fn compare(self, query: &Query) -> Option<Compared> {
-        match self.cosines(query) {
-            Ok(cosines) => {
-                let ids = self.lessons.iter().map(|(lesson, _)| lesson.id()).collect();
-                Some(Compared { ranked: self.ranked, ids, cosines })
-            }
-            Err(error) => {
-                self.request.error.get_or_init(|| error);
-                None
-            }
-        }
-    }
-
-    fn cosines(&self, query: &Query) -> Result<Vec<f32>, RerankError> {
-        let deadline = *self.request.deadline.get_or_init(|| Instant::now() + self.request.within);
-        let permit = Permit::acquire(self.reranker.clone()).ok_or(RerankError::Late)?;
-        let passages: Vec<String> = query.passages.external_texts().into_iter().map(str::to_owned).collect();
-        let (request, lessons) = (self.request.clone(), self.lessons.clone());
-        let (sender, receiver) = mpsc::channel();
-        let job = move || {
-            let cosines = compute_cosines(&*permit.0.model, &request, &passages, &lessons);
-            drop(permit);
-            // Nobody listens after the deadline.
-            let _ = sender.send(cosines);
-        };
-        thread::Builder::new().name("rerank".into()).spawn(job).map_err(|_| RerankError::Late)?;
-        Ok(receiver
-            .recv_timeout(deadline.saturating_duration_since(Instant::now()))
-            .map_err(|_| RerankError::Late)??)
-    }
-}
-
-/// A shortlist with the model's cosines.
-pub(super) struct Compared {
-    ranked: Ranked,
-    ids: Vec<LessonId>,
-    cosines: Vec<f32>,
-}
-
-impl Compared {
-    /// The final ranking. `None` if one of its lessons went away while the catalogue was unlocked.
-    pub fn into_ranking(self, search: &Search<'_>) -> Option<Ranked> {
-        let eligible = search.inner.eligible(search.options, &search.excluded_tasks);
-        let sources = || self.ranked.hits.iter().map(|scored| scored.source);
-        let are_eligible = sources().all(|source| source.slot().is_none_or(|slot| eligible.contains(slot)));
-        let are_same = sources().zip(&self.ids).all(|(source, id)| search.id(source) == Some(*id));
-        if are_eligible && are_same { Some(search.rescore(self.ranked, &self.cosines)) } else { None }
     }
 }
 

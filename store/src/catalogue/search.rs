@@ -21,7 +21,6 @@ use super::{
     tags::{support, tagged},
     task_key,
     tool_match::for_tool_error,
-    versions::all_versions,
 };
 use crate::sameness::is_same_text;
 use crate::search::{
@@ -37,6 +36,8 @@ use crate::search::{
 
 /// The weight of a lesson offered without claims: that of an unproven stored lesson.
 const REMOTE_WEIGHT: f32 = 0.95;
+/// The newest slots of one topic in which versions are looked for. A whole corpus may share one title and task.
+pub(super) const MAX_TOPIC_SLOTS: usize = 1024;
 /// Unproven lessons by one set of other authors get at most this many hits while other candidates remain.
 pub(super) const MAX_HITS_PER_AUTHOR_SET: usize = 8;
 /// Over-fetch factor for the case that the per-author cap drops hits.
@@ -115,7 +116,7 @@ impl Search<'_> {
     /// Like [`Search::rank`], from the ungated ranking of the task lessons and a re-ranker's cosines for the first ones.
     pub fn rescore(&self, lessons: Ranked, cosines: &[f32]) -> Ranked {
         let options = self.options;
-        let versions: Versions<'_> = &|source| all_versions(self, source);
+        let versions: Versions<'_> = &|source| self.all_versions(source);
         let externals = self.remote.externals(|_| true);
         let mut ranked = self.inner.ranker.rescore(lessons, cosines, options.min_score, &externals, versions);
         if options.kinds.is_empty() && self.has_procedures() {
@@ -127,6 +128,20 @@ impl Search<'_> {
             ranked.reason = self.rank(options).reason.or(Some(EmptyReason::BelowThreshold));
         }
         ranked
+    }
+
+    /// The lessons with the title and task of `source`, and its rivals. Reads no lesson but that one.
+    fn all_versions(&self, source: Source) -> Vec<Source> {
+        let Some(lesson) = self.lesson(source) else { return Vec::new() };
+        let inner = self.inner;
+        let topic = Key::topic(&lesson);
+        let mut slots: Vec<u32> = inner.keys.slots(topic).rev().take(MAX_TOPIC_SLOTS).collect();
+        for state in &inner.bank_states {
+            let is_current = |id: &LessonId| inner.slot(id).is_some_and(|slot| state.live.contains(slot));
+            slots.extend(state.trust.history.rivals(&lesson.id(), is_current).iter().filter_map(|id| inner.slot(id)));
+        }
+        let remote = self.remote.offers.iter().enumerate().filter(|(_, offer)| Key::topic(&offer.lesson) == topic);
+        slots.into_iter().map(Source::Slot).chain(remote.map(|(at, _)| Source::External(at))).collect()
     }
 
     fn rank_in(&self, options: &Wish, corpus: Corpus<'_>, blames_filter: bool) -> Ranked {
@@ -156,7 +171,7 @@ impl Search<'_> {
             prepared: None,
             blames_filter: blames_filter && (is_filtered || !skip_recoveries),
         };
-        let versions: Versions<'_> = &|source| all_versions(self, source);
+        let versions: Versions<'_> = &|source| self.all_versions(source);
         // Many procedures have the same steps, so a lead says little about one.
         let needs_lead = options.kinds != [LessonKind::Procedure];
         inner.ranker.rank_across(

@@ -15,15 +15,13 @@ use super::{
     index::Index,
     keys::{Key, is_recovery},
     rescan::matching_rule,
-    search::Search,
+    search::{MAX_TOPIC_SLOTS, Search},
     state::Inner,
 };
 use crate::{search::recall::Source, storage::bank::Store};
 
 /// The most recent lessons of one topic that are examined, besides those that are hits already.
 const MAX_VERSIONS: usize = 16;
-/// The newest slots of one topic among which those are chosen. A whole corpus may share one title and task.
-const MAX_TOPIC_SLOTS: usize = 1024;
 /// Bounds the disk reads for a lesson with very many authors.
 const MAX_AUTHORS: usize = 8;
 
@@ -94,20 +92,6 @@ pub(super) fn has_later_version(index: &Index, bank: &BankId, lesson: &Lesson) -
     let live = &inner.bank_states[usize::from(number)].live;
     let slots = inner.keys.slots(Key::topic(lesson)).rev().filter(|slot| live.contains(*slot)).take(MAX_TOPIC_SLOTS);
     most_recent(&inner, slots.collect(), Some(number)).into_iter().filter_map(own_seq).any(|other| other > seq)
-}
-
-/// The lessons with the title and task of `source`, and its rivals. Reads no lesson but that one.
-pub(super) fn all_versions(search: &Search<'_>, source: Source) -> Vec<Source> {
-    let Some(lesson) = search.lesson(source) else { return Vec::new() };
-    let inner = search.inner;
-    let topic = Key::topic(&lesson);
-    let mut slots: Vec<u32> = inner.keys.slots(topic).rev().take(MAX_TOPIC_SLOTS).collect();
-    for state in &inner.bank_states {
-        let is_current = |id: &LessonId| inner.slot(id).is_some_and(|slot| state.live.contains(slot));
-        slots.extend(state.trust.history.rivals(&lesson.id(), is_current).iter().filter_map(|id| inner.slot(id)));
-    }
-    let remote = search.remote.offers.iter().enumerate().filter(|(_, offer)| Key::topic(&offer.lesson) == topic);
-    slots.into_iter().map(Source::Slot).chain(remote.map(|(at, _)| Source::External(at))).collect()
 }
 
 /// Puts later versions before those they replace. A missing latest version is added if it reaches the minimum score and
