@@ -13,7 +13,7 @@ use axum::{
 use folklore_node::home::Home;
 use folklore_tests::{Node, PATIENCE, command::SPEEDUP, node::text, until};
 use futures::{StreamExt, stream};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::fake_service::{Fake, refuses, says};
 
@@ -47,17 +47,17 @@ fn await_report(node: &Node, words: &str) {
     });
 }
 
-/// The title of the best lesson for a query whose words mislead the built-in embedder.
-fn best_title(node: &Node) -> String {
+/// The hits for a query whose words mislead the built-in embedder.
+fn hits(node: &Node) -> Value {
     for (title, content) in [
         ("Free disk space", "When the volume is full, delete old container images and build caches."),
         ("Book a meeting room", "If there is no room left, ask the front desk to write you on the waiting list."),
     ] {
         node.teach(&json!({"kind": "strategy", "title": title, "content": content}));
     }
-    let answer = node.recall(&json!({"task": "my ssd has no room left to write files", "min_score": 0.0}));
+    let answer = node.recall(&json!({"task": "docker has filled up the ssd on my desk", "k": 2, "min_score": 0.0}));
     assert_eq!(answer["note"], json!(null));
-    text(&answer["hits"][0]["lesson"]["title"])
+    answer["hits"].clone()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -94,7 +94,7 @@ async fn a_new_home_announces_its_download_and_retries_a_bad_one_while_recall_wo
     await_report(&node, "checksum mismatch in config.json");
     until("a second attempt", PATIENCE, || (hub.requests().len() > 1).then_some(()));
     assert!(hub.requests().iter().all(|request| request.0.ends_with(&format!("/resolve/{COMMIT}/config.json"))));
-    assert_eq!(best_title(&node), "Book a meeting room");
+    assert_eq!(hits(&node)[0]["lesson"]["title"], "Book a meeting room");
 }
 
 /// Sends `bytes`, and breaks off once they are in the file `partial`.
@@ -123,7 +123,10 @@ async fn the_real_model_is_downloaded_resumed_and_finds_a_lesson_by_its_meaning(
     set(&mut first, "HF_HUB_CACHE", &cache);
     first.up();
     await_report(&first, READY);
-    assert_eq!(best_title(&first), "Free disk space");
+    let found = hits(&first);
+    assert_eq!(found[0]["lesson"]["title"], "Free disk space");
+    // The score for the best BM25 and a cosine of 0.5753, which a forward pass in NumPy gives with the hub's tokenizer.
+    assert!((found[1]["score"].as_f64().unwrap() - 0.2164).abs() < 0.001, "{found}");
     first.stop();
 
     let snapshot = cache.join(REPOSITORY).join("snapshots").join(COMMIT);
