@@ -66,6 +66,8 @@ pub struct Query {
     /// The lessons that the caller knows to answer it.
     pub(super) answers: Vec<LessonId>,
     pub(super) is_strict: bool,
+    /// Whether a peer asks. It judges the best hit's lead itself, among the answers of all holders.
+    pub(super) is_from_peer: bool,
     pub(super) reranking: Option<Arc<reranking::Request>>,
 }
 
@@ -139,6 +141,7 @@ impl Query {
             matcher: OnceLock::new(),
             answers: Vec::new(),
             is_strict: false,
+            is_from_peer: false,
             reranking: None,
         }
     }
@@ -244,6 +247,7 @@ impl Query {
             matcher: OnceLock::new(),
             answers: Vec::new(),
             is_strict: false,
+            is_from_peer: true,
             reranking: None,
         }
     }

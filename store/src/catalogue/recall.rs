@@ -116,8 +116,19 @@ pub(super) fn search_for_peer(index: &Index, query: &Query, options: &Wish) -> V
     let mut ranked = Vec::new();
     for kinds in groups {
         let options = Wish { kinds: kinds.to_vec(), ..options.clone() };
-        let recalled = answer(index, query, &options, &RemoteLessons::default(), prepared.as_ref(), Scope::All);
-        ranked.extend(recalled.hits.into_iter().enumerate());
+        let search =
+            |options: &Wish| answer(index, query, options, &RemoteLessons::default(), prepared.as_ref(), Scope::All);
+        let mut hits = search(&options).hits;
+        // The peer measures the best hit's lead over the next ones, whether or not those pass the gate.
+        let needs_lead = is_gated(options.min_score) && !query.is_output() && kinds != [LessonKind::Procedure];
+        let ungated = Wish { min_score: Some(0.0), ..options.clone() };
+        if needs_lead && (1..options.k).contains(&hits.len()) {
+            let mut next = search(&ungated).hits;
+            next.retain(|other| hits.iter().all(|hit| hit.lesson.id() != other.lesson.id()));
+            hits.extend(next);
+            hits.truncate(options.k);
+        }
+        ranked.extend(hits.into_iter().enumerate());
     }
     ranked.sort_by_key(|(rank, _)| *rank);
     ranked.into_iter().map(|(_, hit)| hit.lesson).collect()

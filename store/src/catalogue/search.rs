@@ -173,7 +173,7 @@ impl Search<'_> {
         };
         let versions: Versions<'_> = &|source| self.all_versions(source);
         // Many procedures have the same steps, so a lead says little about one.
-        let needs_lead = options.kinds != [LessonKind::Procedure];
+        let needs_lead = options.kinds != [LessonKind::Procedure] && !self.query.is_from_peer;
         inner.ranker.rank_across(
             &self.query.passages,
             self.prepared,

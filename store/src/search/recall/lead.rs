@@ -11,8 +11,10 @@ use super::{
 
 /// This many lessons after the first may be right too, so they do not count against it.
 const TOLERATED: usize = 4;
-/// The lead is measured over the mean score of this many lessons after those. A holder sends no more for one hit.
+/// The lead is measured over the mean score of this many lessons after those.
 const COMPARED: usize = 3;
+/// The best candidates that are looked at. A holder sends no more for one hit, and asking must equal holding.
+pub(super) const EXAMINED: usize = 1 + TOLERATED + COMPARED;
 /// The idf-weighted term overlap from which two lessons count as one. That hides neither, so it is lenient.
 const COPY_OVERLAP_MIN: f32 = 0.5;
 /// The cosine from which they do. Many copies lower the idf of the very terms that they share.

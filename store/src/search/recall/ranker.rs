@@ -10,7 +10,7 @@ use ndarray::ArrayView1;
 
 use super::gate::Gate;
 use super::language::{EnglishTerms, has_english_terms};
-use super::lead::{LeadRule, Versions, unmet_rise};
+use super::lead::{EXAMINED, LeadRule, Versions, unmet_rise};
 use super::passages::Passages;
 use super::rescoring;
 use super::scoring::{Candidate, Pair, Scorer, cosines};
@@ -614,12 +614,9 @@ impl Ranker {
             && is_gated(options.min_score)
         {
             all.sort_by(|a, b| b.fused.total_cmp(&a.fused));
-            rise = unmet_rise(
-                LeadRule::FUSED,
-                &all,
-                versions,
-                &mut CandidateFeatures::new(self, probe.space, outside, &all),
-            );
+            let leading = &all[..all.len().min(EXAMINED)];
+            let mut features = CandidateFeatures::new(self, probe.space, outside, leading);
+            rise = unmet_rise(LeadRule::FUSED, leading, versions, &mut features);
         }
         let mut passed: Vec<Scored> = Vec::new();
         let mut nearest: Option<Scored> = None;
