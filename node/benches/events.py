@@ -144,6 +144,7 @@ def conversation(number: int, bank: Bank) -> Iterator[tuple[str, Json, str]]:
     listing = "\n".join(sentence(rng) for _ in range(20))
     yield "first prompt", {"type": "prompt", "text": sentence(rng)}, ""
     yield "successful call", call("cat notes.txt", listing), ""
+    yield "successful command", call(f"./{name(number)} --{sentence(rng)[:80]}", listing), ""
     yield "call with a phrase", call("./run", f"{listing}\n{phrase(triggered)}"), f"make {name(triggered)}"
     yield "call with a phrase just taught", call("./run", phrase(taught)), f"make {name(taught)}"
     yield "known error", call(BUILD, f"Exit code 1\n{error(known)}"), f"-l{name(known)}"
