@@ -20,8 +20,6 @@ from typing import Any
 
 import agents
 import openai
-from folklore_memory import Memory
-from folklore_memory.langchain import FolkloreMiddleware
 from langchain.agents import create_agent
 from langchain.agents.middleware import ToolRetryMiddleware
 from langchain_core.language_models import BaseChatModel
@@ -37,6 +35,8 @@ from mcp import Client
 from mcp.server.mcpserver import MCPServer
 from mcp.server.mcpserver.exceptions import ToolError
 
+from folklore_memory import Memory
+from folklore_memory.langchain import FolkloreMiddleware
 from tests.integrations.frameworks.server import Json, Reply, Server
 
 Tool = Callable[[int], str]
