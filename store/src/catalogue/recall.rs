@@ -119,10 +119,10 @@ pub(super) fn search_for_peer(index: &Index, query: &Query, options: &Wish) -> V
         let search =
             |options: &Wish| answer(index, query, options, &RemoteLessons::default(), prepared.as_ref(), Scope::All);
         let mut hits = search(&options).hits;
-        // The peer measures the best hit's lead over the next ones, whether or not those pass the gate.
+        // The peer measures the best hit's lead over the next ones of all shards, whether or not they pass the gate.
         let needs_lead = is_gated(options.min_score) && !query.is_output() && kinds != [LessonKind::Procedure];
         let ungated = Wish { min_score: Some(0.0), ..options.clone() };
-        if needs_lead && (1..options.k).contains(&hits.len()) {
+        if needs_lead && hits.len() < options.k {
             let mut next = search(&ungated).hits;
             next.retain(|other| hits.iter().all(|hit| hit.lesson.id() != other.lesson.id()));
             hits.extend(next);

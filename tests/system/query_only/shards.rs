@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 
 use super::{join, recall, top_id};
 
-/// Lessons in JSON Lines, and queries that paraphrase their tasks and occur in no lesson. Each wording of a task is in
-/// several lessons, so every query has close rivals in every shard.
+/// Lessons in JSON Lines, and queries. Each wording of a task is in several lessons, so every query has close rivals in
+/// every shard. Half of the queries are paraphrases, for most of which recall abstains, and half are shortened tasks.
 fn corpus() -> (String, Vec<String>) {
     let families = fs::read_to_string(workspace().join("sim/src/agents/families.txt")).unwrap();
     let wordings = families.lines().filter_map(|line| line.strip_prefix("- ")).enumerate();
@@ -25,7 +25,13 @@ fn corpus() -> (String, Vec<String>) {
         let content = [(); 2].map(|()| tasks[dice.below(tasks.len() as u64) as usize].1).join(" ");
         format!("{}\n", json!({"kind": "strategy", "title": format!("Case {n}"), "task": task, "content": content}))
     });
-    (lessons.collect(), queries.into_iter().map(|(_, query)| query.to_owned()).collect())
+    let paraphrases = queries.into_iter().map(|(_, query)| query.to_owned());
+    let shortened = tasks.iter().map(|(_, task)| without_every_third_word(task));
+    (lessons.collect(), paraphrases.chain(shortened).collect())
+}
+
+fn without_every_third_word(task: &str) -> String {
+    task.split(' ').enumerate().filter(|(at, _)| at % 3 != 2).map(|(_, word)| word).collect::<Vec<_>>().join(" ")
 }
 
 /// Compares top hits over the queries that either node answers, so that two empty results are no agreement.
@@ -97,7 +103,7 @@ fn given_corpus() -> (String, Vec<String>) {
     let lessons = fs::read_to_string(std::env::var("FOLKLORE_CORPUS").expect("set FOLKLORE_CORPUS")).unwrap();
     let queries = lessons.lines().step_by(lessons.lines().count().div_ceil(300)).map(|line| {
         let task = text(&serde_json::from_str::<Value>(line).unwrap()["task"]);
-        task.split(' ').enumerate().filter(|(at, _)| at % 3 != 2).map(|(_, word)| word).collect::<Vec<_>>().join(" ")
+        without_every_third_word(&task)
     });
     let queries = queries.filter(|query| !query.is_empty()).collect();
     (lessons, queries)
