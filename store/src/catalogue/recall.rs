@@ -120,7 +120,8 @@ pub(super) fn search_for_peer(index: &Index, query: &Query, options: &Wish) -> V
             |options: &Wish| answer(index, query, options, &RemoteLessons::default(), prepared.as_ref(), Scope::All);
         let mut hits = search(&options).hits;
         // The peer measures the best hit's lead over the next ones of all shards, whether or not they pass the gate.
-        let needs_lead = is_gated(options.min_score) && !query.is_output() && kinds != [LessonKind::Procedure];
+        let is_for_task = !query.is_output() && kinds != [LessonKind::Procedure];
+        let needs_lead = query.is_from_peer && is_for_task && is_gated(options.min_score);
         let ungated = Wish { min_score: Some(0.0), ..options.clone() };
         if needs_lead && hits.len() < options.k {
             let mut next = search(&ungated).hits;
