@@ -99,7 +99,7 @@ impl Reranker {
         }
     }
 
-    /// Never a trouble, because recall works without the model.
+    /// The check always passes, because recall works without the model.
     pub fn check(&self) -> Check {
         let detail = match &*self.0.lock() {
             State::Undecided => format!(

@@ -37,7 +37,7 @@ fn online(url: &str) -> Node {
     node
 }
 
-/// Waits until `doctor` says `words` about re-ranking, which is never a trouble.
+/// Waits until `doctor` says `words` about re-ranking. That check must always pass.
 fn await_report(node: &Node, words: &str) {
     until(words, 3 * PATIENCE, || {
         let report = node.json(["doctor"]);

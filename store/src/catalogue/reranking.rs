@@ -43,7 +43,7 @@ pub enum RerankError {
     Model(#[from] EmbedError),
 }
 
-/// A query's wish to be re-ranked. All searches for the query share it.
+/// A query's re-ranking deadline, vectors and error. All searches for the query share them.
 #[derive(Debug)]
 pub(super) struct Request {
     within: Duration,
@@ -94,7 +94,7 @@ impl Reranker {
         let job = move || {
             let cosines = compute_cosines(&*permit.0.model, &request, &passages, &lessons);
             drop(permit);
-            // Nobody listens after the deadline.
+            // The receiver is dropped at the deadline.
             let _ = sender.send(cosines);
         };
         thread::Builder::new().name("rerank".into()).spawn(job).map_err(|_| RerankError::Late)?;

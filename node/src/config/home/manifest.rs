@@ -38,7 +38,7 @@ pub(super) struct Manifest {
     /// The node's first key, once it has been rotated. It is part of the id of the bank that the home owns.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub founder: Option<String>,
-    /// The default of `recall.rerank`. Only a user who was told of the download gets it without asking.
+    /// The default of `recall.rerank`. True only in a home that was created by a command that announces the download.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rerank: bool,
 }
@@ -133,7 +133,7 @@ impl Home {
         }
     }
 
-    /// The default of `recall.rerank`. Whoever opens the home reports a damaged manifest.
+    /// The default of `recall.rerank`. False if the manifest cannot be read.
     pub(crate) fn reranks_by_default(&self) -> bool {
         self.manifest().is_ok_and(|manifest| manifest.rerank)
     }

@@ -354,7 +354,7 @@ fn review(s: &Authorized, request: api::ReviewRequest) -> Answer<api::ReviewQueu
     s.review.queue(&request, unstored)
 }
 
-/// Whoever may share a waiting lesson may also drop it, which `forget` does not allow a dashboard login.
+/// Needs the same permission as approval, because a dashboard login may not call `forget`.
 fn discard(s: &Authorized, request: api::WaitingLessonId) -> Answer<api::WaitingLessonId> {
     match s.waiting.discard(&request.id)? {
         Some(id) => Ok(api::WaitingLessonId { id: id.to_string() }),

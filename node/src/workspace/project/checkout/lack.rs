@@ -71,7 +71,7 @@ fn listed(anchors: &[&Anchor]) -> String {
     }
 }
 
-/// Whoever can push chooses the names of branches and folders, so only a plain one is shown outside a lesson's quotes.
+/// The names of branches and folders are untrusted input, so only a plain one is shown outside a lesson's quotes.
 fn quoted(name: &str) -> String {
     if is_plain(name) { format!("`{name}`") } else { "(name not shown)".to_owned() }
 }
