@@ -26,7 +26,11 @@ use crate::{
     query::{self, Queries},
     replica::Replica,
     replication::Replication,
-    routing::{router::Router, subscription::Subscription},
+    routing::{
+        capacity::{self, Capacity},
+        router::Router,
+        subscription::Subscription,
+    },
     runs::{
         download::{self, Downloads},
         follower::Follower,
@@ -51,6 +55,7 @@ pub struct Node {
     presence: BTreeMap<BankId, Presence>,
     queries: Queries,
     router: Router,
+    capacity: Capacity,
     /// The open banks of which this node is a query-only member.
     subscriptions: BTreeMap<BankId, Subscription>,
     publisher: Publisher,
@@ -72,6 +77,7 @@ impl Node {
             presence: BTreeMap::new(),
             queries: Queries::default(),
             router: Router::default(),
+            capacity: Capacity::default(),
             subscriptions: BTreeMap::new(),
             publisher: Publisher::default(),
             follower: Follower::default(),
@@ -186,10 +192,7 @@ impl Node {
 
             Event::AddressLearned { peer, address, keep } => membership.address_learned(cx, peer, address, keep),
             Event::PeerFound { peer, .. } if peer == cx.me => {}
-            Event::PeerFound { peer, address } => {
-                cx.peers.found(peer, address, cx.now);
-                cx.peers.suggest(&peer);
-            }
+            Event::PeerFound { peer, address } => cx.peers.discovered(peer, address, cx.now),
             Event::Connected { peer, dialled } => membership.connected(cx, peer, dialled, replicas(banks)),
             Event::PeerNear { peer, reach } => {
                 if let Some(entry) = cx.peers.get_mut(&peer) {
@@ -206,7 +209,12 @@ impl Node {
                 banks.values_mut().for_each(|bank| bank.disconnected(cx, &peer));
             }
             Event::DialFailed { target: DialTarget::Address(address), own: true } => cx.peers.drop_unnamed(&address),
-            Event::DialFailed { target, .. } => cx.peers.dial_failed(&target, &cx.config, &mut cx.rng, cx.now),
+            Event::DialFailed { target, .. } => {
+                cx.peers.dial_failed(&target, &cx.config, &mut cx.rng, cx.now);
+                if let DialTarget::Peer(peer) = target {
+                    subscriptions.values_mut().for_each(|subscription| subscription.dial_failed(&peer));
+                }
+            }
             Event::Malformed { peer, error } => handshake::reject_frame(cx, peer, &error),
             Event::Breach { peer } => cx.strike(peer),
 
@@ -275,15 +283,24 @@ impl Node {
                 if handshake::receive_hello(cx, peer, version, banks) {
                     self.start_shared_banks(peer);
                     self.membership.handshake_done(&mut self.cx, peer);
+                    self.capacity.peer_joined(self.cx.now);
                 }
             }
             Message::Refusal { code: RefusalCode::Bank, detail } if detail == shedding::REQUEST && cx.has_overlay() => {
                 self.receive_shed_request(peer)
             }
+            Message::Refusal { code: RefusalCode::Bank, detail } if detail == capacity::REFERRAL => {
+                if let Some(holder) = cx.peers.get_mut(&peer).filter(|entry| !entry.served.is_empty()) {
+                    holder.link.full_until = cx.now + capacity::REFERRAL_MS;
+                }
+            }
             Message::Refusal { code: RefusalCode::Bank, .. } => handshake::send_hello(cx, peer, replicas(banks)),
             // After a version mismatch the peer closes the connection itself.
             Message::Refusal { .. } => {}
-            Message::Members { bank, members } => introductions::receive_members(cx, peer, bank, members),
+            Message::Members { bank, members } => match subscriptions.get_mut(&bank) {
+                Some(subscription) => subscription.receive_holders(cx, &peer, &members),
+                None => introductions::receive_members(cx, peer, bank, members),
+            },
 
             Message::Push { bank, .. }
             | Message::Have { bank, .. }
@@ -386,6 +403,7 @@ impl Node {
         cx.peers.dial_soon(only.as_ref(), cx.now);
         self.overlay.probe_now(cx.now);
         self.threads.values_mut().for_each(|threads| threads.sync(cx.now, only));
+        self.subscriptions.values_mut().for_each(|subscription| subscription.dial_for_sync(cx));
         let links = self.subscriptions.values_mut().flat_map(Subscription::links);
         links.filter(|link| only.is_none_or(|only| only == link.peer)).for_each(|link| link.sync(cx.now));
         for (id, bank) in &mut self.banks {

@@ -236,6 +236,16 @@ impl Peer {
         self.named
     }
 
+    /// Whether the user asked for this very connection, in the configuration or by syncing with the peer.
+    pub fn is_pinned(&self) -> bool {
+        self.pinned
+    }
+
+    /// Whether the peer is a holder that has recently referred this node to others.
+    pub fn is_full(&self, now: Time) -> bool {
+        self.link.is_full(now)
+    }
+
     /// Whether the peer is unverified: introduced by another peer, not named, and without a handshake so far.
     pub fn is_hearsay(&self) -> bool {
         self.introduced_by.is_some() && !self.named
@@ -265,7 +275,7 @@ impl Peer {
 
     /// Whether dialling is deferred until a neighbour slot is free.
     pub fn waits_for_place(&self) -> bool {
-        (self.waits || self.link.is_standby) && !self.connected
+        (self.waits || self.link.is_standby || self.link.is_released) && !self.connected
     }
 
     /// The time of the next dial, if one is scheduled.
@@ -388,6 +398,17 @@ impl Peers {
         }
     }
 
+    /// Adds a candidate that discovery has found. Failures at its other addresses do not delay a dial to a new one.
+    pub(crate) fn discovered(&mut self, id: AuthorId, address: String, now: Time) {
+        let has_moved = self.get(&id).is_some_and(|peer| !peer.connected && !peer.addresses.contains(&address));
+        self.found(id, address, now);
+        self.suggest(&id);
+        if let Some(peer) = self.get_mut(&id).filter(|peer| has_moved && peer.barred_until.is_none_or(|at| at <= now)) {
+            peer.dialling.forget_failures();
+            peer.dialling.due = peer.dialling.due.map(|due| due.min(now));
+        }
+    }
+
     /// Adds a candidate introduced by `by`. Returns false if the per-introducer or total limit on unverified peers is
     /// reached.
     pub(crate) fn add_introduced(&mut self, by: AuthorId, id: AuthorId, addresses: Vec<String>, now: Time) -> bool {
@@ -445,6 +466,7 @@ impl Peers {
         let peer = self.by_id.entry(id).or_default();
         peer.keep |= keep;
         peer.named |= keep;
+        peer.link.is_released &= !keep;
         if peer.keep && !peer.connected && peer.dialling.due.is_none() && peer.dialling.in_flight.is_none() {
             peer.dialling.due = Some(now);
         }
@@ -505,6 +527,7 @@ impl Peers {
             // Connecting resets the backoff, so incompatible nodes would otherwise reconnect twice a second.
             peer.dialling.backoff_exponent = peer.version_mismatches;
             peer.dialling.failed(config, rng, now);
+            peer.dialling.due = peer.dialling.due.max(Some(peer.link.full_until));
         }
     }
 
@@ -512,7 +535,7 @@ impl Peers {
         self.changed = true;
         let dialling = match target {
             DialTarget::Peer(id) => match self.by_id.get_mut(id) {
-                Some(peer) if !peer.connected => &mut peer.dialling,
+                Some(peer) if !peer.connected && !peer.link.is_released => &mut peer.dialling,
                 _ => return,
             },
             DialTarget::Address(address) => match self.unnamed.get_mut(address) {
@@ -567,6 +590,7 @@ impl Peers {
             // An explicit request makes the peer a named one.
             peer.named |= named;
             peer.pinned |= named;
+            peer.link.is_released &= !named;
             if peer.barred_until.is_some_and(|until| now < until) {
                 continue;
             }

@@ -1,6 +1,6 @@
 //! A scenario in which many query-only members use one bank while its holders crash, hang and return.
 //!
-//! Members join through one holder's ticket, search about twice a minute, and sometimes teach, rate or go offline.
+//! Members join with one ticket, search about twice a minute, and sometimes teach, rate or go offline.
 //! The owner withdraws lessons. After the churn ends, every write and withdrawal must have arrived.
 
 use std::collections::BTreeMap;
@@ -28,6 +28,18 @@ const WITHDRAW_EVERY: u64 = 15;
 const JOIN_MS: u64 = 10_000;
 /// Covers the longest redial backoff and a few rounds of anti-entropy.
 const SETTLE_MS: u64 = 150_000;
+/// The holders that a ticket names besides its issuer.
+const LISTED_HOLDERS: usize = 4;
+
+/// Harder conditions for [`run_with`].
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct Conditions {
+    /// The number of peers at which a holder refuses connections. Holders then also bound their neighbours, as daemons do.
+    pub peer_limit: Option<usize>,
+    /// Members come and go: each is online for this many seconds on average, and then offline for as long.
+    pub stay_seconds: Option<u64>,
+}
 
 /// The results of [`run`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
@@ -39,6 +51,8 @@ pub struct Report {
     pub searches: usize,
     /// Searches that returned their lesson within the deadline of 2 s.
     pub answered: usize,
+    /// Those that a holder answered which was not behind.
+    pub complete: usize,
     /// The median time to an answer.
     pub p50_ms: u64,
     /// The 99th percentile.
@@ -73,6 +87,7 @@ struct Run {
     bank: BankId,
     /// Nodes below this number are holders, and node 0 is the owner.
     holders: usize,
+    stay_seconds: Option<u64>,
     rng: ChaCha8Rng,
     restarts: BTreeMap<usize, u64>,
     search_starts: Vec<u64>,
@@ -83,28 +98,73 @@ struct Run {
 
 /// Runs the scenario with at least one holder, for `seconds` of churn.
 pub fn run(seed: u64, members: usize, holders: usize, seconds: u64) -> Report {
-    let mut run = Run::new(seed, members, holders.max(1));
+    run_with(seed, members, holders, seconds, Conditions::default())
+}
+
+/// Like [`run`], under harder conditions.
+pub fn run_with(seed: u64, members: usize, holders: usize, seconds: u64, conditions: Conditions) -> Report {
+    let mut run = Run::new(seed, members, holders.max(1), conditions);
     (0..seconds).for_each(|_| run.step());
-    std::mem::take(&mut run.restarts).into_keys().for_each(|n| run.world.restart(n));
+    std::mem::take(&mut run.restarts).into_keys().for_each(|n| run.restart(n));
     run.world.run_for(SETTLE_MS);
     run.report()
 }
 
 impl Run {
-    fn new(seed: u64, members: usize, holders: usize) -> Self {
+    fn new(seed: u64, members: usize, holders: usize, conditions: Conditions) -> Self {
         let (nodes, protocol) = (holders + members, Config { introduces: true, ..Config::default() });
         let mut world = World::new(WorldConfig { seed, nodes, protocol, keeps_account: false, ..Default::default() });
+        if conditions.peer_limit.is_some() {
+            world = world.with_discovery();
+            world.queries.peer_limit = conditions.peer_limit;
+        }
         let bank = world.open_bank(0, 0..holders);
         world.teach_all(0, bank, 0..LESSONS);
         (1..holders).for_each(|n| world.introduce(n, 0));
         world.run_for(JOIN_MS);
         world.queries.caches.extend((holders..nodes).map(|n| (n, BTreeMap::new())));
         world.open_bank(0, holders..nodes);
-        (holders..nodes).for_each(|n| world.introduce(n, n % holders));
-        world.run_for(JOIN_MS);
         let (restarts, search_starts, written, withdrawals) = Default::default();
         let rng = seeds::stream(seed, seeds::WORLD, Purpose::Faults);
-        Self { world, bank, holders, rng, restarts, search_starts, written, withdrawals, holder_outages: 0 }
+        let stay_seconds = conditions.stay_seconds;
+        let mut run = Self {
+            world,
+            bank,
+            holders,
+            stay_seconds,
+            rng,
+            restarts,
+            search_starts,
+            written,
+            withdrawals,
+            holder_outages: 0,
+        };
+        for n in holders..nodes {
+            match stay_seconds {
+                Some(seconds) if run.one_in(2) => run.leave(n, seconds),
+                _ => run.give_ticket(n),
+            }
+        }
+        run.world.run_for(JOIN_MS);
+        run
+    }
+
+    fn give_ticket(&mut self, n: usize) {
+        self.world.give_ticket(n, 0, (1..self.holders).take(LISTED_HOLDERS));
+    }
+
+    /// A member applies its saved ticket at every start.
+    fn restart(&mut self, n: usize) {
+        self.world.restart(n);
+        if n >= self.holders {
+            self.give_ticket(n);
+        }
+    }
+
+    fn leave(&mut self, n: usize, mean_seconds: u64) {
+        self.world.kill(n);
+        let away_ms = seeds::below(&mut self.rng, 2 * mean_seconds.max(1)) * STEP_MS;
+        self.restarts.insert(n, self.world.now_ms() + away_ms);
     }
 
     fn one_in(&mut self, steps: u64) -> bool {
@@ -116,7 +176,7 @@ impl Run {
             match self.restarts.get(&n) {
                 Some(at) if *at <= self.world.now_ms() => {
                     self.restarts.remove(&n);
-                    self.world.restart(n);
+                    self.restart(n);
                 }
                 None if n >= self.holders => self.act_as_member(n),
                 None if self.world.paused_until(n).is_none() => self.act_as_holder(n),
@@ -142,6 +202,11 @@ impl Run {
     }
 
     fn act_as_member(&mut self, n: usize) {
+        if let Some(seconds) = self.stay_seconds
+            && self.one_in(seconds.max(1))
+        {
+            return self.leave(n, seconds);
+        }
         let number = seeds::below(&mut self.rng, LESSONS);
         if self.one_in(SEARCH_EVERY) {
             self.world.search(n, self.search_starts.len() as u64, self.bank, lesson(number).id(), DEADLINE_MS);
@@ -161,6 +226,7 @@ impl Run {
         let (holders, members, searches) = (0..self.holders, self.holders..world.len(), self.search_starts.len());
         let finished = world.queries.finished.iter();
         let answered = finished.filter(|(_, (_, it))| it.answers.iter().any(|(_, hits)| !hits.lessons.is_empty()));
+        let complete = answered.clone().filter(|(_, (_, outcome))| outcome.is_complete).count();
         let mut times: Vec<u64> = answered.map(|(ask, (at, _))| at - self.search_starts[*ask as usize]).collect();
         times.sort_unstable();
         let percentile = |percent: usize| times.get(times.len() * percent / 100).copied().unwrap_or(0);
@@ -172,6 +238,7 @@ impl Run {
             holder_outages: self.holder_outages,
             searches,
             answered: times.len(),
+            complete,
             p50_ms: percentile(50),
             p99_ms: percentile(99),
             requests_per_search: requests as f64 / searches.max(1) as f64,
@@ -182,6 +249,49 @@ impl Run {
             withdrawn_copies: current.len(),
             stale_copies: current.iter().filter(|is_current| !**is_current).count(),
             replicated_to_members: members.map(|n| world.disk(n).len(bank) - world.acknowledged(n).count()).sum(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn settled(members: usize, holders: usize, peer_limit: usize) -> Run {
+        let mut run = Run::new(1, members, holders, Conditions { peer_limit: Some(peer_limit), stay_seconds: None });
+        run.world.run_for(60_000);
+        run
+    }
+
+    fn links(run: &Run, n: usize) -> Vec<usize> {
+        run.world.node(n).peers().connected().iter().filter_map(|id| run.world.number_of(id)).collect()
+    }
+
+    fn is_answered(run: &mut Run, n: usize) -> bool {
+        run.world.search(n, n as u64, run.bank, lesson(0).id(), DEADLINE_MS);
+        run.world.run_for(DEADLINE_MS + 1);
+        run.world.queries.finished.remove(&(n as u64)).is_some_and(|(_, outcome)| outcome.is_complete)
+    }
+
+    #[test]
+    fn a_member_releases_the_issuer_and_keeps_one_link_while_it_is_idle() {
+        let mut run = settled(1, 6, 96);
+        assert!(links(&run, 6).len() == 3 && !links(&run, 6).contains(&0), "{:?}", links(&run, 6));
+        run.world.run_for(330_000);
+        let [last] = links(&run, 6)[..] else { panic!("{:?}", links(&run, 6)) };
+
+        run.world.pause(last, OUTAGE_MS);
+        assert!(is_answered(&mut run, 6), "a search dials another holder");
+        run.world.run_for(2 * OUTAGE_MS);
+        assert_eq!(links(&run, 6).len(), 3);
+    }
+
+    #[test]
+    fn a_single_holder_answers_more_members_than_it_has_connections() {
+        let mut run = settled(20, 1, 16);
+        for n in 1..=20 {
+            assert!(is_answered(&mut run, n) || is_answered(&mut run, n), "member {n}");
+            run.world.run_for(4_000);
         }
     }
 }

@@ -388,6 +388,9 @@ impl World {
         if self.discovery {
             discovery::configure_as_daemon(&mut self.nodes[n], n, bank);
         }
+        if let Some(limit) = self.queries.peer_limit {
+            self.nodes[n].node.set_peer_limit(limit);
+        }
         if self.queries.caches.contains_key(&n) {
             self.handle_query(n, QueryEvent::Opened { bank, held });
         } else {

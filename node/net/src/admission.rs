@@ -45,6 +45,8 @@ pub(super) enum Refusal {
     TooManyConnections,
     #[error("the peer limit is reached")]
     Full,
+    #[error("the limit for inbound peers is reached")]
+    FullInbound,
     #[error("too many pending handshakes")]
     TooManyHandshakes,
     #[error("too many pending dials")]
@@ -129,7 +131,7 @@ impl Admission {
         set_member(&mut self.up, peer, up);
     }
 
-    fn admit(&self, peer: &PeerId, max_peers: usize) -> Result<PeerKey, Refusal> {
+    fn admit(&self, peer: &PeerId) -> Result<PeerKey, Refusal> {
         let key = from_peer_id(peer).ok_or(Refusal::NotEd25519)?;
         if self.blocked.contains(peer) {
             return Err(Refusal::Blocked);
@@ -137,10 +139,14 @@ impl Admission {
         if self.connections.get(peer).map_or(0, Vec::len) >= self.limits.connections_per_peer {
             return Err(Refusal::TooManyConnections);
         }
-        if !self.live.contains(peer) && self.live.len() >= max_peers {
+        if self.is_full_for(peer, self.limits.max_peers) {
             return Err(Refusal::Full);
         }
         Ok(key)
+    }
+
+    fn is_full_for(&self, peer: &PeerId, limit: usize) -> bool {
+        !self.live.contains(peer) && self.live.len() >= limit
     }
 
     fn established(&self, peer: &PeerId) -> impl Iterator<Item = &Established> {
@@ -184,7 +190,10 @@ impl NetworkBehaviour for Admission {
         _: &Multiaddr,
     ) -> Result<THandler<Self>, ConnectionDenied> {
         self.pending_inbound.remove(&connection);
-        self.admit(&peer, self.limits.max_inbound_peers.min(self.limits.max_peers)).map_err(ConnectionDenied::new)?;
+        self.admit(&peer).map_err(ConnectionDenied::new)?;
+        if self.is_full_for(&peer, self.limits.max_inbound_peers) {
+            return Err(ConnectionDenied::new(Refusal::FullInbound));
+        }
         Ok(StreamHandler::default())
     }
 
@@ -196,7 +205,7 @@ impl NetworkBehaviour for Admission {
         _: Endpoint,
     ) -> Result<Vec<Multiaddr>, ConnectionDenied> {
         if let Some(peer) = peer {
-            self.admit(&peer, self.limits.max_peers).map_err(ConnectionDenied::new)?;
+            self.admit(&peer).map_err(ConnectionDenied::new)?;
         }
         if !self.own_dials.contains(&connection) {
             // A behaviour that dials a connected peer got the addresses from that peer.
@@ -220,7 +229,7 @@ impl NetworkBehaviour for Admission {
         _: Endpoint,
         _: PortUse,
     ) -> Result<THandler<Self>, ConnectionDenied> {
-        let key = self.admit(&peer, self.limits.max_peers).map_err(ConnectionDenied::new)?;
+        let key = self.admit(&peer).map_err(ConnectionDenied::new)?;
         if !self.own_dials.contains(&connection) {
             // A second direct connection is an AutoNAT dial-back, and is closed once idle.
             let spare = self.established(&peer).any(|c| !c.relayed);

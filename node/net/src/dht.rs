@@ -25,6 +25,7 @@ use super::{
     addr::{Address, MAX_ADDRESSES, Scope, dialable, reachable},
     event::NetworkEvent,
     identity::{PeerKey, from_peer_id, to_peer_id},
+    lookups::LostBanks,
     providers::Providers,
     registry::Registry,
     status::{DhtKey, DhtView},
@@ -54,12 +55,16 @@ const PURGE_EVERY: Duration = Duration::from_secs(60);
 pub(super) type Kademlia = kad::Behaviour<Providers>;
 
 pub(super) fn behaviour(local: PeerId) -> Kademlia {
-    let mut config = kad::Config::new(PROTOCOL);
+    kademlia(local, PROTOCOL, Some(PROVIDER_TTL))
+}
+
+/// A client that stores only provider records, and whose routing table and schedule are left to the caller.
+pub(super) fn kademlia(local: PeerId, protocol: StreamProtocol, provider_ttl: Option<Duration>) -> Kademlia {
+    let mut config = kad::Config::new(protocol);
     config
         .set_query_timeout(QUERY_TIMEOUT)
         .set_record_filtering(StoreInserts::FilterBoth)
-        .set_provider_record_ttl(Some(PROVIDER_TTL))
-        // `Dht::tick` schedules announcements and bootstraps.
+        .set_provider_record_ttl(provider_ttl)
         .set_provider_publication_interval(None)
         .set_periodic_bootstrap_interval(None)
         // Peers are inserted with their listen addresses, not the ephemeral ones that they connect from.
@@ -78,6 +83,7 @@ pub(super) struct Dht {
     published: BTreeSet<DhtKey>,
     /// Banks that are looked up but not announced.
     sought: BTreeSet<DhtKey>,
+    lost: LostBanks,
     /// The time of the next lookups and announcements.
     due: Option<Instant>,
     purge_due: Instant,
@@ -96,6 +102,7 @@ impl Dht {
             interval,
             published: BTreeSet::new(),
             sought: BTreeSet::new(),
+            lost: LostBanks::new(),
             due: None,
             purge_due: Instant::now() + PURGE_EVERY,
             lookups: HashMap::new(),
@@ -134,6 +141,10 @@ impl Dht {
             // At once, because a query may be waiting for a holder.
             self.seek_holders(kad);
         }
+    }
+
+    pub(super) fn set_lost(&mut self, keys: BTreeSet<DhtKey>) {
+        self.lost.set(keys, Instant::now());
     }
 
     fn seek_holders(&mut self, kad: &mut Kademlia) {
@@ -180,7 +191,9 @@ impl Dht {
 
     /// When [`Dht::tick`] next has work.
     pub(super) fn next_deadline(&self) -> Instant {
-        self.due.filter(|_| self.participates()).map_or(self.purge_due, |due| due.min(self.purge_due))
+        let periodic = self.due.filter(|_| self.participates());
+        let urgent = self.lost.next_deadline().filter(|_| !self.nodes.is_empty());
+        periodic.into_iter().chain(urgent).fold(self.purge_due, Instant::min)
     }
 
     /// Runs the lookups and announcements that are due.
@@ -190,6 +203,11 @@ impl Dht {
             self.purge_due = now + PURGE_EVERY;
             kad.store_mut().purge(now.into_std());
             self.report(kad);
+        }
+        if !self.nodes.is_empty() {
+            for key in self.lost.take_due(now) {
+                kad.get_providers(RecordKey::new(&key));
+            }
         }
         if self.due.is_none_or(|due| now < due) || !self.participates() {
             return;

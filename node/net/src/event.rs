@@ -63,8 +63,8 @@ pub enum NetworkEvent {
         /// Its advertised addresses, multiaddrs without `/p2p`.
         addresses: Vec<String>,
     },
-    /// The DHT lists a holder of one of this node's public banks. Unverified until the handshake, and dropped if events
-    /// are read too slowly.
+    /// The DHT or a rendezvous point lists a holder of one of this node's banks. Unverified until the handshake, and
+    /// dropped if events are read too slowly.
     Found {
         /// The holder.
         peer: PeerKey,

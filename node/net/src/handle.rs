@@ -3,16 +3,19 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
 };
 
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::{
     addr::{Address, AddressError},
-    config::NetworkConfig,
+    admission::Refusal,
+    config::{NetworkConfig, NetworkLimits},
     dial,
     event::{DialError, DialTarget, NetworkEvent, Route, SendError, StartError},
     identity::{PeerKey, peer_of_secret},
+    lookups::Discovery,
     meter::WireCount,
     registry::Registry,
     send_queue::Queued,
@@ -70,6 +73,7 @@ impl Network {
             dials: Arc::new(Semaphore::new(config.limits.pending_dials)),
             stopped,
             announce: announce.into(),
+            limits: Arc::new(config.limits),
         };
         Ok(Self { handle, events })
     }
@@ -86,6 +90,7 @@ pub struct NetworkHandle {
     dials: Arc<Semaphore>,
     stopped: watch::Receiver<()>,
     announce: Arc<[String]>,
+    limits: Arc<NetworkLimits>,
 }
 
 impl NetworkHandle {
@@ -134,6 +139,27 @@ impl NetworkHandle {
     /// How often each limit was hit since the start, by name.
     pub fn limit_hits(&self) -> BTreeMap<&'static str, u64> {
         self.registry.hits.snapshot()
+    }
+
+    /// The number of peers at which inbound connections are refused.
+    pub fn inbound_limit(&self) -> usize {
+        self.limits.max_inbound_peers.min(self.limits.max_peers)
+    }
+
+    /// Counts a peer that the caller has sent elsewhere as a hit of the [inbound limit](Self::inbound_limit).
+    pub fn count_turned_away(&self) {
+        let has_own_limit = self.limits.max_inbound_peers < self.limits.max_peers;
+        self.registry.refused(if has_own_limit { Refusal::FullInbound } else { Refusal::Full });
+    }
+
+    /// The time since a peer last found no room, if any has.
+    pub fn time_since_full(&self) -> Option<Duration> {
+        self.registry.last_full().map(|at| at.elapsed())
+    }
+
+    /// Sets the banks whose holders are looked up at once, and the private banks to register.
+    pub fn discover(&self, discovery: Discovery) {
+        let _ = self.commands.send(Command::Discover(discovery));
     }
 
     /// Sets the public banks to announce and look up in the DHT, at most [`MAX_PUBLISHED`](super::MAX_PUBLISHED).

@@ -19,7 +19,8 @@
 //! - `session` runs one task per peer, fed by its `send_queue`.
 //! - `addr` parses addresses, `dial` tries them, and `dns` resolves those that libp2p dials itself.
 //! - `reach` handles NAT traversal and relays, and `candidates` has observed addresses tested.
-//! - `dht` finds public banks, using the records in `providers`.
+//! - `dht` finds public banks and `rendezvous` private ones, using the records in `providers` and the schedule in
+//!   `lookups`.
 //! - `registry` holds the state that tasks share with the handle, including the `status`.
 
 mod addr;
@@ -36,11 +37,13 @@ mod frame;
 mod handle;
 mod identity;
 mod keep_alive;
+mod lookups;
 mod memory_limit;
 mod meter;
 mod providers;
 mod reach;
 mod registry;
+mod rendezvous;
 mod send_queue;
 mod session;
 mod status;
@@ -59,6 +62,7 @@ pub use event::{DialError, DialTarget, DisconnectReason, NetworkEvent, Route, Se
 pub use frame::{FRAME_HEADER_BYTES, MAX_FRAME_BYTES};
 pub use handle::{Network, NetworkHandle};
 pub use identity::{PeerIdError, PeerKey, parse_peer_id, peer_id_text, peer_of_secret};
+pub use lookups::Discovery;
 pub use meter::WireCount;
 pub use send_queue::Queued;
 #[doc(hidden)]

@@ -9,7 +9,7 @@ use std::{
 };
 
 use libp2p::{
-    PeerId,
+    Multiaddr, PeerId,
     kad::{
         ProviderRecord, Record, RecordKey,
         store::{Error, RecordStore, Result},
@@ -42,12 +42,30 @@ impl Providers {
         self.by_key.iter().filter(|(_, all)| all.iter().any(|p| p.provider != self.local)).map(|(key, _)| key)
     }
 
+    /// Replaces the addresses in the records of one provider.
+    pub(super) fn set_addresses(&mut self, provider: &PeerId, addresses: &[Multiaddr]) {
+        if self.keys_of.contains_key(provider) {
+            let records = self.by_key.values_mut().flatten().filter(|record| record.provider == *provider);
+            records.for_each(|record| record.addresses = addresses.to_vec());
+        }
+    }
+
+    pub(super) fn remove_all_of(&mut self, provider: &PeerId) {
+        if self.keys_of.contains_key(provider) {
+            self.retain(|record| record.provider != *provider);
+        }
+    }
+
     /// Removes expired records.
     pub(super) fn purge(&mut self, now: Instant) {
+        self.retain(|record| !record.is_expired(now));
+    }
+
+    fn retain(&mut self, is_kept: impl Fn(&ProviderRecord) -> bool) {
         let keys_of = &mut self.keys_of;
         self.by_key.retain(|_, all| {
             all.retain(|p| {
-                let keep = !p.is_expired(now);
+                let keep = is_kept(p);
                 if !keep {
                     release(keys_of, &p.provider);
                 }

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
+    time::Instant,
 };
 
 use libp2p::Multiaddr;
@@ -10,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::{
     addr::without_peer,
+    admission::Refusal,
     event::Route,
     identity::PeerKey,
     meter::Meter,
@@ -33,6 +35,8 @@ pub(super) struct Registry {
     listening: Mutex<Vec<String>>,
     reach: Mutex<Reach>,
     pub(super) hits: LimitHits,
+    /// When a peer last found no room.
+    last_full: Mutex<Option<Instant>>,
     /// Dialled addresses that completed the pre-shared key's nonce exchange but not yet the Noise handshake.
     psk_handshakes: Mutex<HashSet<Multiaddr>>,
 }
@@ -99,6 +103,17 @@ impl Registry {
     /// Removes the record of a nonce exchange, and returns whether there was one.
     pub(super) fn take_psk_handshake(&self, address: &Multiaddr) -> bool {
         self.psk_handshakes.lock().remove(&without_peer(address))
+    }
+
+    pub(super) fn refused(&self, refusal: Refusal) {
+        self.hits.refused(refusal);
+        if matches!(refusal, Refusal::Full | Refusal::FullInbound) {
+            *self.last_full.lock() = Some(Instant::now());
+        }
+    }
+
+    pub(super) fn last_full(&self) -> Option<Instant> {
+        *self.last_full.lock()
     }
 
     pub(super) fn reach(&self) -> Reach {

@@ -64,6 +64,7 @@ pub struct Reach {
 #[non_exhaustive]
 pub struct LimitHits {
     peers: AtomicU64,
+    inbound_peers: AtomicU64,
     connections_per_peer: AtomicU64,
     handshakes: AtomicU64,
     pub(super) dials: AtomicU64,
@@ -80,6 +81,7 @@ impl LimitHits {
     pub(super) fn refused(&self, refusal: Refusal) {
         let count = match refusal {
             Refusal::Full => &self.peers,
+            Refusal::FullInbound => &self.inbound_peers,
             Refusal::TooManyConnections => &self.connections_per_peer,
             Refusal::TooManyHandshakes => &self.handshakes,
             Refusal::TooManyDials => &self.dials,
@@ -94,6 +96,7 @@ impl LimitHits {
     pub fn snapshot(&self) -> BTreeMap<&'static str, u64> {
         [
             ("peers", &self.peers),
+            ("inbound_peers", &self.inbound_peers),
             ("connections_per_peer", &self.connections_per_peer),
             ("handshakes", &self.handshakes),
             ("dials", &self.dials),

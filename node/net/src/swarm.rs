@@ -38,9 +38,11 @@ use super::{
     dial::{Attempt, transport_error_text},
     event::{DialError, DialTarget, DisconnectReason, NetworkEvent, StartError},
     identity::{PeerKey, from_peer_id, peer_id_text, to_peer_id},
+    lookups::Discovery,
     memory_limit::MemoryLimitExceeded,
     reach::Relays,
     registry::Registry,
+    rendezvous::Rendezvous,
     session::{Arrival, PeerTask, Request},
     status::{DhtKey, Serving},
     transport::{Behaviour, BehaviourEvent, build_swarm},
@@ -66,6 +68,7 @@ pub(super) enum Command {
     Block(PeerKey, bool),
     Publish(Vec<DhtKey>),
     LookFor(Vec<DhtKey>),
+    Discover(Discovery),
     Shutdown,
 }
 
@@ -101,6 +104,7 @@ pub(super) struct Driver {
     listening: Vec<Multiaddr>,
     relays: Relays,
     dht: Dht,
+    rendezvous: Rendezvous,
     /// Whether listen addresses are advertised for circuits, as on a relay without configured external addresses.
     offers_listening: bool,
     /// Whether the external addresses come from the configuration, and so outlast AutoNAT's results.
@@ -161,6 +165,7 @@ impl Driver {
             listening: Vec::new(),
             relays,
             dht,
+            rendezvous: Rendezvous::new(config.dht_interval),
             offers_listening: config.relay.is_some() && config.announce.is_empty(),
             has_fixed_addresses: config.relay.is_some() || !config.announce.is_empty(),
             via,
@@ -195,6 +200,7 @@ impl Driver {
                     self.close_silent();
                     self.relays.reserve(&mut self.swarm);
                     self.dht.tick(&mut self.swarm.behaviour_mut().dht);
+                    self.rendezvous.tick(&mut self.swarm.behaviour_mut().rendezvous);
                     tick.as_mut().reset(self.next_deadline().max(Instant::now() + every));
                     continue;
                 }
@@ -213,7 +219,8 @@ impl Driver {
         let connections = self.peers.keys().flat_map(|key| self.connections(key));
         let silence = connections
             .filter_map(|it| Instant::now().checked_add(self.dead_after.saturating_sub(it.activity.idle_time())));
-        silence.chain(self.relays.next_deadline()).fold(self.dht.next_deadline(), Instant::min)
+        let services = self.relays.next_deadline().into_iter().chain(self.rendezvous.next_deadline());
+        silence.chain(services).fold(self.dht.next_deadline(), Instant::min)
     }
 
     /// Ends every task and closes every connection, gracefully if the peers answer in time.
@@ -255,6 +262,10 @@ impl Driver {
                 self.update_dht_mode();
             }
             Command::LookFor(keys) => self.dht.look_for(&mut self.swarm.behaviour_mut().dht, keys),
+            Command::Discover(discovery) => {
+                self.dht.set_lost(discovery.lost_public.clone());
+                self.rendezvous.update(&mut self.swarm.behaviour_mut().rendezvous, discovery);
+            }
             Command::Block(peer, block) => {
                 self.swarm.behaviour_mut().admission.block(to_peer_id(&peer), block);
                 if block {
@@ -375,11 +386,10 @@ impl Driver {
     }
 
     fn note_denial(&self, cause: &ConnectionDenied) {
-        let hits = &self.registry.hits;
         if let Some(refusal) = cause.downcast_ref::<Refusal>() {
-            hits.refused(*refusal);
+            self.registry.refused(*refusal);
         } else if cause.downcast_ref::<MemoryLimitExceeded>().is_some() {
-            hits.memory.fetch_add(1, Relaxed);
+            self.registry.hits.memory.fetch_add(1, Relaxed);
         }
     }
 
@@ -426,6 +436,11 @@ impl Driver {
                     self.hint(found);
                 }
             }
+            BehaviourEvent::Rendezvous(event) => {
+                for found in self.rendezvous.on_event(&mut self.swarm.behaviour_mut().rendezvous, event) {
+                    self.hint(found);
+                }
+            }
         }
     }
 
@@ -440,6 +455,7 @@ impl Driver {
         self.relays.try_directly(&mut self.swarm, peer, &connection, &info.listen_addrs, near);
         self.relays.on_identified(&mut self.swarm, peer, &info, dialled);
         self.dht.on_identified(&mut self.swarm.behaviour_mut().dht, peer, &info, near);
+        self.rendezvous.on_identified(&mut self.swarm.behaviour_mut().rendezvous, peer, &info, near);
         let listen_addresses = dialable(info.listen_addrs.iter());
         self.hint(NetworkEvent::Identified { peer, address: connection.address, listen_addresses });
     }
@@ -600,6 +616,7 @@ impl Driver {
         self.registry.remove(&key);
         self.relays.gone(&key);
         self.dht.gone(&key);
+        self.rendezvous.gone(&mut self.swarm.behaviour_mut().rendezvous, &key);
         let admission = &mut self.swarm.behaviour_mut().admission;
         admission.set_up(to_peer_id(&key), false);
         admission.set_live(to_peer_id(&key), false);

@@ -34,6 +34,7 @@ use super::{
     memory_limit::MemoryLimit,
     meter::Metered,
     registry::Registry,
+    rendezvous,
     write_timeout::WriteTimeout,
 };
 
@@ -71,6 +72,7 @@ pub(super) struct Behaviour {
     pub(super) nat: NatTester,
     pub(super) dial_back: Toggle<autonat::v2::server::Behaviour>,
     pub(super) dht: dht::Kademlia,
+    pub(super) rendezvous: dht::Kademlia,
 }
 
 /// Builds a swarm that is not listening yet.
@@ -103,6 +105,7 @@ pub(super) fn build_swarm(config: &NetworkConfig, registry: &Arc<Registry>) -> R
         nat: NatTester::new(random()?, nat),
         dial_back: config.relay.as_ref().map(|_| autonat::v2::server::Behaviour::default()).into(),
         dht: dht::behaviour(local),
+        rendezvous: rendezvous::behaviour(local, config.dht || config.relay.is_some()),
     };
     let transport = transports(config, &keypair, relayed, registry.clone())?;
     let settings = swarm::Config::with_tokio_executor().with_max_negotiating_inbound_streams(NEGOTIATING_STREAMS);

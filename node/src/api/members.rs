@@ -180,6 +180,9 @@ pub(crate) struct BankChange {
     pub tickets_closed: bool,
     /// The nodes that keep their access although their ticket no longer works.
     pub kept: Vec<String>,
+    /// The invitations that the decision has revoked, by name or else by id.
+    #[serde(default)]
+    pub revoked_invitations: Vec<String>,
     /// Side effects, and what may keep the decision from being enforced.
     pub warnings: Vec<String>,
 }
@@ -195,6 +198,22 @@ pub(crate) struct RemoveRequest {
     /// Also hide the lessons that it has taught.
     #[serde(default)]
     pub purge: bool,
+    /// Leave its ticket valid for new keys, as for a machine that was merely retired.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_ticket: bool,
+}
+
+/// Request body of `bank owner`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct OwnerRequest {
+    /// Node id of a full member.
+    pub node: String,
+    /// Bank name or id. May be omitted if the node is in only one bank that this node owns.
+    pub bank: Option<String>,
+    /// This node stops being an owner, and stays a member.
+    #[serde(default)]
+    pub hand_over: bool,
 }
 
 /// Request body of `bank admit`.

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_protocol::{
-    AuthorId, Change, Claim, InvitationId, LessonId, Policy, Statement,
+    AuthorId, Change, Claim, Invitation, InvitationId, LessonId, Policy, Roster, Statement,
     bank::{Access, MAX_POLICY_KEYS},
 };
 use folklore_store::bank::BankInfo;
@@ -19,7 +19,7 @@ use crate::{
         service::Banks,
     },
     learning::ingest::Ingest,
-    privacy::sanitize::brief,
+    privacy::sanitize::{brief, redacted},
     recall::decisions::Decisions,
 };
 
@@ -99,6 +99,9 @@ impl Governance {
             _ => 0,
         };
         let known = (!members.bank.is_public()).then(|| members.keys());
+        if request.keep_ticket {
+            return self.commit(&members, members.roster.remove_keeping_tickets(&node, "", keep_through));
+        }
         let mut result = self.commit(&members, members.roster.remove(&node, "", keep_through, known.as_deref()))?;
         if !result.policy.closed {
             result.warnings.push("the bank is public, so the node can return as a guest under a new key".into());
@@ -116,15 +119,35 @@ impl Governance {
         Ok(result)
     }
 
+    /// Makes a full member an owner too.
+    pub fn name_owner(&self, request: &api::OwnerRequest) -> Answer<BankChange> {
+        let node = parse_node_id(&request.node)?;
+        let members = self.find_owned(request.bank.as_deref(), "that node", |it| it.keys().contains(&node))?;
+        if !members.keys().contains(&node) {
+            return Err(ApiError::not_found("the bank has no such member: see 'folklore bank members'"));
+        }
+        let node = members.roster.role(&node).current_key;
+        if node == self.banks.me {
+            return Err(ApiError::refused("that is this node: name another member"));
+        }
+        if let Err(denial) = members.roster.check_write(&node) {
+            return Err(ApiError::refused(format!("only a member that may write can be an owner, but {denial}")));
+        }
+        if members.roster.role(&node).left || members.peers.query_only.contains(&node) {
+            return Err(ApiError::refused("an owner needs a copy of the bank: join there without --query-only first"));
+        }
+        self.name_owners(&members.bank, &[node], request.hand_over)
+    }
+
     /// With `resigns`, this node stops being an owner in the same commit.
-    pub fn name_owners(&self, bank: &BankInfo, keys: &[AuthorId], resigns: bool) -> Answer<()> {
+    pub fn name_owners(&self, bank: &BankInfo, keys: &[AuthorId], resigns: bool) -> Answer<BankChange> {
         let _deciding = self.deciding.lock();
         let members = self.owned(Some(&bank.id.to_string()))?;
         let mut change = members.roster.name_owners(keys);
         if resigns {
             change.claims.push(Statement::Resigned.to_claim());
         }
-        self.commit(&members, change).map(drop)
+        self.commit(&members, change)
     }
 
     pub fn revoke(&self, request: &api::RevokeRequest) -> Answer<BankChange> {
@@ -160,6 +183,7 @@ impl Governance {
             policy: self.policy_of(&after)?,
             tickets_closed: change.closes,
             kept: ids(&change.kept),
+            revoked_invitations: newly_revoked(&before.roster, &after.roster),
             warnings,
         })
     }
@@ -207,6 +231,13 @@ impl Governance {
             }
         }
     }
+}
+
+fn newly_revoked(before: &Roster, after: &Roster) -> Vec<String> {
+    let was_valid = |id: &InvitationId| before.invitation(id).is_some_and(|state| !state.revoked);
+    let revoked = after.invitations().filter(|state| state.revoked && was_valid(&state.terms.id));
+    let label = |terms: &Invitation| if terms.name.is_empty() { terms.id.to_string() } else { redacted(&terms.name) };
+    revoked.map(|state| label(&state.terms)).collect()
 }
 
 /// A curator's withdrawals and erasures end with its role.

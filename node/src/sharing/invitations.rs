@@ -1,9 +1,9 @@
 //! Creates tickets and invitations.
 
-use std::sync::Arc;
+use std::{cmp::Reverse, sync::Arc};
 
 use folklore_protocol::{
-    Invitation, Statement,
+    Invitation, Reach, Statement,
     bank::Access,
     canonical::{Lines, normalise},
 };
@@ -15,13 +15,18 @@ use crate::{
         self, Answer, ApiError, ErrorCode, InviteRequest, TimeMs,
         ticket::{Credential, MAX_ADDRESS_BYTES, MAX_ADDRESSES, Ticket, TicketError},
     },
-    banks::{blocking::wait, engine::local_bank, members::Members, service::Banks},
+    banks::{
+        blocking::wait,
+        engine::{PeerView, local_bank},
+        members::Members,
+        service::Banks,
+    },
     config::home::refuse_secret,
     learning::ingest::Ingest,
     network::{NetworkHandle, with_peer},
 };
 
-/// An invitation lists this many other members, with this many addresses each, for when the owner is offline.
+/// A ticket lists this many other holders, with this many addresses each, for when its issuer is offline or full.
 const LISTED_MEMBERS: usize = 4;
 const ADDRESSES_PER_MEMBER: usize = 2;
 
@@ -50,8 +55,10 @@ impl Invitations {
         let addresses = if self.banks.catalogue.query_only(&bank.id).is_some() {
             let holders = Some(self.member_addresses(&members)?).filter(|holders| !holders.is_empty());
             holders.ok_or_else(|| ApiError::failed("this query-only member knows no holder: ask a full member"))?
+        } else if is_plain && !self.banks.engine.introduces {
+            self.addresses(Vec::new())?
         } else {
-            self.addresses(if is_plain { Vec::new() } else { self.member_addresses(&members)? })?
+            self.addresses(self.member_addresses(&members)?)?
         };
         let mut ticket = Ticket::new(bank.owner, bank.salt, &bank.name, addresses).map_err(failed)?;
         if !is_plain {
@@ -99,16 +106,26 @@ impl Invitations {
     }
 
     /// Addresses of members that can admit a newcomer, connected ones first.
-    fn member_addresses(&self, Members { roster, peers, .. }: &Members) -> Answer<Vec<Multiaddr>> {
+    fn member_addresses(&self, Members { bank, roster, peers, .. }: &Members) -> Answer<Vec<Multiaddr>> {
         let mut known = wait(self.banks.engine.snapshot())?.peers;
         known.retain(|peer| peers.sharing.contains(&peer.id) && !peers.outdated.contains(&peer.id));
         known.retain(|peer| roster.may_read(&peer.id) && !roster.role(&peer.id).left && !peer.addresses.is_empty());
         known.sort_by_key(|peer| !peer.connected);
-        let addresses = known.iter().take(LISTED_MEMBERS).flat_map(|peer| {
-            peer.addresses.iter().filter_map(|address| full_address(address, &peer.id.0)).take(ADDRESSES_PER_MEMBER)
-        });
-        Ok(addresses.collect())
+        // A public bank's ticket is published, so it names no network that is more private than this node's own.
+        let own_reach = self.network.announced().iter().map(|address| Reach::of(address)).max();
+        let least = own_reach.filter(|_| bank.is_public()).unwrap_or(Reach::Machine);
+        let listed = known.iter().map(|peer| listed_addresses(peer, least)).filter(|addresses| !addresses.is_empty());
+        Ok(listed.take(LISTED_MEMBERS).flatten().collect())
     }
+}
+
+/// A member's best address, which works from here, and then those that reach farthest.
+fn listed_addresses(peer: &PeerView, least: Reach) -> Vec<Multiaddr> {
+    let mut addresses: Vec<_> = peer.addresses.iter().filter(|address| Reach::of(address) >= least).collect();
+    if let Some((_, others)) = addresses.split_first_mut() {
+        others.sort_by_key(|address| Reverse(Reach::of(address)));
+    }
+    addresses.into_iter().filter_map(|address| full_address(address, &peer.id.0)).take(ADDRESSES_PER_MEMBER).collect()
 }
 
 fn full_address(address: &str, node: &[u8; 32]) -> Option<Multiaddr> {

@@ -151,15 +151,17 @@ impl Joining {
             engine.event_blocking(Event::BankOpened { bank: bank.id, held: store.record_ids(&bank.id) })?;
         }
         let (roster, mut dialing) = (self.banks.roster(&bank), Vec::new());
+        // Any member may issue a plain ticket, and lists itself first.
+        let first = ticket.addresses().first().and_then(|address| split_address(&address.to_string()).0);
+        let issuer = first.filter(|_| ticket.credential().is_none()).map(|key| roster.role(&key).current_key);
+        let named = issuer.unwrap_or(roster.owner());
         for text in ticket.addresses().iter().map(ToString::to_string) {
             let (peer, address) = split_address(&text);
             let peer = peer.map(|key| roster.role(&key).current_key);
             if peer.is_none_or(|peer| peer != self.banks.me && roster.role(&peer).status != Status::Removed) {
                 engine.event_blocking(match peer {
-                    // The other members that an invitation lists are ordinary neighbours, which a sync need not reach.
-                    Some(peer) if ticket.credential().is_some() && peer != roster.owner() => {
-                        Event::PeerFound { peer, address }
-                    }
+                    // The other members that a ticket lists are ordinary neighbours, which a sync need not reach.
+                    Some(peer) if peer != named => Event::PeerFound { peer, address },
                     _ => Event::AddressLearned { peer, address, keep: true },
                 })?;
                 dialing.push(text);
@@ -207,7 +209,7 @@ impl Joining {
             let remedy = if self.banks.roster(&bank).allows_enrolment() {
                 "first run 'folklore team owner NAME --hand-over'"
             } else {
-                "'folklore bank remove' removes members"
+                "first run 'folklore bank owner NODE --hand-over'"
             };
             return Err(ApiError::refused(format!("the owner cannot leave a bank; {remedy}")));
         }

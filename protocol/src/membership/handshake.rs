@@ -120,9 +120,9 @@ pub(crate) fn timed_out(cx: &mut Context, peer: AuthorId, connection: u64) {
 
 /// Whether to handle a message: the peer must be connected and share the bank that the message is about.
 pub(crate) fn authorise(cx: &mut Context, peer: AuthorId, message: &Message) -> bool {
-    // A holder fetches from a query-only member, and never the reverse.
+    // A holder fetches from a query-only member and names other holders to it, and never the reverse.
     let is_delivery = |entry: &Peer, bank: &BankId| match message {
-        Message::Fetch { .. } => entry.serves(bank),
+        Message::Fetch { .. } | Message::Members { .. } => entry.serves(bank),
         Message::Records { .. } => entry.queries(bank),
         Message::Busy { .. } => entry.serves(bank) || entry.queries(bank),
         _ => false,

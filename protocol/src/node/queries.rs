@@ -10,7 +10,7 @@ use crate::{
         time::Time,
     },
     query_event::{QueryEffect, QueryEvent},
-    routing::{holder, subscription::Subscription},
+    routing::{holder, release, subscription::Subscription},
     thread_event::{ThreadEvent, ThreadStatus},
     threads::{self, Threads},
     wire::{
@@ -24,6 +24,23 @@ impl Node {
     /// Whether the bank is open and this node is a query-only member of it.
     pub fn is_query_only(&self, bank: &BankId) -> bool {
         self.subscriptions.contains_key(bank)
+    }
+
+    /// Sets the number of peers at which the driver refuses inbound connections. Before it is reached, this node refers
+    /// query-only members to other holders.
+    pub fn set_peer_limit(&mut self, limit: usize) {
+        self.capacity.limit = Some(limit);
+    }
+
+    /// A few holders that this query-only member has given up. A driver saves them with its address book, because the
+    /// member may have only one link left.
+    pub fn released_holders(&self) -> Vec<AuthorId> {
+        release::latest(&self.cx)
+    }
+
+    /// The number of query-only members for which there was no room, since the last call.
+    pub fn take_turned_away(&mut self) -> u64 {
+        std::mem::take(&mut self.capacity.turned_away)
     }
 
     /// Lets a bank's readers survey each other through this node, which signs its replies with `key`. Call it after
@@ -45,12 +62,18 @@ impl Node {
         cx.now = now;
         match event {
             QueryEvent::Opened { bank, held } => {
+                cx.capabilities = cx.capabilities | Capabilities::REFERRALS;
                 self.subscriptions.entry(bank).or_insert_with(|| Subscription::new(cx, bank));
                 self.presence.remove(&bank);
                 self.threads.remove(&bank);
                 self.open_bank(bank, held);
             }
-            QueryEvent::Search { ask, bank, search, deadline } => self.router.start(cx, ask, bank, search, deadline),
+            QueryEvent::Search { ask, bank, search, deadline } => {
+                if let Some(subscription) = self.subscriptions.get_mut(&bank) {
+                    subscription.search_started(now);
+                }
+                self.router.start(cx, ask, bank, search, deadline);
+            }
             QueryEvent::Received { peer, message } => self.dispatch_query(peer, message),
             QueryEvent::Found { ticket, hits } => holder::found(cx, ticket, hits),
             QueryEvent::ClaimsLoaded { ticket, changed } => holder::claims_loaded(cx, ticket, changed),
@@ -138,5 +161,7 @@ impl Node {
             }
         }
         self.router.poll(&mut self.cx, &mut self.subscriptions);
+        release::review(&mut self.cx, &mut self.subscriptions, &self.router);
+        self.capacity.poll(&mut self.cx);
     }
 }

@@ -1,4 +1,4 @@
-//! What [`crate::overlay`] remembers about a peer.
+//! What [`crate::overlay`] and [`crate::routing`] remember about a peer.
 
 use crate::model::{bank::BankId, time::Time};
 
@@ -30,4 +30,14 @@ pub(crate) struct Link {
     pub is_cut_off: bool,
     /// The overlay does not dial the peer, except as a probe.
     pub is_standby: bool,
+    /// The end of the referral with which this holder has said that it is full.
+    pub full_until: Time,
+    /// This node is a query-only member that has given the holder up.
+    pub is_released: bool,
+}
+
+impl Link {
+    pub(crate) fn is_full(&self, now: Time) -> bool {
+        now < self.full_until
+    }
 }

@@ -85,6 +85,10 @@ impl Router {
         cx.out.set_timer(deadline, Timer::Poll);
     }
 
+    pub(super) fn is_searching(&self, bank: &BankId) -> bool {
+        self.0.values().any(|pending| pending.bank == *bank)
+    }
+
     fn progress(&mut self, peer: &AuthorId, bank: BankId, request: u64) -> Option<&mut Progress> {
         self.0.get_mut(&request).filter(|pending| pending.bank == bank)?.asked.get_mut(peer)
     }
@@ -169,10 +173,15 @@ impl Pending {
         for _ in answers + timely..wanted {
             if let Some(peer) = self.choose(cx, &holders) {
                 self.send(cx, peer, request);
+            } else if let Some(subscription) = &mut subscription
+                && !self.is_complete()
+                && self.asked.len() < MAX_ASKED_HOLDERS
+            {
+                subscription.dial_for_search(cx);
             }
         }
         let open = self.count(|it| !matches!(it, Progress::Answered { .. } | Progress::Failed));
-        open == 0 && !subscription.is_some_and(|it| it.is_connecting(cx.now))
+        open == 0 && (self.is_complete() || !subscription.is_some_and(|it| it.is_connecting(cx.now)))
     }
 
     fn is_complete(&self) -> bool {

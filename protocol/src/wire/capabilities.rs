@@ -36,6 +36,8 @@ impl Capabilities {
     pub const PRESENCE: Self = Self(64);
     /// Holds and replicates the [threads](crate::thread) of private banks.
     pub const THREADS: Self = Self(128);
+    /// As a query-only member, follows a full holder's referral to other holders. Opening such a bank adds this.
+    pub const REFERRALS: Self = Self(256);
     /// The features that work with every driver.
     pub const SUPPORTED: Self = Self(Self::EXTENSIONS.0 | Self::MEMBERSHIP.0);
 

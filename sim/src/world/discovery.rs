@@ -45,6 +45,14 @@ impl World {
         }
     }
 
+    /// Gives node `n` a ticket that names its issuer and some other holders.
+    pub(crate) fn give_ticket(&mut self, n: usize, issuer: usize, others: impl Iterator<Item = usize>) {
+        self.introduce(n, issuer);
+        for other in others {
+            self.handle(n, Event::PeerFound { peer: self.author(other), address: self.address(other) });
+        }
+    }
+
     /// Tells node `n` that its session with node `other` has started.
     pub(super) fn report_session(&mut self, n: usize, other: usize, has_dialled: bool) {
         let peer = self.author(other);
@@ -75,14 +83,15 @@ impl World {
     /// The events that restore the address book of node `n` after a restart.
     pub(super) fn saved_addresses(&self, n: usize) -> Vec<Event> {
         let is_saved = |entry: &Peer| !self.discovery || (entry.is_kept() && !entry.is_hearsay());
+        let released = self.nodes[n].node.released_holders();
         let mut events = Vec::new();
         for (&peer, entry) in self.nodes[n].node.peers().iter() {
             let is_query_only = self.number_of(&peer).is_some_and(|other| self.queries.caches.contains_key(&other));
-            if is_query_only || !is_saved(entry) {
+            if is_query_only || !(is_saved(entry) || released.contains(&peer)) {
                 continue;
             }
             for address in entry.addresses.iter().cloned() {
-                if self.discovery && !entry.is_named() {
+                if (self.discovery || released.contains(&peer)) && !entry.is_named() {
                     events.push(Event::PeerFound { peer, address });
                 } else {
                     events.push(Event::AddressLearned { peer: Some(peer), address, keep: true });

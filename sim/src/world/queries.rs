@@ -13,6 +13,8 @@ use crate::{heap::Frame, library::Number, world::World};
 pub(crate) struct QueryState {
     /// Each query-only node's cached lessons and the records about them. Survives restarts.
     pub caches: BTreeMap<usize, BTreeMap<LessonId, BTreeSet<RecordId>>>,
+    /// The number of peers at which a node refuses inbound connections.
+    pub peer_limit: Option<usize>,
     /// The end time and the outcome of each search.
     pub finished: BTreeMap<u64, (u64, SearchOutcome)>,
     /// The library's first `indexed` records, by lesson.

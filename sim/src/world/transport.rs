@@ -117,6 +117,9 @@ impl World {
                 _ => self.hung_up((from, to), slot, number),
             }
         }
+        if self.queries.peer_limit.is_some_and(|limit| self.connections.of(to).len() >= limit) {
+            return self.schedule(0, Happening::DialFails { from: from as u32, to: to as u32, life });
+        }
         self.sequence += 1;
         let number = self.sequence;
         let slot = self.connections.open(from, to, number, round_ms, PING_INTERVAL_MS);

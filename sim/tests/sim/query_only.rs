@@ -1,6 +1,6 @@
 //! A small version of `folklore-sim query-only`.
 
-use folklore_sim::query_only::run;
+use folklore_sim::query_only::{Conditions, run, run_with};
 
 #[test]
 fn query_only_members_get_answers_and_lose_nothing_while_holders_churn() {
@@ -14,4 +14,14 @@ fn query_only_members_get_answers_and_lose_nothing_while_holders_churn() {
 #[test]
 fn a_seed_replays_exactly() {
     assert_eq!(run(2, 8, 3, 60), run(2, 8, 3, 60));
+}
+
+#[test]
+fn members_that_come_and_go_share_holders_that_have_no_room_for_three_links_each() {
+    let mut conditions = Conditions::default();
+    conditions.peer_limit = Some(24);
+    conditions.stay_seconds = Some(120);
+    let report = run_with(1, 100, 6, 240, conditions);
+    assert!(report.is_consistent() && report.most_connections <= 24, "{report:?}");
+    assert!(report.searches > 300 && report.complete * 100 >= report.searches * 97, "{report:?}");
 }

@@ -42,7 +42,9 @@ fn a_code_is_good_for_one_login_and_nothing_else() {
 fn a_session_has_at_most_its_tokens_rights_and_obtains_nothing_lasting() {
     let fixture = Fixture::new();
     let owner = session(fixture.node.door());
-    for route in ["ui/link", "ui/login", "token/create", "bank/invite", "bank/admit", "bundle/write", "forget"] {
+    for route in
+        ["ui/link", "ui/login", "token/create", "bank/invite", "bank/admit", "bank/owner", "bundle/write", "forget"]
+    {
         assert_eq!(owner.post(route, &json!({})).0, 403, "{route}");
     }
     assert_eq!(owner.get("backup").0, 403);

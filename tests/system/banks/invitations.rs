@@ -71,12 +71,50 @@ fn revocation_and_removal_end_an_invitation_and_keep_its_other_members() {
     let [team, vendor] = ["--name team", "--name vendor"].map(|args| invite(&owner, args));
     let [staff, kept, removed] = [&team, &vendor, &vendor].map(|ticket| member("member", &owner, ticket));
     assert_eq!(cli(&owner, "bank revoke team")["kept"], json!([staff.id()]));
-    assert_eq!(owner.json(["bank", "remove", &removed.id()])["kept"], json!([kept.id()]));
+    let removal = owner.json(["bank", "remove", &removed.id()]);
+    assert_eq!((&removal["kept"], &removal["revoked_invitations"]), (&json!([kept.id()]), &json!(["vendor"])));
     owner.run(["bank", "revoke", "nobody"]).code(4);
     for ticket in [team, vendor] {
         assert_ticket_refused(&ticket, &id);
     }
     wait_for_lesson(&staff, &kept.teach(&lesson("south")));
+}
+
+#[test]
+fn retiring_a_pod_keeps_its_fleets_invitation_and_a_removal_says_that_it_revokes_it() {
+    let (owner, id) = closed_bank();
+    let ticket = invite(&owner, "--name pods");
+    let old = member("old", &owner, &ticket);
+    owner.json(["bank", "remove", &old.id(), "--keep-ticket"]);
+    assert_locked_out(&old, &owner.teach(&lesson("south")));
+    let new = member("new", &owner, &ticket);
+    wait_for_lesson(&new, &id);
+    let removal = owner.run(["bank", "remove", &new.id()]).ok();
+    assert!(removal.stdout.contains("invitation 'pods' is revoked"), "{removal:?}");
+}
+
+#[test]
+fn a_member_that_joined_by_ticket_becomes_an_owner_and_runs_the_bank_alone() {
+    let mut owner = Node::started("owner");
+    let (bank, ticket, id) = (owner.default_bank(), owner.ticket(), owner.teach(&lesson("north")));
+    let (second, laptop) = (member("second", &owner, &ticket), Node::started("laptop"));
+    laptop.json(["bank", "join", &ticket, "--query-only"]);
+    wait_for_status(&owner, &laptop.id(), "guest");
+    owner.run(["bank", "owner", &laptop.id()]).code(5);
+    owner.run(["bank", "owner", &owner.id()]).code(5);
+    second.run(["bank", "owner", &second.id(), "--bank", &bank]).code(5);
+    owner.run(["bank", "owner", &Node::started("stranger").id(), "--bank", &bank]).code(4);
+
+    owner.json(["bank", "owner", &second.id()]);
+    wait_for_status(&second, &second.id(), "owner");
+    owner.stop();
+    cli(&second, "bank policy --close");
+    let newcomer = member("newcomer", &second, &invite(&second, &bank));
+    wait_for_lesson(&newcomer, &id);
+
+    owner.up();
+    owner.json(["bank", "owner", &second.id(), "--hand-over"]);
+    wait_for_status(&newcomer, &owner.id(), "member");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Query-only members and sharded corpora, between real daemons.
 
 mod agents;
+mod finding;
 mod member;
 mod phrases;
 mod shards;

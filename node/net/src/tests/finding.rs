@@ -1,6 +1,9 @@
-//! The DHT: public banks are found, private ones leave no trace.
+//! The DHT: public banks are found, private ones leave no trace in it.
 
-use super::{super::DhtKey, *};
+use super::{
+    super::{DhtKey, Discovery},
+    *,
+};
 
 const PUBLIC: DhtKey = [0xaa; 32];
 
@@ -92,6 +95,33 @@ async fn a_node_without_a_public_bank_leaves_no_trace() {
     public.handle().publish(Vec::new());
     until("it takes no part any more", || !public.handle().reach().dht.serving).await;
     for node in [bootstrap, private, public] {
+        node.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_private_bank_is_found_only_through_a_trusted_rendezvous_point() {
+    const PRIVATE: DhtKey = [0xbb; 32];
+    let mut point = Node::start_with(9, |config| config.dht = true).await;
+    let (mut wary, mut holder, mut seeker) = (Node::start(1).await, Node::start(2).await, Node::start(3).await);
+    let trusting = Discovery { trusted: [point.key()].into(), ..Discovery::default() };
+    wary.handle().discover(Discovery { held_private: [PRIVATE].into(), ..Discovery::default() });
+    holder.handle().discover(Discovery { held_private: [PRIVATE].into(), ..trusting.clone() });
+    for node in [&mut wary, &mut holder, &mut seeker] {
+        node.join(&mut point).await;
+    }
+    seeker.handle().discover(Discovery { lost_private: [PRIVATE].into(), ..trusting });
+    // Each lookup reports every registered holder, so the second would show another.
+    for _ in 0..2 {
+        let found = seeker.wait("a holder", |event| match event {
+            NetworkEvent::Found { peer, .. } => Some(peer),
+            _ => None,
+        });
+        assert_eq!(found.await, holder.key());
+    }
+    found(&mut seeker, holder.key()).await;
+    assert!(point.handle().reach().dht.kept.is_empty());
+    for node in [point, wary, holder, seeker] {
         node.stop().await;
     }
 }

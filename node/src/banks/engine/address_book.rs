@@ -57,6 +57,8 @@ impl Engine {
         let is_worth_it = |p: &folklore_protocol::Peer| p.is_kept() && !p.is_hearsay() && !p.addresses.is_empty();
         let mut kept: Vec<_> = self.node.peers().iter().filter(|(_, p)| is_worth_it(p)).collect();
         kept.sort_by_key(|(id, p)| (std::cmp::Reverse((p.is_named(), p.connected, p.last_sync)), **id));
+        let released = self.node.released_holders();
+        kept.extend(self.node.peers().iter().filter(|(id, _)| released.contains(id)));
         kept.truncate(MAX_BOOK_PEERS);
         let addresses = |p: &folklore_protocol::Peer| {
             let short = p.addresses.iter().filter(|a| a.len() <= MAX_BOOK_ADDRESS_BYTES);

@@ -95,6 +95,8 @@ pub struct EngineHandle {
     pub task_names: Arc<TaskNames>,
     pub(super) stopped: StoppedSlot,
     pub(super) threads: Option<Arc<ThreadStore>>,
+    /// Whether this node tells others where the members of a bank are.
+    pub(crate) introduces: bool,
 }
 
 // Keeps the public API unwind safe: parking_lot's mutex lacks this marker.

@@ -53,8 +53,8 @@ impl Observations {
         }
     }
 
-    /// A peer that cannot be dialled was down or out of reach, which explains its closed sessions.
-    pub(super) fn unreachable(&mut self, peer: &AuthorId) {
+    /// Discounts the sessions that a peer has closed, because it was down, out of reach or had a reason to.
+    pub(super) fn explain_closures(&mut self, peer: &AuthorId) {
         if let Some(streak) = self.streaks.get_mut(peer) {
             streak.closed_by_peer = 0;
         }

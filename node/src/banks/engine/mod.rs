@@ -5,6 +5,7 @@
 
 mod address_book;
 mod clock;
+mod discovery;
 mod erasure;
 mod fetch_order;
 mod finished_runs;
@@ -48,6 +49,8 @@ use crate::{
 };
 use address_book::AddressBook;
 pub use clock::Clock;
+use discovery::Listings;
+pub use discovery::dht_key;
 use erasure::Sweeper;
 use fetch_order::FetchOrder;
 use finished_runs::RunTransfers;
@@ -57,7 +60,6 @@ pub(crate) use handle::StoppedLessons;
 pub use handle::{EngineHandle, Stopped, published};
 use health::Observations;
 use neighbours::Neighbours;
-pub use neighbours::dht_key;
 pub(crate) use presence::Identity;
 use presence::MembersFiles;
 pub(crate) use replies::BankPresence;
@@ -122,6 +124,7 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
         capabilities = capabilities | Capabilities::THREADS;
     }
     node.set_capabilities(capabilities);
+    node.set_peer_limit(parts.network.handle.inbound_limit());
     let task_names = Arc::new(TaskNames::default());
     let stopped = handle::StoppedSlot::default();
     let engine = Engine {
@@ -138,6 +141,8 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
         book_version: 0,
         book_written: Arc::default(),
         neighbours: Neighbours::new(parts.enough_peers),
+        listings: Listings::default(),
+        introduces,
         observed: Observations::default(),
         identity,
         members_files: MembersFiles::new(),
@@ -153,7 +158,7 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
     };
     let recent_tasks = parts.shows_work.then(Arc::default);
     tokio::spawn(engine.run(parts.network.events, receiver, results, parts.dial));
-    EngineHandle { commands, clock, recent_tasks, task_names, stopped, threads }
+    EngineHandle { commands, clock, recent_tasks, task_names, stopped, threads, introduces }
 }
 
 struct Engine {
@@ -174,6 +179,8 @@ struct Engine {
     /// The latest version on disk.
     book_written: Arc<Mutex<u64>>,
     neighbours: Neighbours,
+    listings: Listings,
+    introduces: bool,
     observed: Observations,
     identity: Option<Identity>,
     members_files: MembersFiles,
@@ -343,6 +350,9 @@ impl Engine {
         }
         while let Some(effect) = self.node.next_query_effect() {
             self.execute_query(effect);
+        }
+        for _ in 0..self.node.take_turned_away() {
+            self.network.count_turned_away();
         }
     }
 

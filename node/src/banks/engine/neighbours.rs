@@ -1,11 +1,11 @@
-//! Connection housekeeping: dial errors, DHT announcements and pruning of idle peers.
+//! Connection housekeeping: dial errors and pruning of idle peers.
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{AuthorId, BankId, DialTarget, Roster, Time, bank::Access};
+use folklore_protocol::{AuthorId, DialTarget, Time};
 
 use super::Engine;
-use crate::network::{DhtKey, DialError, DisconnectReason};
+use crate::network::{DialError, DisconnectReason};
 
 /// Dial errors remembered; matches the size of the peer table.
 const MAX_ERRORS: usize = 4096;
@@ -67,11 +67,6 @@ impl Neighbours {
     }
 }
 
-/// A public bank's DHT key. It is a hash, so DHT nodes do not learn bank ids.
-pub fn dht_key(bank: &BankId) -> DhtKey {
-    blake3::derive_key("folklore 2026 dht key of a public bank v1", &bank.0)
-}
-
 /// The metrics label for a disconnect reason.
 pub(super) fn disconnect_label(reason: &DisconnectReason) -> &'static str {
     match reason {
@@ -88,20 +83,6 @@ pub(super) fn disconnect_label(reason: &DisconnectReason) -> &'static str {
 }
 
 impl Engine {
-    /// Announces public banks that anyone may read in the DHT. A query-only member just looks them up.
-    pub(super) fn publish_banks(&self) {
-        let public = |info: &folklore_store::bank::BankInfo| {
-            let is_open = |roster: &Roster| !roster.is_closed() && roster.policy().readers == Access::Anyone;
-            info.is_public()
-                && !self.catalogue.has_left(&info.id)
-                && self.catalogue.roster(&info.id).as_deref().is_some_and(is_open)
-        };
-        let banks = self.store.banks().into_iter().filter(public).map(|info| info.id);
-        let (queried, held): (Vec<_>, Vec<_>) = banks.partition(|bank| self.catalogue.query_only(bank).is_some());
-        self.network.publish(held.iter().map(dht_key).collect());
-        self.network.look_for(queried.iter().map(dht_key).collect());
-    }
-
     /// Disconnects excess peers that share no bank, were not named and do not relay for this node.
     pub(super) fn prune_idle_peers(&self) {
         if self.neighbours.since.len() <= self.neighbours.target_count {
@@ -161,12 +142,5 @@ mod tests {
             neighbours.dial_failed(&DialTarget::Address(n.to_string()), &DialError::NoAddress);
         }
         assert!(neighbours.errors.len() <= MAX_ERRORS);
-    }
-
-    #[test]
-    fn the_dht_hears_a_hash_and_not_the_id() {
-        let bank = BankId([7; 32]);
-        assert_ne!(dht_key(&bank), bank.0);
-        assert_ne!(dht_key(&bank), dht_key(&BankId([8; 32])));
     }
 }

@@ -1,7 +1,7 @@
 //! Translates network events into state machine events, and starts dials.
 
 use folklore_protocol::{
-    AuthorId, DialTarget, Event, Item, Message, QueryEvent, QueryMessage, Reach, UnverifiedRecord,
+    AuthorId, DialTarget, Event, Item, Message, Peer, QueryEvent, QueryMessage, Reach, Time, UnverifiedRecord,
     canonical::DecodeError,
 };
 
@@ -41,7 +41,11 @@ impl Engine {
                 self.metrics.session_ended(neighbours::disconnect_label(&reason));
                 self.neighbours.disconnected(&peer);
                 self.observed.disconnected(peer, &reason, self.clock.now());
+                if self.node.peers().get(&peer).is_some_and(|entry| may_hang_up(entry, self.clock.now())) {
+                    self.observed.explain_closures(&peer);
+                }
                 self.handle(Event::Disconnected { peer });
+                self.update_discovery();
             }
             NetworkEvent::DialFailed { target, error } => self.dial_failed(target, &error),
             NetworkEvent::Frame { peer, bytes } => {
@@ -80,6 +84,7 @@ impl Engine {
         self.handle(Event::AddressLearned { peer, address, keep: true });
         if let Some(peer) = peer {
             self.node.pin_peer(&peer);
+            self.update_discovery();
         }
     }
 
@@ -98,7 +103,11 @@ impl Engine {
         } else {
             let message = Message::decode(bytes)?;
             self.count_received(&message, bytes.len());
+            let is_handshake = matches!(message, Message::Hello { .. });
             self.handle(Event::Received { peer, message });
+            if is_handshake {
+                self.update_discovery();
+            }
         }
         Ok(())
     }
@@ -128,7 +137,7 @@ impl Engine {
             return;
         }
         if let (network::DialError::Unreachable(_), DialTarget::Peer(peer)) = (error, &target) {
-            self.observed.unreachable(peer);
+            self.observed.explain_closures(peer);
         }
         self.neighbours.dial_failed(&target, error);
         self.handle(Event::DialFailed { target, own });
@@ -162,6 +171,11 @@ pub fn split_address(text: &str) -> (Option<AuthorId>, String) {
         },
         Err(_) => (None, text.to_owned()),
     }
+}
+
+/// Query-only members and full holders close connections as a matter of course.
+fn may_hang_up(peer: &Peer, now: Time) -> bool {
+    !peer.queried_banks().is_empty() || peer.is_full(now)
 }
 
 fn is_loopback(address: &str) -> bool {

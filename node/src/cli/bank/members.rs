@@ -28,6 +28,20 @@ pub(in crate::cli) enum MemberCommand {
         /// Also hide the lessons that it has taught. Otherwise they stay, without its votes
         #[arg(long)]
         purge: bool,
+        /// Leave its ticket valid for new keys. Use this for a machine that is gone, such as a retired pod
+        #[arg(long)]
+        keep_ticket: bool,
+    },
+    /// Make a full member an owner too
+    Owner {
+        /// Node id
+        node: String,
+        /// Name or id of the bank, if the node is in several of yours
+        #[arg(long)]
+        bank: Option<String>,
+        /// Stop being an owner on this node, which stays a member
+        #[arg(long)]
+        hand_over: bool,
     },
     /// Let a node use a plain ticket of a closed bank, or undo its removal
     Admit {
@@ -53,9 +67,14 @@ pub(super) async fn run(command: MemberCommand, context: &mut Context) -> Answer
         MemberCommand::Members { bank } => {
             return context.show_with_warnings(&client.post("bank/members", &api::BankRequest { bank }).await?, list);
         }
-        MemberCommand::Remove { node, bank, purge } => (
-            format!("removed {node} from"),
-            client.post("bank/remove", &api::RemoveRequest { node, bank, purge }).await?,
+        MemberCommand::Remove { node, bank, purge, keep_ticket } => {
+            let request = api::RemoveRequest { node, bank, purge, keep_ticket };
+            let answer = client.post("bank/remove", &request).await?;
+            return context.show_with_warnings(&answer, |change: &BankChange| removal(&request.node, change));
+        }
+        MemberCommand::Owner { node, bank, hand_over } => (
+            format!("{node} is now an owner{} of", if hand_over { ", in place of this node," } else { "" }),
+            client.post("bank/owner", &api::OwnerRequest { node, bank, hand_over }).await?,
         ),
         MemberCommand::Admit { node, bank } => {
             (format!("admitted {node} to"), client.post("bank/admit", &api::AdmitRequest { node, bank }).await?)
@@ -77,6 +96,17 @@ pub(in crate::cli) async fn refusals(client: &Client) -> Answer<Vec<String>> {
         lines.extend(list.refusal.map(|refusal| format!("{}: {refusal}", bank_label(&list.bank))));
     }
     Ok(lines)
+}
+
+fn removal(node: &str, change: &BankChange) -> String {
+    let mut text = format!("removed {node} from {}", bank_label(&change.policy.bank));
+    for name in &change.revoked_invitations {
+        text += &format!(
+            "\nIts invitation '{name}' is revoked: new nodes need another from 'folklore bank invite'. To retire a \
+             machine without that, use --keep-ticket."
+        );
+    }
+    text + &consequences(change)
 }
 
 pub(super) fn consequences(change: &BankChange) -> String {

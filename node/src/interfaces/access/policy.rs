@@ -26,6 +26,7 @@ pub(crate) enum Action {
     BackUp,
     Invite,
     ManageBank,
+    NameOwner,
     Endorse,
     InspectNode,
     Explain,
@@ -59,6 +60,8 @@ impl Action {
             // A ticket grants full access to its bank, and outlives the token.
             Self::Invite => (Access::Bank(Admin), "creating a ticket"),
             Self::ManageBank => (Access::Bank(Admin), "changing a bank's members or policy"),
+            // Ownership outlives the token, and a handover cannot be undone from here.
+            Self::NameOwner => (Access::Local, "naming an owner"),
             // On a curator's node, this decides for every member.
             Self::Endorse => (Access::Bank(Admin), "endorsing a lesson"),
             Self::InspectNode => (Access::Node(Read), "inspecting the node"),

@@ -218,6 +218,7 @@ fn membership() -> Vec<Route> {
         }),
         post("/v1/bank/remove", ManageBank, "Remove a member", |s, q| s.governance.remove(&q)),
         post("/v1/bank/admit", ManageBank, "Admit a node", |s, q| s.governance.admit(&q)),
+        post("/v1/bank/owner", Action::NameOwner, "Make a member an owner", |s, q| s.governance.name_owner(&q)),
         post("/v1/bank/revoke", ManageBank, "Revoke an invitation", |s, q| s.governance.revoke(&q)),
         post("/v1/bank/leave", ManageNode, "Leave a bank", |s, q| s.teams.leave(&q)),
         post("/v1/peers/drop", ManageNode, "Forget a peer", |s, q| s.joining.drop_peer(&q)),

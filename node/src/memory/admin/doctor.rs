@@ -1,6 +1,6 @@
 //! The checks of `folklore doctor`.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use folklore_store::{bank::BankInfo, index::dense::SpaceOnDisk, runs::log::MAX_OPEN_RUNS};
 
@@ -22,6 +22,8 @@ use crate::{
 
 /// The rules from prompts that the report quotes. The rest are only counted.
 const MAX_SHARED_RULES: usize = 50;
+/// A node counts as full for this long after it has turned a peer away.
+const FULL_FOR: Duration = Duration::from_secs(300);
 
 impl Admin {
     /// The report ends with `others`, the checks of parts outside the memory.
@@ -44,7 +46,7 @@ impl Admin {
             checks.extend([self.check_listening(), check_reachable(&info, !self.mailboxes.all().is_empty())]);
         }
         checks.extend(check_pre_shared_key(&info, snapshot));
-        checks.extend(check_limits(&info.limit_hits));
+        checks.extend(check_limits(&info.limit_hits, self.network.time_since_full()));
         checks.extend(self.check_embedder());
         checks.push(self.check_vectors());
         checks.push(self.reranker.check());
@@ -259,14 +261,21 @@ fn check_pre_shared_key(info: &api::NetworkInfo, snapshot: &Snapshot) -> Option<
 }
 
 /// Reported only if a configurable limit was hit.
-fn check_limits(hits: &BTreeMap<String, u64>) -> Option<Check> {
+fn check_limits(hits: &BTreeMap<String, u64>, since_full: Option<Duration>) -> Option<Check> {
     let hit = |(name, setting): &(&str, &str)| {
         let count = hits.get(*name).filter(|count| **count > 0)?;
-        Some(format!("{setting} {count} times"))
+        Some(format!("network.{setting} {count} times"))
     };
-    let hit: Vec<String> = RAISED_BY.iter().filter_map(hit).collect();
-    let detail = format!("hit {}: raise it in network.json if that was no attack", hit.join(", "));
-    (!hit.is_empty()).then(|| Check::new("limits", true, detail))
+    let hit: Vec<String> =
+        [("inbound_peers", "limits.max_inbound_peers")].iter().chain(&RAISED_BY).filter_map(hit).collect();
+    let is_full = since_full.is_some_and(|time| time < FULL_FOR);
+    let remedy = if is_full {
+        "this node is turning peers away. Raise the limit in folklore.toml, with max_inbound_peers below max_peers, or \
+         add a holder"
+    } else {
+        "raise it in folklore.toml if that was no attack"
+    };
+    (!hit.is_empty()).then(|| Check::new("limits", !is_full, format!("hit {}: {remedy}", hit.join(", "))))
 }
 
 fn check_peers(snapshot: &Snapshot, health: &api::NetworkHealth) -> Check {
@@ -368,12 +377,19 @@ mod tests {
     fn a_bound_that_was_hit_is_named_by_the_setting_that_raises_it() {
         let hits = [("handshakes", 3), ("dials", 0), ("memory", 1), ("blocked", 9)];
         let hits = hits.map(|(name, count)| (name.to_owned(), count)).into();
-        let check = check_limits(&hits).expect("two were hit");
+        let check = check_limits(&hits, None).expect("two were hit");
         assert_eq!(
             check.detail,
-            "hit limits.pending_inbound 3 times, limits.memory_mib 1 times: raise it in network.json \
+            "hit network.limits.pending_inbound 3 times, network.limits.memory_mib 1 times: raise it in folklore.toml \
              if that was no attack"
         );
-        assert_eq!(check_limits(&BTreeMap::from([("blocked".to_owned(), 9)])), None);
+        assert_eq!(check_limits(&BTreeMap::from([("blocked".to_owned(), 9)]), None), None);
+    }
+
+    #[test]
+    fn the_check_fails_only_while_peers_are_turned_away() {
+        let hits = BTreeMap::from([("inbound_peers".to_owned(), 2)]);
+        let is_ok = |since_full| check_limits(&hits, Some(since_full)).expect("one was hit").ok;
+        assert_eq!([Duration::ZERO, FULL_FOR].map(is_ok), [false, true]);
     }
 }

@@ -35,7 +35,7 @@ impl Teams {
         keys.sort_by_key(|(key, _)| roster.owners().iter().position(|owner| owner == key).unwrap_or(usize::MAX));
         for (key, _) in keys {
             let (node, bank) = (key.to_string(), Some(bank.id.to_string()));
-            self.governance.remove(&api::RemoveRequest { node, bank, purge: request.purge })?;
+            self.governance.remove(&api::RemoveRequest { node, bank, purge: request.purge, keep_ticket: false })?;
         }
         link.sync();
         describe(&self.banks, &link, &bank)
@@ -87,7 +87,10 @@ impl Teams {
         if teams.len() > 1 {
             return Err(ApiError::bad_request("several teams have a member of that name: give --bank"));
         }
-        let unknown = || format!("no member is called '{}': see 'folklore team status'", brief(name));
-        teams.pop().ok_or_else(|| ApiError::not_found(unknown()))
+        let remedy = match name.parse::<AuthorId>() {
+            Ok(_) => "for a node that joined by ticket, use 'folklore bank owner' or 'folklore bank remove'",
+            Err(_) => "see 'folklore team status'",
+        };
+        teams.pop().ok_or_else(|| ApiError::not_found(format!("no member is called '{}': {remedy}", brief(name))))
     }
 }

@@ -44,20 +44,34 @@ impl Roster {
         keep_through: impl Fn(&AuthorId) -> u64,
         close: Option<&[AuthorId]>,
     ) -> Change {
-        let (member, chain) = (self.chains.current_key(*key), self.chains.of(*key));
+        let member = self.chains.current_key(*key);
         if member == self.owner() {
             return Change::default();
         }
+        let mut change = self.end_tickets(&self.invitations_of(key), close, Some(member));
+        // First, so that a peer that receives them in order relays none of the rest to the member.
+        change.claims.splice(..0, self.remove_keeping_tickets(key, reason, keep_through).claims);
+        change
+    }
+
+    /// Like [`Roster::remove`], but every ticket stays valid, so the member's machine can return under a new key.
+    pub fn remove_keeping_tickets(
+        &self,
+        key: &AuthorId,
+        reason: &str,
+        keep_through: impl Fn(&AuthorId) -> u64,
+    ) -> Change {
+        if self.chains.current_key(*key) == self.owner() {
+            return Change::default();
+        }
+        let chain = self.chains.of(*key);
         let reason = shorten(&normalise(reason, Lines::Many), MAX_REASON_BYTES);
         let revocations = chain.iter().map(|link| Claim::Revoked {
             author: link.key,
             keep_through_seq: keep_through(&link.key).min(self.role(&link.key).counts_through).min(REINSTATED - 1),
             reason: reason.clone(),
         });
-        let mut change = self.end_tickets(&self.invitations_of(key), close, Some(member));
-        // First, so that a peer that receives them in order relays none of the rest to the member.
-        change.claims.splice(..0, revocations);
-        change
+        Change { claims: revocations.collect(), ..Change::default() }
     }
 
     /// Makes `key` a member without a ticket, undoing any removal.

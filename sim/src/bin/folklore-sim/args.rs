@@ -47,6 +47,12 @@ pub(crate) struct QueryOnlyArgs {
     /// Duration of the churn, in virtual seconds.
     #[arg(long, default_value_t = 600)]
     pub seconds: u16,
+    /// The number of peers at which a holder refuses connections [default: no limit].
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    pub max_inbound_peers: Option<u16>,
+    /// Members come and go: each is online for this long on average, and then offline for as long.
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u16).range(1..))]
+    pub stay: Option<u16>,
     /// Decides every random choice.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,

@@ -1,0 +1,1 @@
+"""Many query-only daemons on loopback, and the ways in which they find holders."""
