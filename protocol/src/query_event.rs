@@ -1,6 +1,8 @@
 //! The inputs and outputs of routed queries, for drivers that announce
 //! [`Capabilities::QUERIES`](crate::Capabilities::QUERIES).
 
+use std::collections::BTreeMap;
+
 use crate::{
     event::Ticket,
     model::{
@@ -24,6 +26,21 @@ pub struct SearchHits {
     pub lessons: Vec<(Lesson, Vec<Record>)>,
     /// For task lessons and for procedures.
     pub statistics: [TermStatistics; 2],
+    /// Records that bear on the lessons without being about one of them: the replacements that led to them, their
+    /// results and their pins. Most important first.
+    pub context: Vec<Record>,
+    /// Set by a holder: the rivals among `lessons`. A lesson is not sent if one of its rivals does not fit.
+    pub rivals: BTreeMap<LessonId, Vec<LessonId>>,
+    /// Set by a holder that may lack records without knowing which, because it is cut off from the other holders.
+    pub is_stale: bool,
+}
+
+impl SearchHits {
+    /// The size limit of the context in an answer, and of one lesson's context in a refresh.
+    pub const MAX_CONTEXT_BYTES: usize = 16 * 1024;
+    /// The version in [`QueryEvent::ClaimsLoaded`] of a lesson that the member must drop from its cache, because the
+    /// records that fit a response do not show that it is stopped or replaced.
+    pub const UNCACHEABLE: u32 = u32::MAX;
 }
 
 /// The result of searching one bank's holders.
@@ -36,7 +53,7 @@ pub struct SearchOutcome {
     pub silent: Vec<AuthorId>,
     /// Whether this node has met any holder of the bank, connected or not.
     pub has_holders: bool,
-    /// Whether an answer came from a holder that is not still downloading the bank.
+    /// Whether an answer came from a holder that is neither still downloading the bank nor cut off.
     pub is_complete: bool,
 }
 
@@ -75,7 +92,8 @@ pub enum QueryEvent {
     Received { peer: AuthorId, message: QueryMessage },
     /// Answers [`QueryEffect::Search`]; `None` if the search failed.
     Found { ticket: Ticket, hits: Option<SearchHits> },
-    /// Answers [`QueryEffect::LoadClaims`] with each changed lesson's number of records and its most important ones.
+    /// Answers [`QueryEffect::LoadClaims`] with each changed lesson's version, its most important records and its
+    /// [context](SearchHits::context). A lesson without context has its number of records as its version.
     ClaimsLoaded { ticket: Ticket, changed: Vec<(LessonId, u32, Vec<Record>)> },
     /// Answers [`QueryEffect::ListCached`].
     Cached { ticket: Ticket, lessons: Vec<LessonId> },
@@ -98,11 +116,11 @@ pub enum QueryEffect {
     Send { peer: AuthorId, message: QueryMessage },
     /// Search the local replica for a peer. After the deadline, the result is discarded.
     Search { ticket: Ticket, bank: BankId, search: Box<Search>, deadline: Time },
-    /// Read the claims about each lesson whose number of records differs from the given one.
+    /// Read the claims about each lesson whose version differs from the given one.
     LoadClaims { ticket: Ticket, bank: BankId, lessons: Vec<(LessonId, u32)> },
     /// List the cached and own lessons of a query-only bank.
     ListCached { ticket: Ticket, bank: BankId },
-    /// Add verified records to the cached and own lessons that they are about.
+    /// Add verified records to the cached and own lessons that they are about, and keep those that are context.
     UpdateCached { ticket: Ticket, bank: BankId, records: Vec<Record> },
     /// The result of a [`QueryEvent::Search`].
     Finished { ask: u64, outcome: SearchOutcome },
@@ -112,4 +130,6 @@ pub enum QueryEffect {
     Surveyed { ask: u64, outcome: SurveyOutcome },
     /// Work on the stored log of one thread.
     Thread { ticket: Ticket, bank: BankId, key: ThreadKey, effect: ThreadEffect },
+    /// Drop lessons from the cache of a query-only bank.
+    Uncache { bank: BankId, lessons: Vec<LessonId> },
 }

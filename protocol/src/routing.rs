@@ -7,6 +7,7 @@ pub(crate) mod capacity;
 pub(crate) mod holder;
 mod link;
 mod proof;
+mod refusals;
 pub(crate) mod release;
 pub(crate) mod router;
 mod spares;

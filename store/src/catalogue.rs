@@ -267,6 +267,21 @@ impl Catalogue {
         history::read(&self.index, bank, |history, is_current| history.rivals(id, is_current))
     }
 
+    /// Like [`Catalogue::current_versions`], counting the lessons in `remote` as current.
+    pub fn current_versions_among(&self, bank: &BankId, id: &LessonId, remote: &RemoteHits) -> Vec<LessonId> {
+        history::current_versions(&self.index, bank, id, remote)
+    }
+
+    /// Like [`Catalogue::rivals`], counting the lessons in `remote` as current.
+    pub fn rivals_among(&self, bank: &BankId, lesson: &Lesson, remote: &RemoteHits) -> Vec<LessonId> {
+        history::rivals(&self.index, bank, lesson, remote)
+    }
+
+    /// Whether a lesson is replaced although none of its own records shows that.
+    pub fn is_replaced_only_by_tag(&self, bank: &BankId, id: &LessonId) -> bool {
+        history::read(&self.index, bank, |history, _| history.is_replaced_only_by_tag(id))
+    }
+
     /// A bank's groups of rival corrections.
     pub fn conflicts(&self, bank: &BankId) -> Vec<Vec<LessonId>> {
         history::read(&self.index, bank, |history, is_current| history.conflicts(is_current))
@@ -462,7 +477,12 @@ impl Catalogue {
 
     /// Answers a peer's search of `bank`.
     pub fn serve_search(&self, bank: &BankId, search: &Search) -> SearchHits {
-        serve::serve_search(&self.index, bank, search)
+        self.serve_search_after(bank, search, &[])
+    }
+
+    /// Like [`Catalogue::serve_search`], with those of `leading` that the peer may get in front of the matches.
+    pub fn serve_search_after(&self, bank: &BankId, search: &Search, leading: &[LessonId]) -> SearchHits {
+        serve::serve_search(&self.index, bank, search, leading)
     }
 
     /// The number of records and the most important ones, for each of `lessons` whose number differs from the given one.
@@ -514,6 +534,22 @@ impl Catalogue {
         let is_stored = query_only::update_cached(&self.index, bank, records);
         self.file.save_if_far_behind();
         is_stored
+    }
+
+    /// Stores a holder's [context](SearchHits::context) for good, if the bank is query-only and admits it. Returns
+    /// false if a write failed.
+    pub fn store_context(&self, bank: &BankId, records: Vec<&Record>) -> bool {
+        query_only::store_context(&self.index, bank, records)
+    }
+
+    /// Drops lessons from a bank's cache.
+    pub fn uncache(&self, bank: &BankId, lessons: &[LessonId]) {
+        query_only::uncache(&self.index, bank, lessons)
+    }
+
+    /// Those of these records that this node signed and can read.
+    pub fn own_records(&self, ids: &[RecordId]) -> Vec<Record> {
+        query_only::own_records(&self.index, ids)
     }
 
     /// The cached lessons of a bank.

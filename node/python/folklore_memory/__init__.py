@@ -20,6 +20,7 @@ from ._text import tool_action
 from ._types import (
     ClosestLesson,
     Context,
+    Found,
     Hit,
     Kind,
     Lesson,
@@ -43,6 +44,7 @@ __all__ = [
     "ConflictError",
     "Context",
     "FolkloreError",
+    "Found",
     "Hit",
     "Kind",
     "Lesson",

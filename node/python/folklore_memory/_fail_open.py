@@ -9,7 +9,7 @@ from weakref import WeakKeyDictionary
 
 from ._errors import FolkloreError
 from ._memory import Memory
-from ._types import Context, Hit, Json
+from ._types import Context, Found, Hit, Json
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -42,11 +42,11 @@ class FailOpen:
 
     def context(self, query: str, *, error: bool = False, exclude: Sequence[str] = ()) -> Context:
         found = self.call(self.memory.context, query, error=error, exclude=exclude) if query.strip() else None
-        return found or Context()
+        return Context() if found is None else found
 
-    def retrieve(self, query: str, k: int, *, diverse: bool = False) -> list[tuple[Hit, Context]]:
+    def retrieve(self, query: str, k: int, *, diverse: bool = False) -> Found[tuple[Hit, Context]]:
         found = self.call(self.memory.retrieve, query, k, diverse=diverse) if query.strip() else None
-        return found or []
+        return Found() if found is None else found
 
     def request(self, route: str, body: Json) -> Json:
         return self.call(self.memory.request, route, body) or {}

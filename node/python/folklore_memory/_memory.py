@@ -17,12 +17,13 @@ from ._prompt import begin, fill
 from ._proxy import proxy_for
 from ._run import Run, end_run
 from ._run_lock import RunLock, RunLocks
-from ._selection import select
+from ._selection import select, warn_of_gap
 from ._text import MAX_TASK_BYTES, clip
 from ._transport import Connections, Transport
 from ._types import (
     ClosestLesson,
     Context,
+    Found,
     Hit,
     Json,
     Kind,
@@ -157,14 +158,15 @@ class Memory:
         diverse: bool = False,
         kinds: Sequence[Kind] = (),
         min_score: float | None = None,
-    ) -> list[tuple[Hit, Context]]:
+    ) -> Found[tuple[Hit, Context]]:
         """Up to `k` lessons that pass the rules of `context`, each in its own block with its rivals."""
         count = min(k + SPARE_HITS, MAX_HITS)
-        found: list[tuple[Hit, Context]] = []
         ranking = {"diverse": 0.3 if diverse else None, "kinds": list(kinds), "min_score": min_score}
         ranked = [
             self._hits("search", task=clip(query), k=count, bank=bank, **ranking) for bank in self._searched_banks()
         ]
+        notes = dict.fromkeys(hits.note for hits in ranked if hits.note)
+        found: Found[tuple[Hit, Context]] = Found(note="; ".join(notes) or None)
         for hit in heapq.merge(*ranked, key=lambda hit: -hit.score):
             is_given = any(hit.lesson.id in block.lessons for _, block in found)
             if len(found) < k and not is_given and (context := self._context(query="", candidates=[hit.lesson.id])):
@@ -180,7 +182,7 @@ class Memory:
         domain: str | None = None,
         min_score: float | None = None,
         scope: Literal["local", "network"] | None = None,
-    ) -> list[Hit]:
+    ) -> Found[Hit]:
         """Search `bank`, or all banks. The hits are not filtered by trust or danger: use `context` for prompts."""
         return self._hits(
             "recall",
@@ -372,8 +374,11 @@ class Memory:
         banks = [bank for bank in listed["banks"] if bank["default"] or (bank["public"] and bank["id"] not in remote)]
         return [bank["id"] for bank in banks] or [None]
 
-    def _hits(self, route: str, **fields: object) -> list[Hit]:
-        return [
+    def _hits(self, route: str, **fields: object) -> Found[Hit]:
+        answer = self.request(route, fields)
+        if answer.get("unanswered"):
+            warn_of_gap(answer.get("note"))
+        hits = [
             decode(
                 Hit,
                 hit,
@@ -381,8 +386,9 @@ class Memory:
                 standing=decode(Standing, hit["standing"]),
                 rivals=[decode(Rival, rival) for rival in hit.get("rivals", [])],
             )
-            for hit in self.request(route, fields)["hits"]
+            for hit in answer["hits"]
         ]
+        return Found(hits, answer.get("note"))
 
 
 def _scope(personal: bool, paths: str | Sequence[str], os: str | None, team: bool) -> Json:

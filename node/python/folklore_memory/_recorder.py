@@ -46,7 +46,7 @@ class Recorder:
             failed = returncode != 0 or reports_failure(observation)
             return self._unrecorded_fix(observation) if recall and failed else Context()
         fix = self._guard.call(self.run.step, action, observation, returncode=returncode, think=think, recall=recall)
-        return fix or Context()
+        return Context() if fix is None else fix
 
     def user_turn(self, text: str, *, after: str = "") -> None:
         """See `Run.user_turn`."""

@@ -1,5 +1,6 @@
 """Values that the daemon returns."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
@@ -12,6 +13,7 @@ Outcome = Literal["success", "failure", "partial", "unknown"]
 Verdict = Literal["helped", "hurt"]
 
 T = TypeVar("T", bound="DataclassInstance")
+Item = TypeVar("Item")
 
 
 def decode(cls: type[T], data: Json, **nested: Any) -> T:
@@ -138,6 +140,17 @@ class Hit:
     """The lessons that are in conflict with it. Show them wherever you show `lesson`."""
 
 
+class Found(list[Item]):
+    """A list of results, with the daemon's note on them."""
+
+    note: str | None = None
+    """What the answer lacks, such as a shard that was silent or a holder that is behind, or why it is empty."""
+
+    def __init__(self, items: Iterable[Item] = (), note: str | None = None) -> None:
+        super().__init__(items)
+        self.note = note
+
+
 @dataclass(frozen=True)
 class Context:
     """Lessons from trusted sources, quoted for a prompt. False if there are none."""
@@ -147,6 +160,8 @@ class Context:
     """Ids of the lessons in `text`."""
     held: list[str] = field(default_factory=list)
     """Ids of dangerous lessons, withheld until `folklore approve`."""
+    note: str | None = None
+    """What the answer lacks: the banks or shards that were silent, or whose holder is behind."""
 
     def __bool__(self) -> bool:
         return bool(self.text)

@@ -73,6 +73,30 @@ def test_a_harmful_lesson_stops_on_every_node_and_one_for_hard_tasks_stays(fleet
     assert c.record("crate rate").endswith("It does harm.")
 
 
+def test_a_query_only_member_shows_the_results_and_stops_a_lesson_in_its_cache(fleet, caplog):
+    fleet.learn("crate rate", CRATES)
+    reader = fleet.join("--query-only")
+    assert CRATES in reader.offered("crate rate")
+    fleet.owner.work_until("crate rate", always(True), lambda: fleet.owner.record("crate rate"))
+    assert reader.record("crate rate") == fleet.owner.record("crate rate")
+
+    b = fleet.join()
+    harmful = "Round the pallet rate down."
+    fleet.learn("pallet rate", harmful)
+    assert harmful in reader.offered("pallet rate")
+    b.work_until("pallet rate", fails_with(harmful), lambda: harmful not in fleet.owner.offered("pallet rate"))
+    assert harmful not in reader.offered("pallet rate")
+
+    b.daemon.stop()
+    fleet.owner.daemon.stop()
+    context = reader.memory.context("Quote the pallet rate.")
+    assert harmful not in context.text
+    hits = reader.memory.recall("Quote the crate rate.", 5)
+    assert [hit.lesson.content for hit in hits] == [CRATES]
+    for note in [context.note, hits.note, reader.memory.retrieve("Quote the crate rate.").note, caplog.text]:
+        assert f'no answer from bank "{BANK}"' in note
+
+
 def test_a_pin_on_one_node_lifts_a_stop_on_each_of_its_routes_and_nowhere_else(fleet):
     harmful = fleet.learn("crate rate", CRATES)
     b = fleet.join()

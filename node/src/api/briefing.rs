@@ -63,6 +63,9 @@ pub(crate) struct Briefing {
     pub bank_assumed: bool,
     /// The lessons in the block, in its order, and then the pinned lessons, held lessons and rules that are left out.
     pub lessons: Vec<BriefedLesson>,
+    /// Names the query-only banks that did not answer, or whose holder is behind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
 }
 
 /// A lesson that is in a briefing, or would be.

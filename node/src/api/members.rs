@@ -126,6 +126,9 @@ pub(crate) struct BankPolicy {
     pub bank: BankLabel,
     /// The owner's current node id.
     pub owner: String,
+    /// What the bank is about. A public bank's page starts with it.
+    #[serde(default)]
+    pub description: String,
     /// Whether a new key needs an invitation.
     pub closed: bool,
     /// Node ids besides the owner's, or `["anyone"]` for all who have access to the bank.
@@ -158,6 +161,8 @@ fn is_possible_by_default() -> bool {
 pub(crate) struct PolicyUpdate {
     /// Bank name or id; the default bank if omitted.
     pub bank: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
     pub closed: Option<bool>,
     pub readers: Option<Vec<String>>,
     pub writers: Option<Vec<String>>,

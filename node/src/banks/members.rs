@@ -124,6 +124,7 @@ impl Members {
         api::BankPolicy {
             bank: (&self.bank).into(),
             owner: self.roster.owner().to_string(),
+            description: String::new(),
             trials,
             customer_data,
             closed: self.roster.is_closed(),

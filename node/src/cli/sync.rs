@@ -62,7 +62,10 @@ pub(super) async fn run(args: SyncArgs, context: &mut Context) -> Answer<u8> {
         }
     }
     // A sync with all neighbours completes on each side of a split.
-    let is_relevant = |bank: &BankHealth| bank.is_split() || (bank.state == BankState::CutOff && !response.complete);
+    let is_relevant = |bank: &BankHealth| match bank.state {
+        BankState::QueryOnly => bank.problem.is_some(),
+        state => bank.is_split() || (state == BankState::CutOff && !response.complete),
+    };
     super::reachability::warn_about_health(is_relevant, context).await;
     Ok(if args.wait && !is_complete { ErrorCode::Failed.exit_code() } else { 0 })
 }

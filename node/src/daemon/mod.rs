@@ -180,7 +180,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 13] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 14] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
@@ -196,6 +196,7 @@ impl Node {
             (spawn(memory.services().jobs.clone().revise_lessons(stop.clone())), "revising lessons failed"),
             (spawn(conversations.clone().maintain(stop.clone())), "hook maintenance failed"),
             (spawn(memory.mailboxes().clone().maintain(stop.clone())), "syncing with git remotes failed"),
+            (spawn(memory.services().governance.clone().renew_guest_quotas(stop.clone())), "renewing quotas failed"),
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
             (spawn(memory.services().states.clone().maintain(stop.clone())), "erasing replaced state failed"),
             (spawn(memory.services().threads.clone().maintain(stop.clone())), "thread retention failed"),
@@ -259,7 +260,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 13],
+    tasks: [Task; 14],
     stop: CancellationToken,
 }
 

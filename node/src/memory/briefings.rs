@@ -224,6 +224,7 @@ impl Briefings {
             bank: audience.bank.map(|bank| bank.to_string()),
             bank_assumed,
             lessons: ids.iter().enumerate().map(describe).collect::<Answer<_>>()?,
+            note: selection.note.clone(),
         })
     }
 

@@ -2,9 +2,9 @@
 
 use std::{panic::resume_unwind, sync::Arc, thread, time::Instant};
 
-use folklore_protocol::{BankId, LessonId, LessonKind, Standing, message::MAX_NEAR_BYTES};
+use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Standing, message::MAX_NEAR_BYTES};
 use folklore_store::{
-    catalogue::{Explained, Hit, Query, Recalled, Wish},
+    catalogue::{Explained, Hit, Query, Recalled, RemoteHits, RemoteLesson, Wish},
     recall::TASK_KINDS,
     runs::log::Lease,
 };
@@ -21,7 +21,7 @@ use crate::{
     learning::episodes::Episodes,
     privacy::sanitize::redacted,
     recall::{
-        Approvals, Audience, Library, Recipients,
+        Approvals, Audience, Candidate, Library, Recipients,
         deliveries::Deliveries,
         embedders::{Embedders, to_embedder},
         network_recall::{Gathered, Plan, Policy, RERANK_EXPLICIT, Responses},
@@ -157,13 +157,13 @@ impl Recall {
     /// Ranks local and remote candidates together. Caches the remote hits, so that the caller can show and rate them.
     fn rank(&self, lookup: Lookup, responses: Responses) -> Answer<api::DetailedRecall> {
         let Lookup { query, mut options, is_step, lease } = lookup;
-        // A person who asks for explanations sees a stopped lesson too.
-        if !options.explain {
-            options.exclude.extend(self.stopped(options.bank)?);
-        }
         let catalogue = &self.banks.catalogue;
         let query = query.rerank_within(timing::wait(RERANK_EXPLICIT));
         let gathered = responses.judge(catalogue, &query);
+        // A person who asks for explanations sees a stopped lesson too.
+        if !options.explain {
+            options.exclude.extend(self.stopped(options.bank, &gathered.hits)?);
+        }
         let of_kinds = |kinds: &[LessonKind]| Wish { kinds: kinds.to_vec(), ..options.clone() };
         let rankings = if is_step {
             vec![of_kinds(&[LessonKind::Procedure]), of_kinds(TASK_KINDS)]
@@ -184,13 +184,15 @@ impl Recall {
         catalogue.cache_used(&gathered.hits, &ids);
         let dangers = self.dangers(&recalled.hits);
         let standings: Vec<Standing> = recalled.hits.iter().map(|hit| hit.standing.clone()).collect();
+        let lessons: Vec<Lesson> = recalled.hits.iter().map(|hit| hit.lesson.clone()).collect();
         let mut response = self.to_response(recalled, &gathered, options.explain);
         if let Some(error) = query.rerank_error() {
             let note = format!("not re-ranked: {error}");
             response.note = Some(response.note.map_or(note.clone(), |earlier| format!("{earlier}; {note}")));
         }
         let banks = catalogue.banks();
-        for (((hit, id), danger), standing) in response.hits.iter_mut().zip(ids).zip(dangers).zip(standings) {
+        for (((hit, lesson), danger), standing) in response.hits.iter_mut().zip(lessons).zip(dangers).zip(standings) {
+            let id = lesson.id();
             hit.held = danger;
             hit.error_match = query.matches_signature(&hit.hit.lesson.fields);
             let from_peer = || gathered.hits.get(&id)?.records.iter().find(|it| it.claim().body().is_some()).cloned();
@@ -198,7 +200,7 @@ impl Recall {
                 hit.bank = Some(record.bank().to_string());
                 hit.bank_name = banks.iter().find(|bank| bank.id == record.bank()).map(|bank| bank.name.clone());
                 hit.taught_at = Some(api::TimeMs(record.fields().at_ms));
-                hit.rivals = self.rivals(record.bank(), &id);
+                hit.rivals = self.rivals(record.bank(), &lesson, &gathered.hits);
                 let is_private = banks.iter().any(|bank| bank.id == record.bank() && !bank.is_public());
                 let mut reliance = self.library.reliance(&record.bank(), &id, &standing, is_private);
                 // Hits are not filtered, so this one may be a lesson that no agent would be given unasked.
@@ -210,9 +212,16 @@ impl Recall {
         Ok(response)
     }
 
-    /// The stopped lessons of one bank, or of all that the caller sees.
-    fn stopped(&self, only: Option<BankId>) -> Answer<Vec<LessonId>> {
+    /// The stopped lessons among `remote`, and those of one bank or of all that the caller sees.
+    fn stopped(&self, only: Option<BankId>, remote: &RemoteHits) -> Answer<Vec<LessonId>> {
         let mut stopped = Vec::new();
+        for RemoteLesson { offer, bank, assessment, .. } in remote.iter() {
+            let candidate =
+                Candidate { lesson: offer.lesson.clone(), bank: *bank, standing: assessment.standing.clone() };
+            if self.library.stops(&candidate) {
+                stopped.push(offer.lesson.id());
+            }
+        }
         for bank in self.banks.all().iter().filter(|bank| only.is_none_or(|only| only == bank.id)) {
             stopped.extend(self.library.stopped(&bank.id, Recipients::ThisNode)?);
         }
@@ -231,12 +240,15 @@ impl Recall {
         Ok(())
     }
 
-    fn rivals(&self, bank: BankId, id: &LessonId) -> Vec<api::Rival> {
-        if self.banks.catalogue.rivals(&bank, id).is_empty() {
+    /// Caches the remote rivals too, so that the caller can settle the conflict.
+    fn rivals(&self, bank: BankId, lesson: &Lesson, remote: &RemoteHits) -> Vec<api::Rival> {
+        let ids = self.banks.catalogue.rivals_among(&bank, lesson, remote);
+        if ids.is_empty() {
             return Vec::new();
         }
+        self.banks.catalogue.cache_used(remote, &ids);
         let audience = Audience { is_explicit: true, ..Audience::new(Some(bank), api::OtherBanks::None) };
-        self.episodes.selector(audience).describe_rivals(id)
+        self.episodes.selector(audience).with_remote(remote.clone()).describe_rivals(&lesson.id())
     }
 
     /// Why each hit is held back, if it is. Judging ten hits takes longer than finding them in most banks.

@@ -26,7 +26,7 @@ use super::{
 use crate::{
     banks::{
         blocking::BlockingPool,
-        engine::{EngineHandle, StoppedLessons},
+        engine::{Adviser, EngineHandle},
         peers::Peers,
         remote_runs::RemoteRuns,
         service::Banks,
@@ -40,7 +40,7 @@ use crate::{
     },
     network::NetworkHandle,
     recall::{
-        Approvals, Recipients,
+        Approvals,
         deliveries::Deliveries,
         embedders::Embedders,
         review::{Conflicts, Lineage, Review},
@@ -98,7 +98,7 @@ pub(super) struct Shared {
     tidying: Arc<Tidying>,
     reranker: Arc<Reranker>,
     /// The engine has only a weak reference.
-    _stopped: Arc<StoppedLessons>,
+    _adviser: Arc<dyn Adviser>,
 }
 
 impl Shared {
@@ -106,10 +106,8 @@ impl Shared {
         let Parts { key, store, catalogue, engine, metrics, induction, .. } = parts.clone();
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
         let ingest = Ingest::new(&parts.home, key, store, catalogue, engine, metrics, induction.clone());
-        let library = ingest.library().clone();
-        let stopped: Arc<StoppedLessons> =
-            Arc::new(move |bank| library.stopped(bank, Recipients::OtherNodes).unwrap_or_default());
-        parts.engine.exclude_from_searches(&stopped);
+        let adviser: Arc<dyn Adviser> = Arc::new(ingest.library().clone());
+        parts.engine.set_adviser(&adviser);
         let accepts_curators = parts.home.config().bank.accept_approvals;
         let approvals = Approvals::new(parts.home.dir(), ingest.library().clone(), accepts_curators);
         let episodes = Episodes::open(parts.home.dir(), ingest.clone(), approvals.clone());
@@ -130,7 +128,7 @@ impl Shared {
             conflicts: Arc::default(),
             lineage: Arc::default(),
             tidying: Arc::default(),
-            _stopped: stopped,
+            _adviser: adviser,
         }
     }
 }
@@ -194,7 +192,7 @@ impl Services {
             lineage,
             tidying,
             reranker,
-            _stopped,
+            _adviser,
         } = &*shared;
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
             parts;

@@ -3,13 +3,43 @@
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
-use folklore_protocol::Lesson;
-use folklore_store::{catalogue::Wish, sameness::Wording};
+use folklore_protocol::{BankId, Lesson};
+use folklore_store::{
+    catalogue::{Query, Wish},
+    sameness::Wording,
+};
 
-use super::{Candidate, Place, Selector, conflicts::may_conflict, tag_cache::CANDIDATES};
+use super::{
+    Candidate, Library, Place, Selector,
+    conflicts::may_conflict,
+    network_recall::{Gathered, Plan, Policy},
+    tag_cache::CANDIDATES,
+};
+use crate::banks::blocking::wait;
 
 /// A lesson that shares less of its terms with the text is about something else.
 const MIN_OVERLAP: f32 = 0.3;
+
+impl Library {
+    /// Asks the holders of a query-only bank for the `limit` best matches of each text, however weak, and for the
+    /// project's main lessons. Blocks.
+    pub fn ask_for_closest(&self, bank: &BankId, project: Option<&String>, texts: &[String], limit: usize) -> Gathered {
+        let (Some(info), Some((first, others))) = (self.bank_info(bank), texts.split_first()) else {
+            return Gathered::default();
+        };
+        let options = Wish { k: limit, min_score: Some(0.0), ..Wish::default() };
+        let plan_for = |query: &Query, project| {
+            let policy = Policy::Injection { project, is_hook: false };
+            Plan::new(&self.catalogue, vec![info.clone()], query, &options, policy)
+        };
+        let query = Query::new(first);
+        let mut plan = plan_for(&query, project);
+        for text in others {
+            plan.append(plan_for(&Query::new(text), None));
+        }
+        wait(plan.ask(&self.engine)).judge(&self.catalogue, &query)
+    }
+}
 
 impl Selector<'_> {
     /// Up to `limit` lessons that the audience may be given. `text` finds them, and those most like `wording` come first.
@@ -17,6 +47,7 @@ impl Selector<'_> {
         let mut found: Vec<Candidate> =
             self.triggered(text, Place::Prompt).into_iter().map(|it| it.candidate).collect();
         found.extend(self.ranked(text));
+        found.extend(self.remote.iter().filter_map(|hit| self.remote_candidate(hit)));
         // In a bank of many projects, the best matches may all be other projects' lessons.
         for project in &self.projects {
             found.extend([FACT, DECISION, CORRECTION].into_iter().flat_map(|tag| self.tagged(&[project, tag])));

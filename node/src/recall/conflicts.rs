@@ -3,7 +3,7 @@
 //! [Rivals](folklore_protocol::History) correct the same lesson, so their conflict is a fact of the bank. Other lessons
 //! only read like opposites. They are marked too, and a model or a person decides.
 
-use folklore_protocol::{BankId, History, Lesson, LessonId, Voice};
+use folklore_protocol::{BankId, History, Lesson, LessonId, Record, Voice};
 use folklore_store::sameness::Profile;
 
 use super::{Candidate, Library, Selector, redacted};
@@ -21,8 +21,11 @@ const NODE_CHARS: usize = 8;
 impl Library {
     /// Who taught a lesson and when, as in `ann, 2026-03-14`. It reads the same on every node.
     pub fn byline(&self, bank: &BankId, id: &LessonId) -> Option<String> {
-        let record = self.catalogue.teaching(id, Some(bank))?;
-        let roster = self.catalogue.roster(bank)?;
+        self.byline_of(&self.catalogue.teaching(id, Some(bank))?)
+    }
+
+    fn byline_of(&self, record: &Record) -> Option<String> {
+        let roster = self.catalogue.roster(&record.bank())?;
         let author = to_author(&roster, &record.author(), &self.me);
         let name = match author.name {
             Some(name) => name,
@@ -37,7 +40,9 @@ impl Selector<'_> {
     /// The rivals of a lesson that the audience may be given, apart from those with its own advice.
     pub fn rivals(&self, Candidate { lesson, bank, .. }: &Candidate) -> Vec<Candidate> {
         let mut rivals: Vec<Candidate> = Vec::new();
-        for rival in self.library.catalogue.rivals(bank, &lesson.id()).iter().filter_map(|id| self.load(id)) {
+        for rival in
+            self.library.catalogue.rivals_among(bank, lesson, &self.remote).iter().filter_map(|id| self.load(id))
+        {
             let known = rivals.iter().map(|it| &it.lesson).chain([lesson]);
             let is_repeat = known.into_iter().any(|it| has_same_advice(it, &rival.lesson));
             if !is_repeat && self.applies(&rival.lesson) && !self.is_held(&rival.lesson) && !self.is_stopped(&rival) {
@@ -50,14 +55,18 @@ impl Selector<'_> {
         rivals
     }
 
-    /// The [rivals](Self::rivals) of a stored lesson, for a caller that formats them itself.
+    /// The [rivals](Self::rivals) of a stored or remote lesson, for a caller that formats them itself.
     pub fn describe_rivals(&self, id: &LessonId) -> Vec<Rival> {
-        let describe = |Candidate { lesson, bank, .. }: Candidate| Rival {
-            id: lesson.id().to_string(),
-            by: self.library.byline(&bank, &lesson.id()).unwrap_or_default(),
-            content: redacted(&lesson).content,
+        let describe = |rival: Candidate| Rival {
+            id: rival.lesson.id().to_string(),
+            by: self.byline(&rival).unwrap_or_default(),
+            content: redacted(&rival.lesson).content,
         };
         self.load(id).map(|it| self.rivals(&it)).unwrap_or_default().into_iter().map(describe).collect()
+    }
+
+    fn byline(&self, candidate: &Candidate) -> Option<String> {
+        self.library.byline_of(&self.teaching(candidate)?)
     }
 
     /// Gives each selected lesson that disagrees with another a note that says so.
@@ -66,8 +75,8 @@ impl Selector<'_> {
         let mut notes = Vec::new();
         for candidate in selected {
             let others = || selected.iter().filter(|other| other.lesson != candidate.lesson);
-            let recorded = self.library.catalogue.rivals(&candidate.bank, &candidate.lesson.id());
-            // A query-only member has no history, but the tags of the lessons that it was sent.
+            let recorded = self.library.catalogue.rivals_among(&candidate.bank, &candidate.lesson, &self.remote);
+            // No history has the corrections that are in another bank, or that wait for a curator.
             let is_rival = |other: &&Candidate| {
                 let (one, two) = (&candidate.lesson, &other.lesson);
                 (recorded.contains(&two.id()) || share_predecessor(one, two)) && !has_same_advice(one, two)
@@ -92,7 +101,7 @@ impl Selector<'_> {
             } else {
                 continue;
             };
-            let byline = self.library.byline(&candidate.bank, &candidate.lesson.id());
+            let byline = self.byline(candidate);
             let byline = byline.map(|byline| format!(" This one is by {byline}:")).unwrap_or_default();
             notes.push((candidate.lesson.id(), note + &byline));
         }

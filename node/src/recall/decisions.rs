@@ -27,6 +27,7 @@ use crate::banks::engine::local_bank;
 /// Assigned in `docs/reference/wire-format.md`.
 const EXTENSION_KIND: u32 = 2;
 const MAX_PAYLOAD_BYTES: usize = 512;
+pub(crate) const MAX_DESCRIPTION_BYTES: usize = 480;
 
 /// The payload of a non-critical extension claim. The order of variants and fields is part of the format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +43,8 @@ pub(crate) enum Decision {
     /// An owner's declaration whether the bank's runs may hold customers' data. The highest round is in force. Within
     /// one round, the cautious answer wins.
     CustomerData { round: u32, possible: bool },
+    /// An owner's one line on what the bank is about. The highest round is in force, and then the greatest text.
+    Description { round: u32, text: String },
 }
 
 impl Decision {
@@ -53,13 +56,19 @@ impl Decision {
     fn of(claim: &Claim) -> Option<Self> {
         let extension = Extension::of(claim).filter(|it| it.kind == EXTENSION_KIND && !it.critical)?;
         let decision = canonical::decode::<Self, MAX_PAYLOAD_BYTES>(&extension.payload).ok()?;
-        if let Self::Pin { project, .. } = &decision
-            && (project.len() > MAX_TAG_BYTES || canonical::normalise(project, Lines::One) != *project)
-        {
-            return None;
-        }
-        Some(decision)
+        let is_line = |text: &str, limit| text.len() <= limit && canonical::normalise(text, Lines::One) == text;
+        let is_well_formed = match &decision {
+            Self::Pin { project, .. } => is_line(project, MAX_TAG_BYTES),
+            Self::Description { text, .. } => is_line(text, MAX_DESCRIPTION_BYTES),
+            _ => true,
+        };
+        is_well_formed.then_some(decision)
     }
+}
+
+/// Whether a claim makes a pin, or may end one.
+pub(super) fn is_pin_or_undo(claim: &Claim) -> bool {
+    matches!(Decision::of(claim), Some(Decision::Pin { .. } | Decision::Undo { .. }))
 }
 
 /// Whether curators can decide for the members of this bank.
@@ -88,6 +97,21 @@ pub(crate) struct Decisions {
     pub approvals: BTreeMap<LessonId, BTreeSet<RecordId>>,
     pub trials: TrialSwitch,
     pub customer_data: CustomerData,
+    pub description: Description,
+}
+
+/// The description that is in force. Without any, it is empty.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Description {
+    round: u32,
+    pub text: String,
+}
+
+impl Description {
+    /// The decision that overrides this one.
+    pub fn set(&self, text: String) -> Decision {
+        Decision::Description { round: self.round.saturating_add(1), text }
+    }
 }
 
 /// The declaration about customers' data that is in force.
@@ -134,6 +158,7 @@ impl Decisions {
         let mut undone = BTreeSet::new();
         let mut trials = TrialSwitch::default();
         let mut customer_data = CustomerData::default();
+        let mut description = Description::default();
         for record in records {
             match Decision::of(record.claim()) {
                 Some(Decision::Pin { lesson, project, position }) if curators.may_grant(record) => {
@@ -152,12 +177,15 @@ impl Decisions {
                 Some(Decision::CustomerData { round, possible }) if curators.is_by_owner(record) => {
                     customer_data = customer_data.max(CustomerData { round, is_possible: possible });
                 }
+                Some(Decision::Description { round, text }) if curators.is_by_owner(record) => {
+                    description = description.max(Description { round, text });
+                }
                 _ => {}
             }
         }
         pins.retain(|pin| !undone.contains(&pin.record));
         let mut decisions =
-            Self { pins: pins.into_iter().collect(), approvals: BTreeMap::new(), trials, customer_data };
+            Self { pins: pins.into_iter().collect(), approvals: BTreeMap::new(), trials, customer_data, description };
         for (lesson, record) in approvals.into_iter().filter(|(_, record)| !undone.contains(record)) {
             decisions.approvals.entry(lesson).or_default().insert(record);
         }

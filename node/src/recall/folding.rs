@@ -92,8 +92,8 @@ impl Selector<'_> {
         }
     }
 
-    fn taught_at(&self, Candidate { lesson, bank, .. }: &Candidate) -> Option<(AuthorId, u64)> {
-        let record = self.library.catalogue.teaching(&lesson.id(), Some(bank))?;
+    fn taught_at(&self, candidate: &Candidate) -> Option<(AuthorId, u64)> {
+        let record = self.teaching(candidate)?;
         Some((record.author(), record.seq()))
     }
 

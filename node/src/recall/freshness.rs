@@ -19,12 +19,10 @@ impl Selector<'_> {
     /// Notes the age of each selected lesson, and the project whose checkout the lessons can be compared with.
     pub(super) fn note_freshness(&mut self) {
         let now_ms = self.library.engine.clock.now().0;
-        for Candidate { lesson, bank, .. } in &self.selection.injected {
-            let id = lesson.id();
-            let from_holder = || self.remote.get(&id)?.records.iter().find(|it| it.claim().body().is_some()).cloned();
-            if let Some(record) = self.library.catalogue.teaching(&id, Some(bank)).or_else(from_holder) {
+        for candidate in &self.selection.injected {
+            if let Some(record) = self.teaching(candidate) {
                 let age = Duration::from_millis(now_ms.saturating_sub(record.fields().at_ms));
-                self.selection.ages.insert(id, age);
+                self.selection.ages.insert(candidate.lesson.id(), age);
             }
         }
         self.selection.projects.clone_from(&self.projects);

@@ -15,6 +15,7 @@ use folklore_store::{
 use futures::future::join_all;
 use tracing::Instrument;
 
+use super::serving::keep_context;
 use crate::{
     api::{AskedPeers, DEFAULT_DEADLINE_MS, Scope},
     banks::engine::EngineHandle,
@@ -63,6 +64,8 @@ pub(crate) struct Gathered {
     pub unanswered: Vec<BankInfo>,
     /// Those of `unanswered` for which the cache stood in.
     cached: BTreeSet<BankId>,
+    /// Those of `unanswered` for which only holders that are behind answered.
+    behind: BTreeSet<BankId>,
 }
 
 impl Plan {
@@ -109,6 +112,11 @@ impl Plan {
         self.0.extend(added);
     }
 
+    /// Adds the searches of another query.
+    pub fn append(&mut self, other: Self) {
+        self.0.extend(other.0);
+    }
+
     /// Runs the searches concurrently.
     pub async fn ask(self, engine: &EngineHandle) -> Responses {
         let one = |part: BankSearch| async move {
@@ -131,6 +139,9 @@ impl Responses {
         for (BankSearch { bank, search, within_ms, .. }, outcome) in self.0 {
             answered.extend(outcome.answers.iter().map(|(peer, _)| *peer));
             silent.extend(outcome.silent.iter().copied());
+            let has_answer = !outcome.answers.is_empty();
+            // A failed write is logged, and the next answer brings the records again.
+            keep_context(catalogue, &bank.id, outcome.answers.iter().flat_map(|(_, found)| &found.context));
             catalogue.add_answers(&mut gathered.hits, &bank.id, outcome.answers);
             // The main search of the same bank reports its silence.
             let is_for_phrases = search.hits == 0;
@@ -147,7 +158,11 @@ impl Responses {
                 catalogue.add_cached(&mut gathered.hits, &bank.id, query, &search);
                 gathered.cached.insert(bank.id);
             }
-            if within_ms > 0 && (outcome.has_holders || gathered.cached.contains(&bank.id)) {
+            let is_listed = gathered.unanswered.contains(&bank);
+            if within_ms > 0 && !is_listed && (outcome.has_holders || gathered.cached.contains(&bank.id)) {
+                if has_answer {
+                    gathered.behind.insert(bank.id);
+                }
                 gathered.unanswered.push(bank);
             }
         }
@@ -169,16 +184,22 @@ fn cache_lessons_with_phrases(catalogue: &Catalogue, hits: &RemoteHits, project:
 }
 
 impl Gathered {
-    /// Says which banks did not answer, and what was searched instead.
+    /// Says which banks did not answer or are behind, and what was searched instead.
     pub fn note(&self) -> Option<String> {
-        let sentence = |(is_cached, instead): (bool, &str)| {
-            let banks = self.unanswered.iter().filter(|bank| self.cached.contains(&bank.id) == is_cached);
+        let (behind, silent): (Vec<_>, Vec<_>) = self.unanswered.iter().partition(|it| self.behind.contains(&it.id));
+        let (cached, copied): (Vec<_>, Vec<_>) = silent.into_iter().partition(|it| self.cached.contains(&it.id));
+        let cases = [
+            ("no answer", cached, "fell back to the offline cache and this node's lessons"),
+            ("no answer", copied, "fell back to the local copy"),
+            ("a partial answer", behind, "the holder is behind or cut off, so lessons and corrections may be missing"),
+        ];
+        let mut sentences = Vec::new();
+        for (answer, banks, consequence) in cases.iter().filter(|(_, banks, _)| !banks.is_empty()) {
             // Another node chose the name of a joined bank, so it is redacted and quoted.
-            let names: Vec<String> = banks.map(|bank| format!("{:?}", redacted(&bank.name))).collect();
+            let names: Vec<String> = banks.iter().map(|bank| format!("{:?}", redacted(&bank.name))).collect();
             let noun = if names.len() == 1 { "bank" } else { "banks" };
-            (!names.is_empty()).then(|| format!("no answer from {noun} {}: fell back to {instead}", names.join(", ")))
-        };
-        let cases = [(true, "the offline cache and this node's lessons"), (false, "the local copy")];
-        cases.into_iter().filter_map(sentence).reduce(|first, second| format!("{first}; {second}"))
+            sentences.push(format!("{answer} from {noun} {}: {consequence}", names.join(", ")));
+        }
+        (!sentences.is_empty()).then(|| sentences.join("; "))
     }
 }

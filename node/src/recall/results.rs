@@ -87,6 +87,12 @@ impl Library {
         self.evaluation(bank, id).is_stopped() && self.may_withhold(bank, id, recipients)
     }
 
+    /// Like [`Self::is_stopped`] for this node's agents, whether or not the lesson is stored.
+    pub fn stops(&self, candidate: &Candidate) -> bool {
+        self.evaluation(&candidate.bank, &candidate.lesson.id()).is_stopped()
+            && !self.is_exempt(candidate, Recipients::ThisNode)
+    }
+
     /// Whether results may keep a stored lesson from the recipients.
     pub fn may_withhold(&self, bank: &BankId, id: &LessonId, recipients: Recipients) -> bool {
         let Some((.., standing)) = self.catalogue.standing(id, Some(bank)) else { return false };
@@ -179,8 +185,7 @@ impl Library {
 impl Selector<'_> {
     /// Whether results have shown that a lesson hurts, so that the audience does not get it.
     pub(super) fn is_stopped(&self, candidate: &Candidate) -> bool {
-        self.library.evaluation(&candidate.bank, &candidate.lesson.id()).is_stopped()
-            && !self.library.is_exempt(candidate, Recipients::ThisNode)
+        self.library.stops(candidate)
     }
 
     /// Notes the selected lessons that a trial may withhold.

@@ -48,7 +48,7 @@ pub(crate) struct Selection {
     pub ages: BTreeMap<LessonId, Duration>,
     /// The tags of the project in whose repository the reader works, if any.
     pub projects: Vec<String>,
-    /// Names the query-only banks that did not answer.
+    /// Names the query-only banks that did not answer, or whose holder is behind.
     pub note: Option<String>,
 }
 

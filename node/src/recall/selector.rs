@@ -7,7 +7,7 @@
 use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, Lesson, LessonId};
+use folklore_protocol::{BankId, Lesson, LessonId, Record};
 use folklore_store::{
     catalogue::{RemoteHits, RemoteLesson},
     sameness::{Profile, identity},
@@ -125,6 +125,11 @@ impl<'a> Selector<'a> {
         Self { state: Some(state), ..self }
     }
 
+    /// Adds candidates that holders have sent.
+    pub fn with_remote(self, remote: RemoteHits) -> Self {
+        Self { remote, ..self }
+    }
+
     pub fn with_history(self, history: &'a ErrorHistory) -> Self {
         Self { history: Some(history), ..self }
     }
@@ -186,8 +191,21 @@ impl<'a> Selector<'a> {
         found
     }
 
-    /// A stored lesson, from the first bank in which it is trusted.
+    /// A stored or cached lesson, from the first bank in which it is trusted, or else one that a holder has sent.
     pub(super) fn load(&self, id: &LessonId) -> Option<Candidate> {
+        self.load_local(id).or_else(|| self.remote_candidate(self.remote.get(id)?))
+    }
+
+    /// A record that teaches a lesson.
+    pub(super) fn teaching(&self, Candidate { lesson, bank, .. }: &Candidate) -> Option<Record> {
+        let from_holder = || {
+            let hit = self.remote.get(&lesson.id())?;
+            hit.records.iter().find(|record| Some(record.id()) == hit.assessment.teaching()).cloned()
+        };
+        self.library.catalogue.teaching(&lesson.id(), Some(bank)).or_else(from_holder)
+    }
+
+    fn load_local(&self, id: &LessonId) -> Option<Candidate> {
         let catalogue = &self.library.catalogue;
         let mut standings = self.banks.iter().filter_map(|bank| catalogue.standing(id, Some(bank)));
         let (bank, _, standing) = standings.find(|(bank, ..)| self.trusts(*bank, id))?;

@@ -79,7 +79,7 @@ impl Selector<'_> {
     pub fn latest_version(&self, id: LessonId) -> LessonId {
         let catalogue = &self.library.catalogue;
         let current = self.banks.iter().find_map(|bank| {
-            let versions = catalogue.current_versions(bank, &id);
+            let versions = catalogue.current_versions_among(bank, &id, &self.remote);
             versions.iter().find(|version| self.trusts(*bank, version)).or(versions.first()).copied()
         });
         let current = current.unwrap_or(id);

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use folklore_protocol::{
     AuthorId, Change, Claim, Invitation, InvitationId, LessonId, Policy, Roster, Statement,
     bank::{Access, MAX_POLICY_KEYS},
+    canonical::{Lines, normalise},
 };
 use folklore_store::bank::BankInfo;
 use parking_lot::Mutex;
@@ -20,7 +21,7 @@ use crate::{
     },
     learning::ingest::Ingest,
     privacy::sanitize::{brief, redacted},
-    recall::decisions::Decisions,
+    recall::decisions::{Decisions, MAX_DESCRIPTION_BYTES},
 };
 
 pub(crate) struct Governance {
@@ -41,7 +42,8 @@ impl Governance {
 
     fn policy_of(&self, members: &Members) -> Answer<api::BankPolicy> {
         let decisions = self.ingest.library().decisions(&members.bank)?;
-        Ok(members.policy(decisions.trials.is_on, decisions.customer_data.is_possible))
+        let policy = members.policy(decisions.trials.is_on, decisions.customer_data.is_possible);
+        Ok(api::BankPolicy { description: redacted(&decisions.description.text), ..policy })
     }
 
     pub fn set_policy(&self, update: &PolicyUpdate) -> Answer<BankChange> {
@@ -54,7 +56,13 @@ impl Governance {
         }
         change.claims.extend(update.unvouched_quota.map(|records| Statement::UnvouchedQuota(records).to_claim()));
         change.claims.extend((policy != *roster.policy()).then_some(Claim::Policy(policy)));
-        let Decisions { trials, customer_data, .. } = *self.ingest.library().decisions(&members.bank)?;
+        let decisions = self.ingest.library().decisions(&members.bank)?;
+        let Decisions { trials, customer_data, description, .. } = &*decisions;
+        if let Some(text) = update.description.as_deref().map(checked_description).transpose()?
+            && text != description.text
+        {
+            change.claims.push(description.set(text).to_claim());
+        }
         if let Some(on) = update.trials.filter(|on| *on != trials.is_on) {
             change.claims.push(trials.set(on).to_claim());
         }
@@ -257,6 +265,17 @@ fn find(members: &Members, name: &str) -> Option<InvitationId> {
     let found =
         all.find(|it| it.name == name || (name.len() >= api::MIN_ID_PREFIX && it.id.to_string().starts_with(name)));
     found.map(|terms| terms.id)
+}
+
+/// The text as it is stored: one line without secrets.
+fn checked_description(text: &str) -> Answer<String> {
+    let line = normalise(&redacted(text), Lines::One);
+    if line.len() > MAX_DESCRIPTION_BYTES {
+        return Err(ApiError::bad_request(format!(
+            "a description has at most {MAX_DESCRIPTION_BYTES} bytes: shorten it"
+        )));
+    }
+    Ok(line)
 }
 
 fn updated(policy: &Policy, update: &PolicyUpdate) -> Answer<Policy> {

@@ -5,6 +5,7 @@
 
 pub(crate) mod community;
 pub(crate) mod governance;
+pub(crate) mod guest_quota;
 pub(crate) mod invitations;
 pub(crate) mod joining;
 pub(crate) mod mailbox;

@@ -9,7 +9,7 @@
 //! A lesson with an edge is replaced. Current lessons with a common ancestor are *rivals*, until one lesson replaces
 //! them all. All of this follows from the set of records, and none of it from their order or from who is asking.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
@@ -110,6 +110,11 @@ impl History {
         self.edges_from(IdPrefix::of(id)).any(|(_, source)| source == Source::Tag)
     }
 
+    /// Whether a lesson is replaced although none of its own records shows that.
+    pub fn is_replaced_only_by_tag(&self, id: &LessonId) -> bool {
+        self.is_tagged_as_replaced(id) && self.edges_from(IdPrefix::of(id)).all(|(_, source)| source == Source::Tag)
+    }
+
     /// The current lessons that have taken the place of `id`, ascending. Empty if it is not replaced, or if all its
     /// successors were removed.
     ///
@@ -139,13 +144,18 @@ impl History {
         groups.into_iter().collect()
     }
 
-    fn ancestors(&self, id: &LessonId) -> Vec<IdPrefix> {
-        let mut found = BTreeSet::new();
-        let mut pending = vec![IdPrefix::of(id)];
-        while let Some(new) = pending.pop() {
-            pending.extend(self.edges_to(new).map(|(old, _)| old).filter(|old| found.insert(*old)));
+    /// The lessons that `id` has replaced, directly or through others. The nearest come first.
+    pub fn ancestors(&self, id: &LessonId) -> Vec<IdPrefix> {
+        let mut seen = BTreeSet::new();
+        let mut found = Vec::new();
+        let mut pending = VecDeque::from([IdPrefix::of(id)]);
+        while let Some(new) = pending.pop_front() {
+            for old in self.edges_to(new).map(|(old, _)| old).filter(|old| seen.insert(*old)) {
+                found.push(old);
+                pending.push_back(old);
+            }
         }
-        found.into_iter().collect()
+        found
     }
 
     fn descendants(&self, mut pending: Vec<IdPrefix>) -> BTreeSet<LessonId> {

@@ -13,7 +13,7 @@ mod publishing;
 mod sites;
 mod trial;
 
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 pub use self::{
     comparison::Finding,
@@ -26,7 +26,7 @@ use super::{
     identity::AuthorId,
     lesson::LessonId,
     record::{Record, RecordId},
-    roster::{Role, Roster},
+    roster::{Role, Roster, Voice},
 };
 
 /// The results that authors have published in one bank.
@@ -78,6 +78,19 @@ impl BankResults {
     pub fn records(&self) -> impl Iterator<Item = RecordId> {
         let latest = self.lessons.values().flat_map(BTreeMap::values).filter_map(|published| published.0.last());
         latest.map(|((_, record), _)| *record)
+    }
+
+    /// Each author's latest record for one lesson: those of vouched members first, and then those with the most runs.
+    /// The order does not depend on how the runs ended, so a prefix is a fair sample.
+    pub fn records_of(&self, lesson: &LessonId, roster: &Roster) -> Vec<RecordId> {
+        let mut ranked = Vec::new();
+        for (author, published) in self.lessons.get(lesson).into_iter().flatten() {
+            if let Some(((_, record), results)) = published.0.last() {
+                ranked.push((roster.role(author).voice == Voice::Unvouched, Reverse(results.runs()), *record));
+            }
+        }
+        ranked.sort_unstable();
+        ranked.into_iter().map(|(.., record)| record).collect()
     }
 
     /// The latest results of the member that has the key `member`, even if it may no longer write.

@@ -7,6 +7,7 @@ use crate::{
     model::{
         bank::BankId,
         identity::{AuthorId, Keypair},
+        record::RecordId,
         time::Time,
     },
     query_event::{QueryEffect, QueryEvent},
@@ -41,6 +42,16 @@ impl Node {
     /// The number of query-only members for which there was no room, since the last call.
     pub fn take_turned_away(&mut self) -> u64 {
         std::mem::take(&mut self.capacity.turned_away)
+    }
+
+    /// The stored records of a query-only bank that a holder has declined since this node started, ascending.
+    pub fn declined_by_holders(&self, bank: &BankId) -> Vec<RecordId> {
+        self.subscriptions.get(bank).map(|subscription| subscription.refusals.records()).unwrap_or_default()
+    }
+
+    /// Whether a connected holder of a query-only bank has yet to accept or decline one of this node's records.
+    pub fn is_delivering(&self, bank: &BankId) -> bool {
+        self.subscriptions.get(bank).is_some_and(Subscription::is_delivering)
     }
 
     /// Lets a bank's readers survey each other through this node, which signs its replies with `key`. Call it after
@@ -141,7 +152,10 @@ impl Node {
                 holder::receive(cx, &mut state.replica, (peer, bank, request), body);
                 state.fetch_if_requested(cx);
             }
-            Body::Response(Response::Search(hits)) => self.router.receive_hits(cx, peer, bank, request, *hits),
+            Body::Response(Response::Search(hits)) => self.router.receive_hits(cx, peer, bank, request, *hits, &[]),
+            Body::Response(Response::SearchWithContext { found, context }) => {
+                self.router.receive_hits(cx, peer, bank, request, *found, &context)
+            }
             Body::Response(body) => {
                 if let Some(subscription) = self.subscriptions.get_mut(&bank) {
                     subscription.receive(cx, &state.replica.known, peer, request, body);

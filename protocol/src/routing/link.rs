@@ -20,7 +20,7 @@ use crate::{
     },
     outbox::{Origin, StorageRequest, Timer},
     peers::jittered,
-    query_event::QueryEffect,
+    query_event::{QueryEffect, SearchHits},
     wire::{
         message::{MAX_FETCH, MAX_IDS},
         query::{RawClaims, Request, Response, RosterPage},
@@ -73,7 +73,7 @@ pub(crate) struct Link {
     roster: Option<(u64, Time)>,
     /// Local records that the holder has not confirmed.
     unconfirmed: BTreeSet<RecordId>,
-    /// The holder's number of records about each cached lesson, where that is not 1.
+    /// The holder's version of each cached lesson, where that is not 1.
     totals: BTreeMap<LessonId, u32>,
     refresh_due: Time,
 }
@@ -101,6 +101,18 @@ impl Link {
 
     pub(super) fn awaits(&self, request: u64) -> bool {
         self.awaited == Some(Awaited::Response(request))
+    }
+
+    /// The records of the offer that is under way.
+    pub(super) fn offered(&self) -> &[RecordId] {
+        match &self.step {
+            Step::Deliver { offered, .. } => offered,
+            _ => &[],
+        }
+    }
+
+    pub(super) fn is_delivering(&self) -> bool {
+        !self.unconfirmed.is_empty()
     }
 
     /// Requests a round that includes the cache.
@@ -236,7 +248,10 @@ impl Link {
             (Step::Roster { buckets, from }, Response::Roster(page)) => {
                 self.receive_roster(cx, known, (buckets, from), &page)
             }
-            (Step::Deliver { offered, is_retry }, Response::Deliver { missing }) => {
+            (
+                Step::Deliver { offered, is_retry },
+                Response::Deliver { missing } | Response::DeliverWithRefusals { missing, .. },
+            ) => {
                 return self.receive_missing(cx, &offered, &missing.into_iter().collect(), is_retry);
             }
             (Step::Refresh { left }, Response::Refresh { changed, more }) => {
@@ -310,9 +325,18 @@ impl Link {
     ) -> Option<()> {
         let mut page: BTreeSet<LessonId> = left.drain(..left.len().min(MAX_FETCH)).collect();
         let (mut verifier, mut records) = (Verifier::new(self.bank), Vec::new());
+        let mut uncacheable = Vec::new();
         for claims in changed {
             records.extend(verifier.claims(page.take(&claims.lesson)?, &claims.records)?);
-            self.totals.insert(claims.lesson, claims.total);
+            if claims.total == SearchHits::UNCACHEABLE {
+                // The version is not noted, because another holder may bring the lesson back.
+                uncacheable.push(claims.lesson);
+            } else {
+                self.totals.insert(claims.lesson, claims.total);
+            }
+        }
+        if !uncacheable.is_empty() {
+            cx.out.emit_query(QueryEffect::Uncache { bank: self.bank, lessons: uncacheable });
         }
         if more && !changed.is_empty() {
             left.extend(page);

@@ -93,18 +93,27 @@ impl Router {
         self.0.get_mut(&request).filter(|pending| pending.bank == bank)?.asked.get_mut(peer)
     }
 
-    pub(crate) fn receive_hits(&mut self, cx: &mut Context, peer: AuthorId, bank: BankId, request: u64, found: Hits) {
+    pub(crate) fn receive_hits(
+        &mut self,
+        cx: &mut Context,
+        peer: AuthorId,
+        bank: BankId,
+        request: u64,
+        found: Hits,
+        context: &[Vec<u8>],
+    ) {
         let Some(progress) = self.progress(&peer, bank, request) else { return };
         let Progress::Sent { at, hedge_at } = *progress else { return };
         let (Hits { hits, statistics, roster, behind }, mut verifier) = (found, Verifier::new(bank));
-        let Some(lessons) = hits.iter().map(|hit| verifier.hit(hit)).collect() else {
+        let lessons: Option<Vec<_>> = hits.iter().map(|hit| verifier.hit(hit)).collect();
+        let Some((lessons, context)) = lessons.zip(verifier.context(context)) else {
             *progress = Progress::Failed;
             return cx.strike(peer);
         };
         if let Some(entry) = cx.peers.get_mut(&peer) {
             entry.record_search(cx.now - at);
         }
-        let hits = SearchHits { lessons, statistics };
+        let hits = SearchHits { lessons, statistics, context, ..SearchHits::default() };
         *progress = Progress::Received { hits, behind, roster, at: cx.now, hedge_at };
     }
 
@@ -119,7 +128,7 @@ impl Router {
     ) {
         let hit = |item: &Item| Some(RawHit { body: item.body.clone()?, records: vec![item.record.clone()] });
         let hits = Hits { hits: items.iter().filter_map(hit).collect(), ..Hits::default() };
-        self.receive_hits(cx, peer, bank, request, hits);
+        self.receive_hits(cx, peer, bank, request, hits, &[]);
     }
 
     pub(crate) fn receive_busy(&mut self, cx: &mut Context, peer: AuthorId, bank: BankId, request: u64) {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     link::Link,
+    refusals::{Receipt, Refusals},
     release::is_replaceable,
     spares::{Need, Spares},
 };
@@ -32,6 +33,7 @@ pub(crate) struct Subscription {
     relist_at: Time,
     active_until: Time,
     connecting_until: Time,
+    pub refusals: Refusals,
 }
 
 impl Subscription {
@@ -45,6 +47,7 @@ impl Subscription {
             relist_at: cx.now,
             active_until: cx.now + IDLE_MS,
             connecting_until,
+            refusals: Refusals::default(),
         }
     }
 
@@ -77,6 +80,7 @@ impl Subscription {
     }
 
     pub(crate) fn receive(&mut self, cx: &mut Context, known: &Known, peer: AuthorId, request: u64, body: Response) {
+        self.note_refusals(peer, request, &body);
         if !self.links.get(&peer).is_some_and(|link| link.awaits(request)) {
             return;
         }
@@ -88,6 +92,19 @@ impl Subscription {
         if let Some(link) = self.links.get_mut(&peer) {
             link.receive(cx, known, body);
         }
+    }
+
+    fn note_refusals(&mut self, holder: AuthorId, request: u64, body: &Response) {
+        if let Response::DeliverWithRefusals { missing, declined } = body
+            && let Some(link) = self.links.get(&holder).filter(|link| link.awaits(request))
+        {
+            let receipt = Receipt { holder, offered: link.offered(), missing, declined };
+            self.refusals.note(&receipt, |peer| self.links.contains_key(peer));
+        }
+    }
+
+    pub(crate) fn is_delivering(&self) -> bool {
+        self.links.values().any(Link::is_delivering)
     }
 
     pub(crate) fn receive_holders(&mut self, cx: &Context, by: &AuthorId, holders: &[Member]) {

@@ -38,6 +38,9 @@ impl Capabilities {
     pub const THREADS: Self = Self(128);
     /// As a query-only member, follows a full holder's referral to other holders. Opening such a bank adds this.
     pub const REFERRALS: Self = Self(256);
+    /// As a query-only member, takes the [context](crate::SearchHits::context) of lessons, and reports of its declined
+    /// records.
+    pub const CONTEXT: Self = Self(512);
     /// The features that work with every driver.
     pub const SUPPORTED: Self = Self(Self::EXTENSIONS.0 | Self::MEMBERSHIP.0);
 

@@ -50,6 +50,10 @@ pub struct Search {
     pub injectable_only: bool,
     /// A project's tag, to get its corrections and pitfalls too.
     pub project: Option<String>,
+    /// Whether the sender takes rivals and [context](crate::SearchHits::context). The holder sets this from the
+    /// sender's capabilities, and it is not transmitted.
+    #[serde(skip)]
+    pub takes_context: bool,
 }
 
 impl Search {
@@ -111,8 +115,17 @@ pub(crate) struct Hits {
     pub statistics: [TermStatistics; 2],
     /// The digest of the holder's control records.
     pub roster: u64,
-    /// The holder is still downloading the bank.
+    /// The holder is still downloading the bank, or is cut off from the other holders.
     pub behind: bool,
+}
+
+impl Hits {
+    fn check(&self) -> Result<(), DecodeError> {
+        for group in &self.statistics {
+            at_most("terms", group.frequencies.len(), TermStatistics::MAX_TERMS)?;
+        }
+        at_most("hits", self.hits.len(), MAX_FETCH)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -150,8 +163,23 @@ pub(crate) enum Request {
 pub(crate) enum Response {
     Search(Box<Hits>),
     Roster(RosterPage),
-    Deliver { missing: Vec<RecordId> },
-    Refresh { changed: Vec<RawClaims>, more: bool },
+    Deliver {
+        missing: Vec<RecordId>,
+    },
+    Refresh {
+        changed: Vec<RawClaims>,
+        more: bool,
+    },
+    /// Answers `Search` for a member with the `CONTEXT` capability.
+    SearchWithContext {
+        found: Box<Hits>,
+        context: Vec<Vec<u8>>,
+    },
+    /// Answers `Deliver` for such a member.
+    DeliverWithRefusals {
+        missing: Vec<RecordId>,
+        declined: Vec<RecordId>,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -176,9 +204,10 @@ impl QueryMessage {
     pub fn name(&self) -> &'static str {
         match &self.body {
             Body::Request(Request::Search { .. }) => "search",
-            Body::Response(Response::Search(_)) => "hits",
+            Body::Response(Response::Search(_) | Response::SearchWithContext { .. }) => "hits",
             Body::Request(Request::Roster { .. }) | Body::Response(Response::Roster(_)) => "roster",
-            Body::Request(Request::Deliver { .. }) | Body::Response(Response::Deliver { .. }) => "deliver",
+            Body::Request(Request::Deliver { .. })
+            | Body::Response(Response::Deliver { .. } | Response::DeliverWithRefusals { .. }) => "deliver",
             Body::Request(Request::Refresh { .. }) | Body::Response(Response::Refresh { .. }) => "refresh",
             Body::Presence(_) => "presence",
             Body::Survey(_) => "survey",
@@ -207,11 +236,13 @@ impl QueryMessage {
                 at_most("ids", ids.len(), MAX_IDS)
             }
             Body::Request(Request::Refresh { lessons }) => at_most("lessons", lessons.len(), MAX_FETCH),
-            Body::Response(Response::Search(found)) => {
-                for group in &found.statistics {
-                    at_most("terms", group.frequencies.len(), TermStatistics::MAX_TERMS)?;
-                }
-                at_most("hits", found.hits.len(), MAX_FETCH)
+            Body::Response(Response::Search(found)) => found.check(),
+            Body::Response(Response::SearchWithContext { found, context }) => {
+                at_most("records", context.len(), MAX_FETCH)?;
+                found.check()
+            }
+            Body::Response(Response::DeliverWithRefusals { missing, declined }) => {
+                at_most("ids", missing.len() + declined.len(), MAX_IDS)
             }
             Body::Response(Response::Roster(page)) => {
                 at_most("records", page.records.len(), MAX_FETCH)?;

@@ -1,8 +1,8 @@
 //! Connects a bank's [`History`] to the stored lessons.
 
-use folklore_protocol::{Assessment, AuthorId, BankId, Claim, History, LessonId, Record, VoteKind};
+use folklore_protocol::{Assessment, AuthorId, BankId, Claim, History, Lesson, LessonId, Record, State, VoteKind};
 
-use super::{index::Index, keys::Key, state::Inner};
+use super::{RemoteHits, claim_keys::author_prefix, index::Index, keys::Key, state::Inner};
 use crate::storage::{bank::Store, error::ReadError};
 
 /// The longest time between the two records of one `teach` request.
@@ -11,6 +11,9 @@ const REQUEST_MS: u64 = 1_000;
 impl Inner {
     /// The tags of a lesson that names another as replaced. Empty for any other lesson, whose body is then not read.
     pub(super) fn correction_tags(&self, store: &Store, id: &LessonId) -> Result<Vec<String>, ReadError> {
+        if let Some(cached) = self.cache.lesson(id) {
+            return Ok(cached.tags.iter().filter(|tag| History::is_tag(tag)).cloned().collect());
+        }
         if !self.slot(id).is_some_and(|slot| self.keys.contains(Key::correction(), slot)) {
             return Ok(Vec::new());
         }
@@ -25,8 +28,50 @@ pub(super) fn read<T: Default>(
     query: impl FnOnce(&History, &dyn Fn(&LessonId) -> bool) -> T,
 ) -> T {
     let inner = index.read();
-    let Some(state) = inner.bank_state(bank) else { return T::default() };
-    query(&state.trust.history, &|id| inner.slot(id).is_some_and(|slot| state.live.contains(slot)))
+    let Some((number, state)) = inner.number(bank).zip(inner.bank_state(bank)) else { return T::default() };
+    let is_current = |id: &LessonId| {
+        if inner.cache.get(bank, id).is_some() {
+            return inner.assess(&index.store, number, id).0.is_some_and(|it| it.state != State::Withdrawn);
+        }
+        inner.slot(id).is_some_and(|slot| state.live.contains(slot))
+    };
+    query(&state.trust.history, &is_current)
+}
+
+pub(super) fn current_versions(index: &Index, bank: &BankId, id: &LessonId, remote: &RemoteHits) -> Vec<LessonId> {
+    read(index, bank, |history, is_current| history.current_versions(id, |it| remote.has(bank, it) || is_current(it)))
+}
+
+pub(super) fn rivals(index: &Index, bank: &BankId, lesson: &Lesson, remote: &RemoteHits) -> Vec<LessonId> {
+    let id = lesson.id();
+    let mut rivals =
+        read(index, bank, |history, is_current| history.rivals(&id, |it| remote.has(bank, it) || is_current(it)));
+    // A holder may send no replacement claims, and then only the tags show a common predecessor.
+    for tag in lesson.tags.iter().filter(|tag| History::is_tag(tag)) {
+        let siblings = remote.iter().filter(|hit| hit.bank == *bank && hit.offer.lesson.tags.contains(tag));
+        rivals.extend(siblings.map(|hit| hit.offer.lesson.id()).filter(|other| *other != id));
+    }
+    rivals.sort_unstable();
+    rivals.dedup();
+    rivals
+}
+
+/// The claims that replaced up to `limit` ancestors of a lesson, the nearest first.
+pub(super) fn lineage(index: &Index, bank: &BankId, id: &LessonId, limit: usize) -> Vec<Record> {
+    let inner = index.read();
+    let Some((number, state)) = inner.number(bank).zip(inner.bank_state(bank)) else { return Vec::new() };
+    let ancestors = state.trust.history.ancestors(id).into_iter().take(limit);
+    let mut lineage = Vec::new();
+    for old in ancestors.filter_map(|prefix| inner.lessons_with_prefix(number, prefix).next()) {
+        let Some(assessment) = inner.assess(&index.store, number, &old).0 else { continue };
+        // Only the claims of those who withdrew are read, because a lesson can have any number of ratings.
+        let withdrawals = assessment.votes.iter().filter(|vote| vote.kind == VoteKind::Withdrew);
+        let authors: Vec<u64> = withdrawals.take(limit).map(|vote| author_prefix(&vote.author)).collect();
+        let claims = inner.claims_of(number, &old).into_iter().rev().filter(|(author, ..)| authors.contains(author));
+        let records = claims.take(limit).filter_map(|(.., id)| index.store.record(&id).ok()?);
+        lineage.extend(records.filter(|record| record.claim().successor().is_some()));
+    }
+    lineage
 }
 
 /// Whether this node rated a lesson `hurt` in the request that taught another one.

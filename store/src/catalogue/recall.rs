@@ -142,6 +142,10 @@ pub(super) fn teaching(index: &Index, id: &LessonId, bank: Option<&BankId>) -> O
         None => inner.entry(id)?.best_view(None)?.bank_number,
     };
     let teaching = inner.claim_summary(&index.store, number, id).teaching?;
+    let mut cached = bank.and_then(|bank| inner.cache.get(bank, id)).into_iter().flat_map(|entry| &entry.records);
+    if let Some(record) = cached.find(|record| record.id() == teaching) {
+        return Some(record.clone());
+    }
     index.reads.record(&index.store, &teaching).unwrap_or_else(|error| {
         tracing::error!(%error, lesson = %id, "cannot read the record that teaches a lesson");
         None

@@ -49,7 +49,7 @@ impl Inner {
     }
 
     /// Includes lessons whose body is not stored.
-    fn lessons_with_prefix(&self, number: u16, prefix: IdPrefix) -> impl Iterator<Item = LessonId> {
+    pub(super) fn lessons_with_prefix(&self, number: u16, prefix: IdPrefix) -> impl Iterator<Item = LessonId> {
         let stored = self.entries.ascending(prefix.lowest(), |_| true).filter_map(|slot| self.entries.id(slot));
         let claimed = self.bank_states[usize::from(number)].claims.lessons_from(prefix.lowest());
         stored.take_while(move |id| prefix.matches(id)).chain(claimed.take_while(move |id| prefix.matches(id)))

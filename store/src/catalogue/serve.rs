@@ -6,8 +6,8 @@ use folklore_fixes::tags::{CORRECTION, TRIGGERS};
 use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record, Search, SearchHits, TermStatistics};
 
 use super::{
-    Query, Wish, index::Index, listing::claims_page, phrase_match, recall::search_for_peer, remote::statistics::report,
-    secret_in, tags::tagged, task_key,
+    Query, Wish, history, index::Index, is_hidden, listing::claims_page, phrase_match, recall::search_for_peer,
+    remote::statistics::report, secret_in, tags::tagged, task_key,
 };
 use crate::{
     phrases::Haystack,
@@ -30,15 +30,57 @@ const PHRASE_MATCHES: usize = 12;
 const PHRASE_CANDIDATES: usize = 128;
 /// A project's lessons with phrases that follow the matches. A member caches them for the texts that it never sends.
 const PROJECT_PHRASE_LESSONS: usize = 32;
+/// The rivals that are sent with one lesson.
+const MAX_RIVALS: usize = 8;
+/// The replacement claims in one answer. They take about half of the room for context.
+const MAX_LINEAGE_RECORDS: usize = 32;
 
-pub(super) fn serve_search(index: &Index, bank: &BankId, search: &Search) -> SearchHits {
+pub(super) fn serve_search(index: &Index, bank: &BankId, search: &Search, leading: &[LessonId]) -> SearchHits {
     let _span = tracing::info_span!("serve", ?bank).entered();
-    let wanted = search.hits as usize;
     let is_public = index.is_public(bank) == Some(true);
     let is_wanted = |lesson: &Lesson| {
         !search.exclude_tasks.contains(&task_key(&lesson.task))
             && (!search.injectable_only || index.assess(bank, &lesson.id()).is_some_and(|it| it.injectable(is_public)))
     };
+    let load = |id: &LessonId| {
+        index.assess(bank, id).filter(|assessment| !is_hidden(assessment.state))?;
+        index.read_lesson(id).filter(|lesson| secret_in(lesson).is_none() && is_wanted(lesson))
+    };
+    let mut found = SearchHits::default();
+    let mut lessons: Vec<Lesson> = leading.iter().filter_map(load).collect();
+    lessons.extend(matches(index, bank, search, &is_wanted, &mut found.statistics));
+    if search.takes_context {
+        for lesson in std::mem::take(&mut lessons) {
+            let ids = history::read(index, bank, |history, is_current| history.rivals(&lesson.id(), is_current));
+            let rivals: Vec<Lesson> = ids.iter().filter_map(load).take(MAX_RIVALS).collect();
+            if !rivals.is_empty() {
+                found.rivals.insert(lesson.id(), rivals.iter().map(Lesson::id).collect());
+            }
+            lessons.push(lesson);
+            lessons.extend(rivals);
+        }
+        found.context = lineages(index, bank, &lessons);
+    }
+    found.lessons = with_records(index, bank, lessons);
+    found
+}
+
+/// The claims by which the leading `lessons` replaced others, each once.
+fn lineages(index: &Index, bank: &BankId, lessons: &[Lesson]) -> Vec<Record> {
+    let mut seen = BTreeSet::new();
+    let records = lessons.iter().flat_map(|lesson| history::lineage(index, bank, &lesson.id(), MAX_LINEAGE_RECORDS));
+    records.filter(|record| seen.insert(record.id())).take(MAX_LINEAGE_RECORDS).collect()
+}
+
+/// The lessons that a search finds, the most important first. Also fills in the bank's `statistics`.
+fn matches(
+    index: &Index,
+    bank: &BankId,
+    search: &Search,
+    is_wanted: &impl Fn(&Lesson) -> bool,
+    statistics: &mut [TermStatistics; 2],
+) -> Vec<Lesson> {
+    let wanted = search.hits as usize;
     let mut options = Wish {
         k: wanted,
         bank: Some(*bank),
@@ -50,10 +92,8 @@ pub(super) fn serve_search(index: &Index, bank: &BankId, search: &Search) -> Sea
     };
     let by_phrase: Vec<Lesson> =
         phrase_matches(index, search, &options).filter(is_wanted).take(PHRASE_MATCHES).collect();
-    let mut found = SearchHits::default();
     if wanted == 0 {
-        found.lessons = with_records(index, bank, by_phrase);
-        return found;
+        return by_phrase;
     }
     let query = Query::from_search(search);
     let mut lessons = search_for_peer(index, &query, &options);
@@ -64,7 +104,7 @@ pub(super) fn serve_search(index: &Index, bank: &BankId, search: &Search) -> Sea
     lessons = lessons.into_iter().filter(is_wanted).take(2 * wanted).collect();
 
     let mut extra = Vec::new();
-    for (statistics, kinds) in found.statistics.iter_mut().zip([TASK_KINDS, &[LessonKind::Procedure]]) {
+    for (statistics, kinds) in statistics.iter_mut().zip([TASK_KINDS, &[LessonKind::Procedure]]) {
         let (counted, best) = survey(index, &query, &options, kinds);
         *statistics = counted;
         extra.extend(best.and_then(|id| index.read_lesson(&id)).filter(|lesson| secret_in(lesson).is_none()));
@@ -82,8 +122,7 @@ pub(super) fn serve_search(index: &Index, bank: &BankId, search: &Search) -> Sea
     let weaker = lessons.split_off(lessons.len().min(LEADING_MATCHES));
     lessons.extend(extra.into_iter().filter(is_wanted).chain(weaker));
     lessons.extend(to_cache.into_iter().map(|listed| listed.lesson).filter(is_wanted));
-    found.lessons = with_records(index, bank, [by_phrase, lessons].concat());
-    found
+    [by_phrase, lessons].concat()
 }
 
 /// The lessons with a phrase in the query's text, those of its project first.

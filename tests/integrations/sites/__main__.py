@@ -56,17 +56,19 @@ def amend_while_apart(network: Network, nodes: list[Daemon], workload: Workload)
     workload.owner.start()
 
 
-def audit_fleet(workload: Workload, nodes: list[Daemon], released: list[Daemon], log: Path) -> Audit:
+def audit_fleet(
+    workload: Workload, nodes: list[Daemon], released: list[Daemon], readers: list[Daemon], log: Path
+) -> Audit:
     audit = Audit(workload)
     for node in nodes:
         audit.check_store(node, "released node" if node in released else "node")
     current = [node for node in nodes if node not in released]
     with ThreadPoolExecutor(os.cpu_count()) as pool, log.open("w") as file:
         for query in queries(workload):
-            answers = list(pool.map(query.ask, current))
-            audit.check_answers(query, answers)
+            answers = list(pool.map(query.ask, current + readers))
+            audit.check_answers(query, answers[: len(current)], answers[len(current) :])
             nodes_by_answer: dict[str, list[str]] = {}
-            for node, answer in zip(current, answers, strict=True):
+            for node, answer in zip(current + readers, answers, strict=True):
                 nodes_by_answer.setdefault(answer, []).append(node.name)
             print(json.dumps({"kind": query.kind(), "project": query.project, "answers": nodes_by_answer}), file=file)
     return audit
@@ -96,12 +98,26 @@ def run(options: argparse.Namespace, network: Network, scratch: Path) -> list[Fi
     workload = Workload(owner, members, released, options.seed)
     workload.teach()
     settle(f"all have {len(workload.topics)} lessons", nodes)
+    # These query-only members cache the first version of each lesson.
+    readers = [daemon(options.nodes + 1 + number) for number in range(len(SITES))]
+    for reader in readers:
+        reader.join(owner, query_only=True)
+        reader.call("sync", wait=True)
+        for query in queries(workload):
+            query.ask(reader)
+    settle("the query-only members have joined", nodes)
     amend_while_apart(network, nodes, workload)
+    readers.append(daemon(options.nodes + 1 + len(SITES)))
+    readers[-1].join(owner, query_only=True)
     fresh = daemon(options.nodes)
     fresh.join(owner)
     nodes.append(fresh)
     settle("the owner and a fresh node have the same records as the others", nodes)
-    audit = audit_fleet(workload, nodes, released, scratch / "answers.jsonl")
+    for reader in readers:
+        reader.call("sync", wait=True)
+    audit = audit_fleet(workload, nodes, released, readers, scratch / "answers.jsonl")
+    for reader in readers:
+        reader.kill()
     print(f"{len(audit.texts)} texts were taught", flush=True)
     return audit.figures() + fail_over_twice(network, nodes, released)
 

@@ -10,6 +10,7 @@ from .workload import PROJECTS, Fate, Topic, Workload
 # With the two briefings of each project, these make 100 queries.
 ERRORS_PER_ROUTE = 40
 TASK = "Add a page"
+ATTEMPTS = 10
 
 
 @dataclass(frozen=True)
@@ -24,16 +25,24 @@ class Query:
         return f"{'hook' if self.is_hook else 'context'}, {subject}"
 
     def ask(self, node: Daemon) -> str:
+        """A query-only member is asked again while it says that its answer is incomplete."""
+        for _ in range(ATTEMPTS):
+            text, is_complete = self._ask_once(node)
+            if is_complete:
+                return text
+        raise AssertionError(f"{node.name} got no complete answer in {ATTEMPTS} attempts: {self.kind()}")
+
+    def _ask_once(self, node: Daemon) -> tuple[str, bool]:
         text = f"Error: {self.topic.phrase}" if self.topic else TASK
         if not self.is_hook:
-            return str(
-                node.call("context", bank=BANK, project=self.project, query=text, error=bool(self.topic))["text"]
-            )
+            reply = node.call("context", bank=BANK, project=self.project, query=text, error=bool(self.topic))
+            return reply["text"], not reply.get("note")
         kind = {"type": "prompt", "text": text}
         if self.topic:
             kind = {"type": "tool", "action": "make check", "observation": f"<returncode>1</returncode>\n{text}"}
         origin = {"agent": "claude-code", "session": uuid.uuid4().hex, "project": self.project, "bank": BANK}
-        return node.call("hook", id="1", origin=origin, kind=kind)["context"] or ""
+        reply = node.call("hook", id="1", origin=origin, kind=kind)
+        return reply["context"] or "", not any(line.startswith("Folklore got") for line in reply.get("notices", []))
 
 
 def queries(workload: Workload) -> list[Query]:
@@ -72,13 +81,14 @@ class Audit:
         self.rivals = [{it.text for it in topic.current} for topic in workload.topics if topic.fate is Fate.RIVALS]
         self.lost = Figure("current lessons that a node lacks, or that were discarded as copies")
         self.unequal = Figure("queries on which the nodes disagree")
+        self.unlike = Figure("answers of query-only members that differ from the holders'")
         self.stale = Figure("answers with a replaced or removed text")
         self.missed = Figure("answers to an error without its current lessons")
         self.unmarked = Figure("rival corrections given alone or unmarked")
         self.unpinned = Figure("briefings that do not start with the owner's pin")
 
     def figures(self) -> list[Figure]:
-        return [self.lost, self.unequal, self.stale, self.missed, self.unmarked, self.unpinned]
+        return [self.lost, self.unequal, self.unlike, self.stale, self.missed, self.unmarked, self.unpinned]
 
     def check_store(self, node: Daemon, label: str) -> None:
         stored = node.stored_ids()
@@ -88,10 +98,13 @@ class Audit:
                     f"{label}, lesson {topic.fate.value}", version.id in stored and not version.is_discarded
                 )
 
-    def check_answers(self, query: Query, answers: list[str]) -> None:
+    def check_answers(self, query: Query, of_holders: list[str], of_readers: list[str]) -> None:
         kind = query.kind()
+        answers = of_holders + of_readers
         advice = [tuple(sorted((text for text in self.texts if text in it), key=it.find)) for it in answers]
-        self.unequal.count(kind, len(set(advice)) == 1)
+        self.unequal.count(kind, len(set(advice[: len(of_holders)])) == 1)
+        for given in advice[len(of_holders) :]:
+            self.unlike.count(kind, given == advice[0])
         for answer, given in zip(answers, advice, strict=True):
             self.stale.count(kind, self.retired.isdisjoint(given))
             for rivals in self.rivals:

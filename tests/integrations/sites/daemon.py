@@ -48,10 +48,10 @@ class Daemon:
         self.kill()
         self.start()
 
-    def join(self, owner: "Daemon") -> None:
+    def join(self, owner: "Daemon", **options: object) -> None:
         """Start, and join with an invitation of its own, which gives it a vote of its own."""
         self.start()
-        self.call("bank/join", ticket=owner.call("bank/invite", bank=BANK, name=self.name)["ticket"])
+        self.call("bank/join", ticket=owner.call("bank/invite", bank=BANK, name=self.name)["ticket"], **options)
 
     def call(self, route: str, **body: object) -> Any:
         """The HTTP API listens on the site's loopback, so the calling thread moves there."""

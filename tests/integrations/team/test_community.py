@@ -72,6 +72,24 @@ def erase(curator, lesson):
     return curator.folklore("team", "sync")
 
 
+def test_the_page_has_a_description_topics_and_a_title_for_each_note(server, url, curator):
+    for tool in ["Gradle", "Bazel", "Helm"]:
+        for problem in ["hangs on arm64", "needs a proxy", "ignores umask", "leaks sockets"]:
+            curator.folklore("teach", "--bank", "commons", f"{tool} {problem} here: wrap it in scripts/{len(problem)}.")
+    curator.folklore("bank", "publish", "commons", url)
+    topics = re.findall(r"^- \[`?(\w+)`?\]\(#[\w-]+\) \((\d+)\)$", page(server), re.MULTILINE)
+    assert topics == [("bazel", "4"), ("gradle", "4"), ("helm", "4"), ("Other", "1")]
+    assert "\n## Topic: `helm`\n" in page(server)
+    assert "\n### `Helm needs a proxy here` (" in page(server)
+
+    curator.folklore("bank", "policy", "commons", "--description", "Pitfalls of <build> tools")
+    curator.folklore("team", "sync")
+    assert "\n> Pitfalls of &lt;build> tools\n" in page(server)
+    before = branches(server)
+    curator.folklore("team", "sync")
+    assert branches(server) == before
+
+
 def test_the_page_lists_only_what_a_follower_is_given(server, url, curator, stranger):
     held = curator.teach("Install quickly", "--bank", "commons", "--risky")
     curator.folklore("approve", held)

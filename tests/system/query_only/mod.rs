@@ -1,9 +1,11 @@
 //! Query-only members and sharded corpora, between real daemons.
 
+mod advice;
 mod agents;
 mod finding;
 mod member;
 mod phrases;
+mod refusals;
 mod shards;
 
 use folklore_tests::{Node, node::text};

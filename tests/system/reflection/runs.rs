@@ -95,3 +95,22 @@ fn a_bare_message_that_was_never_overcome_teaches_by_its_phrase() {
     let reply = second.call(FIRE, "the shelf of Tom Oakes is too full for one batch");
     assert!(reply.contains("`fire_batch` refuses") && !reply.contains("Halvorsen"), "{reply}");
 }
+
+#[test]
+fn a_query_only_members_reflection_is_shown_the_holders_nearest_lesson() {
+    let holder = folklore_tests::Node::started("holder");
+    let id = holder.teach(&json!({"kind": "pitfall", "title": "Stale theme manifest", "content": super::REFRESH}));
+    let site = Site::with("a", "ended = false\nepisodes = true");
+    let bank = site.node.json(["bank", "join", &holder.ticket(), "--query-only"])["bank"].take();
+    site.node.json(["sync", "--wait"]);
+    site.node.run(["show", &id]).code(4);
+
+    let run = post(&site, "begin", &json!({"task": "Build the docs", "bank": bank}))["run"].take();
+    for (n, (action, observation)) in (1..).zip([("make docs", STALE), ("refresh-theme --all", ""), ("ls", "")]) {
+        post(&site, "step", &json!({"run": run, "n": n, "action": action, "observation": observation}));
+    }
+    post(&site, "end", &json!({"run": run, "outcome": "failure"}));
+    let prompt = site.reflected(1);
+    assert!(super::label_of(&prompt, "calls the theme manifest stale").is_some(), "{prompt}");
+    assert_eq!(site.node.show(&id)["authors"], json!([holder.id()]));
+}

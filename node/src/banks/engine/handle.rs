@@ -6,21 +6,21 @@ use std::{
 };
 
 use folklore_protocol::{
-    AuthorId, BankId, Event, Lesson, LessonId, Record, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
+    AuthorId, BankId, Event, Lesson, Record, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
     attempts::TaskName, message::MAX_NEAR, run_log::RunKey, thread::ThreadKey,
 };
 use folklore_store::error::WriteError;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Answers, BankPeers, BankPresence, Clock, Observations, Snapshot, TaskAnswers, TaskNames, ThreadHolders};
+use super::{
+    Adviser, Answers, BankPeers, BankPresence, Clock, Delivery, Observations, Snapshot, TaskAnswers, TaskNames,
+    ThreadHolders,
+};
 use crate::{api::ApiError, banks::threads::ThreadStore};
 
-/// Lists the lessons of a bank that its results have stopped. Blocks.
-pub(crate) type StoppedLessons = dyn Fn(&BankId) -> Vec<LessonId> + Send + Sync;
-
-/// The reference is weak, because the function holds a handle, which would keep the engine from stopping.
-pub(super) type StoppedSlot = Arc<Mutex<Option<Weak<StoppedLessons>>>>;
+/// The reference is weak, because the adviser holds a handle, which would keep the engine from stopping.
+pub(super) type AdviserSlot = Arc<Mutex<Option<Weak<dyn Adviser>>>>;
 
 pub(super) enum Command {
     Event(Box<Event>),
@@ -62,6 +62,7 @@ pub(super) enum Command {
     ThreadHolders(BankId, oneshot::Sender<ThreadHolders>),
     BankPeers(BankId, oneshot::Sender<BankPeers>),
     RefusedBy(BankId, Arc<Roster>, oneshot::Sender<Option<String>>),
+    Delivery(BankId, oneshot::Sender<Delivery>),
     CloseBank(BankId, oneshot::Sender<()>),
     DropPeer(AuthorId, oneshot::Sender<bool>),
     Observations(oneshot::Sender<Observations>),
@@ -93,7 +94,7 @@ pub struct EngineHandle {
     pub(super) recent_tasks: Option<Arc<Mutex<VecDeque<String>>>>,
     /// An index of local tasks by the hash of their text.
     pub task_names: Arc<TaskNames>,
-    pub(super) stopped: StoppedSlot,
+    pub(super) adviser: AdviserSlot,
     pub(super) threads: Option<Arc<ThreadStore>>,
     /// Whether this node tells others where the members of a bank are.
     pub(crate) introduces: bool,

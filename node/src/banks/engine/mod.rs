@@ -21,6 +21,7 @@ mod replies;
 mod requests;
 mod run_access;
 mod snapshot;
+mod staleness;
 mod storage;
 mod surveys;
 mod threads;
@@ -56,12 +57,13 @@ use fetch_order::FetchOrder;
 use finished_runs::RunTransfers;
 pub use finished_runs::{MAX_READ_TASKS, MIN_KEY_PART_BYTES, TaskNames};
 use handle::Command;
-pub(crate) use handle::StoppedLessons;
 pub use handle::{EngineHandle, Stopped, published};
 use health::Observations;
 use neighbours::Neighbours;
 pub(crate) use presence::Identity;
 use presence::MembersFiles;
+pub(crate) use queries::Adviser;
+use refusal::Delivery;
 pub(crate) use replies::BankPresence;
 use replies::ThreadHolders;
 pub use replies::{Answers, BankPeers, TaskAnswers};
@@ -114,7 +116,8 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
     let (done, results) = mpsc::unbounded_channel();
     let introduces = parts.config.introduces;
     let mut node = Node::new(parts.me, parts.config, parts.seed);
-    let mut capabilities = Capabilities::SUPPORTED | Capabilities::QUERIES | Capabilities::ERASURE;
+    let mut capabilities =
+        Capabilities::SUPPORTED | Capabilities::QUERIES | Capabilities::ERASURE | Capabilities::CONTEXT;
     // The overlay relies on signed presence. A relay sheds no connection, because any of them may carry circuits.
     if identity.is_some() && introduces && parts.network.handle.reach().serving.is_none() {
         capabilities = capabilities | Capabilities::OVERLAY;
@@ -126,7 +129,7 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
     node.set_capabilities(capabilities);
     node.set_peer_limit(parts.network.handle.inbound_limit());
     let task_names = Arc::new(TaskNames::default());
-    let stopped = handle::StoppedSlot::default();
+    let adviser = handle::AdviserSlot::default();
     let engine = Engine {
         node,
         clock,
@@ -153,12 +156,12 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
         transfers: Arc::default(),
         restored_runs: BTreeSet::new(),
         sweeper: Sweeper::default(),
-        stopped: stopped.clone(),
+        adviser: adviser.clone(),
         are_threads_open: false,
     };
     let recent_tasks = parts.shows_work.then(Arc::default);
     tokio::spawn(engine.run(parts.network.events, receiver, results, parts.dial));
-    EngineHandle { commands, clock, recent_tasks, task_names, stopped, threads, introduces }
+    EngineHandle { commands, clock, recent_tasks, task_names, adviser, threads, introduces }
 }
 
 struct Engine {
@@ -194,7 +197,7 @@ struct Engine {
     /// The shared runs that began before this engine started.
     restored_runs: BTreeSet<RunKey>,
     sweeper: Sweeper,
-    stopped: handle::StoppedSlot,
+    adviser: handle::AdviserSlot,
     /// Whether the state machine has been given the stored threads.
     are_threads_open: bool,
 }
@@ -322,6 +325,7 @@ impl Engine {
             Command::ThreadHolders(bank, reply) => _ = reply.send(self.thread_holders(&bank)),
             Command::Snapshot(reply) => _ = reply.send(self.snapshot()),
             Command::BankPeers(bank, reply) => _ = reply.send(self.bank_peers(&bank)),
+            Command::Delivery(bank, reply) => _ = reply.send(self.delivery(&bank)),
             Command::RefusedBy(bank, roster, reply) => _ = reply.send(self.refused_by(&bank, &roster)),
             Command::Observations(reply) => _ = reply.send(self.observed.clone()),
             Command::Presence(bank, reply) => _ = reply.send(self.presence(&bank)),

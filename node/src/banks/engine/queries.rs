@@ -5,16 +5,26 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use folklore_protocol::{BankId, QueryEffect, QueryEvent, Search, SearchOutcome, Ticket};
+use folklore_protocol::{BankId, LessonId, QueryEffect, QueryEvent, Record, Search, SearchHits, SearchOutcome, Ticket};
 use folklore_store::catalogue::Catalogue;
 
-use super::{Command, Engine, EngineHandle, Stopped, StoppedLessons, TaskResult, requests::Waiter};
+use super::{Command, Engine, EngineHandle, Stopped, TaskResult, requests::Waiter};
 use crate::stats::metrics::Direction;
 
+/// The part of routed queries that needs a bank's results and pins, which the catalogue does not know. Each method blocks.
+pub(crate) trait Adviser: Send + Sync {
+    /// Like [`Catalogue::serve_search`].
+    fn serve_search(&self, bank: &BankId, search: Search) -> SearchHits;
+    /// Like [`Catalogue::changed_claims`].
+    fn changed_claims(&self, bank: &BankId, lessons: &[(LessonId, u32)]) -> Vec<(LessonId, u32, Vec<Record>)>;
+    /// Stores those of a holder's records that are context. Returns false if a write failed.
+    fn keep_context(&self, bank: &BankId, records: &[Record]) -> bool;
+}
+
 impl EngineHandle {
-    /// Keeps stopped lessons out of the answers to query-only members, which have no results to judge them by.
-    pub(crate) fn exclude_from_searches(&self, stopped: &Arc<StoppedLessons>) {
-        *self.stopped.lock() = Some(Arc::downgrade(stopped));
+    /// Without an adviser, the catalogue alone answers.
+    pub(crate) fn set_adviser(&self, adviser: &Arc<dyn Adviser>) {
+        *self.adviser.lock() = Some(Arc::downgrade(adviser));
     }
 
     /// Searches one or two holders of a bank.
@@ -29,6 +39,10 @@ impl Engine {
         self.execute_effects();
     }
 
+    fn adviser(&self) -> Option<Arc<dyn Adviser>> {
+        self.adviser.lock().as_ref().and_then(Weak::upgrade)
+    }
+
     pub(super) fn execute_query(&mut self, effect: QueryEffect) {
         match effect {
             QueryEffect::Send { peer, message } => {
@@ -39,15 +53,20 @@ impl Engine {
                     Err(_) => self.metrics.dropped(),
                 }
             }
-            QueryEffect::Search { ticket, bank, mut search, deadline } => {
+            QueryEffect::Search { ticket, bank, search, deadline } => {
                 let (clock, searching) = (self.clock, self.searching.clone());
-                let stopped = self.stopped.lock().as_ref().and_then(Weak::upgrade);
+                let adviser = self.adviser();
+                let is_stale = self.is_stale(&bank);
                 let serve = move |catalogue: &Catalogue| {
                     if clock.now() > deadline {
                         return None;
                     }
-                    search.exclude.extend(stopped.map(|stopped| stopped(&bank)).unwrap_or_default());
-                    Some(catalogue.serve_search(&bank, &search))
+                    let mut found = match adviser {
+                        Some(adviser) => adviser.serve_search(&bank, *search),
+                        None => catalogue.serve_search(&bank, &search),
+                    };
+                    found.is_stale = is_stale;
+                    Some(found)
                 };
                 let found = move |hits| Some(QueryEvent::Found { ticket, hits });
                 let task = self.catalogue_task(Some(ticket), serve, found);
@@ -57,9 +76,13 @@ impl Engine {
                 });
             }
             QueryEffect::LoadClaims { ticket, bank, lessons } => {
+                let adviser = self.adviser();
                 tokio::task::spawn_blocking(self.catalogue_task(
                     Some(ticket),
-                    move |catalogue| catalogue.changed_claims(&bank, &lessons),
+                    move |catalogue| match adviser {
+                        Some(adviser) => adviser.changed_claims(&bank, &lessons),
+                        None => catalogue.changed_claims(&bank, &lessons),
+                    },
                     move |changed| Some(QueryEvent::ClaimsLoaded { ticket, changed }),
                 ));
             }
@@ -74,11 +97,19 @@ impl Engine {
                 tokio::task::spawn_blocking(self.catalogue_task(None, list, event));
             }
             QueryEffect::UpdateCached { ticket, bank, records } => {
+                let adviser = self.adviser();
                 tokio::task::spawn_blocking(self.catalogue_task(
                     None,
-                    move |catalogue| catalogue.update_cached(&bank, records),
+                    move |catalogue| {
+                        let is_kept = adviser.is_none_or(|adviser| adviser.keep_context(&bank, &records));
+                        catalogue.update_cached(&bank, records) && is_kept
+                    },
                     move |stored| stored.then_some(QueryEvent::Updated { ticket }),
                 ));
+            }
+            QueryEffect::Uncache { bank, lessons } => {
+                let uncache = move |catalogue: &Catalogue| catalogue.uncache(&bank, &lessons);
+                tokio::task::spawn_blocking(self.catalogue_task(None, uncache, |()| None));
             }
             QueryEffect::Finished { ask, outcome } => {
                 if let Some(Waiter::Search(reply)) = self.waiters.remove(&ask) {

@@ -1,13 +1,29 @@
 //! Tells a removed or refused node that its lessons no longer reach the bank.
 //!
 //! Members send such a node no records, so its own roster usually still lets it write. The evidence is their handshakes.
+//! A query-only member cannot count the bank's records either, so only its holders know that a quota is full.
 
-use folklore_protocol::{AuthorId, BankId, Peer, Roster};
+use std::{
+    thread,
+    time::{Duration, Instant},
+};
+
+use folklore_protocol::{AuthorId, BankId, Denial, Peer, RecordId, Roster, Voice};
 use folklore_store::{bank::BankInfo, catalogue::Catalogue};
 use tokio::sync::oneshot;
 
 use super::{Command, Engine, EngineHandle};
-use crate::privacy::sanitize::brief;
+use crate::{api::short_id, privacy::sanitize::brief, timing};
+
+/// A holder's verdict usually takes half a second.
+const VERDICT_WAIT: Duration = Duration::from_millis(1_500);
+const VERDICT_POLL: Duration = Duration::from_millis(25);
+
+/// How far a query-only member's records have reached its holders.
+pub(super) struct Delivery {
+    is_under_way: bool,
+    declined: Vec<RecordId>,
+}
 
 impl EngineHandle {
     /// The warning for a lesson that is written to `bank` now, if the other members will not accept it. Blocks.
@@ -20,11 +36,56 @@ impl EngineHandle {
     pub(crate) fn refusal(&self, catalogue: &Catalogue, bank: &BankId) -> Option<String> {
         let (reply, answer) = oneshot::channel();
         self.commands.blocking_send(Command::RefusedBy(*bank, catalogue.roster(bank)?, reply)).ok()?;
-        answer.blocking_recv().ok()?
+        answer.blocking_recv().ok()?.or_else(|| self.declined(catalogue, bank))
+    }
+
+    /// Waits briefly until the holders have accepted or declined what this node wrote, if it is a query-only guest that
+    /// shares a quota with others. Blocks.
+    pub(crate) fn await_verdict(&self, catalogue: &Catalogue, bank: &BankInfo, me: &AuthorId) {
+        let Some(roster) = catalogue.roster(&bank.id) else { return };
+        let is_guest = roster.role(me).voice == Voice::Unvouched;
+        if !is_guest || roster.unvouched_quota(bank.is_public()).is_none() || catalogue.query_only(&bank.id).is_none() {
+            return;
+        }
+        let deadline = Instant::now() + timing::wait(VERDICT_WAIT);
+        while Instant::now() < deadline && self.delivery(&bank.id).is_some_and(|it| it.is_under_way) {
+            thread::sleep(VERDICT_POLL);
+        }
+    }
+
+    /// Describes this node's records that the holders of a query-only bank have declined, if there are any. Blocks.
+    pub(crate) fn declined(&self, catalogue: &Catalogue, bank: &BankId) -> Option<String> {
+        catalogue.query_only(bank)?;
+        let records = catalogue.own_records(&self.delivery(bank)?.declined);
+        let latest = records.iter().max_by_key(|record| (record.claim().body().is_some(), record.seq()))?;
+        let roster = catalogue.roster(bank)?;
+        // A holder has the same roster, so any other reason is a quota.
+        let reason = match (roster.admits(latest), roster.role(&latest.author()).voice) {
+            (Err(denial), _) => denial,
+            (Ok(()), Voice::Unvouched) => Denial::UnvouchedQuota,
+            (Ok(()), _) => Denial::AuthorQuota,
+        };
+        let lesson = latest.claim().body().map(|id| format!(", such as the lesson {},", short_id(&id.to_string())));
+        Some(format!(
+            "a holder declined {} of this node's records{} because {reason}. They stay on this node, and are offered \
+             again when the bank's policy changes",
+            records.len(),
+            lesson.unwrap_or_default(),
+        ))
+    }
+
+    fn delivery(&self, bank: &BankId) -> Option<Delivery> {
+        let (reply, answer) = oneshot::channel();
+        self.commands.blocking_send(Command::Delivery(*bank, reply)).ok()?;
+        answer.blocking_recv().ok()
     }
 }
 
 impl Engine {
+    pub(super) fn delivery(&self, bank: &BankId) -> Delivery {
+        Delivery { is_under_way: self.node.is_delivering(bank), declined: self.node.declined_by_holders(bank) }
+    }
+
     pub(super) fn refused_by(&self, bank: &BankId, roster: &Roster) -> Option<String> {
         let (me, owner, peers) = (self.node.id(), roster.owner(), self.node.peers());
         if let Err(denial) = roster.check_write(&me) {

@@ -18,6 +18,9 @@ const NONE: &str = "none";
 pub(in crate::cli) struct PolicyArgs {
     /// Name or id of the bank [default: the default bank]
     bank: Option<String>,
+    /// What the bank is about, in one line. A public bank's page starts with it
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
     /// Admit new keys only by invitation, and keep the known members
     #[arg(long, conflicts_with = "open")]
     close: bool,
@@ -53,6 +56,7 @@ pub(in crate::cli) struct PolicyArgs {
 pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
     let PolicyArgs {
         bank,
+        description,
         close,
         open,
         readers,
@@ -69,6 +73,7 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
     let closed = (close || open).then_some(close);
     let update = PolicyUpdate {
         bank: None,
+        description,
         closed,
         readers,
         writers,
@@ -104,5 +109,6 @@ fn text(policy: &BankPolicy) -> String {
         ("author quota", &quota(policy.author_quota)),
         ("unvouched quota", &policy.unvouched_quota.map_or(NONE.into(), quota)),
     ]);
-    format!("{}\n{rows}", bank_label(&policy.bank))
+    let description = if policy.description.is_empty() { String::new() } else { format!(": {}", policy.description) };
+    format!("{}{description}\n{rows}", bank_label(&policy.bank))
 }

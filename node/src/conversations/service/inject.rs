@@ -263,9 +263,7 @@ impl Conversations {
             draft.reply.notices.push(notice("recalled", &candidate.lesson));
             draft.reply.needs.extend(needs(&candidate.lesson));
         }
-        if let Some(note) = &selection.note
-            && !selection.injected.is_empty()
-        {
+        if let Some(note) = &selection.note {
             draft.reply.notices.push(format!("Folklore got {note}"));
         }
         for (candidate, danger) in &selection.held {

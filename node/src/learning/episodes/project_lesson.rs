@@ -5,6 +5,7 @@
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, TEMPORARY, Tags};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft, LessonId, LessonKind, Verdict};
+use folklore_store::catalogue::RemoteHits;
 use folklore_store::{
     learn::Draft,
     sameness::{Advice, Wording},
@@ -17,7 +18,7 @@ use super::{
 use crate::{
     api::{Answer, ApiError, ClosestLesson, SupersedeResponse, TeachResponse},
     privacy::sanitize::{Supplied, is_automatic},
-    recall::{Candidate, redacted, triggers},
+    recall::{Candidate, Selector, redacted, triggers},
     scope::{Scope, TEAM_TAG},
 };
 
@@ -169,6 +170,11 @@ impl Episodes {
     /// Up to `limit` of the lessons that a project's agents get from `bank`, those most like `text` first.
     pub fn closest(&self, bank: &BankId, projects: &[String], text: &str, limit: usize) -> Vec<Candidate> {
         self.selector(audience(*bank, projects)).closest(text, &Wording::of_text(text), limit)
+    }
+
+    /// The selector behind [`Self::closest`], with further candidates from holders.
+    pub fn selector_among(&self, bank: &BankId, projects: &[String], remote: &RemoteHits) -> Selector<'_> {
+        self.selector(audience(*bank, projects)).with_remote(remote.clone())
     }
 
     fn similar(&self, ProjectLesson { fields, projects, bank, .. }: &ProjectLesson) -> Vec<Candidate> {

@@ -52,7 +52,7 @@ impl Reflections {
             Subject::Digest(id) => Some(self.with_earlier_lessons(self.read(id)?)?),
             Subject::Episode(id) => self.open_episode(id)?.map(digest_of_episode),
         };
-        Ok(digest.map(|digest| self.prepare(digest)))
+        Ok(digest.map(|digest| self.prepare_with_holders(digest)))
     }
 
     /// Commits nothing if the job was dropped while the model was answering.

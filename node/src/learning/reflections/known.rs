@@ -3,7 +3,8 @@
 use std::cmp::Reverse;
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
-use folklore_protocol::{BankId, Claim, LessonId, results::Finding};
+use folklore_protocol::{BankId, Claim, LessonId, canonical::shorten, results::Finding};
+use folklore_store::{catalogue::RemoteHits, sameness::Wording};
 
 use super::{
     Reflections,
@@ -41,6 +42,39 @@ impl Reflections {
     /// Adds the nearest, the given and the most confirmed lessons. They are all of the digest's bank, so that no text
     /// of another bank can reach this one's readers.
     pub fn prepare(&self, digest: Digest) -> Reflection {
+        self.prepare_among(digest, &RemoteHits::default())
+    }
+
+    /// Like [`Self::prepare`], but asks the holders if the bank is query-only. Blocks.
+    pub(super) fn prepare_with_holders(&self, digest: Digest) -> Reflection {
+        let Source { bank, projects, .. } = &digest.source;
+        let texts = self.queries_for_holders(&digest);
+        let gathered = self.ingest.library().ask_for_closest(bank, projects.first(), &texts, NEAREST_PER_QUERY);
+        if let Some(note) = gathered.note() {
+            tracing::warn!("a reflection got {note}");
+        }
+        let reflection = self.prepare_among(digest, &gathered.hits);
+        // The model's answer names lessons by their ids.
+        let shown: Vec<LessonId> = reflection.known.iter().map(|lesson| lesson.id).collect();
+        self.ingest.catalogue().cache_used(&gathered.hits, &shown);
+        reflection
+    }
+
+    /// Holders see no more of a conversation than its hooks may send, and strangers no more of a run than its recalls.
+    fn queries_for_holders(&self, digest: &Digest) -> Vec<String> {
+        let source = &digest.source;
+        let Some(settings) = self.ingest.catalogue().query_only(&source.bank) else { return Vec::new() };
+        let is_private = self.ingest.library().bank_info(&source.bank).is_some_and(|bank| !bank.is_public());
+        let is_live_run = source.run.is_some() && source.import_stamp_ms.is_none();
+        match (is_private, is_live_run || settings.hook_queries) {
+            _ if source.is_private => Vec::new(),
+            (true, true) => queries(digest),
+            (true, false) | (false, true) => bounded(digest.transcript.recall_queries().iter()),
+            (false, false) => Vec::new(),
+        }
+    }
+
+    fn prepare_among(&self, digest: Digest, remote: &RemoteHits) -> Reflection {
         let source = &digest.source;
         let mut shown: Vec<Candidate> = Vec::new();
         let mut show = |candidates: Vec<Candidate>, limit: usize| {
@@ -54,9 +88,9 @@ impl Reflections {
         show(self.among(source, source.earlier_lessons().iter().copied()), MAX_GIVEN);
         show(self.among(source, source.shared_lessons().iter().copied()), MAX_GIVEN);
         show(self.among(source, source.inquiry.iter().flat_map(Inquiry::suspects).copied()), MAX_GIVEN);
-        show(self.nearest(&digest), MAX_NEAREST);
+        show(self.nearest(&digest, remote), MAX_NEAREST);
         show(self.given(source), MAX_GIVEN);
-        show(self.most_confirmed(source), MAX_CONFIRMED);
+        show(self.most_confirmed(source, remote), MAX_CONFIRMED);
         let describe = |candidate: &Candidate| KnownLesson {
             id: candidate.lesson.id(),
             content: redacted(&candidate.lesson).content,
@@ -79,14 +113,13 @@ impl Reflections {
     }
 
     /// The best match of each query, then the second best of each, and so on.
-    fn nearest(&self, digest: &Digest) -> Vec<Candidate> {
+    fn nearest(&self, digest: &Digest, remote: &RemoteHits) -> Vec<Candidate> {
         let Source { bank, projects, .. } = &digest.source;
         let mut ranked = Vec::new();
-        let correction = digest.source.correction.iter().flat_map(|it| it.remarks().rev()).map(|remark| &remark.text);
-        let queries = digest.transcript.queries();
-        for query in correction.chain(&queries).take(MAX_QUERIES) {
-            let query = folklore_protocol::canonical::shorten(query, MAX_QUERY_BYTES);
-            ranked.extend(self.episodes.closest(bank, projects, &query, NEAREST_PER_QUERY).into_iter().enumerate());
+        let selector = self.episodes.selector_among(bank, projects, remote);
+        for query in queries(digest) {
+            let closest = selector.closest(&query, &Wording::of_text(&query), NEAREST_PER_QUERY);
+            ranked.extend(closest.into_iter().enumerate());
         }
         ranked.sort_by_key(|(rank, _)| *rank);
         ranked.into_iter().map(|(_, candidate)| candidate).collect()
@@ -132,10 +165,10 @@ impl Reflections {
             && Ledger::new(self.ingest.store()).get(&ledger::reported(&source.bank, &source.session, id)) == 0
     }
 
-    fn most_confirmed(&self, source: &Source) -> Vec<Candidate> {
+    fn most_confirmed(&self, source: &Source, remote: &RemoteHits) -> Vec<Candidate> {
         let projects = source.projects.clone();
-        let selector =
-            self.episodes.selector(Audience { projects, ..Audience::new(Some(source.bank), OtherBanks::None) });
+        let audience = Audience { projects, ..Audience::new(Some(source.bank), OtherBanks::None) };
+        let selector = self.episodes.selector(audience).with_remote(remote.clone());
         let mut found: Vec<Candidate> =
             [FACT, DECISION, CORRECTION].iter().flat_map(|tag| selector.in_project(tag)).collect();
         found.sort_by_key(|candidate| Reverse(support(&candidate.standing)));
@@ -190,4 +223,14 @@ impl Reflections {
         let first = teachings.min_by_key(|record| record.fields().at_ms)?;
         Some(FirstTaught { at_ms: first.fields().at_ms, is_own: first.author() == self.ingest.author() })
     }
+}
+
+/// The texts whose nearest lessons a reflection is shown, the most important first.
+fn queries(digest: &Digest) -> Vec<String> {
+    let correction = digest.source.correction.iter().flat_map(|it| it.remarks().rev()).map(|remark| &remark.text);
+    bounded(correction.chain(&digest.transcript.queries()))
+}
+
+fn bounded<'a>(queries: impl Iterator<Item = &'a String>) -> Vec<String> {
+    queries.take(MAX_QUERIES).map(|query| shorten(query, MAX_QUERY_BYTES)).collect()
 }

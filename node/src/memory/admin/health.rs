@@ -54,6 +54,10 @@ impl Admin {
             if let Some(report) = mailbox {
                 count_mailbox(&mut health, report);
             }
+            if health.state == BankState::QueryOnly {
+                let declined = self.banks.engine.declined(&self.banks.catalogue, &members.bank.id);
+                health.problem = declined.map(|declined| format!("incomplete: {declined}"));
+            }
             banks.push(health);
         }
         // A stranger must not be able to raise an alarm.

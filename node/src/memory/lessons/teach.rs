@@ -215,6 +215,7 @@ impl Lessons {
             response.held = self.held(&lesson);
             response.scope = self.describe_scope(&lesson, &bank);
         }
+        self.banks.engine.await_verdict(&self.banks.catalogue, &bank, &self.banks.me);
         let warning = self.banks.engine.sharing_warning(&self.banks.catalogue, &bank);
         Ok(SupersedeResponse { bank: Some(bank.id.to_string()), bank_name: Some(bank.name), warning, ..response })
     }

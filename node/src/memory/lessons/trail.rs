@@ -132,7 +132,7 @@ impl Lessons {
             notes.push("Anyone can be a guest of a public bank, so guests' results are not in the lesson's record.");
         }
         if self.banks.catalogue.query_only(&bank.id).is_some() {
-            notes.push("This node only queries the bank. A member that stores it has the other sites' results.");
+            notes.push("This node only queries the bank. A member that stores it may have further sites' results.");
         }
         notes.into_iter().map(String::from).collect()
     }

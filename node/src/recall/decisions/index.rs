@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{BankId, Record, RecordId, Roster, canonical};
+use folklore_protocol::{BankId, LessonId, Record, RecordId, Roster, canonical};
 use folklore_store::{
     bank::{BankInfo, MAX_SETTING_BYTES, Store},
     catalogue::Catalogue,
@@ -26,7 +26,7 @@ use crate::{
 
 /// Starts the name of the store setting with a bank's [`Checkpoint`]. It must change whenever the index reads a further
 /// kind of record, because an earlier release's checkpoint skips those.
-const SETTING_PREFIX: &str = "extensions-read-3:";
+const SETTING_PREFIX: &str = "extensions-read-4:";
 /// A checkpoint is saved after this many further records, so that a start need not read the whole bank.
 const CHECKPOINT_RECORDS: usize = 10_000;
 /// If more than one in this many records is unread, one pass over the bank is quicker than reading each by its id.
@@ -55,6 +55,24 @@ impl DecisionIndex {
         let decisions = Arc::new(decisions);
         index.evaluated = Some((roster, decisions.clone()));
         Ok(decisions)
+    }
+
+    /// Every pin and every undo of one, in force or not, with the pinned lesson. Undos come first, so that no prefix
+    /// revives a pin.
+    pub fn pin_records(&self, store: &Store, bank: &BankId) -> Answer<Vec<(LessonId, Record)>> {
+        let mut banks = self.0.lock();
+        let records = &current(&mut banks, store, bank)?.records;
+        let pinned = |record: &Record| match Decision::of(record.claim()) {
+            Some(Decision::Pin { lesson, .. }) => Some(lesson),
+            _ => None,
+        };
+        let unpinned = |record: &Record| match Decision::of(record.claim()) {
+            Some(Decision::Undo { record: ended }) => pinned(records.get(&ended)?),
+            _ => None,
+        };
+        let undos = records.values().filter_map(|record| Some((unpinned(record)?, record.clone())));
+        let pins = records.values().filter_map(|record| Some((pinned(record)?, record.clone())));
+        Ok(undos.chain(pins).collect())
     }
 
     pub fn handovers(&self, store: &Store, bank: &BankId) -> Answer<Arc<Handovers>> {

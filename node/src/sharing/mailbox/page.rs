@@ -5,6 +5,7 @@
 
 mod branch;
 mod text;
+mod topics;
 
 use std::{cell::RefCell, collections::BTreeSet};
 
@@ -44,7 +45,7 @@ impl PageState {
 
 #[derive(Clone, Copy, PartialEq)]
 enum Mode {
-    /// Writes only if the lessons differ, because curators may spell the repository's URL differently.
+    /// Writes only if the lessons or the description differ, because curators may spell the repository's URL differently.
     Refresh,
     /// Also writes a changed URL.
     Rewrite,
@@ -179,7 +180,7 @@ impl Page<'_> {
                 "an erased lesson is still in the history of the branch {NAME}, because {obstacle}"
             ));
         }
-        if new == old || (mode == Mode::Refresh && shown == listing.ids()) {
+        if new == old || (mode == Mode::Refresh && shown == listing.ids() && listing.is_introduced_in(&old)) {
             return Ok(Attempt::Done(state));
         }
         let shows_erased = shown.iter().any(|id| self.is_erased(id));
@@ -197,7 +198,8 @@ impl Page<'_> {
 
     fn listing(&self) -> Answer<Listing> {
         let Context { ingest, approvals, .. } = self.context;
-        Listing::new(&FollowerView::new(ingest.library(), approvals, self.bank), ingest.store().lesson_ids())
+        let view = FollowerView::new(ingest.library(), approvals, self.bank);
+        Listing::new(&view, ingest.store().lesson_ids(), &ingest.library().decisions(self.bank)?.description.text)
     }
 
     fn render(&self, listing: &Listing) -> String {

@@ -38,6 +38,11 @@ impl RemoteHits {
         self.lessons.get(id)
     }
 
+    /// Whether a lesson is a candidate from this bank.
+    pub(in crate::catalogue) fn has(&self, bank: &BankId, id: &LessonId) -> bool {
+        self.get(id).is_some_and(|hit| hit.bank == *bank)
+    }
+
     /// All candidates, ascending by id.
     pub fn iter(&self) -> impl Iterator<Item = &RemoteLesson> {
         self.lessons.values()

@@ -5,7 +5,9 @@ use std::{
     path::Path,
 };
 
-use folklore_protocol::{Assessment, AuthorId, BankId, Lesson, LessonId, Record, Search, SearchHits, TermStatistics};
+use folklore_protocol::{
+    Assessment, AuthorId, BankId, History, Lesson, LessonId, Record, RecordId, Search, SearchHits, TermStatistics,
+};
 use serde::{Deserialize, Serialize};
 
 use super::merge::{RemoteHits, add_remote};
@@ -62,7 +64,34 @@ fn cache_capacity(index: &Index, bank: &BankId) -> usize {
 
 pub(in crate::catalogue) fn open_cache(index: &Index, dir: &Path) {
     let cache = Cache::open(dir, |bank, id| cache_capacity(index, bank) > 0 && !index.store.is_forgotten(id));
-    index.write().cache = cache;
+    let mut inner = index.write();
+    inner.cache = cache;
+    // The history needs the tags of cached corrections.
+    for bank in Vec::from_iter(inner.banks().map(|(_, state)| state.info.id)) {
+        let lessons = inner.cache.of_bank(&bank).map(|entry| &entry.lesson);
+        let corrections = lessons.filter(|lesson| lesson.tags.iter().any(|tag| History::is_tag(tag)));
+        let corrections: BTreeSet<LessonId> = corrections.map(Lesson::id).collect();
+        if !corrections.is_empty() {
+            inner.refresh(&index.store, &bank, corrections);
+        }
+    }
+}
+
+pub(in crate::catalogue) fn uncache(index: &Index, bank: &BankId, lessons: &[LessonId]) {
+    let mut inner = index.write();
+    lessons.iter().for_each(|id| inner.cache.evict(bank, id));
+}
+
+pub(in crate::catalogue) fn store_context(index: &Index, bank: &BankId, mut records: Vec<&Record>) -> bool {
+    records.retain(|record| record.bank() == *bank && !index.store.has_record(&record.id()));
+    records.sort_by_key(|record| record.id());
+    records.dedup_by_key(|record| record.id());
+    records.is_empty() || query_only(index, bank).is_none() || store_claims(index, bank, &records)
+}
+
+pub(in crate::catalogue) fn own_records(index: &Index, ids: &[RecordId]) -> Vec<Record> {
+    let records = ids.iter().filter_map(|id| index.store.record(id).ok()?);
+    records.filter(|record| record.author() == index.me).collect()
 }
 
 pub(in crate::catalogue) fn add_answers(

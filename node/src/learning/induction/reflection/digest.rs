@@ -263,6 +263,15 @@ impl Transcript {
         queries
     }
 
+    /// Those of the [queries](Self::queries) that a recall sends to a holder anyway: the task and the error lines.
+    pub fn recall_queries(&self) -> Vec<String> {
+        let outputs = self.texts().into_iter().filter(|(voice, _)| *voice == Voice::Output);
+        let errors = outputs.filter_map(|(_, text)| ErrorSignature::of(text)).map(|error| error.line().to_owned());
+        let mut sent: Vec<String> = errors.collect();
+        sent.push(self.task.clone());
+        self.queries().into_iter().filter(|query| sent.contains(query)).collect()
+    }
+
     /// All texts in their order, the task first.
     pub(super) fn texts(&self) -> Vec<(Voice, &str)> {
         let mut texts = vec![(Voice::User, self.task.as_str())];

@@ -11,8 +11,10 @@ use folklore_store::{
     phrases::{condition, phrases},
 };
 
+use super::topics::{self, Subject};
 use crate::{
     api::{Answer, short_id},
+    privacy::sanitize,
     recall::{Danger, FollowerView, compact::repeats, redacted},
     sharing::transfer::markdown::{CAUTION, code_block, code_span, without_commands},
 };
@@ -21,40 +23,103 @@ const BEGIN: &str = "<!-- folklore:page (curators' nodes replace the text betwee
 const END: &str = "<!-- folklore:page-end -->";
 /// Starts the line with a lesson's id. No line of a lesson can, because those are indented.
 const ID_MARKER: &str = "<!-- lesson ";
+/// Starts the line with a hash of the description. A page without the right one is written again.
+const DESCRIPTION_MARKER: &str = "<!-- description ";
 /// Hosts stop rendering a file at about 500 KiB.
 const MAX_LESSON_BYTES: usize = 400 * 1024;
+/// What a note's heading counts for. It is fixed, so that curators of all releases list the same lessons.
+const NOTE_HEADING_BYTES: usize = 4;
+/// A note's heading is its first clause, or as many words of it as fit in this many characters.
+const MAX_HEADING_CHARS: usize = 80;
+/// A shorter clause, such as "Note" or "Fix", says too little.
+const MIN_HEADING_CHARS: usize = 16;
 
-/// The lessons for a page.
+/// One lesson on a page.
+struct Entry {
+    id: LessonId,
+    title: String,
+    subject: Subject,
+    section: String,
+}
+
+/// The contents of a page.
 pub(super) struct Listing {
-    /// Each lesson's id and section, by title.
-    sections: Vec<(LessonId, String)>,
+    description: String,
+    /// By title.
+    entries: Vec<Entry>,
     is_complete: bool,
 }
 
 impl Listing {
     /// If not all fit, the lowest ids are listed, so that all curators choose the same.
-    pub fn new(view: &FollowerView<'_>, mut ids: Vec<LessonId>) -> Answer<Self> {
+    pub fn new(view: &FollowerView<'_>, mut ids: Vec<LessonId>, description: &str) -> Answer<Self> {
         ids.sort_unstable();
-        let mut titled = Vec::new();
+        let mut entries = Vec::new();
         let mut bytes = 0;
         let mut is_complete = true;
         for id in ids {
             let Some(lesson) = view.given(&id)? else { continue };
             let lesson = redacted(&lesson);
-            let section = section(&id, &lesson);
+            let title = if is_note(&lesson) { first_clause(&lesson.content) } else { lesson.title.clone() };
+            // The title is a code span, because hosts turn even escaped addresses, mentions and emoji names into markup.
+            let heading = code_span(&title);
+            let section = section(&id, &heading, &lesson);
             bytes += section.len();
+            if is_note(&lesson) {
+                bytes = bytes + NOTE_HEADING_BYTES - heading.len();
+            }
             if bytes > MAX_LESSON_BYTES {
                 is_complete = false;
                 break;
             }
-            titled.push((lesson.title.to_lowercase(), id, section));
+            let subject = Subject::new(&lesson, &title, shown_phrases(&lesson));
+            entries.push(Entry { id, title, subject, section });
         }
-        titled.sort();
-        Ok(Self { sections: titled.into_iter().map(|(_, id, section)| (id, section)).collect(), is_complete })
+        entries.sort_by_cached_key(|entry| (entry.title.to_lowercase(), entry.id));
+        Ok(Self { description: sanitize::redacted(description), entries, is_complete })
     }
 
     pub fn ids(&self) -> BTreeSet<LessonId> {
-        self.sections.iter().map(|(id, _)| *id).collect()
+        self.entries.iter().map(|entry| entry.id).collect()
+    }
+
+    /// Whether a page has this listing's description.
+    pub fn is_introduced_in(&self, document: &str) -> bool {
+        let marker = self.description_marker();
+        document.lines().any(|line| line == marker)
+    }
+
+    fn description_marker(&self) -> String {
+        format!("{DESCRIPTION_MARKER}{:.12} -->", blake3::hash(self.description.as_bytes()).to_string())
+    }
+
+    /// The owner's words are quoted, so that they cannot pass for a marker.
+    fn introduction(&self) -> String {
+        let marker = self.description_marker();
+        if self.description.is_empty() {
+            return marker;
+        }
+        format!("{marker}\n> {}\n", self.description.replace('<', "&lt;"))
+    }
+
+    /// A list of the topics, and then each topic's lessons. Few lessons need no topics.
+    fn lessons(&self) -> String {
+        let topics = topics::group(&Vec::from_iter(self.entries.iter().map(|entry| &entry.subject)));
+        if topics.len() < 2 {
+            return self.entries.iter().map(|entry| entry.section.as_str()).collect();
+        }
+        let mut contents = String::new();
+        let mut sections = String::new();
+        for topic in topics {
+            let (label, heading) = match &topic.name {
+                Some(name) => (code_span(name), format!("Topic: {}", code_span(name))),
+                None => ("Other".to_owned(), "Other lessons".to_owned()),
+            };
+            contents += &format!("- [{label}](#{}) ({})\n", anchor(&heading), topic.members.len());
+            sections += &format!("## {heading}\n\n");
+            sections.extend(topic.members.iter().map(|at| self.entries[*at].section.as_str()));
+        }
+        format!("{} lessons, by topic:\n\n{contents}\n{sections}", self.entries.len())
     }
 
     /// The page's section, with its markers.
@@ -62,7 +127,8 @@ impl Listing {
         let name = code_span(&bank.name);
         let url = shlex::try_quote(url).unwrap_or_default();
         let follow = code_block(&format!("folklore bank join {url}"));
-        let mut lessons: String = self.sections.iter().map(|(_, section)| section.as_str()).collect();
+        let introduction = self.introduction();
+        let mut lessons = self.lessons();
         if !self.is_complete {
             lessons += "The bank has more lessons than fit on this page. Follow it, and run `folklore list`.\n\n";
         } else if lessons.is_empty() {
@@ -73,6 +139,7 @@ impl Listing {
         format!(
             "{BEGIN}\n\
              # Lessons of the bank {name}\n\n\
+             {introduction}\n\
              This repository holds a public bank of Folklore, a shared memory for coding agents.\n\n\
              ## Follow\n\n\
              To give your agents these lessons and later ones, run this with any clone URL of the repository:\n\n\
@@ -90,11 +157,14 @@ impl Listing {
     }
 }
 
+/// Agents are never shown phrases, so a dangerous one does not hold its lesson.
+fn shown_phrases(lesson: &LessonDraft) -> impl Iterator<Item = &str> {
+    phrases(lesson).filter(|phrase| Danger::of(phrase, &[]).is_none())
+}
+
 /// A heading, and the lesson with the phrases on which agents get it.
-fn section(id: &LessonId, lesson: &LessonDraft) -> String {
-    // Agents are never shown phrases, so a dangerous one does not hold its lesson.
-    let phrases = phrases(lesson).filter(|phrase| Danger::of(phrase, &[]).is_none());
-    let mut lines: Vec<String> = phrases.map(|phrase| format!("On: \"{phrase}\"")).collect();
+fn section(id: &LessonId, heading: &str, lesson: &LessonDraft) -> String {
+    let mut lines: Vec<String> = shown_phrases(lesson).map(|phrase| format!("On: \"{phrase}\"")).collect();
     let condition = condition(lesson);
     if !repeats(&condition, &lesson.content) {
         lines.push(format!("When: {condition}"));
@@ -105,16 +175,46 @@ fn section(id: &LessonId, lesson: &LessonDraft) -> String {
     }
     let body = code_block(&without_commands(&lines.join("\n")));
     let id = id.to_string();
-    format!("{ID_MARKER}{id} -->\n### {} ({})\n\n{body}\n\n", heading(lesson), short_id(&id))
+    format!("{ID_MARKER}{id} -->\n### {heading} ({})\n\n{body}\n\n", short_id(&id))
 }
 
-/// The title is a code span, because hosts turn even escaped addresses, mentions and emoji names into markup.
-fn heading(lesson: &LessonDraft) -> String {
-    // A note has no title of its own: its first words serve as one.
-    if normalise(&lesson.content, Lines::One).starts_with(lesson.title.trim_end_matches(['.', '…'])) {
-        return "Note".to_owned();
+/// A note has no title of its own: its first words serve as one.
+fn is_note(lesson: &LessonDraft) -> bool {
+    normalise(&lesson.content, Lines::One).starts_with(lesson.title.trim_end_matches(['.', '…']))
+}
+
+/// The start of a note without its Markdown, up to the end of a sentence, a colon or a dash.
+fn first_clause(content: &str) -> String {
+    let plain = normalise(content, Lines::One).replace("**", "").replace('`', "");
+    let mut clause = String::new();
+    for word in plain.trim_start_matches(['-', '*', '#', '>', ' ']).split_whitespace() {
+        let length = clause.chars().count();
+        let has_ended = clause.ends_with(['.', ':', ';', '?', '!', '。']) || ["-", "--", "–", "—"].contains(&word);
+        if length >= MIN_HEADING_CHARS && has_ended {
+            break;
+        }
+        if length > 0 {
+            clause.push(' ');
+        }
+        if clause.chars().count() + word.chars().count() > MAX_HEADING_CHARS {
+            if length < MIN_HEADING_CHARS {
+                // Some scripts have no spaces.
+                clause.extend(word.chars().take(MAX_HEADING_CHARS - length));
+            }
+            return format!("{}…", clause.trim_end());
+        }
+        clause += word;
     }
-    code_span(&lesson.title)
+    match clause.trim_end_matches(['.', ':', ';']) {
+        "" => "Note".to_owned(),
+        clause => clause.to_owned(),
+    }
+}
+
+/// The fragment by which hosts link to a heading.
+fn anchor(heading: &str) -> String {
+    let kept = heading.chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
+    kept.collect::<String>().to_lowercase().replace(' ', "-")
 }
 
 /// The lessons that these lines of a page list.
@@ -128,4 +228,18 @@ pub(super) fn around_section(document: &str) -> Option<(String, String)> {
     let begin = lines.iter().position(|line| line.trim_end() == BEGIN)?;
     let end = lines.iter().position(|line| line.trim_end() == END)?;
     (begin < end).then(|| (lines[..begin].concat(), lines[end + 1..].concat()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_notes_heading_is_its_first_clause() {
+        assert_eq!(first_clause("**Uploads must reach `success`:** otherwise it hangs."), "Uploads must reach success");
+        assert_eq!(first_clause("Fix: link libm last. It is needed by the others."), "Fix: link libm last");
+        assert_eq!(first_clause("- The stub listens late — wait for its port."), "The stub listens late");
+        assert_eq!(first_clause(&"word ".repeat(40)), format!("{}…", ["word"; 16].join(" ")));
+        assert_eq!(first_clause(&"窯".repeat(200)), format!("{}…", "窯".repeat(MAX_HEADING_CHARS)));
+    }
 }

@@ -1,0 +1,201 @@
+//! Adds to a holder's answers what a query-only member needs to give the same advice: each lesson's results and pins.
+//!
+//! The member stores this *context* like any other record, so its own indexes and rules then work as a holder's do.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_protocol::{BankId, LessonId, Record, RecordId, Search, SearchHits, results::BankResults};
+use folklore_store::{catalogue::Catalogue, phrases::Haystack};
+
+use super::{
+    Library, Recipients,
+    decisions::{has_decisions, is_pin_or_undo},
+};
+use crate::banks::engine::Adviser;
+
+/// The pins of a project whose lessons lead an answer. No more would fit in a briefing.
+const MAX_PINS: usize = 16;
+/// A record's length prefix in a message.
+const FRAMING_BYTES: usize = 2;
+
+/// Stores those of a holder's records that a query-only member keeps. Returns false if a write failed.
+///
+/// Approvals and a bank's switches are left out. A holder could replay one that has ended, and so release a dangerous
+/// lesson or relax redaction.
+pub(super) fn keep_context<'a>(
+    catalogue: &Catalogue,
+    bank: &BankId,
+    records: impl Iterator<Item = &'a Record>,
+) -> bool {
+    let has_results = |record: &Record| !BankResults::default().add(record).is_empty();
+    let kept = records.filter(|it| it.claim().successor().is_some() || is_pin_or_undo(it.claim()) || has_results(it));
+    catalogue.store_context(bank, kept.collect())
+}
+
+/// Records within [`SearchHits::MAX_CONTEXT_BYTES`], each once.
+#[derive(Clone, Default)]
+struct Context {
+    records: Vec<Record>,
+    bytes: usize,
+}
+
+impl Context {
+    /// Returns false if the record does not fit.
+    fn add(&mut self, record: Record) -> bool {
+        if self.records.contains(&record) {
+            return true;
+        }
+        let bytes = self.bytes + record.bytes().len() + FRAMING_BYTES;
+        if bytes > SearchHits::MAX_CONTEXT_BYTES {
+            return false;
+        }
+        self.bytes = bytes;
+        self.records.push(record);
+        true
+    }
+
+    fn extend(&mut self, records: impl IntoIterator<Item = Record>) {
+        for record in records {
+            if !self.add(record) {
+                break;
+            }
+        }
+    }
+}
+
+impl Adviser for Library {
+    fn serve_search(&self, bank: &BankId, mut search: Search) -> SearchHits {
+        let stopped = self.stopped(bank, Recipients::OtherNodes).unwrap_or_default();
+        search.exclude.extend(&stopped);
+        let pinned = if search.takes_context { self.pinned_for(bank, &search) } else { Vec::new() };
+        let mut found = self.catalogue.serve_search_after(bank, &search, &pinned);
+        // Rivals are added whatever the search excludes.
+        found.lessons.retain(|(lesson, _)| !stopped.contains(&lesson.id()));
+        if !search.takes_context {
+            return found;
+        }
+        let mut ids = self.stopped_with_phrase(&stopped, &search);
+        ids.extend(found.lessons.iter().map(|(lesson, _)| lesson.id()));
+        let mut pins = self.pin_records(bank);
+        let mut context = Context::default();
+        context.extend(std::mem::take(&mut found.context));
+        context.extend(ids.iter().filter_map(|id| pins.remove(id)).flatten());
+        for id in &ids {
+            self.add_results(&mut context, bank, id);
+        }
+        found.context = context.records;
+        found
+    }
+
+    fn changed_claims(&self, bank: &BankId, lessons: &[(LessonId, u32)]) -> Vec<(LessonId, u32, Vec<Record>)> {
+        let mut pins = self.pin_records(bank);
+        let changed =
+            |(id, known): &(LessonId, u32)| self.changed_lesson(bank, id, *known, pins.remove(id).unwrap_or_default());
+        lessons.iter().filter_map(changed).collect()
+    }
+
+    fn keep_context(&self, bank: &BankId, records: &[Record]) -> bool {
+        keep_context(&self.catalogue, bank, records.iter())
+    }
+}
+
+impl Library {
+    /// A lesson's version, records and context, unless the member knows this version.
+    fn changed_lesson(
+        &self,
+        bank: &BankId,
+        id: &LessonId,
+        known_version: u32,
+        pins: Vec<Record>,
+    ) -> Option<(LessonId, u32, Vec<Record>)> {
+        if self.catalogue.is_replaced_only_by_tag(bank, id) {
+            return Some((*id, SearchHits::UNCACHEABLE, Vec::new()));
+        }
+        // A version is the number of claims plus a digest of the context.
+        let digest = digest(pins.iter().map(Record::id).chain(self.result_records(bank, id)));
+        let (_, claims, mut records) =
+            self.catalogue.changed_claims(bank, &[(*id, known_version.wrapping_sub(digest))]).pop()?;
+        let mut context = Context::default();
+        context.extend(pins);
+        if !self.add_results(&mut context, bank, id) && self.is_stopped(bank, id, Recipients::OtherNodes) {
+            return Some((*id, SearchHits::UNCACHEABLE, records));
+        }
+        records.extend(context.records);
+        Some((*id, claims.wrapping_add(digest), records))
+    }
+
+    fn result_records(&self, bank: &BankId, id: &LessonId) -> Vec<RecordId> {
+        let records = self.read_results(bank, |view| view.results().records_of(id, view.roster));
+        records.inspect_err(|error| tracing::warn!(%error, "cannot read a lesson's results")).unwrap_or_default()
+    }
+
+    /// Adds as many of a lesson's results as fit. If those would decide otherwise than all of them whether the lesson
+    /// is stopped, it adds none and returns false.
+    fn add_results(&self, context: &mut Context, bank: &BankId, id: &LessonId) -> bool {
+        let ids = self.result_records(bank, id);
+        if ids.is_empty() {
+            return true;
+        }
+        let mut extended = context.clone();
+        extended.extend(ids.iter().filter_map(|id| self.store.record(id).ok()?));
+        let mut sample = BankResults::default();
+        for record in &extended.records {
+            sample.add(record);
+        }
+        let agrees = self.read_results(bank, |mut view| {
+            sample.evaluate(id, view.roster, view.is_public).is_stopped() == view.evaluation(id).is_stopped()
+        });
+        let agrees = agrees.unwrap_or(false);
+        if agrees {
+            *context = extended;
+        }
+        agrees
+    }
+
+    /// The member's cache would give these for the same text, unless it gets their results.
+    fn stopped_with_phrase(&self, stopped: &[LessonId], search: &Search) -> Vec<LessonId> {
+        if stopped.is_empty() {
+            return Vec::new();
+        }
+        let mut ids = self.catalogue.phrase_candidates(&Haystack::new(&search.text), &[]);
+        ids.retain(|id| stopped.contains(id));
+        ids
+    }
+
+    /// The current versions of the lessons that are pinned in the search's project.
+    fn pinned_for(&self, bank: &BankId, search: &Search) -> Vec<LessonId> {
+        let Some(project) = search.project.as_ref().filter(|_| search.hits > 0) else { return Vec::new() };
+        let Some(decisions) = self.bank_info(bank).and_then(|info| self.decisions(&info).ok()) else {
+            return Vec::new();
+        };
+        let pins = decisions.pins.iter().filter(|pin| pin.project == *project).take(MAX_PINS);
+        pins.flat_map(|pin| self.versions_or_itself(bank, pin.lesson)).collect()
+    }
+
+    /// The records that pin each current lesson or an earlier version of it, and those that end these pins.
+    fn pin_records(&self, bank: &BankId) -> BTreeMap<LessonId, Vec<Record>> {
+        let mut by_version = BTreeMap::<LessonId, Vec<Record>>::new();
+        if !self.bank_info(bank).is_some_and(|info| has_decisions(&info)) {
+            return by_version;
+        }
+        let pins = self.decisions.pin_records(&self.store, bank);
+        let pins = pins.inspect_err(|error| tracing::warn!(%error, "cannot read the pins")).unwrap_or_default();
+        for (lesson, record) in pins {
+            for version in self.versions_or_itself(bank, lesson) {
+                by_version.entry(version).or_default().push(record.clone());
+            }
+        }
+        by_version
+    }
+
+    fn versions_or_itself(&self, bank: &BankId, id: LessonId) -> Vec<LessonId> {
+        let versions = self.catalogue.current_versions(bank, &id);
+        if versions.is_empty() { vec![id] } else { versions }
+    }
+}
+
+/// Below 2^31, so that a version is never [`SearchHits::UNCACHEABLE`]. It is 0 for no records.
+fn digest(ids: impl Iterator<Item = RecordId>) -> u32 {
+    let word = |id: RecordId| u32::from_le_bytes(id.0.first_chunk().copied().unwrap_or_default());
+    BTreeSet::from_iter(ids).into_iter().map(word).fold(0, u32::wrapping_add) >> 1
+}
