@@ -202,3 +202,19 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: "a has a model job that has waited for hours. Run 'folklore jobs' there." }
       - { alertname: FolkloreModelJobsStuck, eval_time: 20m, exp_alerts: [] }
+
+  - interval: 1m
+    input_series:
+      - { series: 'folklore_shard_copies{instance="a", bank="corpus@2/4"}', values: 1+0x19 2+0x5 }
+      - { series: 'folklore_shard_wanted_copies{instance="a", bank="corpus@2/4"}', values: 2+0x19 2+0x5 }
+      - { series: 'folklore_shard_copies{instance="b", bank="corpus@2/4"}', values: 1+0x19 2+0x5 }
+      - { series: 'folklore_shard_wanted_copies{instance="b", bank="corpus@2/4"}', values: 2+0x19 2+0x5 }
+    alert_rule_test:
+      - { alertname: FolkloreShardTooFewCopies, eval_time: 4m, exp_alerts: [] }
+      - alertname: FolkloreShardTooFewCopies
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, bank: corpus@2/4 }
+            exp_annotations:
+              summary: "Shard corpus@2/4 has too few copies. 'folklore doctor' on a holder says how to add one."
+      - { alertname: FolkloreShardTooFewCopies, eval_time: 20m, exp_alerts: [] }

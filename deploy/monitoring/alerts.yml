@@ -44,6 +44,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} completes no sync of bank {{ $labels.bank }}. Check its link and disk."
 
+      # Every holder of the bank counts the copies of every shard, so this gives one alert per shard.
+      - alert: FolkloreShardTooFewCopies
+        expr: min by (bank) (folklore_shard_copies < folklore_shard_wanted_copies)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Shard {{ $labels.bank }} has too few copies. 'folklore doctor' on a holder says how to add one."
+
       - alert: FolkloreDuplicateIdentity
         expr: folklore_duplicate_identities > 0
         for: 2m

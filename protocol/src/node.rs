@@ -275,7 +275,9 @@ impl Node {
             return self.receive_credentials(peer, bank, items);
         }
         let Self { cx, banks, queries, publisher, follower, downloads, router, subscriptions, .. } = self;
-        if !handshake::authorise(cx, peer, &message) {
+        let is_referral = matches!(&message, Message::Members { bank, .. }
+            if banks.contains_key(bank) && handshake::is_query_only_member(cx, &peer, bank));
+        if !is_referral && !handshake::authorise(cx, peer, &message) {
             return;
         }
         match message {
@@ -357,7 +359,10 @@ impl Node {
         match timer {
             Timer::Handshake { peer, connection } => handshake::timed_out(cx, peer, connection),
             Timer::Locked { peer, connection } => self.retry_locked(peer, connection),
-            Timer::Introduce => self.membership.introductions.introduce(cx, self.banks.keys().copied()),
+            Timer::Introduce => {
+                self.membership.introductions.introduce(cx, self.banks.keys().copied());
+                self.membership.introductions.refer(cx, self.subscriptions.keys().copied());
+            }
             Timer::Reconcile { bank, peer, connection } => {
                 if cx.is_open(&peer, connection) && cx.peers.sharing(&bank).contains(&peer) {
                     self.publisher.advertise(cx, bank, peer);

@@ -7,7 +7,7 @@
 //! | redaction | [`redact`] | |
 //! | run model | [`run`] | redaction |
 //! | extraction | [`learn`] | run model, comparison of lessons |
-//! | storage (`src/storage`) | [`bank`], [`recover`], [`frame`], [`runs`], [`jobs`], [`error`] | run model, redaction |
+//! | storage (`src/storage`) | [`bank`], [`shard`], [`recover`], [`frame`], [`runs`], [`jobs`], [`error`] | run model, redaction |
 //! | search (`src/search`) | [`embed`], [`index`], [`recall`], [`eval`] | |
 //! | comparison of lessons (`src/sameness`, `src/phrases.rs`) | | search |
 //! | catalogue | [`catalogue`] | all of the above |
@@ -33,4 +33,4 @@ mod search;
 mod storage;
 
 pub use search::{embed, eval, index, recall};
-pub use storage::{bank, bank::recover, error, frame, jobs, runs};
+pub use storage::{bank, bank::recover, error, frame, jobs, runs, shard};

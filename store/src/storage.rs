@@ -7,3 +7,4 @@ pub mod frame;
 pub mod jobs;
 mod packer;
 pub mod runs;
+pub mod shard;

@@ -8,6 +8,7 @@ from statistics import mean
 from ._fail_open import default_memory, fail_open, logger
 from ._memory import MAX_HITS, Memory
 from ._model import Completion, ModelServer
+from ._procedures import Procedures, nearest_procedures
 from ._threads import map_in_threads
 from ._types import Lesson
 
@@ -51,6 +52,8 @@ class Answer:
     samples: list[Sample]
     kept: list[Sample]
     """Best first. Never empty."""
+    note: str | None = None
+    """What the search for procedures lacks, such as a shard that did not answer. It is also logged."""
 
     @property
     def text(self) -> str:
@@ -70,6 +73,7 @@ def answer(
 ) -> Answer:
     """Have the model state a subquestion, solve the question under each retrieved procedure, and keep short solutions.
 
+    Procedures come from the memory's `bank`, or else from the default bank and all public, query-only and sharded ones.
     Without procedures, or without the daemon, the model solves the question unaided. Raises `ModelError`.
 
     Args:
@@ -85,9 +89,9 @@ def answer(
     think = model.continuation(question)
     end_tag = model.think_tags[1] if model.think_tags else None
     subquestion = _first_sentence(think(_ASK, SUBQUESTION_TOKENS).text, end_tag)
-    found = _retrieve(subquestion or question, min(procedures, samples), memory)
+    found, note = _retrieve(subquestion or question, min(procedures, samples), memory)
     starts: list[tuple[Lesson | None, str]] = [
-        (lesson, f"{_ASK} {subquestion}\n{_HINT}\n{_defuse(block, model.think_tags)}\n{_RESUME}")
+        (lesson, f"{_ASK} {subquestion}\n{_HINT}\n{_defuse(block.text, model.think_tags)}\n{_RESUME}")
         for lesson, block in found
     ]
     plan = [start for start in starts or [(None, "")] for _ in range(samples // max(len(starts), 1))]
@@ -96,15 +100,19 @@ def answer(
     kept = _filter(scored)[:keep]
     if not kept[0].finished:
         logger.warning("No sample reached an answer: raise max_tokens, or check the model's think_tags")
-    return Answer(subquestion, scored, kept)
+    return Answer(subquestion, scored, kept, note)
 
 
-def _retrieve(query: str, k: int, memory: Memory | None) -> list[tuple[Lesson, str]]:
+def _retrieve(query: str, k: int, memory: Memory | None) -> Procedures:
     guard = fail_open(memory or default_memory())
-    found = guard.call(guard.memory.retrieve, query, k, kinds=["procedure"], min_score=0)
-    if found == []:
+    procedures = guard.call(nearest_procedures, guard.memory, query, k)
+    if procedures is None:
+        return Procedures([], "the daemon did not answer")
+    if procedures.note:
+        logger.warning("Better procedures may be missing: %s", procedures.note)
+    elif not procedures.found:
         logger.warning("The bank has no usable procedure: import reasoning traces with --induce")
-    return [(hit.lesson, block.text) for hit, block in found or []]
+    return procedures
 
 
 def _first_sentence(text: str, end_tag: str | None) -> str:

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankJoinResponse, BankListResponse};
+use super::{BankJoinResponse, BankListResponse, Shard};
 
 /// A request that names only a bank.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -85,6 +85,9 @@ pub(crate) struct DetailedBankList {
     /// Ids of the banks that this node only queries. Their counts cover its own part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub query_only: Vec<String>,
+    /// Ids of the banks that are shards of a larger one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shards: Vec<String>,
 }
 
 /// Request body of `bank join`.
@@ -109,6 +112,10 @@ pub(crate) struct JoinRequest {
     /// With `query_only`: the number of lessons to cache, 1 to 10,000. Defaults to 1,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache_lessons: Option<usize>,
+    /// Of a sharded bank, copy only shard I of N, written `I/N`, and query the others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub shard: Option<Shard>,
 }
 
 /// Response of `bank join`.
@@ -126,6 +133,9 @@ pub(crate) struct Joined {
     /// Who will see the queries, or that a query-only member has become a full one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notice: Option<String>,
+    /// For a sharded bank, the names of the shards that this node holds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_shards: Option<Vec<String>>,
 }
 
 /// The effect of a join on the default bank.

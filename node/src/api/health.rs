@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{RouteKind, TimeMs};
+use super::{RouteKind, ShardHealth, TimeMs};
 
 /// Response of `health`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -107,6 +107,9 @@ pub(crate) struct BankHealth {
     pub members: Vec<MemberHealth>,
     /// The earliest last contact of a member that is cut off. Null if none is.
     pub split_since: Option<TimeMs>,
+    /// Present if this is a shard of a bank of which this node holds any shard.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard: Option<ShardHealth>,
 }
 
 impl BankHealth {

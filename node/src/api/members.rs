@@ -156,7 +156,7 @@ fn is_possible_by_default() -> bool {
 }
 
 /// Changes the given fields of a `BankPolicy`. Lists are replaced whole.
-#[derive(Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct PolicyUpdate {
     /// Bank name or id; the default bank if omitted.
@@ -193,7 +193,7 @@ pub(crate) struct BankChange {
 }
 
 /// Request body of `bank remove`.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RemoveRequest {
     /// Node id.
@@ -209,7 +209,7 @@ pub(crate) struct RemoveRequest {
 }
 
 /// Request body of `bank owner`.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct OwnerRequest {
     /// Node id of a full member.
@@ -222,7 +222,7 @@ pub(crate) struct OwnerRequest {
 }
 
 /// Request body of `bank admit`.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AdmitRequest {
     /// Node id.
@@ -232,7 +232,7 @@ pub(crate) struct AdmitRequest {
 }
 
 /// Request body of `bank revoke`.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RevokeRequest {
     /// The invitation's name, id prefix or ticket.

@@ -1,11 +1,13 @@
-//! Splits an import over several banks.
+//! Splits a corpus into shards.
 
 use std::str::FromStr;
 
+use folklore_protocol::LessonDraft;
+use folklore_store::bank::BankInfo;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::ImportRequest;
+use super::{BankCreateRequest, ImportRequest};
 
 /// A node's handshake names at most 256 banks, so no member could query many more shards.
 const MAX_SHARDS: u64 = 200;
@@ -19,14 +21,40 @@ pub(crate) struct Shard {
 }
 
 impl Shard {
-    /// Whether the item with this key belongs to the shard. Every build and machine must agree on this.
+    pub fn first_of(count: usize) -> Self {
+        Self { index: 1, count: count as u64 }
+    }
+
+    /// The one of `count` shards that a lesson belongs to.
+    pub fn of_lesson(lesson: &LessonDraft, count: usize) -> Self {
+        Self::of_key(&[&lesson.task, &lesson.title], count as u64)
+    }
+
+    pub fn index(self) -> usize {
+        self.index as usize
+    }
+
+    pub fn count(self) -> usize {
+        self.count as usize
+    }
+
+    pub fn is_named_by(self, bank: &BankInfo) -> bool {
+        bank.shard().is_some_and(|name| name.index == self.index() && name.count == self.count())
+    }
+
+    /// Whether the item with this key belongs to the shard.
     pub fn contains(self, key: &[&str]) -> bool {
+        Self::of_key(key, self.count) == self
+    }
+
+    /// Every build and machine must agree on this.
+    fn of_key(key: &[&str], count: u64) -> Self {
         let mut hasher = blake3::Hasher::new_derive_key("folklore 2026 shard v1");
         for word in key.iter().flat_map(|part| part.split_ascii_whitespace()) {
             hasher.update(word.to_ascii_lowercase().as_bytes()).update(b" ");
         }
         let hash = hasher.finalize().as_bytes().first_chunk().copied().unwrap_or_default();
-        u64::from_le_bytes(hash) % self.count + 1 == self.index
+        Self { index: u64::from_le_bytes(hash) % count + 1, count }
     }
 }
 
@@ -54,6 +82,30 @@ impl From<Shard> for String {
     fn from(Shard { index, count }: Shard) -> Self {
         format!("{index}/{count}")
     }
+}
+
+/// Request body of `bank create`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ShardedCreateRequest {
+    #[serde(flatten)]
+    pub request: BankCreateRequest,
+    /// Split the bank into 2 to 32 shards. This node holds the first, which the response describes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shards: Option<usize>,
+}
+
+/// The copies of one shard, as a holder of the bank sees them.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ShardHealth {
+    /// The number of `holders`.
+    pub copies: u64,
+    /// The setting `bank.shard_copies`, or at most 3 for a shard that this node does not hold.
+    pub wanted_copies: u64,
+    /// The ids of the holders that this node reaches. Its own is among them once it has downloaded the shard.
+    pub holders: Vec<String>,
+    /// Why copies are missing, with a remedy. Null if there are enough.
+    pub problem: Option<String>,
 }
 
 /// Request body of `import`.

@@ -15,6 +15,7 @@ pub(crate) mod remote_runs;
 pub(crate) mod run_copies;
 pub(crate) mod run_questions;
 pub(crate) mod service;
+pub(crate) mod shards;
 pub(crate) mod threads;
 pub(crate) mod views;
 pub(crate) mod visibility;

@@ -16,6 +16,7 @@ use folklore_store::{
 use super::{
     blocking::wait,
     engine::{EngineHandle, Snapshot, local_bank},
+    shards::{Shards, is_within},
     views::voice_name,
     visibility::View,
 };
@@ -54,7 +55,7 @@ impl Banks {
         self.roster(bank).owners().contains(&self.me)
     }
 
-    /// Resolves a bank name, id or id prefix; `None` gives the default bank.
+    /// Resolves a bank name, id or id prefix; `None` gives the default bank. A sharded bank gives its first shard.
     pub fn resolve(&self, name: Option<&str>) -> Answer<BankInfo> {
         let banks = self.all();
         let Some(name) = name else {
@@ -72,7 +73,10 @@ impl Banks {
                 return Ok(local_bank::ensure(&self.store, &self.catalogue, &self.key)?);
             }
         }
-        let named: Vec<&BankInfo> = banks.iter().filter(|b| b.name == name || b.id.to_string() == name).collect();
+        let is_named = |b: &&BankInfo| {
+            b.name == name || b.id.to_string() == name || b.shard().is_some_and(|it| it.bank == name && it.index == 1)
+        };
+        let named: Vec<&BankInfo> = banks.iter().filter(is_named).collect();
         let begins = |b: &&BankInfo| self.view.accepts_prefix(name) && b.id.to_string().starts_with(name);
         let found = if named.is_empty() { banks.iter().filter(begins).collect() } else { named };
         match found[..] {
@@ -95,6 +99,16 @@ impl Banks {
         name.map_or(Ok(self.view.bank), |name| Ok(Some(self.resolve(Some(name))?.id)))
     }
 
+    /// Like [`Self::search_filter`], as the catalogue's filter for all shards of that bank.
+    pub fn catalogue_filter(&self, name: Option<&str>) -> Answer<Option<BankId>> {
+        Ok(self.search_filter(name)?.map(|bank| Shards::of(&self.store, &bank).whole_id()))
+    }
+
+    /// The banks that pass a [`Self::search_filter`].
+    pub fn within(&self, only: Option<BankId>) -> Vec<BankInfo> {
+        self.all().into_iter().filter(|bank| is_within(&self.store, only, &bank.id)).collect()
+    }
+
     /// Parses `NAME@LEASE` of a visible run.
     pub fn lease(&self, text: &str) -> Answer<Lease> {
         let lease: Lease = text.parse()?;
@@ -111,8 +125,7 @@ impl Banks {
     /// The named bank, or else all: the default bank, the private ones, and then the public ones.
     pub fn preferred(&self, name: Option<&str>) -> Answer<Vec<BankInfo>> {
         let (only, default) = (self.search_filter(name)?, self.default_bank().ok());
-        let mut banks = self.all();
-        banks.retain(|bank| only.is_none_or(|only| only == bank.id));
+        let mut banks = self.within(only);
         banks.sort_by_key(|bank| (Some(bank.id) != default, bank.is_public(), bank.id));
         Ok(banks)
     }
@@ -187,7 +200,8 @@ impl Banks {
         let banks = self.infos(&wait(self.engine.snapshot())?);
         let queried = self.all().into_iter().filter(|bank| self.catalogue.query_only(&bank.id).is_some());
         let query_only = queried.map(|bank| bank.id.to_string()).collect();
-        Ok(api::DetailedBankList { list: api::BankListResponse { banks }, query_only })
+        let shards = self.all().iter().filter(|bank| bank.shard().is_some()).map(|bank| bank.id.to_string()).collect();
+        Ok(api::DetailedBankList { list: api::BankListResponse { banks }, query_only, shards })
     }
 
     pub(crate) fn infos(&self, snapshot: &Snapshot) -> Vec<api::BankInfo> {

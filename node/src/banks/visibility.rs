@@ -7,6 +7,7 @@ use folklore_store::{
     runs::log::{RunError, RunInfo},
 };
 
+use super::shards::Shards;
 use crate::api::MIN_ID_PREFIX;
 
 const SHORT_ID_DIGITS: usize = 16;
@@ -19,7 +20,7 @@ pub(crate) fn short_bank_id(id: &BankId) -> String {
 /// The default view is unrestricted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct View {
-    /// The only visible bank, which is also the default bank.
+    /// The only visible bank, which is also the default bank. Its other shards are visible too.
     pub bank: Option<BankId>,
     /// Whether queries must have no side effects.
     pub read_only: bool,
@@ -43,7 +44,11 @@ impl View {
     }
 
     pub(crate) fn banks(&self, store: &Store) -> Vec<BankInfo> {
-        store.banks().into_iter().filter(|bank| self.shows(&bank.id)).collect()
+        let mut banks = store.banks();
+        if let Some(only) = self.bank.map(|only| Shards::among(&banks, &only)) {
+            banks.retain(|bank| only.contains(&bank.id));
+        }
+        banks
     }
 
     pub(crate) fn runs(&self, store: &Store) -> Vec<RunInfo> {

@@ -3,6 +3,7 @@
 mod invite;
 mod members;
 mod policy;
+mod shards;
 
 use clap::Subcommand;
 use serde_json::value::RawValue;
@@ -15,7 +16,7 @@ use super::{
 use crate::{
     api::{
         Answer, ApiError, BankCreateRequest, BankInfo, CommunityRequest, DefaultChange, DetailedBankList, JoinRequest,
-        Joined, LeftBank, NamedBankRequest, ResolvedBank,
+        Joined, LeftBank, NamedBankRequest, ResolvedBank, Shard, ShardedCreateRequest, Tickets,
     },
     interfaces::client::{Client, typed},
 };
@@ -30,6 +31,11 @@ pub(super) enum BankCommand {
         /// changed later
         #[arg(long)]
         public: bool,
+        /// Split it into N shards, hold the first, and print the bank's ticket. Starts the daemon if necessary
+        #[arg(id = "sharding", long = "shards", value_name = "N")]
+        shards: Option<usize>,
+        #[command(flatten)]
+        holder: shards::HolderArgs,
     },
     /// Print a ticket that lets another node join
     Invite(invite::InviteArgs),
@@ -49,6 +55,11 @@ pub(super) enum BankCommand {
         /// Number of used lessons to keep for offline recall, up to 10000 [default: 1000]
         #[arg(long, value_name = "N", requires = "query_only")]
         cache_lessons: Option<usize>,
+        /// Copy only shard I of N, and query the others. Starts the daemon if necessary
+        #[arg(id = "sharding", long = "shard", value_name = "I/N", conflicts_with = "query_only")]
+        shard: Option<Shard>,
+        #[command(flatten)]
+        holder: shards::HolderArgs,
     },
     /// Keep a public bank in a git repository, where anyone can follow it while no member is online
     Publish {
@@ -87,8 +98,12 @@ pub(super) enum BankCommand {
 
 pub(super) async fn run(command: BankCommand, context: &mut Context) -> Answer<u8> {
     match command {
-        BankCommand::Create { name, public } => {
-            context.post("bank/create", &BankCreateRequest { name, public }, created).await
+        BankCommand::Create { name, public, shards, holder } => {
+            let request = ShardedCreateRequest { request: BankCreateRequest { name, public }, shards };
+            match shards {
+                None => context.post("bank/create", &request, created).await,
+                Some(_) => shards::create(request, holder, context).await,
+            }
         }
         BankCommand::Invite(args) => invite::run(args, context).await,
         BankCommand::Policy(args) => policy::run(args, context).await,
@@ -102,18 +117,24 @@ pub(super) async fn run(command: BankCommand, context: &mut Context) -> Answer<u
             let request = CommunityRequest { remote, bank: Some(bank), branch, page, ..CommunityRequest::default() };
             team::community(request, context).await
         }
-        BankCommand::Join { ticket, query_only, .. } if is_repository(&ticket) => match query_only {
+        BankCommand::Join { ticket, query_only, shard: None, .. } if is_repository(&ticket) => match query_only {
             true => Err(ApiError::bad_request("a git repository answers no queries: leave out --query-only")),
             false => team::community(CommunityRequest { remote: ticket, ..CommunityRequest::default() }, context).await,
         },
-        BankCommand::Join { ticket, keep_default, query_only, hook_queries, cache_lessons } => {
+        BankCommand::Join { ticket, keep_default, query_only, hook_queries, cache_lessons, shard, holder } => {
+            if ticket.parse::<Tickets>().map_or(shard.is_some(), |it| it.first().bank().shard().is_some()) {
+                holder.start_daemon(context).await?;
+            }
             let request =
-                JoinRequest { ticket, keep_default, keep_mode: false, query_only, hook_queries, cache_lessons };
+                JoinRequest { ticket, keep_default, keep_mode: false, query_only, hook_queries, cache_lessons, shard };
             let client = context.client()?;
             let answer = join(&client, request.clone(), context).await?;
-            let shown = context.show(&answer, joined);
+            let code = context.show(&answer, joined)?;
             super::reachability::warn_about_join(&client, &request.ticket, context).await;
-            shown
+            match shard {
+                Some(shard) => holder.import(typed::<Joined>(&answer)?.joined.bank, shard, context).await,
+                None => Ok(code),
+            }
         }
         BankCommand::Use { bank: Some(bank) } => {
             context.post("bank/use", &NamedBankRequest { bank }, default_bank).await
@@ -172,13 +193,14 @@ fn default_change(response: &Joined) -> Option<String> {
 
 fn joined(response: &Joined) -> String {
     let notice = response.notice.as_ref().map(|notice| format!("\n{notice}")).unwrap_or_default();
+    let held = response.held_shards.as_ref().map(|shards| shards.join(" ")).unwrap_or_default();
     let (change, response) = (default_change(response).unwrap_or_default(), &response.joined);
     let dialing = if response.dialing.is_empty() { "nobody".to_owned() } else { response.dialing.join("\n") };
-    let about = fields(&[("id", &response.bank), ("owner", &response.owner), ("dialing", &dialing)]);
+    let about = fields(&[("id", &response.bank), ("owner", &response.owner), ("holds", &held), ("dialing", &dialing)]);
     format!("joined bank {}\n{about}{notice}{change}", response.name)
 }
 
-fn list(DetailedBankList { list, query_only }: &DetailedBankList) -> String {
+fn list(DetailedBankList { list, query_only, .. }: &DetailedBankList) -> String {
     table(list.banks.iter().map(|bank| row(bank, query_only.contains(&bank.id), format!("of {}", bank.owner))))
 }
 

@@ -86,6 +86,29 @@ pub(super) struct ImportArgs {
     list: bool,
 }
 
+impl ImportArgs {
+    /// The import that `bank create` and `bank join` start.
+    pub(super) fn of_shard(paths: Vec<PathBuf>, bank: String, shard: Shard) -> Self {
+        Self {
+            paths,
+            format: None,
+            outcomes: None,
+            induce: DEFAULT_INDUCE.into(),
+            model: ModelArgs::default(),
+            max_calls: None,
+            max_tokens: None,
+            dry_run: false,
+            bank: Some(bank),
+            shard: Some(shard),
+            events: false,
+            personal: false,
+            yes: true,
+            undo: None,
+            list: false,
+        }
+    }
+}
+
 pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u8> {
     if let Some(id) = args.undo {
         return history::undo(UndoRequest { id, bank: args.bank }, context).await;

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::{Context, bank, prompt, reachability, words::fields};
 use crate::{
     api::{
-        Answer, ApiError, DefaultChange, JoinRequest, Joined, TimeMs,
+        Answer, ApiError, DefaultChange, JoinRequest, Joined, Tickets, TimeMs,
         ticket::{Ticket, TicketError},
     },
     config::home::{DEFAULT_BANK, Home, HomeError},
@@ -50,17 +50,18 @@ pub(super) async fn run(args: InitArgs, context: &mut Context) -> Answer<u8> {
     let dir = context.data()?;
     // Parse the ticket first, so that an invalid one leaves no partial home.
     let parse = |text: &String| text.parse().map_err(|error: TicketError| ApiError::bad_request(error.to_string()));
-    let ticket: Option<Ticket> = args.join.as_ref().map(parse).transpose()?;
-    if ticket.as_ref().is_some_and(|ticket| ticket.is_expired(TimeMs::now().0) && !is_saved(&dir, ticket)) {
+    let tickets: Option<Tickets> = args.join.as_ref().map(parse).transpose()?;
+    let ticket = tickets.as_ref().map(Tickets::first);
+    if ticket.is_some_and(|ticket| ticket.is_expired(TimeMs::now().0) && !is_saved(&dir, ticket)) {
         return Err(ApiError::refused(Denial::InvitationExpired.to_string()));
     }
     let (home, new) = Home::create_for_user(&dir, &args.name)?;
     let own = home.bank()?;
-    let default_moved = match &ticket {
-        Some(ticket) => join(&home, ticket, context).await?,
+    let default_moved = match &tickets {
+        Some(tickets) => join(&home, tickets, context).await?,
         None => false,
     };
-    let joins = ticket.as_ref().map(|t| Named { id: t.bank().id.to_string(), name: t.name().to_owned() });
+    let joins = ticket.map(|t| Named { id: t.bank().id.to_string(), name: t.name().to_owned() });
     let data = std::path::absolute(&dir).unwrap_or(dir).display().to_string();
     let made = Made {
         node: home.node()?.to_string(),
@@ -82,22 +83,22 @@ fn is_saved(dir: &Path, ticket: &Ticket) -> bool {
 }
 
 /// Passes the ticket to the running daemon, or saves it for the next start. Returns whether the default bank moves.
-async fn join(home: &Home, ticket: &Ticket, context: &mut Context) -> Answer<bool> {
+async fn join(home: &Home, tickets: &Tickets, context: &mut Context) -> Answer<bool> {
     let lock = match home.lock() {
         Err(HomeError::Served { .. }) => {
-            let request = JoinRequest { ticket: ticket.to_string(), keep_mode: true, ..JoinRequest::default() };
+            let request = JoinRequest { ticket: tickets.to_string(), keep_mode: true, ..JoinRequest::default() };
             let joined: Joined = typed(&bank::join(&Client::find(home.dir())?, request, context).await?)?;
             return Ok(joined.default_change == Some(DefaultChange::Moved));
         }
         lock => lock?,
     };
-    let bank = ticket.bank();
+    let bank = tickets.first().bank();
     let is_new = bank.owner != home.node()? && home.tickets()?.iter().all(|known| known.bank() != bank);
     let moves = is_new && !bank.is_public() && home.pinned_bank()?.is_none();
     if moves && home.was_served()? && prompt::is_interactive(context) && !bank::confirm_default(&bank.name, context)? {
         return Err(ApiError::refused("not joined: start the daemon and run 'folklore bank join --keep-default'"));
     }
-    home.keep_ticket(&lock, ticket)?;
+    tickets.in_joining_order().try_for_each(|ticket| home.keep_ticket(&lock, ticket))?;
     Ok(moves)
 }
 

@@ -11,6 +11,7 @@ pub(super) struct Output {
     out: Box<dyn Write + Send>,
     err: Box<dyn Write + Send>,
     json: bool,
+    uses_only_stderr: bool,
     /// Set after a broken pipe, as with `| head`. Further output is silently dropped.
     closed: bool,
     failed: Option<io::Error>,
@@ -18,11 +19,17 @@ pub(super) struct Output {
 
 impl Output {
     pub(super) fn new(out: Box<dyn Write + Send>, err: Box<dyn Write + Send>) -> Self {
-        Self { out, err, json: false, closed: false, failed: None }
+        Self { out, err, json: false, uses_only_stderr: false, closed: false, failed: None }
     }
 
     pub(super) fn set_json(&mut self, json: bool) {
         self.json = json;
+    }
+
+    /// Sends all further output to stderr, as text.
+    pub(super) fn use_only_stderr(&mut self) {
+        self.json = false;
+        self.uses_only_stderr = true;
     }
 
     pub(super) fn is_json(&self) -> bool {
@@ -71,7 +78,8 @@ impl Output {
         if self.is_broken() {
             return;
         }
-        match self.out.write_all(text.as_bytes()).and_then(|()| self.out.flush()) {
+        let stream = if self.uses_only_stderr { &mut self.err } else { &mut self.out };
+        match stream.write_all(text.as_bytes()).and_then(|()| stream.flush()) {
             Err(error) if error.kind() == ErrorKind::BrokenPipe => self.closed = true,
             Err(error) => self.failed = Some(error),
             Ok(()) => {}

@@ -5,7 +5,7 @@ use folklore_protocol::AuthorId;
 
 use super::Context;
 use crate::{
-    api::{Answer, BankHealth, BankState, NetworkHealth, PeersResponse, ticket::Ticket},
+    api::{Answer, BankHealth, BankState, NetworkHealth, PeersResponse, Tickets, ticket::Ticket},
     config::home::Home,
     interfaces::client::{Client, typed},
     memory::advice::{REMEDY, limitation},
@@ -40,8 +40,8 @@ pub(super) fn warn_about_ticket(ticket: &Ticket, context: &mut Context) {
 
 /// `target` is the argument of a successful `bank join`.
 pub(super) async fn warn_about_join(client: &Client, target: &str, context: &mut Context) {
-    if let Ok(ticket) = target.parse() {
-        return warn_about_ticket(&ticket, context);
+    if let Ok(tickets) = target.parse::<Tickets>() {
+        return warn_about_ticket(tickets.first(), context);
     }
     let is_public_name = target.split_once('/').is_some_and(|(owner, _)| owner.parse::<AuthorId>().is_ok());
     if is_public_name

@@ -229,7 +229,8 @@ impl Conversations {
             learned.extend(session.announced_by(&event.id));
         }
         let is_visible = |id: &LessonId| {
-            !event.origin.unattended && only.is_none_or(|bank| self.ingest.catalogue().teaches(&bank.id, id))
+            !event.origin.unattended
+                && only.is_none_or(|bank| self.ingest.catalogue().teaches(&self.ingest.shard_of(&bank.id, id), id))
         };
         // A notice states the fix, and some agents can read it. The control group hears only of its own lessons.
         let unannounced = if session.is_control() { Vec::new() } else { self.episodes.unannounced().ids()? };
@@ -382,7 +383,7 @@ impl Conversations {
 
     fn learned_notice(&self, id: &LessonId, only: Option<&BankInfo>) -> Option<String> {
         let catalogue = self.ingest.catalogue();
-        let banks = only.map_or_else(|| catalogue.banks(), |bank| vec![bank.clone()]).into_iter();
+        let banks = only.map_or_else(|| catalogue.banks(), BankInfo::shards).into_iter();
         let holders: Vec<_> = banks.filter(|bank| catalogue.teaches(&bank.id, id)).map(|bank| bank.name).collect();
         let lesson = self.lesson(id)?;
         let mut text = format!("{} (bank {})", notice("learned", &lesson), holders.join(", "));

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, io, path::Path};
 
 use crate::{
-    api::{Answer, JoinRequest, TimeMs, TokenInfo, ticket::Ticket},
+    api::{Answer, JoinRequest, Tickets, TimeMs, TokenInfo},
     config::{Config, home::Home, read_text, settings::TokenSettings},
     interfaces::access::Tokens,
     memory::Memory,
@@ -18,7 +18,7 @@ const MIN_TOKEN_BYTES: usize = 32;
 
 pub(crate) struct Provision {
     /// With the key that supplied it.
-    ticket: Option<(&'static str, Ticket)>,
+    ticket: Option<(&'static str, Tickets)>,
     applied: BTreeSet<String>,
     tokens: Vec<(TokenInfo, String)>,
 }
@@ -54,6 +54,9 @@ impl Provision {
                 tracing::error!(%error, "a bank could not be joined");
             }
         }
+        if let Err(error) = memory.joining().open_other_shards() {
+            tracing::error!(%error, "a bank's shards could not all be opened");
+        }
         memory.mailboxes().load()?;
         let config = memory.home().config();
         if let Some((key, ticket)) = &self.ticket
@@ -64,7 +67,9 @@ impl Provision {
         }
         // The ticket's bank may have the same name as the node's own.
         let resolve = |name: &str| match &self.ticket {
-            Some((_, ticket)) if ticket.name() == name => memory.bank(Some(&ticket.bank().id.to_string())),
+            Some((_, ticket)) if ticket.first().name() == name => {
+                memory.bank(Some(&ticket.first().bank().id.to_string()))
+            }
             _ => memory.bank(Some(name)),
         };
         for (info, secret) in self.tokens {
@@ -87,12 +92,12 @@ impl Provision {
     }
 }
 
-fn hash(ticket: &Ticket) -> String {
+fn hash(ticket: &Tickets) -> String {
     blake3::hash(ticket.to_string().as_bytes()).to_string()
 }
 
-fn join(memory: &Memory, ticket: &Ticket) -> Answer<()> {
-    let (bank, banks) = (ticket.bank(), memory.banks());
+fn join(memory: &Memory, ticket: &Tickets) -> Answer<()> {
+    let (bank, banks) = (ticket.first().bank(), memory.banks());
     let is_held = banks.all().contains(&bank);
     if banks.catalogue.has_left(&bank.id) {
         tracing::warn!("ignoring the configured ticket: this node left its bank; 'folklore bank join' rejoins");
@@ -109,7 +114,7 @@ fn join(memory: &Memory, ticket: &Ticket) -> Answer<()> {
     Ok(())
 }
 
-fn read_ticket(config: &Config, has_joined: bool) -> Answer<Option<(&'static str, Ticket)>> {
+fn read_ticket(config: &Config, has_joined: bool) -> Answer<Option<(&'static str, Tickets)>> {
     let (key, text) = match (&config.bank.ticket, read_secret(config.bank.ticket_file.as_deref())) {
         (None, Ok(None)) => return Ok(None),
         (Some(text), Ok(None)) => (TICKET, text.to_owned()),
@@ -123,7 +128,7 @@ fn read_ticket(config: &Config, has_joined: bool) -> Answer<Option<(&'static str
         (None, Err(error)) => return Err(config.sources.error(TICKET_FILE, error)),
     };
     // Terminals and mail programs wrap long lines.
-    let ticket = text.split_whitespace().collect::<String>().parse::<Ticket>();
+    let ticket = text.split_whitespace().collect::<String>().parse::<Tickets>();
     Ok(Some((key, ticket.map_err(|error| config.sources.error(key, error))?)))
 }
 

@@ -7,6 +7,7 @@ mod health;
 mod load;
 mod recovery;
 mod secrets;
+mod shards;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
@@ -145,7 +146,7 @@ impl Admin {
     fn health_sample(&self, snapshot: &Snapshot) -> Answer<HealthSample> {
         let api::NetworkHealth { mut banks, duplicate_identities, .. } = self.health_at(snapshot)?;
         // Labels are limited, and alerts need the banks in trouble.
-        banks.sort_by_key(|bank| (bank.problem.is_none(), bank.known_peers == 0));
+        banks.sort_by_key(|bank| (bank.problem.is_none(), bank.shard.is_none(), bank.known_peers == 0));
         let sample = |health: api::BankHealth| {
             let id = health.id.parse().ok()?;
             let lessons = self.banks.catalogue.lesson_count(&id) as u64;

@@ -78,7 +78,7 @@ impl ImportOptions {
     }
 
     fn includes_lesson(&self, lesson: &LessonDraft) -> bool {
-        self.shard.is_none_or(|shard| shard.contains(&[&lesson.task, &lesson.title]))
+        self.shard.is_none_or(|shard| api::Shard::of_lesson(lesson, shard.count()) == shard)
     }
 }
 
@@ -98,6 +98,9 @@ impl Importer {
         events: Option<&mpsc::Sender<ImportEvent>>,
     ) -> Answer<api::ImportReport> {
         let bank = self.jobs.banks.resolve(request.bank.as_deref())?;
+        // Runs are kept in the shard that is imported, and each lesson goes to its own.
+        let imported = options.shard.and_then(|shard| bank.shards().into_iter().find(|it| shard.is_named_by(it)));
+        let bank = imported.unwrap_or(bank);
         let readers = self.mailboxes.readers(&bank);
         let bank = bank.id;
         let _span = tracing::info_span!("import", bank = %short_bank_id(&bank)).entered();

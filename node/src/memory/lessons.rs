@@ -62,18 +62,20 @@ impl Lessons {
             )));
         }
         let found = match (self.banks.catalogue.find(text), self.banks.view.bank) {
-            (Ok(id), Some(bank)) if self.banks.catalogue.standing(&id, Some(&bank)).is_none() => {
+            (Ok(id), Some(bank))
+                if self.banks.catalogue.standing(&id, Some(&self.ingest.shard_of(&bank, &id))).is_none() =>
+            {
                 Err(FindError::None(text.into()))
             }
-            (Err(FindError::Several(..)), Some(bank)) => return self.resolve_in(bank, text),
+            (Err(FindError::Several(..)), Some(_)) => return self.resolve_in_view(text),
             (found, _) => found,
         };
         found.map_err(api::unresolved)
     }
 
-    /// Resolves a prefix that is ambiguous among all banks within one of them.
-    fn resolve_in(&self, bank: BankId, prefix: &str) -> Answer<LessonId> {
-        let options = Wish { bank: Some(bank), ..Wish::default() };
+    /// Resolves a prefix that is ambiguous among all banks within the caller's.
+    fn resolve_in_view(&self, prefix: &str) -> Answer<LessonId> {
+        let options = Wish { bank: self.banks.catalogue_filter(None)?, ..Wish::default() };
         let mut found = Vec::new();
         for offset in (0..).step_by(api::MAX_LIST_LIMIT) {
             let (page, total) = self.banks.catalogue.list(&options, offset, api::MAX_LIST_LIMIT)?;
@@ -342,7 +344,7 @@ impl Lessons {
         if request.limit == 0 || request.limit > api::MAX_LIST_LIMIT {
             return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
         }
-        let bank = self.banks.search_filter(request.bank.as_deref())?;
+        let bank = self.banks.catalogue_filter(request.bank.as_deref())?;
         let kinds = request.kind.into_iter().collect();
         let wish = Wish { bank, kinds, domain: request.domain, ..Wish::default() };
         let (page, total) = read(&wish, request.offset, request.limit)?;

@@ -16,6 +16,7 @@ use crate::{
         blocking::{BlockingPool, wait},
         peer_query::{deadline_ms, outgoing},
         service::Banks,
+        shards::Shards,
         views::{to_standing, to_view},
     },
     learning::episodes::Episodes,
@@ -149,9 +150,7 @@ impl Recall {
 
     fn plan(&self, Lookup { query, options, .. }: &Lookup, scope: api::Scope, within_ms: Option<u64>) -> Plan {
         let policy = Policy::Explicit { scope, within_ms: deadline_ms(within_ms) };
-        let mut banks = self.banks.all();
-        banks.retain(|bank| options.bank.is_none_or(|only| only == bank.id));
-        Plan::new(&self.banks.catalogue, banks, query, options, policy)
+        Plan::new(&self.banks.catalogue, self.banks.within(options.bank), query, options, policy)
     }
 
     /// Ranks local and remote candidates together. Caches the remote hits, so that the caller can show and rate them.
@@ -164,6 +163,8 @@ impl Recall {
         if !options.explain {
             options.exclude.extend(self.stopped(options.bank, &gathered.hits)?);
         }
+        let shards = options.bank.map(|bank| Shards::of(&self.banks.store, &bank));
+        options.bank = shards.as_ref().map(Shards::whole_id);
         let of_kinds = |kinds: &[LessonKind]| Wish { kinds: kinds.to_vec(), ..options.clone() };
         let rankings = if is_step {
             vec![of_kinds(&[LessonKind::Procedure]), of_kinds(TASK_KINDS)]
@@ -196,7 +197,8 @@ impl Recall {
             hit.held = danger;
             hit.error_match = query.matches_signature(&hit.hit.lesson.fields);
             let from_peer = || gathered.hits.get(&id)?.records.iter().find(|it| it.claim().body().is_some()).cloned();
-            if let Some(record) = catalogue.teaching(&id, options.bank.as_ref()).or_else(from_peer) {
+            let shard = shards.as_ref().map(|shards| shards.holding(catalogue, &id));
+            if let Some(record) = catalogue.teaching(&id, shard.as_ref()).or_else(from_peer) {
                 hit.bank = Some(record.bank().to_string());
                 hit.bank_name = banks.iter().find(|bank| bank.id == record.bank()).map(|bank| bank.name.clone());
                 hit.taught_at = Some(api::TimeMs(record.fields().at_ms));
@@ -222,7 +224,7 @@ impl Recall {
                 stopped.push(offer.lesson.id());
             }
         }
-        for bank in self.banks.all().iter().filter(|bank| only.is_none_or(|only| only == bank.id)) {
+        for bank in self.banks.within(only) {
             stopped.extend(self.library.stopped(&bank.id, Recipients::ThisNode)?);
         }
         Ok(stopped)
@@ -232,9 +234,11 @@ impl Recall {
     fn withhold(&self, lease: &Lease, recalled: &mut Recalled) -> Answer<()> {
         let run = self.deliveries.leased_run(lease)?;
         if self.library.runs_trials(&run.bank) {
-            let mut ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
-            ids.retain(|id| self.library.may_withhold(&run.bank, id, Recipients::ThisNode));
-            let withheld = self.library.withhold(&TrialRun::of(&run), ids.into_iter().map(|id| (run.bank, id)));
+            let shards = Shards::of(&self.banks.store, &run.bank);
+            let ids = recalled.hits.iter().map(|hit| hit.lesson.id());
+            let mut lessons: Vec<_> = ids.map(|id| (shards.holding(&self.banks.catalogue, &id), id)).collect();
+            lessons.retain(|(shard, id)| self.library.may_withhold(shard, id, Recipients::ThisNode));
+            let withheld = self.library.withhold(&TrialRun::of(&run), lessons);
             recalled.hits.retain(|hit| !withheld.contains(&hit.lesson.id()));
         }
         Ok(())

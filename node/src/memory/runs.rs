@@ -343,8 +343,9 @@ impl Runs {
         let stopped = self.ingest.library().stopped(&info.bank, Recipients::ThisNode)?;
         let mut given = Vec::new();
         for id in info.given.iter().rev().filter(|id| !stopped.contains(id)) {
-            let is_live =
-                catalogue.standing(id, Some(&info.bank)).is_some_and(|(_, state, _)| state != State::Withdrawn);
+            let is_live = catalogue
+                .standing(id, Some(&self.ingest.shard_of(&info.bank, id)))
+                .is_some_and(|(_, state, _)| state != State::Withdrawn);
             if given.len() == MAX_REDELIVERED || in_answer.contains(id.to_string().as_str()) || !is_live {
                 continue;
             }

@@ -7,6 +7,7 @@ use folklore_store::catalogue::{Catalogue, Hit, Query, RemoteHits, Wish};
 use super::Services;
 use crate::{
     api::{Answer, DEFAULT_STATS_DAYS, KnownFix, RepeatedError, Stats, StatsRequest},
+    banks::shards::Shards,
     privacy::sanitize::redacted,
     recall::Approvals,
     stats::errors::Source,
@@ -37,12 +38,15 @@ impl Services {
 
 /// The banks whose counts are reported: `only`, or all that this node has not left.
 pub(super) fn shown_banks(catalogue: &Catalogue, only: Option<BankId>) -> Vec<BankId> {
-    let is_shown = |bank: &BankId| only.is_none_or(|only| only == *bank) && !catalogue.has_left(bank);
-    catalogue.banks().iter().map(|bank| bank.id).filter(is_shown).collect()
+    let banks = catalogue.banks();
+    let only = only.map(|only| Shards::among(&banks, &only));
+    let is_shown = |bank: &BankId| only.as_ref().is_none_or(|only| only.contains(bank)) && !catalogue.has_left(bank);
+    banks.iter().map(|bank| bank.id).filter(is_shown).collect()
 }
 
 /// A lesson with the error's tag, or else one that is found by the error's line.
 fn local_fix(catalogue: &Catalogue, bank: Option<BankId>, error: &RepeatedError) -> Option<LessonId> {
+    let bank = bank.map(|bank| Shards::among(&catalogue.banks(), &bank).whole_id());
     let options = Wish { k: CANDIDATES, bank, ..Wish::default() };
     let tagged = catalogue.tagged(&[&error.tag], &options).into_iter().find(|it| it.state != State::Disputed);
     tagged.map(|it| it.lesson.id()).or_else(|| {

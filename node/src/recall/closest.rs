@@ -30,7 +30,7 @@ impl Library {
         let options = Wish { k: limit, min_score: Some(0.0), ..Wish::default() };
         let plan_for = |query: &Query, project| {
             let policy = Policy::Injection { project, is_hook: false };
-            Plan::new(&self.catalogue, vec![info.clone()], query, &options, policy)
+            Plan::new(&self.catalogue, info.shards(), query, &options, policy)
         };
         let query = Query::new(first);
         let mut plan = plan_for(&query, project);

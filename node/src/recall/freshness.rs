@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use super::{Candidate, Selector, compact};
+use super::{Selector, compact};
 use crate::{
     api::{Answer, ApiError, ContextResponse, short_id},
     timing,

@@ -243,7 +243,7 @@ impl Selector<'_> {
         if self.audience.other_banks == OtherBanks::Followed {
             // The caller did not name these banks, so their holders get its queries only if the user opted in.
             let takes_queries = |bank| catalogue.query_only(&bank).is_some_and(|settings| settings.hook_queries);
-            banks.retain(|bank| Some(bank.id) == self.audience.bank || takes_queries(bank.id));
+            banks.retain(|bank| self.own.contains(&bank.id) || takes_queries(bank.id));
         }
         let project = if with_project { self.audience.projects.first() } else { None };
         let policy = Policy::Injection { project, is_hook: self.audience.is_hook };

@@ -57,11 +57,11 @@ impl Review {
         if !(1..=api::MAX_LIST_LIMIT).contains(&limit) {
             return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
         }
-        let (only, banks) = (self.banks.search_filter(request.bank.as_deref())?, self.banks.all());
+        let banks = self.banks.within(self.banks.search_filter(request.bank.as_deref())?);
         let partial = !self.approvals.scan(request.allow_partial.then(|| Instant::now() + PARTIAL_SCAN));
         let leftovers = self.leftovers()?;
         let mut waiting = Vec::new();
-        for bank in banks.iter().filter(|bank| only.is_none_or(|only| only == bank.id)) {
+        for bank in &banks {
             waiting.extend(self.waiting(bank, request.all, &leftovers)?.into_iter().map(|entry| (bank, entry)));
         }
         let total = unstored.len() + waiting.len();

@@ -24,7 +24,7 @@ use super::{
     tag_cache,
 };
 use crate::{
-    api::OtherBanks, privacy::personal, scope::TEAM_TAG, stats::errors::ErrorHistory,
+    api::OtherBanks, banks::shards::Shards, privacy::personal, scope::TEAM_TAG, stats::errors::ErrorHistory,
     workspace::project::ProjectHistory,
 };
 
@@ -38,6 +38,8 @@ pub(crate) struct Selector<'a> {
     pub(super) projects: Vec<String>,
     /// Those of `projects` that only the team vouches for. They count in the audience's bank alone.
     team_names: Vec<String>,
+    /// The audience's bank, or all its shards.
+    pub(super) own: Vec<BankId>,
     /// The banks to search, the audience's first.
     pub(super) banks: Vec<BankId>,
     /// The banks whose members are trusted.
@@ -64,15 +66,17 @@ impl<'a> Selector<'a> {
         let mut public = Vec::new();
         let mut trusted = Vec::new();
         let mut other_private = Vec::new();
-        let mut banks = Vec::from_iter(audience.bank);
-        for bank in library.store.banks() {
+        let known = library.store.banks();
+        let own = audience.bank.map(|bank| Shards::among(&known, &bank).ids().to_vec()).unwrap_or_default();
+        let mut banks = own.clone();
+        for bank in known {
             if bank.is_public() {
                 public.push(bank.id);
-                let is_followed = bank.owner != library.me && Some(bank.id) != audience.bank;
+                let is_followed = bank.owner != library.me && !own.contains(&bank.id);
                 if is_followed && audience.other_banks == OtherBanks::Followed {
                     banks.push(bank.id);
                 }
-            } else if Some(bank.id) == audience.bank {
+            } else if own.contains(&bank.id) {
                 trusted.push(bank.id);
             } else {
                 other_private.push(bank.id);
@@ -80,7 +84,7 @@ impl<'a> Selector<'a> {
         }
         if audience.other_banks.reads_private() {
             banks.extend(&other_private);
-            banks.extend(public.iter().filter(|id| Some(**id) != audience.bank));
+            banks.extend(public.iter().filter(|id| !own.contains(id)));
         }
         if audience.other_banks == OtherBanks::All {
             trusted.extend(other_private);
@@ -93,6 +97,7 @@ impl<'a> Selector<'a> {
             projects: audience.projects.clone(),
             team_names: Vec::new(),
             audience,
+            own,
             banks,
             trusted,
             public,
@@ -241,7 +246,7 @@ impl<'a> Selector<'a> {
         let belongs_to = |bank: BankId| {
             self.library.catalogue.teaches(&bank, &lesson.id()) || lesson.tags.has(&personal::bank_tag(&bank))
         };
-        let is_teams = || self.audience.bank.is_some_and(belongs_to);
+        let is_teams = || self.own.iter().copied().any(belongs_to);
         self.projects.iter().any(|tag| lesson.tags.has(tag) && (!self.team_names.contains(tag) || is_teams()))
     }
 

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use super::invitations::OPEN_BANK_WARNING;
 use crate::{
-    api::{self, Answer, ApiError, BankChange, PolicyUpdate, ticket::Ticket},
+    api::{self, Answer, ApiError, BankChange, PolicyUpdate, Tickets},
     banks::{
         engine::local_bank,
         members::{Members, ids},
@@ -49,6 +49,9 @@ impl Governance {
     pub fn set_policy(&self, update: &PolicyUpdate) -> Answer<BankChange> {
         let _deciding = self.deciding.lock();
         let members = self.owned(update.bank.as_deref())?;
+        if update.closed == Some(true) && !members.roster.is_closed() {
+            self.check_knows_authors(&members.bank)?;
+        }
         let (roster, policy) = (&members.roster, updated(members.roster.policy(), update)?);
         let mut change = if update.closed == Some(true) { roster.close(&members.keys()) } else { Change::default() };
         if update.closed == Some(false) && roster.is_closed() {
@@ -95,6 +98,7 @@ impl Governance {
         if members.roster.role(&node).current_key == self.banks.me {
             return Err(ApiError::refused("the owner cannot be removed"));
         }
+        self.check_knows_authors(&members.bank)?;
         let member = members.roster.role(&node).current_key;
         if members.roster.owners().iter().take_while(|owner| **owner != self.banks.me).any(|owner| *owner == member) {
             return Err(ApiError::refused(
@@ -131,7 +135,8 @@ impl Governance {
     pub fn name_owner(&self, request: &api::OwnerRequest) -> Answer<BankChange> {
         let node = parse_node_id(&request.node)?;
         let members = self.find_owned(request.bank.as_deref(), "that node", |it| it.keys().contains(&node))?;
-        if !members.keys().contains(&node) {
+        let holds_shard = self.holds_a_shard(&members.bank, &node)?;
+        if !holds_shard && !members.keys().contains(&node) {
             return Err(ApiError::not_found("the bank has no such member: see 'folklore bank members'"));
         }
         let node = members.roster.role(&node).current_key;
@@ -141,7 +146,7 @@ impl Governance {
         if let Err(denial) = members.roster.check_write(&node) {
             return Err(ApiError::refused(format!("only a member that may write can be an owner, but {denial}")));
         }
-        if members.roster.role(&node).left || members.peers.query_only.contains(&node) {
+        if members.roster.role(&node).left || (!holds_shard && members.peers.query_only.contains(&node)) {
             return Err(ApiError::refused("an owner needs a copy of the bank: join there without --query-only first"));
         }
         self.name_owners(&members.bank, &[node], request.hand_over)
@@ -160,7 +165,7 @@ impl Governance {
 
     pub fn revoke(&self, request: &api::RevokeRequest) -> Answer<BankChange> {
         let _deciding = self.deciding.lock();
-        let name = match request.invitation.parse::<Ticket>().as_ref().map(Ticket::credential) {
+        let name = match request.invitation.parse::<Tickets>().as_ref().map(|it| it.first().credential()) {
             Ok(Some(credential)) => credential.terms.id.to_string(),
             Ok(None) => {
                 let remedy = "to end them all, run 'folklore bank policy BANK --close'";
@@ -228,8 +233,9 @@ impl Governance {
         }
         let shared = self.banks.all().into_iter().filter(|bank| !local_bank::is_local(bank));
         let all = shared.map(|bank| Members::of(&self.banks, bank)).collect::<Answer<Vec<_>>>()?;
-        let (owned, joined): (Vec<_>, Vec<_>) =
-            all.iter().filter(|it| has(it)).partition(|it| self.banks.owns(&it.bank));
+        let mut seen = BTreeSet::new();
+        let found = all.iter().filter(|it| has(it) && seen.insert(it.bank.whole_id()));
+        let (owned, joined): (Vec<_>, Vec<_>) = found.partition(|it| self.banks.owns(&it.bank));
         match (&owned[..], &joined[..]) {
             ([], []) => Err(ApiError::not_found(format!("no bank has {subject}: see 'folklore bank members'"))),
             ([only], _) | ([], [only, ..]) => self.owned(Some(&only.bank.id.to_string())),

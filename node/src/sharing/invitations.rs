@@ -3,13 +3,13 @@
 use std::{cmp::Reverse, sync::Arc};
 
 use folklore_protocol::{
-    Invitation, Reach, Statement,
+    Invitation, Keypair, Reach, Statement,
     bank::Access,
     canonical::{Lines, normalise},
 };
+use folklore_store::bank::BankInfo;
 use libp2p::Multiaddr;
 
-use super::rotation::generate_key;
 use crate::{
     api::{
         self, Answer, ApiError, ErrorCode, InviteRequest, TimeMs,
@@ -40,9 +40,9 @@ pub(crate) struct Invitations {
 }
 
 impl Invitations {
-    pub fn invite(&self, request: &InviteRequest) -> Answer<api::Invited> {
-        let own = self.banks.view.bank.unwrap_or(self.banks.home.bank()?.id).to_string();
-        let members = Members::of(&self.banks, self.banks.resolve(Some(request.bank.as_ref().unwrap_or(&own)))?)?;
+    /// The ticket of an ordinary bank, or of one shard. `secret` is the key of its invitation, if it needs one.
+    pub(super) fn invite_to(&self, bank: BankInfo, request: &InviteRequest, secret: &Keypair) -> Answer<api::Invited> {
+        let members = Members::of(&self.banks, bank)?;
         let Members { bank, roster, .. } = &members;
         local_bank::check_shareable(bank)?;
         let is_plain = !request.has_terms() && !roster.is_closed();
@@ -52,7 +52,10 @@ impl Invitations {
             return Err(ApiError::refused(format!("only the bank's owner can invite: ask {}", roster.owner())));
         }
         let failed = |error: TicketError| ApiError::failed(format!("cannot create the ticket: {error}"));
-        let addresses = if self.banks.catalogue.query_only(&bank.id).is_some() {
+        let is_query_only = self.banks.catalogue.query_only(&bank.id).is_some();
+        let addresses = if is_query_only && self.refers_to(bank) {
+            self.addresses(self.member_addresses(&members)?)?
+        } else if is_query_only {
             let holders = Some(self.member_addresses(&members)?).filter(|holders| !holders.is_empty());
             holders.ok_or_else(|| ApiError::failed("this query-only member knows no holder: ask a full member"))?
         } else if is_plain && !self.banks.engine.introduces {
@@ -62,7 +65,7 @@ impl Invitations {
         };
         let mut ticket = Ticket::new(bank.owner, bank.salt, &bank.name, addresses).map_err(failed)?;
         if !is_plain {
-            ticket = ticket.with_credential(self.issue(&members, request)?).map_err(failed)?;
+            ticket = ticket.with_credential(self.issue(&members, request, secret)?).map_err(failed)?;
         }
         Ok(api::Invited {
             invitation: ticket.credential().map(|credential| credential.terms.id.to_string()),
@@ -72,9 +75,9 @@ impl Invitations {
     }
 
     /// Publishes a new invitation.
-    fn issue(&self, members: &Members, request: &InviteRequest) -> Answer<Credential> {
-        let (secret, name) = (generate_key()?, normalise(request.name.as_deref().unwrap_or_default(), Lines::One));
-        let mut terms = Invitation::new(&secret, &name);
+    fn issue(&self, members: &Members, request: &InviteRequest, secret: &Keypair) -> Answer<Credential> {
+        let name = normalise(request.name.as_deref().unwrap_or_default(), Lines::One);
+        let mut terms = Invitation::new(secret, &name);
         if terms.name != name {
             return Err(ApiError::bad_request("an invitation's name has at most 64 bytes"));
         }

@@ -1,15 +1,15 @@
 //! This node's own membership: joining banks, redeeming invitations and leaving.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_protocol::{
-    Admission, Denial, Event, Incoming, Keypair, Record, Statement, Status, UnverifiedRecord, bank::PUBLIC_SALT,
+    Admission, BankId, Denial, Event, Incoming, Keypair, Record, Statement, Status, UnverifiedRecord, bank::PUBLIC_SALT,
 };
 use folklore_store::{bank::BankInfo, catalogue::QueryOnly, replica::Replica};
 
 use crate::{
     api::{
-        self, Answer, ApiError, DefaultChange,
+        self, Answer, ApiError, DefaultChange, Tickets,
         ticket::{Credential, Ticket, TicketError},
     },
     banks::{
@@ -34,22 +34,28 @@ pub(crate) struct Joining {
 impl Joining {
     /// Joins the bank of a ticket, or a public bank by `OWNER/NAME`.
     pub fn join(&self, request: &api::JoinRequest) -> Answer<api::Joined> {
-        let (text, keep_default) = (&request.ticket, request.keep_default);
-        let ticket = match text.split_once('/') {
+        let text = &request.ticket;
+        let tickets: Tickets = match text.split_once('/') {
             None => text.parse().map_err(|error: TicketError| ApiError::bad_request(error.to_string()))?,
             Some((owner, name)) => {
                 let owner = parse_node_id(owner)?;
-                Ticket::new(owner, PUBLIC_SALT, name, Vec::new()).map_err(|e| ApiError::bad_request(e.to_string()))?
+                let ticket = Ticket::new(owner, PUBLIC_SALT, name, Vec::new());
+                ticket.map_err(|error| ApiError::bad_request(error.to_string()))?.into()
             }
         };
-        self.check_redeemable(&ticket)?;
+        tickets.in_joining_order().try_for_each(|ticket| self.check_redeemable(ticket))?;
+        self.join_shards(&tickets, request)
+    }
+
+    /// Joins an ordinary bank, or one shard.
+    pub(super) fn join_one(&self, ticket: &Ticket, request: &api::JoinRequest) -> Answer<api::Joined> {
         let (bank, default) = (ticket.bank(), self.banks.default_bank()?);
         let previous_default = self.banks.resolve(None).ok().as_ref().map(Into::into);
         let change = if !self.may_become_default(&bank) || bank.id == default {
             DefaultChange::Unchanged
         } else if self.banks.home.pinned_bank()?.is_some() {
             DefaultChange::Pinned
-        } else if keep_default {
+        } else if request.keep_default {
             DefaultChange::Kept
         } else {
             DefaultChange::Moved
@@ -57,8 +63,8 @@ impl Joining {
         let notice = self.set_mode(&bank, request)?;
         // Without this setting, the next start would take the saved ticket for one left by `init --join`.
         self.banks.store.set_setting(DEFAULT_BANK_SETTING, &default.0)?;
-        let joined = self.connect(&ticket)?;
-        self.banks.home.keep_ticket(&self.banks.lock, &ticket)?;
+        let joined = self.connect(ticket)?;
+        self.banks.home.keep_ticket(&self.banks.lock, ticket)?;
         if change == DefaultChange::Moved {
             self.banks.store.set_setting(DEFAULT_BANK_SETTING, &bank.id.0)?;
         }
@@ -68,6 +74,7 @@ impl Joining {
             previous_default,
             query_only: self.banks.catalogue.query_only(&bank.id).is_some(),
             notice,
+            held_shards: None,
         })
     }
 
@@ -132,7 +139,7 @@ impl Joining {
     }
 
     /// Opens a ticket's bank and keeps dialling its addresses. Idempotent.
-    fn connect(&self, ticket: &Ticket) -> Answer<api::BankJoinResponse> {
+    pub(super) fn connect(&self, ticket: &Ticket) -> Answer<api::BankJoinResponse> {
         let (bank, Banks { store, catalogue, engine, .. }) = (ticket.bank(), &*self.banks);
         local_bank::check_shareable(&bank)?;
         let was_open = self.banks.all().contains(&bank);
@@ -202,7 +209,7 @@ impl Joining {
         Ok(self.ingest.claim(&bank.id, vec![join.to_claim()])?)
     }
 
-    /// Stops syncing a bank and hides its lessons. Its records stay on disk.
+    /// Stops syncing a bank with all its shards, and hides its lessons. Its records stay on disk.
     pub fn leave(&self, request: &api::NamedBankRequest) -> Answer<api::LeftBank> {
         let (bank, Banks { home, lock, store, engine, .. }) = (self.resolve_joined(&request.bank)?, &*self.banks);
         if self.banks.owns(&bank) {
@@ -214,21 +221,28 @@ impl Joining {
             return Err(ApiError::refused(format!("the owner cannot leave a bank; {remedy}")));
         }
         let mut open_runs = store.runs_here().into_iter().filter(|run| run.ended.is_none() && run.copy_of.is_none());
-        if let Some(run) = open_runs.find(|run| run.bank == bank.id) {
+        let shards = bank.shards();
+        let is_left = |id: BankId| shards.iter().any(|shard| shard.id == id);
+        if let Some(run) = open_runs.find(|run| is_left(run.bank)) {
             let remedy = if run.is_state() { "delete it with 'folklore runs drop'" } else { "end it" };
             return Err(ApiError::refused(format!("run '{}' is open in this bank: {remedy} first", run.name)));
         }
         // First, because the next start would rejoin with a saved ticket.
-        home.edit_tickets(lock, |ticket| (ticket.bank() != bank).then_some(ticket))?;
-        if home.pinned_bank()? == Some(bank.id) {
+        home.edit_tickets(lock, |ticket| (!is_left(ticket.bank().id)).then_some(ticket))?;
+        if home.pinned_bank()?.is_some_and(is_left) {
             home.pin_bank(lock, home.bank()?.id)?;
         }
-        self.ingest.claim(&bank.id, vec![Statement::Left.to_claim()])?;
+        for shard in &shards {
+            self.ingest.claim(&shard.id, vec![Statement::Left.to_claim()])?;
+        }
         // Gives connected members a moment to fetch this node's last records.
         wait(self.peers.sync(api::SyncRequest::default()))?;
-        let mut unneeded = wait(engine.bank_peers(bank.id))?.sharing;
-        wait(engine.close_bank(bank.id))?;
-        self.banks.catalogue.trim_cache(&bank.id);
+        let mut unneeded = BTreeSet::new();
+        for shard in &shards {
+            unneeded.extend(wait(engine.bank_peers(shard.id))?.sharing);
+            wait(engine.close_bank(shard.id))?;
+            self.banks.catalogue.trim_cache(&shard.id);
+        }
         for other in self.banks.all() {
             let sharing = wait(engine.bank_peers(other.id))?.sharing;
             unneeded.retain(|peer| !sharing.contains(peer) && *peer != other.owner);

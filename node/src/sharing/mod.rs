@@ -10,5 +10,6 @@ pub(crate) mod invitations;
 pub(crate) mod joining;
 pub(crate) mod mailbox;
 pub(crate) mod rotation;
+mod shards;
 pub(crate) mod teams;
 pub(crate) mod transfer;

@@ -93,6 +93,17 @@ pub(crate) fn demands_credentials(cx: &Context, peer: &AuthorId, bank: &BankId) 
     advertises(cx, peer, &BankTag::locked(bank, peer, &cx.me))
 }
 
+/// Whether the peer may read the bank, and its `Hello` says that it is a query-only member.
+pub(crate) fn is_query_only_member(cx: &Context, peer: &AuthorId, bank: &BankId) -> bool {
+    cx.has_access(bank, peer) && advertises(cx, peer, &BankTag::query_only(bank, peer, &cx.me))
+}
+
+/// Whether the peer may read the bank, and its `Hello` says that it holds or queries it.
+pub(crate) fn is_member(cx: &Context, peer: &AuthorId, bank: &BankId) -> bool {
+    let is_holder = cx.has_access(bank, peer) && advertises(cx, peer, &BankTag::new(bank, peer, &cx.me));
+    is_holder || is_query_only_member(cx, peer, bank)
+}
+
 /// Whether both nodes know the bank and credentials could still let them share it.
 pub(crate) fn is_locked(cx: &Context, peer: &AuthorId, bank: &BankId) -> bool {
     let mut tags = [BankTag::new, BankTag::query_only].into_iter().map(|tag| tag(bank, peer, &cx.me));

@@ -7,13 +7,17 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use super::handshake;
 use crate::{
     config::{INTRODUCE_AFTER_MS, MAX_ADDRESSES, MAX_INTRODUCED},
     context::Context,
     model::{bank::BankId, identity::AuthorId},
     outbox::Timer,
     peers::{Peer, Reach},
-    wire::message::{MAX_MEMBERS, Member, Message},
+    wire::{
+        capabilities::Capabilities,
+        message::{MAX_MEMBERS, Member, Message},
+    },
 };
 
 /// A truncated hash, long enough to distinguish one member's addresses.
@@ -97,6 +101,30 @@ impl Introductions {
                 if !unsent.is_empty() {
                     unsent.sort_by_key(|member| member.author);
                     cx.out.send(peer, Message::Members { bank, members: unsent });
+                }
+            }
+        }
+    }
+
+    /// Names the holders of the banks that this node only queries, to their members among the peers that it serves in
+    /// another bank. A holder of one shard is thus a way to all others.
+    pub(crate) fn refer(&mut self, cx: &mut Context, banks: impl Iterator<Item = BankId>) {
+        let is_served = |peer: &Peer| !peer.banks.is_empty() || !peer.queried.is_empty();
+        let recipients = cx.peers.iter().filter(|(_, it)| it.supports(Capabilities::SHARDS) && is_served(it));
+        let recipients: Vec<(AuthorId, Reach)> = recipients.map(|(id, peer)| (*id, peer.reach)).collect();
+        for bank in banks {
+            let holders = cx.peers.iter().filter(|(_, peer)| peer.greeted && peer.serves(&bank));
+            let holders: Vec<AuthorId> = holders.map(|(id, _)| *id).collect();
+            for &(peer, reach) in &recipients {
+                if !handshake::is_member(cx, &peer, &bank) {
+                    continue;
+                }
+                let mut members = reachable(cx, &holders, reach);
+                members.retain(|member| member.author != peer);
+                members.truncate(MAX_MEMBERS);
+                self.retain_unsent(&peer, &bank, &mut members);
+                if !members.is_empty() {
+                    cx.out.send(peer, Message::Members { bank, members });
                 }
             }
         }

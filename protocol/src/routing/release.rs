@@ -4,7 +4,10 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use super::{router::Router, subscription::Subscription};
+use super::{
+    router::Router,
+    subscription::{Subscription, is_replaceable},
+};
 use crate::{
     context::Context,
     event::Effect,
@@ -16,12 +19,6 @@ use crate::{
 const REMEMBERED: usize = 4;
 
 type Subscriptions = BTreeMap<BankId, Subscription>;
-
-/// Whether the peer is nothing but a holder to this node, so that any other holder would do.
-pub(super) fn is_replaceable(peer: &Peer) -> bool {
-    let has_other_use = peer.pinned || peer.awaits_credentials || !peer.banks.is_empty() || !peer.queried.is_empty();
-    !peer.served.is_empty() && !has_other_use && !peer.link.is_released
-}
 
 /// The released holders to which this node has connected last.
 pub(crate) fn latest(cx: &Context) -> Vec<AuthorId> {

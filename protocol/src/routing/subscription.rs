@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use super::{
     link::Link,
     refusals::{Receipt, Refusals},
-    release::is_replaceable,
     spares::{Need, Spares},
 };
 use crate::{
@@ -177,6 +176,12 @@ impl Subscription {
         self.links.remove(&id);
         self.spares.add_former(cx, id);
     }
+}
+
+/// Whether the peer is nothing but a holder to this node, so that any other holder would do.
+pub(super) fn is_replaceable(peer: &Peer) -> bool {
+    let has_other_use = peer.pinned || peer.awaits_credentials || !peer.banks.is_empty() || !peer.queried.is_empty();
+    !peer.served.is_empty() && !has_other_use && !peer.link.is_released
 }
 
 /// A link to a full holder, or to a ticket's issuer, lasts only until another replaces it.

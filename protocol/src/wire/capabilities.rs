@@ -41,6 +41,8 @@ impl Capabilities {
     /// As a query-only member, takes the [context](crate::SearchHits::context) of lessons, and reports of its declined
     /// records.
     pub const CONTEXT: Self = Self(512);
+    /// Takes introductions from a query-only member, by which the holders of one shard refer to those of another.
+    pub const SHARDS: Self = Self(1024);
     /// The features that work with every driver.
     pub const SUPPORTED: Self = Self(Self::EXTENSIONS.0 | Self::MEMBERSHIP.0);
 

@@ -115,7 +115,7 @@ impl Inner {
             return None;
         }
         let summary = self.claim_summary(store, number, id);
-        let before = self.entry(id).and_then(|entry| entry.best_view(Some(number))).filter(|_| !summary.complete);
+        let before = self.entry(id).and_then(|entry| entry.best_view(Some(&[number]))).filter(|_| !summary.complete);
         before.map(|view| view.state).or(summary.state).zip(summary.standing)
     }
 
@@ -159,7 +159,7 @@ impl Inner {
     }
 
     /// State and standing in the bank that gives the lesson the highest weight.
-    pub fn best_view(&self, store: &Store, entry: &Entry, only: Option<u16>) -> Option<(State, Standing)> {
+    pub fn best_view(&self, store: &Store, entry: &Entry, only: Option<&[u16]>) -> Option<(State, Standing)> {
         let view = entry.best_view(only)?;
         Some((view.state, self.claim_summary(store, view.bank_number, &entry.id).standing?))
     }

@@ -41,7 +41,7 @@ impl Inner {
 pub(super) fn may_share(index: &Index, bank: &BankId, id: &LessonId) -> bool {
     let inner = index.read();
     let Some(number) = inner.number(bank) else { return false };
-    let view = inner.entry(id).and_then(|entry| entry.best_view(Some(number)));
+    let view = inner.entry(id).and_then(|entry| entry.best_view(Some(&[number])));
     view.is_some_and(|view| view.state != State::Withdrawn)
         || inner.disclosure(&index.store, number, id).is_none_or(|it| it == Disclosure::Shared)
 }

@@ -86,8 +86,8 @@ impl Entry {
     }
 
     /// The view with the highest weight, in the bank `only` or in any.
-    pub fn best_view(&self, only: Option<u16>) -> Option<View> {
-        let views = self.views().filter(|view| only.is_none_or(|only| only == view.bank_number));
+    pub fn best_view(&self, only: Option<&[u16]>) -> Option<View> {
+        let views = self.views().filter(|view| only.is_none_or(|only| only.contains(&view.bank_number)));
         views.max_by(|a, b| a.weight.total_cmp(&b.weight))
     }
 

@@ -84,7 +84,10 @@ impl Index {
     /// Ignores other banks, so that a holder cannot probe for their lessons.
     pub fn holds_in(&self, bank: &BankId, id: &LessonId) -> bool {
         let inner = self.read();
-        inner.entry(id).zip(inner.number(bank)).is_some_and(|(entry, number)| entry.best_view(Some(number)).is_some())
+        inner
+            .entry(id)
+            .zip(inner.number(bank))
+            .is_some_and(|(entry, number)| entry.best_view(Some(&[number])).is_some())
     }
 
     pub fn roster(&self, bank: &BankId) -> Option<Arc<Roster>> {

@@ -18,7 +18,7 @@ pub(super) fn list(
     let mut listed = SlotSet::default();
     inner
         .banks()
-        .filter(|(number, _)| only.is_none_or(|only| only == *number))
+        .filter(|(number, _)| only.is_none_or(|only| only.contains(number)))
         .for_each(|(_, bank)| listed.add(&bank.listed));
     let matching = inner.filtered(&listed, &Wish { exclude: Vec::new(), ..options.clone() }, &BTreeSet::new());
     let slots = inner.entries.ascending(LessonId([0; 32]), |slot| matching.contains(*slot));
@@ -36,7 +36,7 @@ pub(super) fn newest(index: &Index, options: &Wish, offset: usize, limit: usize)
 }
 
 /// Reads a lesson with its best view, unless it is quarantined or unreadable.
-fn load(index: &Index, inner: &Inner, slot: u32, only: Option<u16>) -> Option<Listed> {
+fn load(index: &Index, inner: &Inner, slot: u32, only: Option<&[u16]>) -> Option<Listed> {
     let entry = inner.entries.get(slot as usize).filter(|_| matching_rule(index, inner, slot).is_none())?;
     let (state, standing) = inner.best_view(&index.store, &entry, only)?;
     Some(Listed { lesson: index.read_lesson(&entry.id)?, state, standing })

@@ -67,8 +67,8 @@ pub(super) struct Search<'a> {
     pub query: &'a Query,
     pub options: &'a Wish,
     pub remote: &'a RemoteLessons<'a>,
-    /// The number of the only bank to search; `None` for all.
-    pub only: Option<u16>,
+    /// The numbers of the only banks to search; `None` for all.
+    pub only: Option<&'a [u16]>,
     pub excluded_tasks: BTreeSet<u64>,
     /// The vectors of an external embedder, if one is in use.
     pub prepared: Option<&'a ExternalVectors>,
@@ -337,7 +337,7 @@ impl Search<'_> {
 
     /// Whether the searched banks have no live lesson.
     pub fn has_nothing_in_scope(&self) -> bool {
-        let mut searched = self.inner.banks().filter(|(number, _)| self.only.is_none_or(|only| only == *number));
+        let mut searched = self.inner.banks().filter(|(number, _)| self.only.is_none_or(|only| only.contains(number)));
         self.remote.offers.is_empty()
             && self.remote.statistics.iter().all(|group| group.documents == 0)
             && searched.all(|(_, bank)| bank.live.is_empty())

@@ -37,6 +37,8 @@ pub(super) struct Inner {
     pub keys: KeyIndex,
     pub bank_states: Vec<BankState>,
     bank_numbers: BTreeMap<BankId, u16>,
+    /// The numbers of the banks that each value of [`Wish::bank`] selects.
+    bank_filters: BTreeMap<BankId, Vec<u16>>,
     /// Slots that are recallable in at least one bank.
     pub shown: SlotSet,
     /// Slots per kind, in the order of [`LessonKind::ALL`].
@@ -112,6 +114,7 @@ impl Inner {
             keys: KeyIndex::default(),
             bank_states: Vec::new(),
             bank_numbers: BTreeMap::new(),
+            bank_filters: BTreeMap::new(),
             shown: SlotSet::default(),
             kinds: Default::default(),
             domains: Domains::default(),
@@ -132,6 +135,9 @@ impl Inner {
         let Ok(number) = u16::try_from(self.bank_states.len()) else { return };
         if let std::collections::btree_map::Entry::Vacant(vacant) = self.bank_numbers.entry(info.id) {
             vacant.insert(number);
+            for filter in BTreeSet::from([info.id, info.whole_id()]) {
+                self.bank_filters.entry(filter).or_default().push(number);
+            }
             self.bank_states.push(BankState::new(info));
         }
     }
@@ -145,9 +151,9 @@ impl Inner {
         self.bank_numbers.get(bank).copied()
     }
 
-    /// The number of the only bank that `options` admits. An unknown bank gets a number that no lesson has.
-    pub fn only(&self, options: &Wish) -> Option<u16> {
-        options.bank.as_ref().map(|bank| self.number(bank).unwrap_or(u16::MAX))
+    /// The numbers of the only banks that `options` admits; `None` for all.
+    pub fn only(&self, options: &Wish) -> Option<&[u16]> {
+        options.bank.as_ref().map(|bank| self.bank_filters.get(bank).map_or(&[][..], Vec::as_slice))
     }
 
     pub fn bank_state(&self, bank: &BankId) -> Option<&BankState> {
@@ -203,7 +209,7 @@ impl Inner {
         let Some(entry) = self.entries.get(slot as usize) else { return };
         let mut anywhere = false;
         for (number, bank_state) in (0u16..).zip(&mut self.bank_states) {
-            let view = entry.best_view(Some(number));
+            let view = entry.best_view(Some(&[number]));
             let live = view.map(|view| view.state).filter(|state| *state != State::Withdrawn);
             let shown = view.is_some_and(|view| view.weight > 0.0);
             anywhere |= shown;
@@ -235,8 +241,14 @@ impl Inner {
 
     /// The recallable slots that pass the filters of `options` and whose task key is not `excluded`.
     pub fn eligible(&self, options: &Wish, excluded: &BTreeSet<u64>) -> Cow<'_, SlotSet> {
-        self.recallable(options.bank.as_ref())
-            .map_or_else(Cow::default, |slots| self.filtered(slots, options, excluded))
+        if let Some(slots) = self.recallable(options.bank.as_ref()) {
+            return self.filtered(slots, options, excluded);
+        }
+        let mut of_shards = SlotSet::default();
+        for number in self.only(options).unwrap_or_default() {
+            of_shards.add(&self.bank_states[usize::from(*number)].shown);
+        }
+        Cow::Owned(self.filtered(&of_shards, options, excluded).into_owned())
     }
 
     /// Leaves out the recovery lessons, for a search in which only their error tags may find them.

@@ -40,12 +40,14 @@ struct Version {
 }
 
 impl Version {
-    fn stored(inner: &Inner, store: &Store, slot: u32, only: Option<u16>) -> Option<Self> {
+    fn stored(inner: &Inner, store: &Store, slot: u32, only: Option<&[u16]>) -> Option<Self> {
         let entry = inner.entries.get(slot as usize)?;
         let state = entry.best_view(only)?.state;
         let mut seqs = BTreeMap::new();
         let mut taught_directly = false;
-        for view in entry.views().filter(|view| view.weight > 0.0 && only.is_none_or(|only| only == view.bank_number)) {
+        for view in
+            entry.views().filter(|view| view.weight > 0.0 && only.is_none_or(|only| only.contains(&view.bank_number)))
+        {
             let standing = inner.claim_summary(store, view.bank_number, &entry.id).standing?;
             taught_directly |= standing.evidence.iter().any(is_taught_directly);
             let claims = inner.claims_of(view.bank_number, &entry.id);
@@ -87,11 +89,11 @@ impl Version {
 pub(super) fn has_later_version(index: &Index, bank: &BankId, lesson: &Lesson) -> bool {
     let inner = index.read();
     let Some(number) = inner.number(bank) else { return false };
-    let own_seq = |slot| Version::stored(&inner, &index.store, slot, Some(number))?.seqs.remove(&(*bank, index.me));
+    let own_seq = |slot| Version::stored(&inner, &index.store, slot, Some(&[number]))?.seqs.remove(&(*bank, index.me));
     let Some(seq) = inner.slot(&lesson.id()).and_then(own_seq) else { return false };
     let live = &inner.bank_states[usize::from(number)].live;
     let slots = inner.keys.slots(Key::topic(lesson)).rev().filter(|slot| live.contains(*slot)).take(MAX_TOPIC_SLOTS);
-    most_recent(&inner, slots.collect(), Some(number)).into_iter().filter_map(own_seq).any(|other| other > seq)
+    most_recent(&inner, slots.collect(), Some(&[number])).into_iter().filter_map(own_seq).any(|other| other > seq)
 }
 
 /// Puts later versions before those they replace. A missing latest version is added if it reaches the minimum score and
@@ -160,7 +162,7 @@ fn versions_of(search: &Search<'_>, topic: Key, hits: &[Hit]) -> Vec<Version> {
 }
 
 /// The [`MAX_VERSIONS`] slots with the highest sequence numbers, found without reading from disk.
-fn most_recent(inner: &Inner, mut slots: Vec<u32>, only: Option<u16>) -> Vec<u32> {
+fn most_recent(inner: &Inner, mut slots: Vec<u32>, only: Option<&[u16]>) -> Vec<u32> {
     let last_seq = |slot: u32| {
         let entry = inner.entries.get(slot as usize)?;
         inner.claims_of(entry.best_view(only)?.bank_number, &entry.id).into_iter().map(|(_, seq, _)| seq).max()

@@ -89,8 +89,8 @@ fn retiring_a_pod_keeps_its_fleets_invitation_and_a_removal_says_that_it_revokes
     assert_locked_out(&old, &owner.teach(&lesson("south")));
     let new = member("new", &owner, &ticket);
     wait_for_lesson(&new, &id);
-    let removal = owner.run(["bank", "remove", &new.id()]).ok();
-    assert!(removal.stdout.contains("invitation 'pods' is revoked"), "{removal:?}");
+    let removal = owner.printed(&["bank", "remove", &new.id()], None);
+    assert!(removal.contains("invitation 'pods' is revoked"), "{removal}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod finding;
 mod member;
 mod phrases;
 mod refusals;
+mod sharded_bank;
 mod shards;
 
 use folklore_tests::{Node, node::text};

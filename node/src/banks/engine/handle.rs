@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_protocol::{
-    AuthorId, BankId, Event, Lesson, Record, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
+    AuthorId, BankId, Event, Lesson, Record, RecordId, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
     attempts::TaskName, message::MAX_NEAR, run_log::RunKey, thread::ThreadKey,
 };
 use folklore_store::error::WriteError;
@@ -14,10 +14,15 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    Adviser, Answers, BankPeers, BankPresence, Clock, Delivery, Observations, Snapshot, TaskAnswers, TaskNames,
-    ThreadHolders,
+    Adviser, Answers, BankPeers, BankPresence, Clock, Observations, Snapshot, TaskAnswers, TaskNames, ThreadHolders,
 };
 use crate::{api::ApiError, banks::threads::ThreadStore};
+
+/// How far a query-only member's records have reached its holders.
+pub(super) struct Delivery {
+    pub is_under_way: bool,
+    pub declined: Vec<RecordId>,
+}
 
 /// The reference is weak, because the adviser holds a handle, which would keep the engine from stopping.
 pub(super) type AdviserSlot = Arc<Mutex<Option<Weak<dyn Adviser>>>>;

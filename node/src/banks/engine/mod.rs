@@ -4,6 +4,7 @@
 //! events; outgoing messages go to the network's queues. Other modules use [`EngineHandle`].
 
 mod address_book;
+mod adviser;
 mod clock;
 mod discovery;
 mod erasure;
@@ -49,6 +50,7 @@ use crate::{
     stats::metrics::{Direction, Metrics},
 };
 use address_book::AddressBook;
+pub(crate) use adviser::Adviser;
 pub use clock::Clock;
 use discovery::Listings;
 pub use discovery::dht_key;
@@ -62,8 +64,6 @@ use health::Observations;
 use neighbours::Neighbours;
 pub(crate) use presence::Identity;
 use presence::MembersFiles;
-pub(crate) use queries::Adviser;
-use refusal::Delivery;
 pub(crate) use replies::BankPresence;
 use replies::ThreadHolders;
 pub use replies::{Answers, BankPeers, TaskAnswers};
@@ -126,7 +126,7 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
     if threads.is_some() {
         capabilities = capabilities | Capabilities::THREADS;
     }
-    node.set_capabilities(capabilities);
+    node.set_capabilities(capabilities | Capabilities::SHARDS);
     node.set_peer_limit(parts.network.handle.inbound_limit());
     let task_names = Arc::new(TaskNames::default());
     let adviser = handle::AdviserSlot::default();

@@ -5,21 +5,11 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use folklore_protocol::{BankId, LessonId, QueryEffect, QueryEvent, Record, Search, SearchHits, SearchOutcome, Ticket};
+use folklore_protocol::{BankId, QueryEffect, QueryEvent, Search, SearchOutcome, Ticket};
 use folklore_store::catalogue::Catalogue;
 
-use super::{Command, Engine, EngineHandle, Stopped, TaskResult, requests::Waiter};
+use super::{Adviser, Command, Engine, EngineHandle, Stopped, TaskResult, requests::Waiter};
 use crate::stats::metrics::Direction;
-
-/// The part of routed queries that needs a bank's results and pins, which the catalogue does not know. Each method blocks.
-pub(crate) trait Adviser: Send + Sync {
-    /// Like [`Catalogue::serve_search`].
-    fn serve_search(&self, bank: &BankId, search: Search) -> SearchHits;
-    /// Like [`Catalogue::changed_claims`].
-    fn changed_claims(&self, bank: &BankId, lessons: &[(LessonId, u32)]) -> Vec<(LessonId, u32, Vec<Record>)>;
-    /// Stores those of a holder's records that are context. Returns false if a write failed.
-    fn keep_context(&self, bank: &BankId, records: &[Record]) -> bool;
-}
 
 impl EngineHandle {
     /// Without an adviser, the catalogue alone answers.

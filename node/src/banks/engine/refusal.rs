@@ -8,22 +8,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{AuthorId, BankId, Denial, Peer, RecordId, Roster, Voice};
+use folklore_protocol::{AuthorId, BankId, Denial, Peer, Roster, Voice};
 use folklore_store::{bank::BankInfo, catalogue::Catalogue};
 use tokio::sync::oneshot;
 
-use super::{Command, Engine, EngineHandle};
+use super::{Command, Engine, EngineHandle, handle::Delivery};
 use crate::{api::short_id, privacy::sanitize::brief, timing};
 
 /// A holder's verdict usually takes half a second.
 const VERDICT_WAIT: Duration = Duration::from_millis(1_500);
 const VERDICT_POLL: Duration = Duration::from_millis(25);
-
-/// How far a query-only member's records have reached its holders.
-pub(super) struct Delivery {
-    is_under_way: bool,
-    declined: Vec<RecordId>,
-}
 
 impl EngineHandle {
     /// The warning for a lesson that is written to `bank` now, if the other members will not accept it. Blocks.

@@ -1,5 +1,6 @@
 //! Chooses the bank that hooks and the MCP server write to, and with it who sees their lessons.
 
+use folklore_store::shard::ShardName;
 use std::fmt;
 
 use serde::Serialize;
@@ -95,7 +96,8 @@ pub(super) async fn choose(args: &InstallArgs, context: &mut Context) -> Answer<
             .note(&format!("folklore: warning: the hooks no longer share with bank {name}, which this node lacks"));
     }
     banks.retain(|bank| bank.name != local_bank::NAME);
-    let available_banks: Vec<_> = banks.iter().filter(|bank| !bank.public).cloned().collect();
+    let is_offered = |bank: &&Bank| !bank.public && ShardName::parse(&bank.name).is_none_or(|shard| shard.index == 1);
+    let available_banks: Vec<_> = banks.iter().filter(is_offered).cloned().collect();
     let url = context.remote()?.map(|remote| remote.to_string());
     let bank = match args.bank.as_deref() {
         None if kept.is_some() => kept,
@@ -159,7 +161,8 @@ async fn known_banks(context: &Context) -> Answer<Vec<Bank>> {
 fn resolve(banks: &[Bank], name: &str) -> Answer<Bank> {
     // A remote daemon may list shortened ids.
     let is_id = |id: &str| name.len() >= MIN_ID_PREFIX && (id.starts_with(name) || name.starts_with(id));
-    let matches = |bank: &&Bank| bank.name == name || is_id(&bank.id);
+    let is_first_shard = |bank: &Bank| ShardName::parse(&bank.name).is_some_and(|it| it.bank == name && it.index == 1);
+    let matches = |bank: &&Bank| bank.name == name || is_id(&bank.id) || is_first_shard(bank);
     match banks.iter().filter(matches).collect::<Vec<_>>().as_slice() {
         [] => Err(ApiError::not_found(format!(
             "no known bank matches '{name}': start the daemon with 'folklore up --detach' and see 'folklore bank list'"

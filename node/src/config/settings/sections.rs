@@ -33,6 +33,9 @@ section! {
         pub ticket_file: Option<PathBuf>,
         /// Join that bank as a [query-only member](../guides/query-only.md), without copying it.
         pub query_only: bool,
+        /// The copies that each [shard](../guides/shards.md#replace-a-holder) should have. With fewer, `doctor` fails
+        /// on the bank's holders.
+        pub shard_copies: u64 = 2,
         /// Give agents the held lessons that a [curator has approved](../concepts/banks.md#pins-and-approvals), in every
         /// private bank of this node.
         pub accept_approvals: bool,

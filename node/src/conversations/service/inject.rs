@@ -121,10 +121,10 @@ impl Conversations {
         let Draft { session, event, .. } = *draft;
         let mut ids = Vec::new();
         for (identity, offer) in &session.context(event.subagent.as_deref()).offers {
-            if offer.bank != bank || !offer.was_injected() || offer.retracted_by.is_some() {
+            if !self.ingest.is_same_bank(&bank, &offer.bank) || !offer.was_injected() || offer.retracted_by.is_some() {
                 continue;
             }
-            if !self.ingest.catalogue().assess(&bank, &offer.lesson).is_some_and(|it| it.injectable(false)) {
+            if !self.ingest.catalogue().assess(&offer.bank, &offer.lesson).is_some_and(|it| it.injectable(false)) {
                 ids.push(format!("[{}]", short_id(&offer.lesson.to_string())));
                 let offer = Offer { retracted_by: Some(event.id.clone()), ..offer.clone() };
                 draft.entries.push(Entry::Offer { identity: identity.clone(), offer });

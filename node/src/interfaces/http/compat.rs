@@ -116,10 +116,17 @@ async fn answer<M: MemoryApi>(memory: M, path: &'static str, Input { headers, bo
             to_json(&Invited { ticket: memory.bank_invite(request.bank).await?, invitation: None, warnings: vec![] })
         }
         "bank/join" => {
-            let JoinRequest { ticket, keep_default, query_only, .. } = parse_json(&body)?;
-            offered(!keep_default && !query_only)?;
+            let JoinRequest { ticket, keep_default, query_only, shard, .. } = parse_json(&body)?;
+            offered(!keep_default && !query_only && shard.is_none())?;
             let joined = memory.bank_join(ticket).await?;
-            to_json(&Joined { joined, default_change: None, previous_default: None, query_only, notice: None })
+            to_json(&Joined {
+                joined,
+                default_change: None,
+                previous_default: None,
+                query_only,
+                notice: None,
+                held_shards: None,
+            })
         }
         "block" => {
             let BlockRequest { peer, blocked } = parse_json(&body)?;

@@ -196,7 +196,7 @@ fn tidy() -> Vec<Route> {
 fn sharing() -> Vec<Route> {
     vec![
         get("/v1/banks", ReadBank, "List banks", |s| s.banks.list()).watch_reads(false),
-        post("/v1/bank/create", ManageNode, "Create a bank", |s, q| s.banks.create(&q)),
+        post("/v1/bank/create", ManageNode, "Create a bank", |s, q| s.joining.create(&q)),
         post("/v1/bank/invite", Invite, "Create a ticket for a bank", |s, q| s.invitations.invite(&q)),
         post("/v1/bank/join", JoinBank, "Join a bank", |s, q| s.joining.join(&q)),
         post("/v1/bank/use", ManageNode, "Pin the default bank", |s, q| s.banks.pin(&q)),
@@ -212,14 +212,27 @@ fn membership() -> Vec<Route> {
     vec![
         post("/v1/bank/members", ReadBank, "List members and invitations", |s, q| Ok(s.governance.members(&q)?.list())),
         post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| s.governance.policy(&q)),
-        post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q| {
-            let change = s.governance.set_policy(&q)?;
+        post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q: api::PolicyUpdate| {
+            let set = |bank| s.governance.set_policy(&api::PolicyUpdate { bank, ..q.clone() });
+            let change = s.governance.in_all_shards(q.bank.clone(), set)?;
             s.episodes.release_declared().map(|()| change)
         }),
-        post("/v1/bank/remove", ManageBank, "Remove a member", |s, q| s.governance.remove(&q)),
-        post("/v1/bank/admit", ManageBank, "Admit a node", |s, q| s.governance.admit(&q)),
-        post("/v1/bank/owner", Action::NameOwner, "Make a member an owner", |s, q| s.governance.name_owner(&q)),
-        post("/v1/bank/revoke", ManageBank, "Revoke an invitation", |s, q| s.governance.revoke(&q)),
+        post("/v1/bank/remove", ManageBank, "Remove a member", |s, q: api::RemoveRequest| {
+            s.governance
+                .in_all_shards(q.bank.clone(), |bank| s.governance.remove(&api::RemoveRequest { bank, ..q.clone() }))
+        }),
+        post("/v1/bank/admit", ManageBank, "Admit a node", |s, q: api::AdmitRequest| {
+            s.governance
+                .in_all_shards(q.bank.clone(), |bank| s.governance.admit(&api::AdmitRequest { bank, ..q.clone() }))
+        }),
+        post("/v1/bank/revoke", ManageBank, "Revoke an invitation", |s, q: api::RevokeRequest| {
+            s.governance
+                .in_all_shards(q.bank.clone(), |bank| s.governance.revoke(&api::RevokeRequest { bank, ..q.clone() }))
+        }),
+        post("/v1/bank/owner", Action::NameOwner, "Make a member an owner", |s, q: api::OwnerRequest| {
+            s.governance
+                .in_all_shards(q.bank.clone(), |bank| s.governance.name_owner(&api::OwnerRequest { bank, ..q.clone() }))
+        }),
         post("/v1/bank/leave", ManageNode, "Leave a bank", |s, q| s.teams.leave(&q)),
         post("/v1/peers/drop", ManageNode, "Forget a peer", |s, q| s.joining.drop_peer(&q)),
         post("/v1/review", ReadBank, "List lessons to review", review),

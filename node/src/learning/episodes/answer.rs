@@ -129,7 +129,7 @@ impl Episodes {
     /// Whether agents can be given the lesson. One that waits for a person must not displace another.
     pub(super) fn is_usable(&self, id: &LessonId, bank: &BankId) -> bool {
         let catalogue = self.0.ingest.catalogue();
-        let state = catalogue.standing(id, Some(bank)).map(|(_, state, _)| state);
+        let state = catalogue.standing(id, Some(&self.0.ingest.shard_of(bank, id))).map(|(_, state, _)| state);
         !matches!(state, None | Some(LessonState::Withdrawn | LessonState::Quarantined))
             && catalogue.lesson(id).ok().flatten().is_some_and(|lesson| self.0.approvals.holds(&lesson).is_none())
     }

@@ -17,6 +17,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, ClosestLesson, SupersedeResponse, TeachResponse},
+    banks::shards::Shards,
     privacy::sanitize::{Supplied, is_automatic},
     recall::{Candidate, Selector, redacted, triggers},
     scope::{Scope, TEAM_TAG},
@@ -118,7 +119,8 @@ impl Episodes {
             // Only the later of two lessons gives way. Two nodes could otherwise each drop theirs for the other's.
             let is_later = catalogue.position(&own.lesson.id()) > catalogue.position(known);
             let is_text = Wording::of_text(content).is_same_text(&Wording::of(&own.lesson));
-            if is_text && is_later && own.bank == *bank && own.standing.authors == [ingest.author()] {
+            if is_text && is_later && ingest.is_same_bank(bank, &own.bank) && own.standing.authors == [ingest.author()]
+            {
                 superseded.push(self.retire(Replaced { id: own.lesson.id(), bank: *bank }, *known, bank)?);
             }
         }
@@ -148,6 +150,7 @@ impl Episodes {
     /// Every record is replicated forever, so an author publishes its count only when that has doubled.
     pub fn confirm(&self, bank: &BankId, id: &LessonId) -> Answer<()> {
         let ingest = &self.0.ingest;
+        let bank = &ingest.shard_of(bank, id);
         let standing = ingest.catalogue().standing(id, Some(bank)).map(|(.., standing)| standing);
         let Some((standing, lesson)) = standing.filter(|it| !it.withdrawn).zip(ingest.catalogue().lesson(id)?) else {
             return Err(ApiError::not_found(format!("lesson {id} was removed or replaced, so it cannot be confirmed")));
@@ -223,14 +226,17 @@ impl Episodes {
         }
         let project = lesson.projects.first()?;
         // A user may well return to an earlier decision, so only facts count.
-        let withdrawn = catalogue.withdrawn_tagged_ids(&lesson.bank, &[project, FACT]).into_iter().rev();
-        let removed = withdrawn.filter(|id| !ingest.was_retracted(&lesson.bank, id)).take(MAX_REMOVED);
-        removed.filter_map(|id| catalogue.lesson(&id).ok()?).find(|known| repeats(lesson, known))
+        Shards::of(ingest.store(), &lesson.bank).ids().iter().find_map(|shard| {
+            let withdrawn = catalogue.withdrawn_tagged_ids(shard, &[project, FACT]).into_iter().rev();
+            let removed = withdrawn.filter(|id| !ingest.was_retracted(shard, id)).take(MAX_REMOVED);
+            removed.filter_map(|id| catalogue.lesson(&id).ok()?).find(|known| repeats(lesson, known))
+        })
     }
 
     /// The response for a lesson with this `content` that is not stored, because it repeats `known`.
     pub(super) fn known_as(&self, bank: &BankId, known: &Lesson, content: &str) -> TeachResponse {
         let id = known.id();
+        let bank = &self.0.ingest.shard_of(bank, &id);
         let state = self.0.ingest.catalogue().standing(&id, Some(bank)).map(|(_, state, _)| state);
         TeachResponse {
             id: id.to_string(),
@@ -245,7 +251,7 @@ impl Episodes {
     fn add(&self, lesson: ProjectLesson) -> Answer<SupersedeResponse> {
         let ProjectLesson { mut fields, evidence, projects, bank, supersedes, mut supplied, stated, .. } = lesson;
         let ingest = &self.0.ingest;
-        for replaced in supersedes.iter().filter(|old| old.bank == bank) {
+        for replaced in supersedes.iter().filter(|old| ingest.is_same_bank(&bank, &old.bank)) {
             if let Some(old) = ingest.catalogue().lesson(&replaced.id)? {
                 supplied.read_published(&old.content);
                 supplied.read_published(&old.applies_when);
@@ -269,6 +275,7 @@ impl Episodes {
     /// Adds to a response the rivals of its lesson, the versions that replace it, and the rules that it may contradict.
     pub fn nominate(&self, bank: &BankId, lesson: &Lesson, response: &mut SupersedeResponse) {
         let catalogue = self.0.ingest.catalogue();
+        let bank = &self.0.ingest.shard_of(bank, &lesson.id());
         let projects: Vec<String> = lesson.tags.projects().cloned().collect();
         let selector = self.selector(audience(*bank, &projects));
         let shown = |candidates: Vec<Candidate>| candidates.into_iter().map(|it| ClosestLesson::of(&it.lesson));

@@ -54,7 +54,9 @@ impl Episodes {
         let catalogue = self.0.ingest.catalogue();
         // Text of another bank must not reach this one's readers.
         let mut old_texts = Vec::new();
-        for Replaced { id, .. } in successor.old.iter().filter(|it| it.bank == successor.bank) {
+        for Replaced { id, .. } in
+            successor.old.iter().filter(|it| self.0.ingest.is_same_bank(&successor.bank, &it.bank))
+        {
             old_texts.extend(catalogue.lesson(id)?);
         }
         let related = self.related(&successor.bank, &successor.draft.fields, &old_texts);
@@ -152,6 +154,11 @@ impl Episodes {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
         let me = ingest.author();
+        let old = Replaced { bank: ingest.shard_of(&old.bank, &old.id), ..old };
+        let is_same_bank = ingest.is_same_bank(new_bank, &old.bank);
+        if is_same_bank {
+            self.copy_to_shard(&new, &old.bank)?;
+        }
         let claim = Claim::replacement(old.id, new);
         let standing = || catalogue.standing(&old.id, Some(&old.bank)).map(|(.., standing)| standing);
         let is_own = standing().is_some_and(|it| it.authors == [me]);
@@ -159,7 +166,7 @@ impl Episodes {
         let is_personal = catalogue.lesson(&new)?.is_some_and(|lesson| lesson.tags.has(PERSONAL_TAG));
         // The readers of another bank would lose the lesson, and get nothing for it.
         let may_move = (is_own || curates) && !is_personal;
-        let may_claim = (old.bank == *new_bank || may_move) && catalogue.check_claim(&old.bank, &claim).is_ok();
+        let may_claim = (is_same_bank || may_move) && catalogue.check_claim(&old.bank, &claim).is_ok();
         if !may_claim {
             let reason = "its bank keeps it, but this node's agents get the new lesson in its place";
             return Ok(SupersededLesson::unchanged(&old.id, reason));
@@ -172,6 +179,20 @@ impl Episodes {
             return Ok(SupersededLesson::unchanged(&old.id, "it is replaced once a curator endorses the new lesson"));
         }
         Ok(SupersededLesson::new(old.id.to_string(), SupersedeEffect::Withdrawn))
+    }
+
+    /// A replacement counts only in a shard that has the successor, so one that replaces lessons of several is in each.
+    fn copy_to_shard(&self, id: &LessonId, shard: &BankId) -> Answer<()> {
+        let ingest = &self.0.ingest;
+        let catalogue = ingest.catalogue();
+        if catalogue.standing(id, Some(shard)).is_none()
+            && let Some((.., standing)) = catalogue.standing(id, Some(&ingest.shard_of(shard, id)))
+            && let Some(evidence) = standing.evidence.first()
+            && let Some(lesson) = catalogue.lesson(id)?
+        {
+            ingest.report_again(shard, &lesson, evidence.clone())?;
+        }
+        Ok(())
     }
 
     /// An earlier release may have left only a tag to say what `lesson` replaced. That stops counting when `lesson` is
@@ -235,7 +256,7 @@ impl Episodes {
             let text = format!("{}\n{}", lesson.content, lesson.applies_when);
             let mut found =
                 self.selector(audience(*bank, &projects)).closest(&text, &Wording::of(lesson), MAX_COMPARED);
-            found.retain(|it| it.bank == *bank && !old_texts.contains(&it.lesson));
+            found.retain(|it| self.0.ingest.is_same_bank(bank, &it.bank) && !old_texts.contains(&it.lesson));
             found.retain(|it| it.lesson.tags.has_project() == lesson.tags.has_project());
             found
         };

@@ -103,6 +103,10 @@ impl Episodes {
     pub fn successor(&self, bank: BankId, mut draft: Draft, stated: &Stated, old: &[Replaced]) -> Answer<Successor> {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
+        let old: Vec<_> = old.iter().map(|it| Replaced { bank: ingest.shard_of(&it.bank, &it.id), ..*it }).collect();
+        let old = &old[..];
+        // A correction belongs in the shard of the lesson that it replaces.
+        let bank = old.iter().map(|it| it.bank).find(|shard| ingest.is_same_bank(&bank, shard)).unwrap_or(bank);
         let mut lessons = Vec::new();
         for Replaced { id, .. } in old {
             lessons.extend(catalogue.lesson(id)?);
@@ -113,7 +117,9 @@ impl Episodes {
         }
         // Text of another bank must not reach this one's readers. A personal lesson has no other readers.
         let is_personal = fields.tags.has(PERSONAL_TAG);
-        let is_readable = |old: &&Lesson| is_personal || catalogue.standing(&old.id(), Some(&bank)).is_some();
+        let is_readable = |old: &&Lesson| {
+            is_personal || catalogue.standing(&old.id(), Some(&ingest.shard_of(&bank, &old.id()))).is_some()
+        };
         let readable: Vec<&Lesson> = lessons.iter().filter(is_readable).collect();
 
         if stated.is_rewording {

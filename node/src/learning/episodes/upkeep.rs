@@ -59,6 +59,7 @@ impl Episodes {
     /// Teaches a rule again, if its reversal has taken its place.
     fn restate(&self, bank: &BankId, audience: &Audience<'_>, rule: &Lesson) -> Answer<()> {
         let ingest = &self.0.ingest;
+        let bank = &ingest.shard_of(bank, &rule.id());
         let selector = self.selector(audience.clone());
         // Releases up to 0.1.0 withdrew a rule that was reversed.
         let was_withdrawn_for_reversal = || {

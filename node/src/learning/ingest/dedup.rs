@@ -24,6 +24,7 @@ use folklore_store::{
 };
 
 use super::{extract::is_label_free, relabel, writer::Ingest};
+use crate::banks::shards::Shards;
 
 /// Bounds the memory of a dry run, in which every lesson stays pending.
 const MAX_PENDING_EQUAL: usize = 16_384;
@@ -43,6 +44,7 @@ pub(super) enum Repeat {
 pub(super) struct Deduplicator<'a> {
     ingest: &'a Ingest,
     bank: BankId,
+    shards: Shards,
     /// By [text hash](folklore_store::catalogue::text_hash).
     pending_equal: HashMap<[u8; 32], Lesson>,
     pending_similar: Vec<(Gist, Lesson)>,
@@ -54,26 +56,32 @@ impl<'a> Deduplicator<'a> {
         Self {
             ingest,
             bank,
+            shards: Shards::of(&ingest.store, &bank),
             pending_equal: HashMap::new(),
             pending_similar: Vec::new(),
             pending_label_free: Vec::new(),
         }
     }
 
+    fn shard_of(&self, id: &LessonId) -> BankId {
+        self.shards.holding(&self.ingest.catalogue, id)
+    }
+
     /// Whether this node has taught or withdrawn a lesson. One retracted by relabelling may be learned again.
     pub fn is_claimed(&self, id: &LessonId) -> bool {
-        self.ingest.catalogue.has_spoken(&self.bank, id, &self.ingest.author())
-            && !relabel::was_retracted(self.ingest, &self.bank, id)
+        let bank = &self.shard_of(id);
+        self.ingest.catalogue.has_spoken(bank, id, &self.ingest.author())
+            && !relabel::was_retracted(self.ingest, bank, id)
     }
 
     /// A lesson with the same text after trivial normalisation.
     pub fn same_text(&mut self, lesson: &Lesson, hash: [u8; 32]) -> Option<Lesson> {
         let catalogue = &self.ingest.catalogue;
-        if catalogue.teaches(&self.bank, &lesson.id()) {
+        let bank = &self.shards.destination(catalogue, lesson);
+        if catalogue.teaches(bank, &lesson.id()) {
             return None;
         }
-        let found =
-            self.pending_equal.get(&hash).cloned().or_else(|| catalogue.equal_by_hash(&self.bank, lesson, &hash));
+        let found = self.pending_equal.get(&hash).cloned().or_else(|| catalogue.equal_by_hash(bank, lesson, &hash));
         if found.is_none() && self.pending_equal.len() < MAX_PENDING_EQUAL {
             self.pending_equal.insert(hash, lesson.clone());
         }
@@ -83,12 +91,13 @@ impl<'a> Deduplicator<'a> {
     /// A near copy of an outcome-based lesson.
     pub fn near_copy(&mut self, lesson: &Lesson) -> Option<Lesson> {
         let catalogue = &self.ingest.catalogue;
-        if catalogue.teaches(&self.bank, &lesson.id()) {
+        if catalogue.teaches(&self.shard_of(&lesson.id()), &lesson.id()) {
             return None;
         }
         let gist = Gist::of(lesson.fields());
         let pending = self.pending_similar.iter().find(|(other, _)| gist.same(other)).map(|(_, it)| it.clone());
-        let found = pending.or_else(|| catalogue.same_as(&self.bank, lesson).filter(|it| !is_label_free(it)));
+        let stored = |shard| catalogue.same_as(shard, lesson).filter(|it| !is_label_free(it));
+        let found = pending.or_else(|| self.shards.ids().iter().find_map(stored));
         if found.is_none() {
             self.pending_similar.push((gist, lesson.clone()));
         }
@@ -150,7 +159,8 @@ impl<'a> Deduplicator<'a> {
     fn usable(&self, ids: Vec<LessonId>) -> Vec<Lesson> {
         let Ingest { store, catalogue, .. } = self.ingest;
         let is_public = self.ingest.is_public(&self.bank);
-        let is_used = |id: &LessonId| catalogue.assess(&self.bank, id).is_some_and(|it| it.injectable(is_public));
+        let is_used =
+            |id: &LessonId| catalogue.assess(&self.shard_of(id), id).is_some_and(|it| it.injectable(is_public));
         ids.into_iter().filter(is_used).filter_map(|id| store.lesson(&id).ok()?).collect()
     }
 
@@ -167,16 +177,18 @@ impl<'a> Deduplicator<'a> {
             None => lesson.tags.iter().map(String::as_str).collect(),
         };
         // A member that joined after the withdrawal has the claims, but no text to compare.
-        let is_withheld =
-            is_private && !catalogue.holds(&lesson.id()) && !catalogue.may_share(&self.bank, &lesson.id());
+        let is_withheld = is_private
+            && !catalogue.holds(&lesson.id())
+            && !catalogue.may_share(&self.shard_of(&lesson.id()), &lesson.id());
         let mut withdrawn = is_withheld || store.is_forgotten(&lesson.id());
         let mut of_peer = None;
         for id in catalogue.tagged_ids(&tags) {
-            let Some((_, state, standing)) = catalogue.standing(&id, Some(&self.bank)) else { continue };
+            let bank = &self.shard_of(&id);
+            let Some((_, state, standing)) = catalogue.standing(&id, Some(bank)) else { continue };
             let Some(stored) = store.lesson(&id).ok().flatten().filter(|it| is_same_finding(lesson, it)) else {
                 continue;
             };
-            if standing.withdrawn && relabel::was_undone(self.ingest, &self.bank, &id) {
+            if standing.withdrawn && relabel::was_undone(self.ingest, bank, &id) {
                 continue;
             }
             let claimed = self.is_claimed(&id);

@@ -60,7 +60,7 @@ pub(crate) use self::{
 use super::induction::worker::{Completion, JobOutput};
 use crate::{
     api,
-    banks::archive,
+    banks::{archive, shards::Shards},
     privacy::{
         readers::public,
         sanitize::{OperatorText, Redactions, Supplied, is_automatic, restore_proposed},
@@ -176,6 +176,7 @@ impl Ingest {
         redactions: Redactions,
     ) -> Result<api::TeachResponse> {
         let catalogue = self.catalogue();
+        let bank = &Shards::of(&self.store, bank).destination(catalogue, &lesson);
         let id = lesson.id();
         let existed = catalogue.teaches(bank, &id) && catalogue.holds(&id);
         let mut pipeline = self.pipeline(*bank);

@@ -1,6 +1,10 @@
-//! Stages lessons, runs and jobs for one bank, and commits them atomically.
+//! Stages lessons, runs and jobs for one bank, and commits them atomically, or with one commit for each shard.
 
-use std::{cell::LazyCell, collections::BTreeSet, mem::take};
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet},
+    mem::take,
+};
 
 use folklore_fixes::tags::{CORRECTION, Tags, UNCONFIRMED};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Outcome, RunDigest, canonical::shorten};
@@ -27,7 +31,7 @@ use super::{
 };
 use crate::{
     api,
-    banks::archive,
+    banks::{archive, shards::Shards},
     learning::induction::{Ask, Plan, Work, prompt, trace},
     privacy::{
         personal, readers,
@@ -67,6 +71,14 @@ pub(crate) struct Report {
 impl Report {
     pub fn lesson_ids(&self) -> Vec<String> {
         self.lessons.iter().map(|lesson| lesson.id().to_string()).collect()
+    }
+
+    fn add_written(&mut self, lessons: Vec<(Lesson, Evidence)>, outcomes: Vec<ClaimOutcome>) {
+        for ((lesson, _), outcome) in lessons.into_iter().zip(outcomes) {
+            if matches!(outcome, ClaimOutcome::Written(_)) {
+                self.lessons.push(lesson);
+            }
+        }
     }
 
     pub(super) fn explain(&mut self, run: impl Into<String>, reason: impl ToString) {
@@ -495,19 +507,32 @@ impl<'a> Pipeline<'a> {
         settings.extend(sightings.iter().flat_map(sightings::Update::settings));
         let claim =
             |(lesson, evidence): (Lesson, _)| (Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson));
-        let batch = Batch { claims: lessons.iter().cloned().map(claim).collect(), runs, skip_if_taught: !self.reteach };
+        let skip_if_taught = !self.reteach;
+        let batch = |lessons: &[(Lesson, Evidence)], runs| Batch {
+            claims: lessons.iter().cloned().map(claim).collect(),
+            runs,
+            skip_if_taught,
+        };
         let stamp_ms = self.log.map(|log| log.stamp_ms);
         let analyses = take(&mut self.analyses);
+        // Other shards come first, because the work that made their lessons is repeated until its run is stored.
+        let mut by_shard = self.split_by_shard(lessons);
+        let lessons = by_shard.remove(&self.bank).unwrap_or_default();
+        for (shard, lessons) in by_shard {
+            if let Some(log) = self.log {
+                log.prepare(shard, Vec::new())?;
+            }
+            let batch = batch(&lessons, Vec::new());
+            let written = self.ingest.commit_at(&shard, batch, &Settings::new(), None, stamp_ms, &analyses)?;
+            self.report.add_written(lessons, written.claims);
+        }
+        let batch = batch(&lessons, runs);
         let written = self.ingest.commit_at(&self.bank, batch, &settings, ending, stamp_ms, &analyses)?;
         if let Some(reserved) = reserved {
             reserved.keep();
             self.ingest.induction.wake();
         }
-        for ((lesson, _), outcome) in lessons.into_iter().zip(written.claims) {
-            if matches!(outcome, ClaimOutcome::Written(_)) {
-                self.report.lessons.push(lesson);
-            }
-        }
+        self.report.add_written(lessons, written.claims);
         for outcome in written.runs {
             match outcome {
                 RunStored::Stored | RunStored::Relabelled => self.report.runs += 1,
@@ -515,6 +540,15 @@ impl<'a> Pipeline<'a> {
             }
         }
         Ok(())
+    }
+
+    fn split_by_shard(&self, lessons: Vec<(Lesson, Evidence)>) -> BTreeMap<BankId, Vec<(Lesson, Evidence)>> {
+        let shards = Shards::of(&self.ingest.store, &self.bank);
+        let mut by_shard: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (lesson, evidence) in lessons {
+            by_shard.entry(shards.destination(&self.ingest.catalogue, &lesson)).or_default().push((lesson, evidence));
+        }
+        by_shard
     }
 }
 

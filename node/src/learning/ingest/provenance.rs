@@ -9,7 +9,7 @@ use super::{
     provenance_index::{Claims, Coverage},
     writer::Ingest,
 };
-use crate::banks::archive::run_in_bank;
+use crate::banks::{archive::run_in_bank, shards::Shards};
 
 /// The index of one bank. Runs are named by the digests that evidence cites, not by their storage keys.
 pub(crate) struct Provenance<'a> {
@@ -56,11 +56,25 @@ impl Provenance<'_> {
         self.read(None, |claims| claims.uncited.iter().copied().collect())
     }
 
+    /// Runs `query` in each shard, because a run's lessons are spread over them.
+    fn read<T>(&self, run: Option<&RunDigest>, query: impl Fn(&Claims) -> Vec<T>) -> Result<Vec<T>, ReadError> {
+        let mut found = Vec::new();
+        for shard in Shards::of(&self.ingest.store, &self.bank).ids() {
+            found.extend(self.read_shard(*shard, run, &query)?);
+        }
+        Ok(found)
+    }
+
     /// Runs `query` once the index has all claims about `run`, or else all claims.
-    fn read<T>(&self, run: Option<&RunDigest>, query: impl Fn(&Claims) -> T) -> Result<T, ReadError> {
+    fn read_shard<T>(
+        &self,
+        shard: BankId,
+        run: Option<&RunDigest>,
+        query: impl Fn(&Claims) -> T,
+    ) -> Result<T, ReadError> {
         let shared = &self.ingest.provenance;
         let key = run.map(|run| run_in_bank(&self.bank, run));
-        let answer = shared.with(self.bank, |index| {
+        let answer = shared.with(shard, |index| {
             if index.coverage == Coverage::Complete || key.is_some_and(|key| index.new_runs.contains(&key)) {
                 return Some(query(&index.claims));
             }
@@ -72,12 +86,12 @@ impl Provenance<'_> {
         }
         // The lock is taken for each record, so that commits need not wait for the whole pass.
         let me = self.ingest.author();
-        self.ingest.store.for_each_record(&self.bank, |record| {
+        self.ingest.store.for_each_record(&shard, |record| {
             if record.author() == me {
-                shared.with(self.bank, |index| index.claims.add(record));
+                shared.with(shard, |index| index.claims.add(record));
             }
         })?;
-        Ok(shared.with(self.bank, |index| {
+        Ok(shared.with(shard, |index| {
             index.coverage = Coverage::Complete;
             index.new_runs.clear();
             query(&index.claims)

@@ -37,6 +37,7 @@ impl Ingest {
     /// The bank of each lesson that a run of `bank` was given: that bank, or else the first that has the lesson.
     pub fn with_banks(&self, bank: &BankId, given: &[LessonId]) -> Vec<BankLesson> {
         let bank_of = |id: &LessonId| {
+            let bank = &self.shard_of(bank, id);
             let stored = self.catalogue.standing(id, Some(bank)).or_else(|| self.catalogue.standing(id, None));
             // A query-only member stores no lesson of its bank.
             stored.map(|(bank, ..)| bank).or_else(|| self.catalogue.query_only(bank).map(|_| *bank))

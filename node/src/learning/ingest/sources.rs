@@ -153,7 +153,9 @@ impl LessonSources<'_> {
         }
         let catalogue = self.0.catalogue();
         let me = self.0.author();
-        let Some((.., standing)) = catalogue.standing(lesson, Some(bank)) else { return Ok(false) };
+        let Some((.., standing)) = catalogue.standing(lesson, Some(&self.0.shard_of(bank, lesson))) else {
+            return Ok(false);
+        };
         let is_taught_by_person = standing.evidence.iter().any(|evidence| !is_automatic(evidence));
         // A member withdraws only its own claim, but a curator withdraws the lesson for all of its authors.
         let overrules_others = standing.authors.iter().any(|author| *author != me)

@@ -1,8 +1,8 @@
 //! The commit stage: signs claims, stores and indexes them, and hands them to the engine for gossip.
 
-use std::{path::Path, sync::Arc};
+use std::{collections::BTreeMap, path::Path, sync::Arc};
 
-use folklore_protocol::{Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft};
+use folklore_protocol::{Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft, LessonId};
 use folklore_store::{
     bank::{Batch, Store, Written},
     catalogue::{Analysis, Catalogue},
@@ -20,7 +20,10 @@ use super::{
     signer,
 };
 use crate::{
-    banks::engine::{self, EngineHandle, local_bank},
+    banks::{
+        engine::{self, EngineHandle, local_bank},
+        shards::{Shards, is_within},
+    },
     config::home::Home,
     learning::induction::Induction,
     privacy::sanitize::RecentValues,
@@ -141,6 +144,16 @@ impl Ingest {
         self.engine.clock.now().0
     }
 
+    /// The shard of `bank` that has a lesson, or else `bank` itself.
+    pub fn shard_of(&self, bank: &BankId, lesson: &LessonId) -> BankId {
+        Shards::of(&self.store, bank).holding(&self.catalogue, lesson)
+    }
+
+    /// Whether two ids name one bank, or two of its shards.
+    pub fn is_same_bank(&self, one: &BankId, other: &BankId) -> bool {
+        is_within(&self.store, Some(*one), other)
+    }
+
     /// Looks up an entry of a run's `injected` list.
     pub fn injected_lesson(&self, id: &str) -> Option<LessonDraft> {
         Some(self.catalogue.lesson(&id.parse().ok()?).ok()??.fields().clone())
@@ -177,13 +190,18 @@ impl Ingest {
         Ok(commit.outcome)
     }
 
-    /// Commits claims that have no lesson body.
+    /// Commits claims that have no lesson body. One about a lesson goes to the shard that has the lesson.
     pub fn claim(&self, bank: &BankId, claims: Vec<Claim>) -> Result<()> {
         if claims.is_empty() {
             return Ok(());
         }
-        let claims = claims.into_iter().map(|claim| (claim, None)).collect();
-        self.commit(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None).map(drop)
+        let shards = Shards::of(&self.store, bank);
+        let mut batches: BTreeMap<BankId, Batch> = BTreeMap::new();
+        for claim in claims {
+            let shard = claim.lesson_id().map_or(*bank, |id| shards.holding(&self.catalogue, &id));
+            batches.entry(shard).or_default().claims.push((claim, None));
+        }
+        batches.into_iter().try_for_each(|(shard, batch)| self.commit(&shard, batch, &Settings::new(), None).map(drop))
     }
 
     /// Commits settings atomically, together with nothing else of `bank`.

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     api::OtherBanks,
-    banks::engine::local_bank,
+    banks::{engine::local_bank, shards::Shards},
     learning::induction::reflection::{Digest, Inquiry, KnownLesson, Reflection, Replaceable, Source},
     privacy::{
         readers::{self, Readers},
@@ -63,7 +63,9 @@ impl Reflections {
     /// Holders see no more of a conversation than its hooks may send, and strangers no more of a run than its recalls.
     fn queries_for_holders(&self, digest: &Digest) -> Vec<String> {
         let source = &digest.source;
-        let Some(settings) = self.ingest.catalogue().query_only(&source.bank) else { return Vec::new() };
+        let shards = Shards::of(self.ingest.store(), &source.bank);
+        let settings = shards.ids().iter().find_map(|shard| self.ingest.catalogue().query_only(shard));
+        let Some(settings) = settings else { return Vec::new() };
         let is_private = self.ingest.library().bank_info(&source.bank).is_some_and(|bank| !bank.is_public());
         let is_live_run = source.run.is_some() && source.import_stamp_ms.is_none();
         match (is_private, is_live_run || settings.hook_queries) {
@@ -109,7 +111,7 @@ impl Reflections {
             self.ingest.store().banks().iter().any(|bank| bank.id == source.bank && local_bank::is_local(bank));
         let origin = readers::Source::of_stored(&candidate.lesson, &Readers::ThisNode);
         let is_projects = Readers::Team(vec![source.projects.clone()]).admit(&origin).is_ok();
-        candidate.bank == source.bank && (is_projects || source.is_private || !is_local)
+        self.ingest.is_same_bank(&source.bank, &candidate.bank) && (is_projects || source.is_private || !is_local)
     }
 
     /// The best match of each query, then the second best of each, and so on.
@@ -218,7 +220,7 @@ impl Reflections {
     }
 
     pub(super) fn first_taught(&self, bank: &BankId, lesson: &LessonId) -> Option<FirstTaught> {
-        let records = self.ingest.catalogue().claims(bank, lesson).ok()?;
+        let records = self.ingest.catalogue().claims(&self.ingest.shard_of(bank, lesson), lesson).ok()?;
         let teachings = records.iter().filter(|record| matches!(record.claim(), Claim::Taught { .. }));
         let first = teachings.min_by_key(|record| record.fields().at_ms)?;
         Some(FirstTaught { at_ms: first.fields().at_ms, is_own: first.author() == self.ingest.author() })

@@ -49,7 +49,9 @@ impl Reflections {
         let sources = self.ingest.sources();
         for (id, relation) in lessons {
             // The fix of an error holds whatever the right answer was.
-            if !catalogue.teaches(bank, &id) || catalogue.lesson(&id)?.is_none_or(|lesson| is_label_free(&lesson)) {
+            if !catalogue.teaches(&self.ingest.shard_of(bank, &id), &id)
+                || catalogue.lesson(&id)?.is_none_or(|lesson| is_label_free(&lesson))
+            {
                 continue;
             }
             if relation == Relation::Wrote {
@@ -95,7 +97,7 @@ impl Reflections {
         let mut retractions = Vec::new();
         for id in source.earlier_lessons().iter().chain(source.shared_lessons()) {
             let is_kept = operations.iter().any(|operation| operation.subject() == Some(*id));
-            if is_kept || !self.ingest.catalogue().teaches(&source.bank, id) {
+            if is_kept || !self.ingest.catalogue().teaches(&self.ingest.shard_of(&source.bank, id), id) {
                 continue;
             }
             sources.take_back(&source.bank, id, &ids)?;

@@ -7,7 +7,7 @@ use folklore_store::{bank::BankInfo, index::dense::SpaceOnDisk, runs::log::MAX_O
 use super::{
     Admin,
     advice::{REMEDY, limitation},
-    fleet, recovery, secrets,
+    fleet, recovery, secrets, shards,
 };
 use crate::{
     api::{self, Answer, BankState, Check, MemberState, NatKind},
@@ -63,6 +63,9 @@ impl Admin {
         checks.push(check_peers(snapshot, &health));
         checks.extend(health.banks.iter().filter_map(check_replication));
         checks.extend(health.banks.iter().filter_map(check_members));
+        let mut copies: Vec<Check> = health.banks.iter().filter_map(shards::check_copies).collect();
+        copies.sort_by(|a, b| a.name.cmp(&b.name));
+        checks.extend(copies);
         for link in self.mailboxes.all() {
             let Some(bank) = link.bank() else { continue };
             checks.extend(match Upgrades::of(&self.banks, &link, &bank) {

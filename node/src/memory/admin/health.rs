@@ -58,6 +58,7 @@ impl Admin {
                 let declined = self.banks.engine.declined(&self.banks.catalogue, &members.bank.id);
                 health.problem = declined.map(|declined| format!("incomplete: {declined}"));
             }
+            self.count_copies(&members.bank, &mut health);
             banks.push(health);
         }
         // A stranger must not be able to raise an alarm.
@@ -166,5 +167,6 @@ fn summarize(fleet: &Fleet<'_>, peers: Vec<PeerHealth>, others: Vec<MemberHealth
         peers,
         members: others,
         split_since,
+        shard: None,
     }
 }

@@ -59,7 +59,8 @@ impl Importer {
         let with_bank = |entry: Entry| {
             let bank = banks.iter().find(|bank| entry.banks.first() == Some(&bank.id))?.clone();
             let is_confined = self.jobs.banks.view.bank.is_some();
-            (!is_confined || entry.banks.len() == 1).then_some((entry, bank))
+            (!is_confined || entry.banks.iter().all(|other| self.ingest.is_same_bank(&bank.id, other)))
+                .then_some((entry, bank))
         };
         self.import_history().entries().into_iter().rev().filter_map(with_bank).collect()
     }
@@ -125,7 +126,10 @@ impl Importer {
 
     fn find(&self, request: &api::UndoRequest) -> Answer<(Entry, BankInfo)> {
         let only = self.jobs.banks.search_filter(request.bank.as_deref())?;
-        let mut entries = self.visible().into_iter().filter(|(_, bank)| only.is_none_or(|only| only == bank.id));
+        let mut entries = self
+            .visible()
+            .into_iter()
+            .filter(|(_, bank)| only.is_none_or(|only| self.ingest.is_same_bank(&only, &bank.id)));
         let found = entries.find(|(entry, _)| request.id.map_or(!entry.is_undone, |id| id == entry.id));
         let message = match (found, request.id) {
             (Some(found), _) if !found.0.is_undone => return Ok(found),

@@ -98,7 +98,7 @@ impl Lessons {
         if query.needs_scan() {
             return Err(ApiError::bad_request("lessons in id order can be filtered only by bank, kind and domain"));
         }
-        let options = Wish { bank: self.banks.search_filter(query.bank.as_deref())?, ..options };
+        let options = Wish { bank: self.banks.catalogue_filter(query.bank.as_deref())?, ..options };
         let (page, total) = catalogue.list(&options, query.offset, query.limit)?;
         let mut rows = Vec::new();
         for listed in page {

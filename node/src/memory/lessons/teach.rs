@@ -209,6 +209,8 @@ impl Lessons {
 
     /// Completes the response with what keeps the lesson from agents, and with the lessons that it disagrees with.
     pub(super) fn conclude(&self, mut response: SupersedeResponse, bank: BankInfo) -> Answer<SupersedeResponse> {
+        let shard = response.stored_id().map_or(bank.id, |id| self.ingest.shard_of(&bank.id, &id));
+        let bank = bank.shards().into_iter().find(|it| it.id == shard).unwrap_or(bank);
         if let Some(lesson) = response.stored_id().map(|id| self.banks.catalogue.lesson(&id)).transpose()?.flatten() {
             self.episodes.enact_taught(&bank.id, &lesson.id())?;
             self.episodes.nominate(&bank.id, &lesson, &mut response);

@@ -4,7 +4,10 @@ use folklore_fixes::{Analysis, ToolError};
 use folklore_store::catalogue::{Hit, Listed, Query, RemoteHits, Wish};
 
 use super::covered_error;
-use crate::recall::{Candidate, Selector, tag_cache::CANDIDATES};
+use crate::{
+    banks::shards::Shards,
+    recall::{Candidate, Selector, tag_cache::CANDIDATES},
+};
 
 /// The lessons with an error's tag that the catalogue returns without a ranking.
 const UNRANKED_CANDIDATES: usize = 8;
@@ -88,19 +91,31 @@ impl Selector<'_> {
     fn matches(&self, errors: Option<&Analysis>, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Matches {
         let k = CANDIDATES.max(self.audience.matches);
         let mut hits = Vec::new();
-        for &bank in &self.banks {
-            let search = |k| recall(Wish { k, bank: Some(bank), ..Wish::default() }, &RemoteHits::default());
+        let known = self.library.store.banks();
+        let no_remote = RemoteHits::default();
+        for bank in &self.banks {
+            let shards = Shards::among(&known, bank);
+            if shards.ids().first() != Some(bank) {
+                continue;
+            }
+            // The shards that this node holds compete on one scale with those that it queries.
+            let remote = if shards.ids().len() > 1 { &self.remote } else { &no_remote };
+            let search = |k| recall(Wish { k, bank: Some(shards.whole_id()), ..Wish::default() }, remote);
+            let shard_of = |hit: &Hit| shards.holding(&self.library.catalogue, &hit.lesson.id());
+            let is_trusted = |hit: &Hit| hit.peer.is_none() && self.trusts(shard_of(hit), &hit.lesson.id());
             let mut found = search(k);
-            let is_full = self.public.contains(&bank) && found.len() == k;
-            if is_full && !found.iter().any(|hit| self.trusts(bank, &hit.lesson.id())) {
+            let is_full = self.public.contains(bank) && found.len() == k;
+            if is_full && !found.iter().any(is_trusted) {
                 found = search(CROWDED_CANDIDATES);
             }
-            let trusted = found.into_iter().filter(|hit| self.trusts(bank, &hit.lesson.id()));
-            hits.extend(trusted.map(|hit| (hit.score, Candidate { lesson: hit.lesson, bank, standing: hit.standing })));
+            for hit in found.into_iter().filter(is_trusted) {
+                hits.push((hit.score, Candidate { bank: shard_of(&hit), lesson: hit.lesson, standing: hit.standing }));
+            }
         }
         if let Some(first) = self.remote.iter().next() {
             // One ranking for all remote banks, so that the shards of a corpus compete on one scale.
-            let found = recall(Wish { k, bank: Some(first.bank), ..Wish::default() }, &self.remote);
+            let bank = Shards::among(&known, &first.bank).whole_id();
+            let found = recall(Wish { k, bank: Some(bank), ..Wish::default() }, &self.remote);
             let candidate = |hit: &Hit| Some((hit.score, self.remote_candidate(self.remote.get(&hit.lesson.id())?)?));
             hits.extend(found.iter().filter_map(candidate));
         }

@@ -35,7 +35,7 @@ pub(crate) struct BankSample {
 
 type Reading = fn(&BankSample) -> Option<u64>;
 
-const BANK_GAUGES: [(&str, &str, Reading); 6] = [
+const BANK_GAUGES: [(&str, &str, Reading); 8] = [
     ("folklore_bank_lessons", "Lessons stored", |bank| Some(bank.lessons)),
     ("folklore_bank_known_peers", "Other replicas known", |bank| Some(bank.health.known_peers)),
     ("folklore_bank_connected_peers", "Other replicas connected", |bank| Some(bank.health.connected_peers)),
@@ -43,6 +43,10 @@ const BANK_GAUGES: [(&str, &str, Reading); 6] = [
     ("folklore_bank_lag_seconds", "Time since the last complete sync with any replica", |bank| bank.health.lag_seconds),
     ("folklore_bank_split_seconds", "Time since members were cut off, or 0", |bank| {
         Some(bank.health.split_since.map_or(0, seconds_since))
+    }),
+    ("folklore_shard_copies", "Holders of a shard that are reachable", |bank| Some(bank.health.shard.as_ref()?.copies)),
+    ("folklore_shard_wanted_copies", "Holders that a shard should have", |bank| {
+        Some(bank.health.shard.as_ref()?.wanted_copies)
     }),
 ];
 

@@ -1,0 +1,13 @@
+//! What the engine asks of the layers above it when it answers a routed query.
+
+use folklore_protocol::{BankId, LessonId, Record, Search, SearchHits};
+
+/// The part of routed queries that needs a bank's results and pins, which the catalogue does not know. Each method blocks.
+pub(crate) trait Adviser: Send + Sync {
+    /// Like `Catalogue::serve_search`.
+    fn serve_search(&self, bank: &BankId, search: Search) -> SearchHits;
+    /// Like `Catalogue::changed_claims`.
+    fn changed_claims(&self, bank: &BankId, lessons: &[(LessonId, u32)]) -> Vec<(LessonId, u32, Vec<Record>)>;
+    /// Stores those of a holder's records that are context. Returns false if a write failed.
+    fn keep_context(&self, bank: &BankId, records: &[Record]) -> bool;
+}

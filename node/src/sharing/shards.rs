@@ -1,0 +1,200 @@
+//! Creates, joins, shares and governs the shards of a bank together.
+//!
+//! A member of one shard is a member of all: it holds some of them, or none, and queries the rest.
+
+use folklore_protocol::{
+    AuthorId,
+    bank::MAX_BANK_NAME_BYTES,
+    canonical::{Lines, normalise},
+};
+use folklore_store::{bank::BankInfo, catalogue::QueryOnly, shard::ShardName};
+
+use super::{governance::Governance, invitations::Invitations, joining::Joining, rotation::generate_key};
+use crate::{
+    api::{self, Answer, ApiError, BankChange, Tickets, ticket::Ticket},
+    banks::members::Members,
+    privacy::sanitize::brief,
+};
+
+impl Joining {
+    /// Creates a bank. Of a sharded one, this node holds the first shard. Idempotent.
+    pub fn create(&self, request: &api::ShardedCreateRequest) -> Answer<api::BankInfo> {
+        let mut create = request.request.clone();
+        if let Some(count) = request.shards {
+            create.name = self.first_shard_name(&normalise(&create.name, Lines::One), count)?;
+        }
+        let created = self.banks.create(&create)?;
+        self.open_other_shards()?;
+        Ok(created)
+    }
+
+    fn first_shard_name(&self, name: &str, count: usize) -> Answer<String> {
+        let shard = |index| ShardName::new(name, index, count).map(|shard| shard.to_string());
+        let Some((first, last)) = shard(1).zip(shard(count)) else {
+            return Err(ApiError::bad_request(format!("give a name, and 2 to {} shards", ShardName::MAX_COUNT)));
+        };
+        if last.len() > MAX_BANK_NAME_BYTES {
+            let limit = MAX_BANK_NAME_BYTES - (last.len() - name.len());
+            return Err(ApiError::bad_request(format!(
+                "the name of a bank with {count} shards has 1 to {limit} bytes"
+            )));
+        }
+        let is_rival =
+            |bank: &BankInfo| bank.shard().map_or(bank.name == name, |it| it.bank == name && it.count != count);
+        if self.banks.all().iter().any(is_rival) {
+            let name = brief(name);
+            return Err(ApiError::bad_request(format!(
+                "bank '{name}' already exists with another number of shards, which cannot be changed: choose another name"
+            )));
+        }
+        Ok(first)
+    }
+
+    /// Joins the bank of `tickets` with all its shards.
+    pub(super) fn join_shards(&self, tickets: &Tickets, request: &api::JoinRequest) -> Answer<api::Joined> {
+        let first = tickets.first();
+        let held = request.shard.map(|shard| held_shard(tickets, shard, request)).transpose()?;
+        let join = |ticket: &Ticket| {
+            let mut request = request.clone();
+            request.keep_default |= ticket != first;
+            if held.as_ref().is_some_and(|held| *held != ticket.bank()) {
+                request.query_only = true;
+                request.keep_mode = true;
+            }
+            self.join_one(ticket, &request)
+        };
+        let mut all = tickets.in_joining_order().map(join).collect::<Answer<Vec<_>>>()?;
+        self.open_other_shards()?;
+        let mut joined = all.pop().ok_or_else(|| ApiError::failed("the ticket names no bank"))?;
+        for other in all {
+            joined.joined.dialing.extend(other.joined.dialing);
+            joined.query_only &= other.query_only;
+            joined.notice = joined.notice.or(other.notice);
+        }
+        let bank = first.bank();
+        if let Some(shard) = bank.shard() {
+            joined.joined.name = shard.bank.to_owned();
+            joined.joined.dialing.sort();
+            joined.joined.dialing.dedup();
+            let is_held = |shard: &BankInfo| self.banks.catalogue.query_only(&shard.id).is_none();
+            joined.held_shards = Some(bank.shards().into_iter().filter(is_held).map(|shard| shard.name).collect());
+        }
+        Ok(joined)
+    }
+
+    /// Makes this node a query-only member of every shard that it lacks of its banks, so that no search omits one.
+    pub fn open_other_shards(&self) -> Answer<()> {
+        for bank in self.banks.all().iter().filter(|bank| bank.shard().is_some()) {
+            let open = self.banks.all();
+            for shard in bank.shards().iter().filter(|shard| !open.contains(shard)) {
+                let ticket = Ticket::new(shard.owner, shard.salt, &shard.name, Vec::new());
+                let ticket = ticket.map_err(|error| ApiError::bad_request(error.to_string()))?;
+                if !self.banks.store.banks().contains(shard) {
+                    self.banks.catalogue.set_query_only(&shard.id, Some(QueryOnly::default()))?;
+                }
+                self.connect(&ticket)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The bank that `--shard` names among those of `tickets`.
+fn held_shard(tickets: &Tickets, shard: api::Shard, request: &api::JoinRequest) -> Answer<BankInfo> {
+    if request.query_only {
+        return Err(ApiError::bad_request("a node that holds a shard is not query-only: give only one of the two"));
+    }
+    let Some(count) = tickets.first().bank().shard().map(|name| name.count) else {
+        return Err(ApiError::bad_request("the ticket's bank has no shards: leave out --shard"));
+    };
+    let held = tickets.in_joining_order().map(Ticket::bank).find(|bank| shard.is_named_by(bank));
+    held.ok_or_else(|| {
+        ApiError::bad_request(if count == shard.count() {
+            "the ticket is for another shard: ask for one of the whole bank".to_owned()
+        } else {
+            format!("the bank has {count} shards: give --shard 1/{count} to {count}/{count}")
+        })
+    })
+}
+
+impl Invitations {
+    /// The ticket of a whole bank. The name of one shard gives only its part, which earlier releases can read.
+    pub fn invite(&self, request: &api::InviteRequest) -> Answer<api::Invited> {
+        let own = self.banks.view.bank.unwrap_or(self.banks.home.bank()?.id).to_string();
+        let name = request.bank.as_ref().unwrap_or(&own);
+        let bank = self.banks.resolve(Some(name))?;
+        // With one key, an invitation has the same id in all shards.
+        let secret = generate_key()?;
+        if bank.shard().is_none() || bank.name == *name {
+            return self.invite_to(bank, request, &secret);
+        }
+        let shards = bank.shards().into_iter().map(|shard| self.invite_to(shard, request, &secret));
+        let mut all = shards.collect::<Answer<Vec<_>>>()?;
+        let ticket = Tickets::join(&all.iter().map(|it| it.ticket.ticket.clone()).collect::<Vec<_>>());
+        let mut whole = all.remove(0);
+        whole.ticket.ticket = ticket;
+        add_new(&mut whole.warnings, all.into_iter().flat_map(|it| it.warnings));
+        Ok(whole)
+    }
+
+    /// Whether this node holds another shard of the bank. It then refers newcomers to this shard's holders.
+    pub(super) fn refers_to(&self, shard: &BankInfo) -> bool {
+        shard.shards().iter().any(|other| self.banks.catalogue.query_only(&other.id).is_none())
+    }
+}
+
+impl Governance {
+    /// Makes a decision in the bank that `decide` finds for the name `bank`, and then in its other shards.
+    pub fn in_all_shards(
+        &self,
+        bank: Option<String>,
+        decide: impl Fn(Option<String>) -> Answer<BankChange>,
+    ) -> Answer<BankChange> {
+        let mut change = decide(bank)?;
+        let decided = self.banks.resolve(Some(&change.policy.bank.bank));
+        let Some(decided) = decided.ok().filter(|bank| bank.shard().is_some()) else { return Ok(change) };
+        for shard in decided.shards().into_iter().filter(|shard| *shard != decided) {
+            let other = decide(Some(shard.name.clone())).map_err(|error| {
+                let shard = brief(&shard.name);
+                ApiError::new(error.code, format!("only the shards before '{shard}' were changed: {error}"))
+            })?;
+            add_new(&mut change.warnings, other.warnings);
+            add_new(&mut change.kept, other.kept);
+        }
+        Ok(change)
+    }
+
+    /// Whether `node` is known to hold a shard of `bank`. It is then a member of all.
+    pub(super) fn holds_a_shard(&self, bank: &BankInfo, node: &AuthorId) -> Answer<bool> {
+        for shard in bank.shard().map(|_| bank.shards()).unwrap_or_default() {
+            if Members::of(&self.banks, shard)?.peers.sharing.contains(node) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Closing a bank and removing a member list the authors whose records stay. An owner that only queries a shard
+    /// does not know them, and would hide their lessons.
+    pub(super) fn check_knows_authors(&self, bank: &BankInfo) -> Answer<()> {
+        for shard in bank.shard().map(|_| bank.shards()).unwrap_or_default() {
+            let members = Members::of(&self.banks, shard)?;
+            if members.is_query_only() && !members.peers.sharing.is_empty() {
+                return Err(ApiError::refused(format!(
+                    "this node does not hold shard '{}', so it cannot tell whose lessons must stay: first copy all \
+                     shards, by joining the bank's ticket without --shard",
+                    brief(&members.bank.name)
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn add_new(list: &mut Vec<String>, items: impl IntoIterator<Item = String>) {
+    for item in items {
+        if !list.contains(&item) {
+            list.push(item);
+        }
+    }
+}
