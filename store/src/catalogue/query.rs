@@ -63,6 +63,7 @@ pub struct Query {
     output: Option<(String, Vec<Cause>)>,
     command: String,
     matcher: OnceLock<NameMatcher>,
+    tool_error: OnceLock<Option<ToolError>>,
     /// The lessons that the caller knows to answer it.
     pub(super) answers: Vec<LessonId>,
     pub(super) is_strict: bool,
@@ -139,6 +140,7 @@ impl Query {
             output,
             command: String::new(),
             matcher: OnceLock::new(),
+            tool_error: OnceLock::new(),
             answers: Vec::new(),
             is_strict: false,
             is_from_peer: false,
@@ -149,7 +151,7 @@ impl Query {
     /// Adds the command that failed. It helps to find lessons in prose, and is never sent to other nodes.
     #[must_use]
     pub fn with_command(self, command: &str) -> Self {
-        Self { command: command.to_owned(), matcher: OnceLock::new(), ..self }
+        Self { command: command.to_owned(), matcher: OnceLock::new(), tool_error: OnceLock::new(), ..self }
     }
 
     /// Adds stored lessons that are known to answer an error of the query, although they lack its tag.
@@ -183,9 +185,9 @@ impl Query {
     }
 
     /// The tool's own message, if the query is the output of a failed tool.
-    pub(super) fn tool_error(&self) -> Option<ToolError> {
+    pub(super) fn tool_error(&self) -> Option<&ToolError> {
         let (output, _) = self.output.as_ref().filter(|_| self.is_output)?;
-        ToolError::of_failure(&self.command, output)
+        self.tool_error.get_or_init(|| ToolError::of_failure(&self.command, output)).as_ref()
     }
 
     /// The `error:` tags of the query's errors.
@@ -245,6 +247,7 @@ impl Query {
                 .map(|text| (text.clone(), causes_in(text))),
             command: String::new(),
             matcher: OnceLock::new(),
+            tool_error: OnceLock::new(),
             answers: Vec::new(),
             is_strict: false,
             is_from_peer: true,

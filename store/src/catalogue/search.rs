@@ -241,7 +241,7 @@ impl Search<'_> {
     /// Like [`Search::signature_hits`], for the query's error in the wrappers of other frameworks.
     pub fn tool_error_hits(&self) -> Vec<Hit> {
         let Some(error) = self.query.tool_error() else { return Vec::new() };
-        let stored = for_tool_error(self.index, self.inner, &error, self.options);
+        let stored = for_tool_error(self.index, self.inner, error, self.options);
         self.exact_hits(stored, |lesson| error.is_answered_by(&lesson.applies_when, &lesson.tags))
     }
 
