@@ -131,7 +131,10 @@ def disk_bytes(directory: Path) -> int:
 
 
 def measure_search(corpus: Corpus, size: int, count: int, search: Callable[[str], list[int]]) -> Figures:
-    """Latency, and how often the lesson behind a query is first and among the first ten."""
+    """Latency, and how often the lesson behind a query is first and among the first ten.
+
+    Each query is then repeated. That is the time with a warm cache, in which the re-ranker has its hits' vectors.
+    """
     figures: Figures = {}
     for name, sentences in (("short", 1), ("long", 4)):
         numbers = random.Random(size + sentences).sample(range(size), count + count // 2)
@@ -139,6 +142,8 @@ def measure_search(corpus: Corpus, size: int, count: int, search: Callable[[str]
         runs = [(n, *timed(partial(search, corpus.query(n, sentences)))) for n in numbers][count // 2 :]
         p50, p99 = np.percentile([1e3 * seconds for _, _, seconds in runs], [50, 99])
         figures |= {f"{name}_p50_ms": p50, f"{name}_p99_ms": p99}
+        again = [1e3 * timed(partial(search, corpus.query(n, sentences)))[1] for n, _, _ in runs]
+        figures |= {f"{name}_warm_p{share}_ms": np.percentile(again, share) for share in (50, 99)}
         figures |= {f"{name}_top{k}": sum(n in hits[:k] for n, hits, _ in runs) / count for k in (1, 10)}
     return figures
 
@@ -174,6 +179,15 @@ class Daemon:
     def search(self, query: str) -> list[int]:
         hits = json.loads(self.call("/v1/recall", {"task": query, "k": 10} | self.recall_options))["hits"]
         return [int(hit["lesson"][self.numbered_field].rpartition("#")[2]) for hit in hits]
+
+    def await_reranker(self) -> str:
+        """Waits while the model is being fetched or loaded, and returns its state."""
+        while True:
+            checks = json.loads(self.call("/v1/doctor", {"verify": False}))["checks"]
+            state = next((str(check["detail"]) for check in checks if check["name"] == "re-ranking"), "none")
+            if not state.startswith("downloading"):
+                return state
+            time.sleep(1)
 
     def proc(self, name: str) -> str:
         return Path(f"/proc/{self.process.pid}/{name}").read_text()
@@ -364,6 +378,7 @@ def main() -> None:
     lance = Lance(work / "lancedb", corpus) if args.lancedb_up_to else None
     daemon = Daemon(args.program, work / "home", args.procedures)
     try:
+        print(json.dumps({"system": "folklore", "re-ranking": daemon.await_reranker()}), flush=True)
         for first, size in zip([0, *sizes], sizes, strict=False):
             grow(daemon, corpus, chunks(first, size), args.queries)
             if lance and size <= args.lancedb_up_to:
