@@ -12,11 +12,14 @@ use std::{
 };
 
 use libp2p::{
-    Multiaddr, PeerId, StreamProtocol, identify,
+    Multiaddr, PeerId, StreamProtocol,
+    core::Endpoint,
+    identify,
     kad::{
         self, BucketInserts, Event, GetClosestPeersError, GetClosestPeersOk, GetProvidersOk, InboundRequest, Mode,
         PeerInfo, ProviderRecord, QueryId, QueryResult, RecordKey, StoreInserts, store::RecordStore,
     },
+    swarm::{ConnectionId, NetworkBehaviour},
 };
 use tokio::time::Instant;
 use tracing::debug;
@@ -72,6 +75,14 @@ pub(super) fn kademlia(local: PeerId, protocol: StreamProtocol, provider_ttl: Op
     let mut behaviour = kad::Behaviour::with_config(local, Providers::new(local), config);
     behaviour.set_mode(Some(Mode::Client));
     behaviour
+}
+
+/// Kademlia reports providers without their addresses, but offers those for a dial while the query runs.
+pub(super) fn found(kad: &mut Kademlia, peer: PeerKey) -> Option<NetworkEvent> {
+    let no_connection = ConnectionId::new_unchecked(0);
+    let offered = kad.handle_pending_outbound_connection(no_connection, Some(to_peer_id(&peer)), &[], Endpoint::Dialer);
+    let addresses = dialable(offered.ok()?.iter());
+    (!addresses.is_empty()).then_some(NetworkEvent::Found { peer, addresses })
 }
 
 /// This node's announcements and lookups.
@@ -231,13 +242,13 @@ impl Dht {
         }
     }
 
-    /// Returns a holder's addresses once they are found. Holders that satisfy `is_known` are not looked up.
+    /// Returns holders' addresses once they are found. Holders that satisfy `is_known` are not looked up.
     pub(super) fn on_event(
         &mut self,
         kad: &mut Kademlia,
         event: Event,
         is_known: impl Fn(&PeerKey) -> bool,
-    ) -> Option<NetworkEvent> {
+    ) -> Vec<NetworkEvent> {
         match event {
             Event::InboundRequest { request: InboundRequest::AddProvider { record: Some(record) } } => {
                 self.keep_provider(kad, record);
@@ -247,12 +258,12 @@ impl Dht {
                     let is_ours = |key: DhtKey| self.published.contains(&key) || self.sought.contains(&key);
                     if key.as_ref().try_into().is_ok_and(is_ours) {
                         let unknown = providers.iter().filter_map(from_peer_id).filter(|peer| !is_known(peer));
-                        unknown.for_each(|peer| self.look_up(kad, peer));
+                        return unknown.filter_map(|peer| self.locate(kad, key.as_ref(), peer)).collect();
                     }
                 }
                 QueryResult::GetClosestPeers(
                     Ok(GetClosestPeersOk { peers, .. }) | Err(GetClosestPeersError::Timeout { peers, .. }),
-                ) => return self.looked_up(id, &peers),
+                ) => return self.looked_up(id, &peers).into_iter().collect(),
                 _ => {}
             },
             Event::RoutingUpdated { peer, old_peer, .. } => {
@@ -267,7 +278,7 @@ impl Dht {
             }
             _ => {}
         }
-        None
+        Vec::new()
     }
 
     /// Stores a provider record. libp2p has checked that its sender is the provider.
@@ -281,6 +292,14 @@ impl Dht {
             debug!(%error, "DHT provider record rejected");
         }
         self.report(kad);
+    }
+
+    /// Looks a provider up. If the bank has no holder, also returns the addresses that came with the provider record: a
+    /// lookup gives a peer up once its address in the routing table has failed, so it misses one that has moved.
+    fn locate(&mut self, kad: &mut Kademlia, key: &[u8], provider: PeerKey) -> Option<NetworkEvent> {
+        let reported = if self.lost.contains(key) { found(kad, provider) } else { None };
+        self.look_up(kad, provider);
+        reported
     }
 
     /// Starts an address lookup for a holder of one of this node's banks.

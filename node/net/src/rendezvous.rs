@@ -10,17 +10,14 @@ use std::{
 };
 
 use libp2p::{
-    Multiaddr, PeerId, StreamProtocol,
-    core::Endpoint,
-    identify,
+    Multiaddr, PeerId, StreamProtocol, identify,
     kad::{Event, GetProvidersOk, InboundRequest, Mode, QueryResult, RecordKey, store::RecordStore},
-    swarm::{ConnectionId, NetworkBehaviour},
 };
 use tokio::time::Instant;
 use tracing::debug;
 
 use super::{
-    addr::{Scope, dialable, reachable},
+    addr::{Scope, reachable},
     dht::{self, Kademlia, MAX_PUBLISHED},
     event::NetworkEvent,
     identity::{PeerKey, from_peer_id, to_peer_id},
@@ -164,17 +161,9 @@ impl Rendezvous {
                 ..
             } if self.lost.contains(key.as_ref()) => {
                 let unconnected = providers.iter().filter_map(from_peer_id).filter(|it| !self.peers.contains_key(it));
-                unconnected.filter_map(|peer| found(kad, peer)).collect()
+                unconnected.filter_map(|peer| dht::found(kad, peer)).collect()
             }
             _ => Vec::new(),
         }
     }
-}
-
-/// Kademlia reports providers without their addresses, but offers those for a dial while the query runs.
-fn found(kad: &mut Kademlia, peer: PeerKey) -> Option<NetworkEvent> {
-    let no_connection = ConnectionId::new_unchecked(0);
-    let offered = kad.handle_pending_outbound_connection(no_connection, Some(to_peer_id(&peer)), &[], Endpoint::Dialer);
-    let addresses = dialable(offered.ok()?.iter());
-    (!addresses.is_empty()).then_some(NetworkEvent::Found { peer, addresses })
 }

@@ -432,7 +432,7 @@ impl Driver {
             BehaviourEvent::Dht(event) => {
                 let local = from_peer_id(self.swarm.local_peer_id());
                 let is_known = |peer: &PeerKey| local == Some(*peer) || self.peers.contains_key(peer);
-                if let Some(found) = self.dht.on_event(&mut self.swarm.behaviour_mut().dht, event, is_known) {
+                for found in self.dht.on_event(&mut self.swarm.behaviour_mut().dht, event, is_known) {
                     self.hint(found);
                 }
             }

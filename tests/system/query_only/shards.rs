@@ -34,12 +34,16 @@ fn without_every_third_word(task: &str) -> String {
     task.split(' ').enumerate().filter(|(at, _)| at % 3 != 2).map(|(_, word)| word).collect::<Vec<_>>().join(" ")
 }
 
-/// Compares top hits over the queries that either node answers, so that two empty results are no agreement.
-fn assert_agreement(when: &str, laptop: &Node, expected: &[(&String, Option<String>)]) {
+/// Compares top hits over the queries that either node answers, so that two empty results are no agreement. Only the bank
+/// `isolated` may be reported, and only as a partial answer.
+fn assert_agreement(when: &str, laptop: &Node, expected: &[(&String, Option<String>)], isolated: &Value) {
     let (mut compared, mut same, mut banks) = (0, 0, BTreeSet::new());
     for (query, top) in expected {
         let answer = recall(laptop, query);
-        assert!(answer["unanswered"].is_null(), "{answer}");
+        if !answer["unanswered"].is_null() {
+            assert_eq!(answer["unanswered"], *isolated, "{answer}");
+            assert!(text(&answer["note"]).starts_with("a partial answer"), "{answer}");
+        }
         banks.extend(answer["hits"].get(0).map(|hit| text(&hit["bank"])));
         compared += usize::from(top.is_some() || top_id(&answer).is_some());
         same += usize::from(top.is_some() && *top == top_id(&answer));
@@ -69,13 +73,16 @@ fn compare_shards_with_a_full_node(lessons: &[u8], queries: &[String]) {
     }
 
     let expected: Vec<_> = queries.iter().map(|query| (query, top_id(&recall(&full, query)))).collect();
-    assert_agreement("eight holders", &laptop, &expected);
-    let bank = shards[0][0].default_bank();
+    assert_agreement("eight holders", &laptop, &expected, &Value::Null);
+    // Its copy cannot tell an owner that is dead from one that is cut off and still takes writes.
+    let first = json!([{"bank": shards[0][0].default_bank(), "bank_name": "home"}]);
     shards[0][0].kill();
     shards[1][1].signal("STOP");
-    assert_agreement("one killed and one hung", &laptop, &expected);
+    assert_agreement("one killed and one hung", &laptop, &expected, &first);
     shards[0][1].kill();
-    assert_eq!(recall(&laptop, &queries[0])["unanswered"], json!([{"bank": bank, "bank_name": "home"}]));
+    let answer = recall(&laptop, &queries[0]);
+    assert_eq!(answer["unanswered"], first);
+    assert!(text(&answer["note"]).starts_with("no answer"), "{answer}");
 }
 
 #[test]
