@@ -157,5 +157,5 @@ pub use time::Time;
 pub use wire::{
     capabilities::Capabilities,
     presence::{Availability, Profile},
-    query::{QueryMessage, Search, TermStatistics},
+    query::{QueryMessage, RankedLesson, Search, TermStatistics},
 };

@@ -14,7 +14,7 @@ use crate::{
         time::Time,
     },
     thread_event::{ThreadEffect, ThreadEvent},
-    wire::query::{QueryMessage, Search, TermStatistics},
+    wire::query::{QueryMessage, RankedLesson, Search, TermStatistics},
 };
 
 /// A holder's result for a [`Search`].
@@ -29,6 +29,9 @@ pub struct SearchHits {
     /// Records that bear on the lessons without being about one of them: the replacements that led to them, their
     /// results and their pins. Most important first.
     pub context: Vec<Record>,
+    /// The answer to a [search for it](Search::is_for_ranking): a briefing's candidates, best first within each of its
+    /// sections. This is the holder's word, so it may order lessons, but must not make any trusted.
+    pub ranking: Option<Vec<RankedLesson>>,
     /// Set by a holder: the rivals among `lessons`. A lesson is not sent if one of its rivals does not fit.
     pub rivals: BTreeMap<LessonId, Vec<LessonId>>,
     /// Set by a holder that may lack records without knowing which, because it is cut off from the other holders.

@@ -44,6 +44,7 @@ use crate::{
         deliveries::Deliveries,
         embedders::Embedders,
         review::{Conflicts, Lineage, Review},
+        serving::Holder,
     },
     sharing::{
         community::Community, governance::Governance, invitations::Invitations, joining::Joining, mailbox::Mailboxes,
@@ -106,7 +107,7 @@ impl Shared {
         let Parts { key, store, catalogue, engine, metrics, induction, .. } = parts.clone();
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
         let ingest = Ingest::new(&parts.home, key, store, catalogue, engine, metrics, induction.clone());
-        let adviser: Arc<dyn Adviser> = Arc::new(ingest.library().clone());
+        let adviser: Arc<dyn Adviser> = Arc::new(Holder::new(ingest.library().clone()));
         parts.engine.set_adviser(&adviser);
         let accepts_curators = parts.home.config().bank.accept_approvals;
         let approvals = Approvals::new(parts.home.dir(), ingest.library().clone(), accepts_curators);

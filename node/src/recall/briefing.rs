@@ -154,7 +154,7 @@ impl Selector<'_> {
             }
         }
         let mut known = self.of_project(Section::Facts, CANDIDATES);
-        let has_many = known.len() >= CANDIDATES;
+        let has_many = known.len() + self.unsent_count() >= CANDIDATES;
         let mut ids: BTreeSet<_> = known.iter().map(|it| it.candidate.lesson.id()).collect();
         for_errors.retain(|it| ids.insert(it.lesson.id()) && !it.lesson.tags.is_users_word() && self.may_brief(it));
         for candidate in for_errors {

@@ -252,10 +252,14 @@ impl Selector<'_> {
         if let Some(output) = output {
             plan.add_phrase_searches(output, self.audience.projects.first());
         }
+        if with_project {
+            plan.add_ranking_searches();
+        }
         let responses = tokio::runtime::Handle::current().block_on(plan.ask(&self.library.engine));
         let gathered = responses.judge(catalogue, query);
         self.selection.note = gathered.note();
         self.remote = gathered.hits;
+        self.remote_rankings = gathered.rankings;
     }
 
     /// Annotates the selection, and caches the selected remote lessons, so that they can be rated and approved.

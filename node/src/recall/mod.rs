@@ -45,7 +45,7 @@ pub(crate) mod review;
 mod scoping;
 mod selection;
 mod selector;
-mod serving;
+pub(crate) mod serving;
 mod set_aside;
 pub(crate) mod sightings;
 mod state;

@@ -2,10 +2,16 @@
 //!
 //! Explicit recall and automatic injection differ only in their [`Policy`]. The cache stands in for silent banks.
 
-use std::{cell::LazyCell, collections::BTreeSet, time::Duration};
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use folklore_fixes::tags::{TRIGGERS, Tags};
-use folklore_protocol::{BankId, LessonId, Search, SearchOutcome, canonical::shorten, message::MAX_QUERY_BYTES};
+use folklore_protocol::{
+    BankId, LessonId, RankedLesson, Search, SearchOutcome, canonical::shorten, message::MAX_QUERY_BYTES,
+};
 use folklore_store::{
     bank::BankInfo,
     catalogue::{Catalogue, Query, RemoteHits, Wish},
@@ -59,6 +65,8 @@ pub(crate) struct Responses(Vec<(BankSearch, SearchOutcome)>);
 #[derive(Default)]
 pub(crate) struct Gathered {
     pub hits: RemoteHits,
+    /// A holder's candidates for the briefing, for each bank that has sent them.
+    pub rankings: BTreeMap<BankId, Vec<RankedLesson>>,
     pub peers: AskedPeers,
     /// Banks that have other members, none of which answered from a complete copy.
     pub unanswered: Vec<BankInfo>,
@@ -112,6 +120,18 @@ impl Plan {
         self.0.extend(added);
     }
 
+    /// Also asks each bank that is told the project for its ranking. A message of its own leaves the matches their room.
+    pub fn add_ranking_searches(&mut self) {
+        let mut added = Vec::new();
+        for main in self.0.iter().filter(|main| main.search.project.is_some()) {
+            let mut search = Search::default();
+            search.injectable_only = true;
+            search.project.clone_from(&main.search.project);
+            added.push(BankSearch { bank: main.bank.clone(), search, ..*main });
+        }
+        self.0.extend(added);
+    }
+
     /// Adds the searches of another query.
     pub fn append(&mut self, other: Self) {
         self.0.extend(other.0);
@@ -142,10 +162,15 @@ impl Responses {
             let has_answer = !outcome.answers.is_empty();
             // A failed write is logged, and the next answer brings the records again.
             keep_context(catalogue, &bank.id, outcome.answers.iter().flat_map(|(_, found)| &found.context));
+            if search.is_for_ranking()
+                && let Some(ranking) = outcome.answers.iter().find_map(|(_, found)| found.ranking.clone())
+            {
+                gathered.rankings.insert(bank.id, ranking);
+            }
             catalogue.add_answers(&mut gathered.hits, &bank.id, outcome.answers);
-            // The main search of the same bank reports its silence.
-            let is_for_phrases = search.hits == 0;
-            if is_for_phrases {
+            // The main search of the same bank reports its state. Only a lost ranking is reported besides.
+            let is_secondary = search.hits == 0;
+            if is_secondary && (has_answer || !search.is_for_ranking()) {
                 continue;
             }
             if let Some(project) = &search.project {

@@ -1,13 +1,13 @@
 //! Gives a selection the best of a [ranking](super::ranking), and the [relevance](super::relevance) of any candidate.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId};
 
 use super::{
-    Candidate, Selector,
-    ranking::Section,
+    Candidate, Library, Selector,
+    ranking::{Rankings, Section},
     relevance::{is_mostly_irrelevant, score, support},
 };
 use crate::api::ReportCounts;
@@ -20,10 +20,9 @@ pub(super) struct Ranked {
 }
 
 impl Selector<'_> {
-    /// The members' reports on a lesson. If they cannot be read, selection goes on without them.
+    /// The members' reports on a lesson.
     pub fn reports(&self, candidate: &Candidate) -> ReportCounts {
-        let counts = self.library.reports_on(&candidate.bank, candidate.lesson.id());
-        counts.inspect_err(|error| tracing::warn!(%error, "cannot read a lesson's reports")).unwrap_or_default()
+        self.library.readable_reports(&candidate.bank, candidate.lesson.id())
     }
 
     /// An ordering key: the lesson that matters more has the greater one.
@@ -51,35 +50,63 @@ impl Selector<'_> {
         };
         let mut found = Vec::new();
         for &bank in &self.banks {
-            let best = self.with_corrections(bank, state.rankings.best(self.library, bank, tag, section));
-            let loaded = best.into_iter().filter_map(|(id, reports)| {
+            // A holder knows all reports. This node knows the lessons that it has yet to deliver.
+            let of_holder = self
+                .remote_rankings
+                .get(&bank)
+                .into_iter()
+                .flatten()
+                .map(|it| (it.id, ReportCounts { helped: it.helped, irrelevant: it.irrelevant, wrong: it.wrong }));
+            let mut seen = BTreeSet::new();
+            let best = of_holder.chain(self.library.ranked(&state.rankings, bank, tag, section));
+            let loaded = best.filter(|(id, _)| seen.insert(*id)).filter_map(|(id, reports)| {
                 let candidate = self.load(&id).filter(|it| it.bank == bank)?;
                 Some(Ranked { candidate, reports })
             });
             found.extend(loaded.filter(belongs).take(count));
         }
-        let remote = self.remote.iter().filter_map(|hit| self.remote_candidate(hit));
+        let unranked = self.remote.iter().filter(|hit| !self.remote_rankings.contains_key(&hit.bank));
+        let remote = unranked.filter_map(|hit| self.remote_candidate(hit));
         found.extend(remote.map(|candidate| Ranked { reports: self.reports(&candidate), candidate }).filter(belongs));
         found
     }
 
-    /// Puts the corrections of a lesson that helped in its place, since their subject matters as much as before.
-    fn with_corrections(&self, bank: BankId, best: Vec<(LessonId, ReportCounts)>) -> Vec<(LessonId, ReportCounts)> {
+    /// The lessons that holders have ranked, but that did not fit their answers.
+    pub(super) fn unsent_count(&self) -> usize {
+        self.remote_rankings.values().flatten().filter(|it| self.load(&it.id).is_none()).count()
+    }
+}
+
+impl Library {
+    /// A bank's candidates for one section, best first. The corrections of a lesson that helped take its place, since
+    /// their subject matters as much as before.
+    pub(super) fn ranked(
+        &self,
+        rankings: &Rankings,
+        bank: BankId,
+        tag: &str,
+        section: Section,
+    ) -> Vec<(LessonId, ReportCounts)> {
         let mut order = Vec::new();
         let mut totals = BTreeMap::new();
-        for (id, reports) in best {
+        for (id, reports) in rankings.best(self, bank, tag, section) {
             order.push(id);
             totals.entry(id).or_insert(reports);
             if reports.helped == 0 {
                 continue;
             }
-            for correction in self.library.catalogue.current_versions(&bank, &id).into_iter().filter(|it| *it != id) {
-                let own = || self.load(&correction).map(|it| self.reports(&it)).unwrap_or_default();
-                let total = totals.entry(correction).or_insert_with(own);
+            for correction in self.catalogue.current_versions(&bank, &id).into_iter().filter(|it| *it != id) {
+                let total = totals.entry(correction).or_insert_with(|| self.readable_reports(&bank, correction));
                 *total = total.plus(ReportCounts { wrong: 0, ..reports });
                 order.push(correction);
             }
         }
         order.into_iter().filter_map(|id| totals.remove_entry(&id)).collect()
+    }
+
+    /// If the reports on a lesson cannot be read, selection goes on without them.
+    fn readable_reports(&self, bank: &BankId, id: LessonId) -> ReportCounts {
+        let counts = self.reports_on(bank, id);
+        counts.inspect_err(|error| tracing::warn!(%error, "cannot read a lesson's reports")).unwrap_or_default()
     }
 }

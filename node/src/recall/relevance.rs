@@ -80,7 +80,7 @@ impl Library {
         Ok(counts)
     }
 
-    fn is_private(&self, bank: &BankId) -> bool {
+    pub(super) fn is_private(&self, bank: &BankId) -> bool {
         self.store.banks().iter().any(|info| info.id == *bank && !info.is_public())
     }
 }

@@ -7,7 +7,7 @@
 use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, Lesson, LessonId, Record};
+use folklore_protocol::{BankId, Lesson, LessonId, RankedLesson, Record};
 use folklore_store::{
     catalogue::{RemoteHits, RemoteLesson},
     sameness::{Profile, identity},
@@ -50,6 +50,8 @@ pub(crate) struct Selector<'a> {
     personal: Option<PersonalLessons>,
     /// Candidates from query-only banks.
     pub(super) remote: RemoteHits,
+    /// Their holders' order for the briefing.
+    pub(super) remote_rankings: BTreeMap<BankId, Vec<RankedLesson>>,
     /// Knows the lessons that are bound to errors.
     pub(super) history: Option<&'a ErrorHistory>,
     /// Knows how lessons have been used. Without it, trigger phrases select nothing.
@@ -103,6 +105,7 @@ impl<'a> Selector<'a> {
             public,
             personal,
             remote: RemoteHits::default(),
+            remote_rankings: BTreeMap::new(),
             history: None,
             state: None,
             selection: Selection::default(),

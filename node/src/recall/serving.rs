@@ -1,20 +1,26 @@
-//! Adds to a holder's answers what a query-only member needs to give the same advice: each lesson's results and pins.
+//! Adds to a holder's answers what a query-only member needs to give the same advice.
 //!
-//! The member stores this *context* like any other record, so its own indexes and rules then work as a holder's do.
+//! The member stores each lesson's results and pins, its *context*, like any other record, so its own indexes and rules
+//! then work as a holder's do. Reports are too many to send, so the holder ranks a briefing's candidates itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{BankId, LessonId, Record, RecordId, Search, SearchHits, results::BankResults};
+use folklore_fixes::tags::ALL_PROJECTS;
+use folklore_protocol::{BankId, LessonId, RankedLesson, Record, RecordId, Search, SearchHits, results::BankResults};
 use folklore_store::{catalogue::Catalogue, phrases::Haystack};
 
 use super::{
     Library, Recipients,
     decisions::{has_decisions, is_pin_or_undo},
+    ranking::{Rankings, Section},
+    tag_cache::CANDIDATES,
 };
-use crate::banks::engine::Adviser;
+use crate::{api::ReportCounts, banks::engine::Adviser};
 
 /// The pins of a project whose lessons lead an answer. No more would fit in a briefing.
 const MAX_PINS: usize = 16;
+/// The ranked lessons of each section, with a few to spare for those that the member may not give.
+const RANKED_PER_SECTION: usize = CANDIDATES + 8;
 /// A record's length prefix in a message.
 const FRAMING_BYTES: usize = 2;
 
@@ -63,39 +69,92 @@ impl Context {
     }
 }
 
-impl Adviser for Library {
+/// Answers the searches of other nodes.
+pub(crate) struct Holder {
+    library: Library,
+    rankings: Rankings,
+}
+
+impl Holder {
+    pub fn new(library: Library) -> Self {
+        Self { library, rankings: Rankings::default() }
+    }
+
+    /// The candidates for a project's briefing. The end may not fit a message, so the sections take turns, and the
+    /// notes, which are long, come last.
+    fn ranking(&self, bank: &BankId, project: &str) -> Vec<RankedLesson> {
+        let best = |tag: &str, section| {
+            let is_injectable =
+                |id: &LessonId| self.library.catalogue.assess(bank, id).is_some_and(|it| it.injectable(false));
+            let ranked = self.library.ranked(&self.rankings, *bank, tag, section).into_iter();
+            ranked.filter(|(id, _)| is_injectable(id)).take(RANKED_PER_SECTION).collect::<Vec<_>>()
+        };
+        let sections =
+            [best(project, Section::Rules), best(project, Section::Facts), best(ALL_PROJECTS, Section::Rules)];
+        let mut ranking = Vec::new();
+        for place in 0..RANKED_PER_SECTION {
+            ranking.extend(sections.iter().filter_map(|section| section.get(place).copied()));
+        }
+        ranking.extend(best(project, Section::Notes));
+        let to_wire = |(id, reports): (LessonId, ReportCounts)| {
+            let mut ranked = RankedLesson::new(id);
+            ranked.helped = reports.helped;
+            ranked.irrelevant = reports.irrelevant;
+            ranked.wrong = reports.wrong;
+            ranked
+        };
+        ranking.into_iter().take(Search::MAX_ITEMS).map(to_wire).collect()
+    }
+}
+
+impl Adviser for Holder {
     fn serve_search(&self, bank: &BankId, mut search: Search) -> SearchHits {
-        let stopped = self.stopped(bank, Recipients::OtherNodes).unwrap_or_default();
+        let library = &self.library;
+        let stopped = library.stopped(bank, Recipients::OtherNodes).unwrap_or_default();
         search.exclude.extend(&stopped);
-        let pinned = if search.takes_context { self.pinned_for(bank, &search) } else { Vec::new() };
-        let mut found = self.catalogue.serve_search_after(bank, &search, &pinned);
+        let mut ranking = None;
+        let mut leading = Vec::new();
+        if search.takes_context {
+            leading = library.pinned_for(bank, &search);
+            if let Some(project) =
+                search.project.as_ref().filter(|_| search.is_for_ranking() && library.is_private(bank))
+            {
+                let mut ranked = self.ranking(bank, project);
+                ranked.retain(|it| !stopped.contains(&it.id));
+                leading.extend(ranked.iter().map(|it| it.id));
+                ranking = Some(ranked);
+            }
+        }
+        let mut found = library.catalogue.serve_search_after(bank, &search, &leading);
         // Rivals are added whatever the search excludes.
         found.lessons.retain(|(lesson, _)| !stopped.contains(&lesson.id()));
         if !search.takes_context {
             return found;
         }
-        let mut ids = self.stopped_with_phrase(&stopped, &search);
+        found.ranking = ranking;
+        let mut ids = library.stopped_with_phrase(&stopped, &search);
         ids.extend(found.lessons.iter().map(|(lesson, _)| lesson.id()));
-        let mut pins = self.pin_records(bank);
+        let mut pins = library.pin_records(bank);
         let mut context = Context::default();
         context.extend(std::mem::take(&mut found.context));
         context.extend(ids.iter().filter_map(|id| pins.remove(id)).flatten());
         for id in &ids {
-            self.add_results(&mut context, bank, id);
+            library.add_results(&mut context, bank, id);
         }
         found.context = context.records;
         found
     }
 
     fn changed_claims(&self, bank: &BankId, lessons: &[(LessonId, u32)]) -> Vec<(LessonId, u32, Vec<Record>)> {
-        let mut pins = self.pin_records(bank);
-        let changed =
-            |(id, known): &(LessonId, u32)| self.changed_lesson(bank, id, *known, pins.remove(id).unwrap_or_default());
+        let mut pins = self.library.pin_records(bank);
+        let changed = |(id, known): &(LessonId, u32)| {
+            self.library.changed_lesson(bank, id, *known, pins.remove(id).unwrap_or_default())
+        };
         lessons.iter().filter_map(changed).collect()
     }
 
     fn keep_context(&self, bank: &BankId, records: &[Record]) -> bool {
-        keep_context(&self.catalogue, bank, records.iter())
+        keep_context(&self.library.catalogue, bank, records.iter())
     }
 }
 

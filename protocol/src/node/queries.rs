@@ -11,7 +11,7 @@ use crate::{
         time::Time,
     },
     query_event::{QueryEffect, QueryEvent},
-    routing::{holder, release, subscription::Subscription},
+    routing::{holder, release, router::Extras, subscription::Subscription},
     thread_event::{ThreadEvent, ThreadStatus},
     threads::{self, Threads},
     wire::{
@@ -152,9 +152,11 @@ impl Node {
                 holder::receive(cx, &mut state.replica, (peer, bank, request), body);
                 state.fetch_if_requested(cx);
             }
-            Body::Response(Response::Search(hits)) => self.router.receive_hits(cx, peer, bank, request, *hits, &[]),
-            Body::Response(Response::SearchWithContext { found, context }) => {
-                self.router.receive_hits(cx, peer, bank, request, *found, &context)
+            Body::Response(Response::Search(hits)) => {
+                self.router.receive_hits(cx, peer, bank, request, *hits, Extras::default())
+            }
+            Body::Response(Response::SearchWithContext { found, context, ranking }) => {
+                self.router.receive_hits(cx, peer, bank, request, *found, Extras { context, ranking })
             }
             Body::Response(body) => {
                 if let Some(subscription) = self.subscriptions.get_mut(&bank) {

@@ -88,10 +88,14 @@ pub(crate) fn found(cx: &mut Context, effect_id: EffectId, found: Option<SearchH
     let is_empty = found.lessons.is_empty() && found.statistics.iter().all(|group| group.lessons == 0);
     let behind = behind || found.is_stale || (is_empty && !has_synced(cx, &bank));
     let context = if takes_context(cx, &peer, &bank) { pack_context(&found.context) } else { Vec::new() };
-    let hits = pack_hits(&found, ITEMS_BUDGET_BYTES.saturating_sub(encoded_len(&context)));
+    let ranking = found.ranking.clone().filter(|_| takes_context(cx, &peer, &bank));
+    let hits = pack_hits(&found, ITEMS_BUDGET_BYTES.saturating_sub(encoded_len(&context) + encoded_len(&ranking)));
     let found = Box::new(Hits { hits, statistics: found.statistics, roster: cx.roster_digest(&bank), behind });
-    let response =
-        if context.is_empty() { Response::Search(found) } else { Response::SearchWithContext { found, context } };
+    let response = if context.is_empty() && ranking.is_none() {
+        Response::Search(found)
+    } else {
+        Response::SearchWithContext { found, context, ranking }
+    };
     cx.out.respond(peer, bank, request, response);
 }
 

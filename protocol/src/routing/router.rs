@@ -19,7 +19,7 @@ use crate::{
     query_event::{QueryEffect, SearchHits, SearchOutcome},
     wire::{
         message::{Item, MAX_ASKED_HITS, MAX_QUERY_BYTES, Message},
-        query::{Hits, RawHit, Request, Search},
+        query::{Hits, RankedLesson, RawHit, Request, Search},
     },
 };
 
@@ -75,6 +75,13 @@ struct Pending {
 #[derive(Debug, Default)]
 pub(crate) struct Router(BTreeMap<u64, Pending>);
 
+/// What an answer adds to its hits for a member with the `CONTEXT` capability.
+#[derive(Default)]
+pub(crate) struct Extras {
+    pub context: Vec<Vec<u8>>,
+    pub ranking: Option<Vec<RankedLesson>>,
+}
+
 impl Router {
     pub(crate) fn start(&mut self, cx: &mut Context, ask: u64, bank: BankId, search: Box<Search>, deadline: Time) {
         let pending = Pending { ask, bank, search, deadline, asked: BTreeMap::new() };
@@ -100,20 +107,20 @@ impl Router {
         bank: BankId,
         request: u64,
         found: Hits,
-        context: &[Vec<u8>],
+        Extras { context, ranking }: Extras,
     ) {
         let Some(progress) = self.progress(&peer, bank, request) else { return };
         let Progress::Sent { at, hedge_at } = *progress else { return };
         let (Hits { hits, statistics, roster, behind }, mut verifier) = (found, Verifier::new(bank));
         let lessons: Option<Vec<_>> = hits.iter().map(|hit| verifier.hit(hit)).collect();
-        let Some((lessons, context)) = lessons.zip(verifier.context(context)) else {
+        let Some((lessons, context)) = lessons.zip(verifier.context(&context)) else {
             *progress = Progress::Failed;
             return cx.strike(peer);
         };
         if let Some(entry) = cx.peers.get_mut(&peer) {
             entry.record_search(cx.now - at);
         }
-        let hits = SearchHits { lessons, statistics, context, ..SearchHits::default() };
+        let hits = SearchHits { lessons, statistics, context, ranking, ..SearchHits::default() };
         *progress = Progress::Received { hits, behind, roster, at: cx.now, hedge_at };
     }
 
@@ -128,7 +135,7 @@ impl Router {
     ) {
         let hit = |item: &Item| Some(RawHit { body: item.body.clone()?, records: vec![item.record.clone()] });
         let hits = Hits { hits: items.iter().filter_map(hit).collect(), ..Hits::default() };
-        self.receive_hits(cx, peer, bank, request, hits, &[]);
+        self.receive_hits(cx, peer, bank, request, hits, Extras::default());
     }
 
     pub(crate) fn receive_busy(&mut self, cx: &mut Context, peer: AuthorId, bank: BankId, request: u64) {

@@ -56,11 +56,37 @@ pub struct Search {
     pub takes_context: bool,
 }
 
+/// A candidate for a project's briefing, with the numbers of members' reports by which a holder has ranked it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RankedLesson {
+    /// The lesson.
+    pub id: LessonId,
+    /// Reports that it helped.
+    pub helped: u32,
+    /// Reports that it had nothing to do with the task.
+    pub irrelevant: u32,
+    /// Reports that it is wrong.
+    pub wrong: u32,
+}
+
+impl RankedLesson {
+    /// A lesson without reports.
+    pub fn new(id: LessonId) -> Self {
+        Self { id, helped: 0, irrelevant: 0, wrong: 0 }
+    }
+}
+
 impl Search {
     /// The limit on `hits` and on the length of each list.
     pub const MAX_ITEMS: usize = 128;
     /// The size limit of a tag and of the domain, in bytes.
     pub const MAX_LABEL_BYTES: usize = 128;
+
+    /// Whether it asks for a project's [ranking](crate::SearchHits::ranking), and for nothing else.
+    pub fn is_for_ranking(&self) -> bool {
+        self.hits == 0 && self.text.is_empty() && self.project.is_some()
+    }
 
     pub(crate) fn check(&self) -> Result<(), DecodeError> {
         for text in self.error.iter().chain([&self.text]) {
@@ -174,6 +200,7 @@ pub(crate) enum Response {
     SearchWithContext {
         found: Box<Hits>,
         context: Vec<Vec<u8>>,
+        ranking: Option<Vec<RankedLesson>>,
     },
     /// Answers `Deliver` for such a member.
     DeliverWithRefusals {
@@ -237,7 +264,8 @@ impl QueryMessage {
             }
             Body::Request(Request::Refresh { lessons }) => at_most("lessons", lessons.len(), MAX_FETCH),
             Body::Response(Response::Search(found)) => found.check(),
-            Body::Response(Response::SearchWithContext { found, context }) => {
+            Body::Response(Response::SearchWithContext { found, context, ranking }) => {
+                at_most("lessons", ranking.as_ref().map_or(0, Vec::len), Search::MAX_ITEMS)?;
                 at_most("records", context.len(), MAX_FETCH)?;
                 found.check()
             }

@@ -1,6 +1,6 @@
 //! A query-only member gives the same advice as a holder, or says what its answer lacks.
 
-use folklore_tests::{Node, PATIENCE, node::text, until};
+use folklore_tests::{Node, PATIENCE, inputs::Dice, node::text, until};
 use serde_json::{Value, json};
 
 use super::{join, recall, sync, top_id};
@@ -64,6 +64,31 @@ fn rivals_come_together_and_marked_even_with_a_tiny_cache_or_no_holder() {
     reader.node.stop();
     reader.node.up();
     assert_eq!(reader.advice(PHRASE), text(&expected));
+}
+
+#[test]
+fn a_briefing_follows_the_holders_ranking_of_more_lessons_than_fit() {
+    let owner = owner();
+    let mut dice = Dice(3);
+    let mut word = || String::from_iter((0..8).map(|_| char::from(b'a' + dice.below(26) as u8)));
+    let mut text_of = || format!("Start {} before {} on the {} host.", word(), word(), word());
+    let texts: Vec<String> = (0..40).map(|_| text_of()).collect();
+    let ids: Vec<String> = (0..40).map(|n| owner.note(&format!("job {n} has stalled"), &texts[n], &[])).collect();
+    // The oldest lesson is in a briefing only because it helped, and so is its correction.
+    owner.call("rate", &json!({"id": ids[0], "verdict": "helped"}));
+    let correction = text_of();
+    owner.note("job 0 has stalled", &correction, &[&ids[0]]);
+    for n in 40..44 {
+        owner.note(&format!("job {n} has stalled"), &text_of(), &[]);
+    }
+
+    let expected = owner.briefing();
+    assert!(expected.contains(&correction) && !expected.contains(&texts[1]), "{expected}");
+    let reader = reader_of(&owner, &[]);
+    let request = json!({"bank": reader.bank, "project": PROJECT, "query": "Add a page"});
+    let reply =
+        until("an answer", PATIENCE, || Some(reader.call("context", &request)).filter(|it| it["note"].is_null()));
+    assert_eq!(text(&reply["text"]), expected);
 }
 
 #[test]
