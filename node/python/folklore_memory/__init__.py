@@ -12,6 +12,7 @@ from ._errors import (
     TakenOverError,
     UnavailableError,
 )
+from ._gateway import report_outcome
 from ._memory import Memory
 from ._model import ModelServer
 from ._recorder import Recorder
@@ -68,5 +69,6 @@ __all__ = [
     "Taught",
     "UnavailableError",
     "Verdict",
+    "report_outcome",
     "tool_action",
 ]

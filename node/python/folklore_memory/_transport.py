@@ -61,7 +61,7 @@ class Transport:
             raise FolkloreError("the client is closed")
         if time.monotonic() < self.blocked_until:
             raise UnavailableError("the daemon was unavailable a moment ago")
-        content = None if body is None else _encode(body)
+        content = None if body is None else encode_body(body)
         key, deadline = uuid.uuid4().hex, time.monotonic() + self.timeout
         attempt = 0
         while True:
@@ -99,7 +99,7 @@ class Transport:
         if response.status_code == httpx.codes.UNAUTHORIZED and isinstance(self.target, LocalDaemon):
             raise UnavailableError(f"the daemon of {self.target.home} is no longer at {endpoint.url}")
         try:
-            return _decode(response)
+            return decode_response(response, source=url)
         except (BadRequestError, NotFoundError) as error:
             if _UNKNOWN.search(str(error)) and (advice := endpoint.advice()):
                 raise type(error)(f"{advice} (it answered: {error})") from None
@@ -110,20 +110,20 @@ def _remaining(deadline: float) -> float:
     return max(deadline - time.monotonic(), 0.001)
 
 
-def _encode(body: Json) -> bytes:
+def encode_body(body: Json) -> bytes:
     present = {name: value for name, value in body.items() if value is not None}
     # Output decoded with `surrogateescape` has lone surrogates, which UTF-8 cannot carry.
     return json.dumps(present, ensure_ascii=False).encode(errors="replace")
 
 
-def _decode(response: httpx.Response) -> Json:
+def decode_response(response: httpx.Response, *, source: str) -> Json:
     try:
         data = response.json()
         if response.is_success and isinstance(data, dict):
             return data
         message = data["error"]["message"]
     except (ValueError, KeyError, TypeError):
-        message = f"unexpected response from {response.url} (HTTP {response.status_code})"
+        message = f"unexpected response from {source} (HTTP {response.status_code})"
     if response.status_code == httpx.codes.FORBIDDEN and _TAKEN_OVER.search(str(message)):
         raise TakenOverError(message)
     raise BY_STATUS.get(response.status_code, FolkloreError)(message)

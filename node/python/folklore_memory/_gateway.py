@@ -1,0 +1,102 @@
+"""Reports the outcome of a run whose model calls went through the gateway."""
+
+import logging
+import os
+import re
+from contextlib import closing
+from typing import Literal
+
+import httpx
+
+from ._errors import FolkloreError
+from ._proxy import proxy_for
+from ._transport import Connections, decode_response, encode_body
+from ._types import Json
+
+BASE_URL_VARIABLES = ("FOLKLORE_GATEWAY", "OPENAI_BASE_URL", "ANTHROPIC_BASE_URL", "GOOGLE_GEMINI_BASE_URL")
+# What every model client can send in a header, within the gateway's limit.
+_RUN_NAME = re.compile(r"[!-~]([ -~]{0,198}[!-~])?")
+_TOKEN = re.compile(r"[!-~]+")
+
+logger = logging.getLogger("folklore_memory")
+
+
+def report_outcome(
+    run: str,
+    outcome: Literal["success", "failure"],
+    *,
+    correction: str = "",
+    gateway: str | None = None,
+    token: str | None = None,
+    timeout: float = 10,
+) -> bool:
+    """End a run behind the gateway, and return whether its outcome and correction were stored.
+
+    If they were not, a warning is logged, so that an outage does not stop the agent. The call may be repeated.
+    Only a malformed argument or a missing base URL raises `ValueError`.
+
+    Args:
+        run: The name that the run's model calls had in the header `Folklore-Run`.
+        correction: What would have been right, in at most 16 KiB.
+        gateway: The agent's base URL. Defaults to the first that is set of $FOLKLORE_GATEWAY, $OPENAI_BASE_URL,
+            $ANTHROPIC_BASE_URL and $GOOGLE_GEMINI_BASE_URL.
+        token: The token, if the model calls had it in the header `Folklore-Token` and not in their base URL.
+        timeout: Seconds to wait for each answer of the gateway.
+    """
+    if not _RUN_NAME.fullmatch(run):
+        raise ValueError("a run's name has 1 to 200 printable ASCII characters, and no space at either end")
+    if outcome not in ("success", "failure"):
+        raise ValueError(f'the outcome must be "success" or "failure", not {outcome!r}')
+    headers = {"Folklore-Run": run, "Folklore-Outcome": outcome}
+    if token:
+        # httpx would quote a malformed token in its error.
+        if not _TOKEN.fullmatch(token.strip()):
+            raise ValueError("a token from `folklore token create` has printable ASCII characters only")
+        headers["Folklore-Token"] = token.strip()
+    root = _root_url(gateway)
+    correction = correction.strip()
+    try:
+        ended = _end(root, headers, correction, timeout)
+    except (FolkloreError, httpx.HTTPError, OSError) as error:
+        # The URL's path may hold a token.
+        address = httpx.URL(root).netloc.decode()
+        logger.warning("The outcome of run %s may not have been stored at %s: %s", run, address, error)
+        return False
+    if warning := ended.get("warning"):
+        logger.warning("Run %s: %s", run, warning)
+        # A correction that is queued can have a warning too, if older ones are left out.
+        return not correction or bool(ended.get("queued"))
+    return True
+
+
+def _root_url(gateway: str | None) -> str:
+    base_url = gateway or next(filter(None, map(os.environ.get, BASE_URL_VARIABLES)), None)
+    if not base_url:
+        raise ValueError("no gateway: pass the agent's base URL as gateway=, or set OPENAI_BASE_URL")
+    problem = "the gateway's base URL must look like http://127.0.0.1:7878/v1"
+    try:
+        url = httpx.URL(base_url)
+    except httpx.InvalidURL:
+        raise ValueError(problem) from None
+    if url.scheme not in ("http", "https") or not url.host:
+        raise ValueError(problem)
+    return re.sub(r"(/v1(beta)?)?/*$", "", base_url)
+
+
+def _end(root: str, headers: dict[str, str], correction: str, timeout: float) -> Json:
+    with closing(Connections(os.environ.get("FOLKLORE_CA_FILE"), proxy_for(root))) as connections:
+        client = connections.client()
+        # The base URL may be a model provider's own, which must not get the correction.
+        if not _is_gateway(client.get(f"{root}/folklore/health", timeout=timeout)):
+            raise FolkloreError("that is no Folklore gateway: use the base URL of `folklore gateway`")
+        body = encode_body({"correction": correction or None})
+        headers = {**headers, "Content-Type": "application/json"}
+        response = client.post(f"{root}/folklore/end", content=body, headers=headers, timeout=timeout)
+    return decode_response(response, source="the gateway")
+
+
+def _is_gateway(health: httpx.Response) -> bool:
+    try:
+        return health.json()["ok"] is True
+    except (ValueError, LookupError, TypeError):
+        return False
