@@ -1,0 +1,98 @@
+// Reports the outcome of a run whose model calls went through the gateway.
+
+import { FolkloreError, isUnavailable, warn } from "./errors.js";
+import { checkedToken, checkUrl, requestJson } from "./http.js";
+
+const BASE_URL_VARIABLES = ["FOLKLORE_GATEWAY", "OPENAI_BASE_URL", "ANTHROPIC_BASE_URL", "GOOGLE_GEMINI_BASE_URL"];
+/** What every model client can send in a header, within the gateway's limit. */
+const RUN_NAME = /^[!-~]([ -~]{0,198}[!-~])?$/;
+
+export interface ReportOptions {
+  /** What would have been right, in at most 16 KiB. */
+  correction?: string;
+  /**
+   * The agent's base URL. Defaults to the first that is set of `FOLKLORE_GATEWAY`, `OPENAI_BASE_URL`,
+   * `ANTHROPIC_BASE_URL` and `GOOGLE_GEMINI_BASE_URL`.
+   */
+  gateway?: string;
+  /** The token, if the model calls had it in the header `Folklore-Token` and not in their base URL. */
+  token?: string;
+  /** Defaults to 10 seconds. */
+  timeoutMs?: number;
+}
+
+/** The reply of `POST /folklore/end`. The gateway's routes are not in the daemon's OpenAPI file. */
+interface Ended {
+  queued?: number;
+  warning?: string;
+}
+
+/**
+ * Ends a run behind the gateway, and returns whether its outcome and correction were stored.
+ *
+ * If they were not, a warning is emitted, so that an outage does not stop the agent. The call may be repeated.
+ * Only a malformed argument or a missing base URL throws a `TypeError`.
+ *
+ * @param run The name that the run's model calls had in the header `Folklore-Run`.
+ */
+export async function reportOutcome(
+  run: string,
+  outcome: "success" | "failure",
+  options: ReportOptions = {},
+): Promise<boolean> {
+  if (typeof run !== "string" || !RUN_NAME.test(run)) {
+    throw new TypeError("a run's name has 1 to 200 printable ASCII characters, and no space at either end");
+  }
+  if (!["success", "failure"].includes(outcome)) {
+    throw new TypeError(`the outcome must be "success" or "failure", not ${JSON.stringify(outcome)}`);
+  }
+  const root = rootUrl(options.gateway);
+  const headers: Record<string, string> = { "Folklore-Run": run, "Folklore-Outcome": outcome };
+  if (options.token) {
+    headers["Folklore-Token"] = checkedToken(options.token);
+  }
+  const correction = options.correction?.trim() || undefined;
+  const signal = AbortSignal.timeout(options.timeoutMs ?? 10_000);
+  let ended: Ended;
+  try {
+    // The base URL may be a model provider's own, which must not get the correction.
+    if (!(await isGateway(root, signal))) {
+      throw new FolkloreError("not-found", "that is no Folklore gateway: use the base URL of `folklore gateway`");
+    }
+    ended = await requestJson(`${root}/folklore/end`, { headers, body: { correction }, signal });
+  } catch (error) {
+    if (!(error instanceof FolkloreError)) {
+      throw error;
+    }
+    // The URL's path may hold a token.
+    warn(`The outcome of run ${run} may not have been stored at ${new URL(root).host}: ${error.message}`);
+    return false;
+  }
+  if (ended.warning) {
+    warn(`Run ${run}: ${ended.warning}`);
+    // A correction that is queued can have a warning too, if older ones are left out.
+    return !correction || Boolean(ended.queued);
+  }
+  return true;
+}
+
+function rootUrl(gateway: string | undefined): string {
+  const baseUrl = gateway || BASE_URL_VARIABLES.map((name) => process.env[name]).find(Boolean);
+  if (!baseUrl) {
+    throw new TypeError("no gateway: pass the agent's base URL as `gateway`, or set OPENAI_BASE_URL");
+  }
+  checkUrl(baseUrl, "http://127.0.0.1:7878/v1");
+  return baseUrl.replace(/(\/v1(beta)?)?\/*$/, "");
+}
+
+async function isGateway(root: string, signal: AbortSignal): Promise<boolean> {
+  try {
+    const health = await requestJson(`${root}/folklore/health`, { signal });
+    return "ok" in health && health.ok === true;
+  } catch (error) {
+    if (isUnavailable(error)) {
+      throw error;
+    }
+    return false;
+  }
+}

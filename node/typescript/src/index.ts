@@ -1,0 +1,6 @@
+export { FolkloreError, type ErrorCode } from "./errors.js";
+export { reportOutcome, type ReportOptions } from "./gateway.js";
+export { Memory, type MemoryOptions, type RunOptions } from "./memory.js";
+export type { EndOptions, ModelStep, Run, StepOptions } from "./run.js";
+export { toolAction } from "./text.js";
+export type { Context, Outcome, RunResult } from "./types.js";

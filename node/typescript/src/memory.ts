@@ -1,0 +1,99 @@
+import { randomBytes } from "node:crypto";
+import { resolve } from "node:path";
+
+import { endRun, selectLessons } from "./calls.js";
+import { defaultHome, type Endpoint, findDaemon } from "./daemon.js";
+import { checkedToken, checkUrl } from "./http.js";
+import { Run } from "./run.js";
+import { clip, MAX_PROMPT_BYTES, MAX_TASK_BYTES } from "./text.js";
+import { Transport } from "./transport.js";
+import type { Context, Outcome, RequestOf, RunResult } from "./types.js";
+
+/** What fits into a tag after "project:". */
+const MAX_PROJECT_BYTES = 56;
+
+export interface MemoryOptions {
+  /** A remote daemon. Defaults to `FOLKLORE_URL` unless `home` is given. */
+  url?: string;
+  /** The token for `url`. Defaults to `FOLKLORE_TOKEN`. */
+  token?: string;
+  /** A local daemon's directory. Defaults to that of the `folklore` command. */
+  home?: string;
+  /** The bank to use. Naming one also copies open runs to its members, and leaves out followed banks. */
+  bank?: string;
+  /** Tags what runs teach, and adds the project's lessons to their context. */
+  project?: string;
+  /** The time for a call, including its retries. Defaults to 30 seconds. */
+  timeoutMs?: number;
+  /** How often to repeat a call while the daemon is unavailable. Defaults to 3. */
+  retries?: number;
+}
+
+export interface RunOptions extends Pick<RequestOf<"/v1/begin">, "name" | "agent" | "domain" | "tags" | "tools"> {
+  /** The agent's, so that lessons keep the labels and codes in it. The daemon does not store it. */
+  systemPrompt?: string;
+}
+
+/** A client of one Folklore daemon, which must be running. */
+export class Memory {
+  readonly #transport: Transport;
+  readonly #scope: Pick<RequestOf<"/v1/context">, "bank" | "project" | "other_banks">;
+
+  constructor(options: MemoryOptions = {}) {
+    const { bank, project, timeoutMs = 30_000, retries = 3 } = options;
+    if (project && Buffer.byteLength(project) > MAX_PROJECT_BYTES) {
+      throw new TypeError(`a project name has at most ${MAX_PROJECT_BYTES} bytes`);
+    }
+    this.#transport = new Transport(endpointFinder(options), timeoutMs, retries);
+    this.#scope = { bank, project, other_banks: bank ? "none" : "followed" };
+  }
+
+  /** Begins a run, and gets the lessons for its task. */
+  async run(task: string, options: RunOptions = {}): Promise<Run> {
+    const { name, agent, domain, tags = [], tools } = options;
+    const { bank, project } = this.#scope;
+    const systemPrompt = options.systemPrompt && clip(options.systemPrompt, MAX_PROMPT_BYTES);
+    const begun = await this.#transport.call("/v1/begin", {
+      task: clip(task, MAX_TASK_BYTES),
+      // With a name, the daemon can recognise a retry of this request.
+      name: name ?? randomBytes(8).toString("hex"),
+      bank,
+      agent,
+      domain,
+      tags: project ? [...tags, `project:${project.toLowerCase()}`] : tags,
+      system_prompt: systemPrompt,
+      tools,
+    });
+    const scope = { ...this.#scope, bank: begun.bank, run: begun.run };
+    const run = new Run(begun.name, this.#transport, scope, systemPrompt);
+    run.context = await run.recall(task);
+    return run;
+  }
+
+  /** The lessons for a task or, with `error`, for a failed command's output. No outcome counts for them. */
+  async context(query: string, { error = false } = {}): Promise<Context> {
+    return selectLessons(this.#transport, { ...this.#scope, query: clip(query), error });
+  }
+
+  /** Says what would have been right in an ended run, given by its name or its digest. */
+  async correct(run: string, correction: string, outcome: Outcome = "failure"): Promise<RunResult> {
+    if (!correction.trim()) {
+      throw new TypeError("the correction is empty: say what would have been right");
+    }
+    return endRun(this.#transport, { run, outcome, correction });
+  }
+}
+
+function endpointFinder(options: MemoryOptions): () => Promise<Endpoint> {
+  if (options.url && options.home) {
+    throw new TypeError("give either url or home");
+  }
+  const url = options.home ? undefined : options.url || process.env.FOLKLORE_URL;
+  if (!url) {
+    const home = resolve(options.home || defaultHome());
+    return () => findDaemon(home);
+  }
+  checkUrl(url, "https://memory.example.com:8443");
+  const token = checkedToken(options.token ?? process.env.FOLKLORE_TOKEN ?? "");
+  return () => Promise.resolve({ url: url.replace(/\/+$/, ""), token });
+}

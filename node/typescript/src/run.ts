@@ -1,0 +1,177 @@
+import { endRun, selectLessons } from "./calls.js";
+import { isUnavailable, messageOf, warn } from "./errors.js";
+import { asText, clip, MAX_TASK_BYTES, reportsFailure, toolAction, withReturncode } from "./text.js";
+import type { Transport } from "./transport.js";
+import type { Context, Outcome, RequestOf, RunResult } from "./types.js";
+
+const PROMPT_REFERENCE = "[REDACTED:prompt-";
+
+export interface StepOptions {
+  /** Any value but 0 marks the step as failed. */
+  returncode?: number;
+  /** The agent's reasoning. */
+  think?: string;
+}
+
+export interface EndOptions {
+  /** What would have been right, in at most 16 KiB. */
+  correction?: string;
+  /** The grader's explanation. Unlike a correction, it is stored with the run, which peers may fetch. */
+  reason?: string;
+}
+
+/** What `Run.record` reads of a step of the Vercel AI SDK. */
+export interface ModelStep {
+  text: string;
+  content: readonly { type: string; toolName?: string; input?: unknown; output?: unknown; error?: unknown }[];
+}
+
+type Step = Pick<RequestOf<"/v1/step">, "action" | "observation" | "think">;
+type RunScope = RequestOf<"/v1/context"> & { run: string };
+
+/** One attempt at a task, from `Memory.run`. Concurrent calls, such as those of parallel tools, take turns. */
+export class Run {
+  /** The lessons for the task. Put its `text` into the prompt. */
+  context: Context = noLessons();
+  /** The ids of all lessons that the run was given. */
+  readonly lessons: string[] = [];
+
+  readonly #transport: Transport;
+  readonly #scope: RunScope;
+  readonly #systemPrompt: string | undefined;
+  readonly #unsent: Step[] = [];
+  #sentSteps = 0;
+  #digest: string | undefined;
+  #latestCall: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    readonly name: string,
+    transport: Transport,
+    scope: RunScope,
+    systemPrompt: string | undefined,
+  ) {
+    this.#transport = transport;
+    this.#scope = scope;
+    this.#systemPrompt = systemPrompt;
+  }
+
+  /** Lessons that this run has not had yet, for a subtask or, with `error`, for a failed command's output. */
+  recall(query: string, { error = false } = {}): Promise<Context> {
+    return this.#inTurn(async () => {
+      const request = { ...this.#scope, query: clip(query), error, exclude: this.lessons };
+      const context = await selectLessons(this.#transport, request);
+      this.lessons.push(...context.lessons);
+      return { ...context, text: await this.#fill(context.text) };
+    });
+  }
+
+  /**
+   * Records a step. If it failed, returns the known fix for its error, which the agent must then be shown.
+   *
+   * While the daemon is unavailable, this warns and returns no fix. The step is sent with the next one, or by `end`.
+   */
+  async step(action: string, observation = "", options: StepOptions = {}): Promise<Context> {
+    const step = toStep(action, observation, options);
+    const isSent = await this.#send([step]);
+    if (!isSent || !observation.trim() || !reportsFailure(step.observation)) {
+      return noLessons();
+    }
+    try {
+      return await this.recall(step.observation, { error: true });
+    } catch (error) {
+      // The step is stored. An exception would make the caller's retry record it twice.
+      warn(`Run ${this.name} goes on without a fix: ${messageOf(error)}`);
+      return noLessons();
+    }
+  }
+
+  /** Records a step of the Vercel AI SDK: pass `onStepFinish: (step) => run.record(step)`. It looks up no fixes. */
+  async record({ text, content }: ModelStep): Promise<void> {
+    const steps: Step[] = [];
+    for (const part of content) {
+      const action = toolAction(part.toolName ?? "", part.input);
+      const think = steps.length === 0 ? text : "";
+      if (part.type === "tool-result") {
+        steps.push(toStep(action, asText(part.output), { think }));
+      } else if (part.type === "tool-error") {
+        const message = part.error instanceof Error ? part.error.message : asText(part.error);
+        steps.push(toStep(action, message, { think, returncode: 1 }));
+      }
+    }
+    if (steps.length === 0 && text) {
+      steps.push(toStep(`respond: ${text}`, "", {}));
+    }
+    await this.#send(steps);
+  }
+
+  /** Finishes the run and learns from it. With a correction, it also works on a run that has ended. */
+  end(outcome: Outcome = "unknown", options: EndOptions = {}): Promise<RunResult> {
+    return this.#inTurn(async () => {
+      await this.#flush();
+      const correction = options.correction?.trim() || undefined;
+      const reason = options.reason ? clip(options.reason, MAX_TASK_BYTES) : undefined;
+      // The daemon forgets the names of old runs.
+      const run = correction && this.#digest ? this.#digest : this.#scope.run;
+      const result = await endRun(this.#transport, { run, outcome, correction, reason });
+      this.#digest = result.digest;
+      return result;
+    });
+  }
+
+  /** Returns false if the daemon is unavailable, in which case the steps stay queued. */
+  #send(steps: Step[]): Promise<boolean> {
+    return this.#inTurn(async () => {
+      this.#unsent.push(...steps);
+      try {
+        await this.#flush();
+        return true;
+      } catch (error) {
+        if (!isUnavailable(error)) {
+          throw error;
+        }
+        warn(`Run ${this.name} keeps its steps until the daemon is back: ${messageOf(error)}`);
+        return false;
+      }
+    });
+  }
+
+  /** Sends the queued steps in order. Each keeps its number, so the daemon recognises one that it already has. */
+  async #flush(): Promise<void> {
+    while (this.#unsent.length > 0) {
+      try {
+        await this.#transport.call("/v1/step", { ...this.#unsent[0], run: this.#scope.run, n: this.#sentSteps + 1 });
+      } catch (error) {
+        // A step that the daemon refuses would otherwise block all later ones.
+        if (!isUnavailable(error)) {
+          this.#unsent.shift();
+        }
+        throw error;
+      }
+      this.#unsent.shift();
+      this.#sentSteps += 1;
+    }
+  }
+
+  /** Puts the words of the run's system prompt where lessons refer to them. */
+  async #fill(text: string): Promise<string> {
+    if (!this.#systemPrompt || !text.includes(PROMPT_REFERENCE)) {
+      return text;
+    }
+    const filled = await this.#transport.call("/v1/context/fill", { text, system_prompt: this.#systemPrompt });
+    return filled.text;
+  }
+
+  #inTurn<T>(call: () => Promise<T>): Promise<T> {
+    const result = this.#latestCall.then(call, call);
+    this.#latestCall = result;
+    return result;
+  }
+}
+
+function toStep(action: string, observation: string, { returncode = 0, think = "" }: StepOptions): Required<Step> {
+  return { action: clip(action), observation: withReturncode(clip(observation), returncode), think: clip(think) };
+}
+
+function noLessons(): Context {
+  return { text: "", lessons: [], held: [], omitted: 0 };
+}

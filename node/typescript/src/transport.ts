@@ -1,0 +1,39 @@
+// Calls to the daemon, with one deadline for a call and its retries.
+
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import type { Endpoint } from "./daemon.js";
+import { isUnavailable } from "./errors.js";
+import { requestJson } from "./http.js";
+import type { RequestOf, ResponseOf, Route } from "./types.js";
+
+const FIRST_BACKOFF_MS = 100;
+
+export class Transport {
+  constructor(
+    private readonly findEndpoint: () => Promise<Endpoint>,
+    private readonly timeoutMs: number,
+    private readonly retries: number,
+  ) {}
+
+  /** The daemon recognises a repeated request, so a retry stores nothing twice. */
+  async call<R extends Route>(route: R, body: RequestOf<R>): Promise<ResponseOf<R>> {
+    const key = randomUUID();
+    const deadlineMs = performance.now() + this.timeoutMs;
+    const signal = AbortSignal.timeout(this.timeoutMs);
+    for (let attempt = 0; ; attempt++) {
+      try {
+        const { url, token } = await this.findEndpoint();
+        const headers = { Authorization: `Bearer ${token}`, "Idempotency-Key": key };
+        return (await requestJson(url + route, { headers, body, signal })) as ResponseOf<R>;
+      } catch (error) {
+        const backoffMs = FIRST_BACKOFF_MS * 2 ** attempt;
+        if (!isUnavailable(error) || attempt >= this.retries || performance.now() + backoffMs >= deadlineMs) {
+          throw error;
+        }
+        await sleep(backoffMs);
+      }
+    }
+  }
+}

@@ -1,0 +1,95 @@
+// Real daemons and gateways on loopback, from the program in FOLKLORE_PROGRAM, and a scripted model server.
+
+import assert from "node:assert/strict";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+
+const PROGRAM = process.env.FOLKLORE_PROGRAM ?? assert.fail("FOLKLORE_PROGRAM must name the folklore program");
+export const TIMEOUT_MS = 120_000;
+
+/** @param {() => unknown} condition */
+export async function until(condition) {
+  const deadlineMs = performance.now() + TIMEOUT_MS;
+  while (!(await condition())) {
+    assert.ok(performance.now() < deadlineMs, `timed out waiting for ${condition}`);
+    await sleep(25);
+  }
+}
+
+/**
+ * Returns a function that gives the warnings of a test so far.
+ * @param {import("node:test").TestContext} test
+ */
+export function collectWarnings(test) {
+  const { mock } = test.mock.method(process, "emitWarning", () => {});
+  return () => mock.calls.map((call) => call.arguments[0]).join("\n");
+}
+
+/** A model that answers every Chat Completions request with an empty list of lessons, and keeps the requests. */
+export async function startModel() {
+  /** @type {string[]} */
+  const requests = [];
+  const server = createServer(async (request, response) => {
+    requests.push(`${request.url} ${await text(request)}`);
+    const message = { role: "assistant", content: '{"operations": [], "lessons": []}' };
+    response.setHeader("Content-Type", "application/json");
+    response.end(JSON.stringify({ choices: [{ index: 0, message, finish_reason: "stop" }] }));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
+  const stop = () => server.close().closeAllConnections();
+  return { url: `http://127.0.0.1:${port}`, requests, stop };
+}
+
+export class Daemon {
+  /** @param {string} home */
+  constructor(home) {
+    this.home = home;
+  }
+
+  /** @param {string} [modelUrl] The server of the model that writes lessons. */
+  static async start(modelUrl) {
+    const daemon = new Daemon(await mkdtemp(join(tmpdir(), "folklore-npm-")));
+    await daemon.cli("init");
+    if (modelUrl) {
+      const settings = `[induction]\nprovider = "openai"\nmodel = "scripted"\nurl = "${modelUrl}"\n`;
+      await writeFile(join(daemon.home, "folklore.toml"), settings);
+    }
+    await daemon.cli("up", "--detach");
+    return daemon;
+  }
+
+  /** @param {string[]} args */
+  async cli(...args) {
+    const { stdout } = await promisify(execFile)(PROGRAM, ["--data", this.home, "--json", ...args]);
+    return JSON.parse(stdout);
+  }
+
+  /** @param {string} upstream */
+  async startGateway(upstream) {
+    const args = ["--data", this.home, "gateway", "--upstream", upstream, "--listen", "127.0.0.1:0"];
+    const gateway = spawn(PROGRAM, [...args, `--wait-ms=${TIMEOUT_MS}`], { stdio: ["ignore", "pipe", "ignore"] });
+    const exit = once(gateway, "exit");
+    const stop = async () => {
+      gateway.kill();
+      await exit;
+    };
+    for await (const url of createInterface(gateway.stdout)) {
+      return { url, stop };
+    }
+    return assert.fail("the gateway did not start");
+  }
+
+  async remove() {
+    await this.cli("down");
+    await rm(this.home, { recursive: true });
+  }
+}
