@@ -34,6 +34,8 @@ struct Entry<'a> {
     #[serde(default)]
     start_time: u64,
     #[serde(default)]
+    end_time: Value,
+    #[serde(default)]
     attributes: Map<String, Value>,
     #[serde(default)]
     status: Value,
@@ -55,11 +57,12 @@ fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
         let failed = of("status_code").is_some_and(|code| code.eq_ignore_ascii_case("error"));
         Span {
             is_root: entry.parent.as_ref().and_then(|parent| parent.span_id).is_none(),
-            start: u128::from(entry.start_time),
-            error: failed.then(|| of("description").unwrap_or("no message").to_owned()),
+            start: entry.start_time,
+            end: entry.end_time.as_u64().unwrap_or_default(),
+            error: failed.then(|| of("description").unwrap_or_default().to_owned()),
             name: entry.name,
             attributes: entry.attributes,
-            events: Vec::new(),
+            ..Span::default()
         }
     });
     let mut run = run_of(spans.collect())?;

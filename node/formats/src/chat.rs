@@ -144,10 +144,15 @@ impl Chat {
             self.open.remove(0);
         }
         if polled.is_none() {
-            let mut think = std::mem::take(&mut self.thought);
-            join(&mut think, &std::mem::take(&mut self.said));
-            self.steps.push(Step { think, action: done, observation: String::new() });
+            self.add_step(done, String::new());
         }
+    }
+
+    /// Adds a call that is already written as a step. What was said before it becomes its thought.
+    pub(super) fn add_step(&mut self, action: String, observation: String) {
+        let mut think = std::mem::take(&mut self.thought);
+        join(&mut think, &std::mem::take(&mut self.said));
+        self.steps.push(Step { think, action, observation });
     }
 
     /// A tool call that an earlier line may have announced.

@@ -1,89 +1,62 @@
-//! OTLP/JSON trace exports with GenAI attributes: `{resourceSpans[{scopeSpans[{spans[]}]}]}`, as JSON lines or
-//! concatenated documents. Attributes are lists of `{key, value{stringValue | intValue | ...}}`.
+//! OpenTelemetry's exports of spans and log records: files of OTLP/JSON, and the requests of OTLP over HTTP.
 //!
-//! A trace may cover several requests, so spans are buffered by trace id until the file ends or the buffer is full.
+//! A file has `{resourceSpans[{scopeSpans[{spans[]}]}]}` and `{resourceLogs[...]}`, as JSON lines or concatenated
+//! documents. A trace may cover several requests, so spans are buffered by trace id until the file ends or the buffer
+//! is full.
 
+mod export;
+mod json;
+mod protobuf;
+
+pub use export::{Encoding, Export, ExportError, Signal, response};
+
+pub use super::spans::Trace;
 use super::{
     prelude::*,
     spans::{Span, run_of},
     traces::{Traces, decoded_bytes},
 };
-use serde_json::Map;
 
 pub(super) const FORMAT: Format = Format {
     name: "otlp",
-    shape: "OTLP/JSON {resourceSpans[{scopeSpans[{spans}]}]} with gen_ai.* attributes, one run a trace; no label",
+    shape: "OTLP/JSON {resourceSpans} and {resourceLogs} with gen_ai.*, OpenInference or Vercel attributes, one run a \
+            trace; no label",
     gives: Gives::Runs,
-    from_description: true,
-    detect: Detect::Fields(|item| item.all(&["resourceSpans"])),
+    from_description: false,
+    detect: Detect::Fields(|item| item.any(&["resourceSpans", "resourceLogs"])),
     read: Read::Grouped(|| Box::new(Requests(Traces::new(run_of)))),
 };
-
-/// Nesting of attribute values that is followed.
-const MAX_DEPTH: usize = 16;
 
 struct Requests(Traces<Span>);
 
 impl Assembler for Requests {
     fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
-        let request: Value = decode(bytes)?;
-        let mut any = false;
-        for resource in list(request.get("resourceSpans")) {
-            let scopes = ["scopeSpans", "instrumentationLibrarySpans"].iter().find_map(|name| resource.get(*name));
-            for span in list(scopes).flat_map(|scope| list(scope.get("spans"))) {
-                any = true;
-                self.0.add(span["traceId"].as_str().unwrap_or_default(), decoded_bytes(span), read(span), parts);
+        let json::Records { spans, logs } = json::records(bytes)?;
+        if spans.is_empty() && logs.is_empty() {
+            return Err("it holds no spans".into());
+        }
+        // Nothing is added before all is decoded, because an item that fails may be repaired and read again.
+        let mut decoded = Vec::new();
+        for raw in spans {
+            let record = serde_json::from_str(raw.get())?;
+            decoded.push((decoded_bytes(&record), json::span(&record)));
+        }
+        for raw in logs {
+            let record = serde_json::from_str(raw.get())?;
+            let span = json::log(&record);
+            // An application's own log records belong to no run.
+            if span.is_gen_ai() {
+                decoded.push((decoded_bytes(&record), span));
             }
         }
-        if any { Ok(()) } else { Err("it holds no spans".into()) }
+        for (bytes, span) in decoded {
+            self.0.add(&span.trace_id.clone(), bytes, span, parts);
+        }
+        Ok(())
     }
 
     fn end(&mut self, parts: &mut Parts) {
         self.0.end(parts);
-    }
-}
-
-fn list(value: Option<&Value>) -> impl Iterator<Item = &Value> {
-    value.and_then(Value::as_array).into_iter().flatten()
-}
-
-fn read(span: &Value) -> Span {
-    let text = |name: &str| span.get(name).and_then(Value::as_str).unwrap_or_default();
-    let events = list(span.get("events")).map(|event| {
-        let name = event.get("name").and_then(Value::as_str).unwrap_or_default();
-        (name.to_owned(), attributes(event.get("attributes"), 0))
-    });
-    let start = span.get("startTimeUnixNano").map(text_of).unwrap_or_default();
-    // The code is a number in OTLP/JSON, and its name in files of some exporters.
-    let failed = span["status"]["code"] == 2 || span["status"]["code"] == "STATUS_CODE_ERROR";
-    let message = span["status"]["message"].as_str().unwrap_or("no message");
-    Span {
-        name: text("name").to_owned(),
-        start: start.parse().unwrap_or_default(),
-        attributes: attributes(span.get("attributes"), 0),
-        events: events.collect(),
-        error: failed.then(|| message.to_owned()),
-        is_root: text("parentSpanId").is_empty(),
-    }
-}
-
-fn attributes(pairs: Option<&Value>, depth: usize) -> Map<String, Value> {
-    list(pairs)
-        .filter_map(|pair| Some((pair.get("key")?.as_str()?.to_owned(), plain(pair.get("value")?, depth))))
-        .collect()
-}
-
-/// A typed value of OTLP as plain JSON.
-fn plain(value: &Value, depth: usize) -> Value {
-    let Some((kind, inner)) = value.as_object().and_then(|fields| fields.iter().next()) else { return Value::Null };
-    match kind.as_str() {
-        // 64-bit numbers are texts.
-        "intValue" => {
-            inner.as_str().and_then(|text| text.parse::<i64>().ok()).map_or_else(|| inner.clone(), Value::from)
-        }
-        "arrayValue" if depth < MAX_DEPTH => list(inner.get("values")).map(|value| plain(value, depth + 1)).collect(),
-        "kvlistValue" if depth < MAX_DEPTH => attributes(inner.get("values"), depth + 1).into(),
-        _ => inner.clone(),
     }
 }
 

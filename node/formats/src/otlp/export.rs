@@ -1,0 +1,165 @@
+//! One request of OTLP over HTTP, decoded in bounded memory, and its response.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Map, Value, value::RawValue};
+
+use super::{json, protobuf};
+use crate::{
+    MAX_ITEM_VALUES,
+    spans::{Span, Trace},
+    value::brief,
+};
+
+/// The values of one span or log record, with those of the JSON in its attributes. Each takes up to a kilobyte.
+const MAX_RECORD_VALUES: usize = 250_000;
+/// The agents' traces in one request, each of which is a file to write. The Collector's batches have this many spans.
+const MAX_TRACES: usize = 8192;
+
+/// The encoding of a request and of its response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Encoding {
+    /// `application/x-protobuf`
+    Protobuf,
+    /// `application/json`
+    Json,
+}
+
+/// What a request holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Signal {
+    /// Spans.
+    Traces,
+    /// Log records.
+    Logs,
+}
+
+/// Why a whole request is refused.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ExportError {
+    /// It cannot be decoded.
+    #[error("the request is not valid OTLP: {0}")]
+    Invalid(String),
+    /// It exceeds a limit.
+    #[error("the request holds more than {limit} {what}: lower the exporter's batch size")]
+    TooMany {
+        /// The limit.
+        limit: usize,
+        /// What it limits.
+        what: &'static str,
+    },
+}
+
+fn invalid(error: impl ToString) -> ExportError {
+    ExportError::Invalid(brief(&error.to_string()))
+}
+
+/// What a request says about agents.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Export {
+    /// By trace id, each with the number of its spans or log records. Root spans are included whatever they are about.
+    pub traces: BTreeMap<String, (Trace, u64)>,
+    /// The number of spans or log records that were refused.
+    pub rejected: u64,
+    /// Why the latest of them was refused.
+    pub reason: String,
+}
+
+impl Export {
+    /// Decodes one record at a time.
+    pub fn decode(bytes: &[u8], encoding: Encoding, signal: Signal) -> Result<Self, ExportError> {
+        let mut export = Self::default();
+        match encoding {
+            Encoding::Protobuf => export.read_protobuf(bytes, signal)?,
+            Encoding::Json => export.read_json(bytes)?,
+        }
+        if export.traces.values().filter(|(trace, _)| trace.is_gen_ai()).count() > MAX_TRACES {
+            return Err(ExportError::TooMany { limit: MAX_TRACES, what: "traces of agents" });
+        }
+        Ok(export)
+    }
+
+    /// Counts records as refused.
+    pub fn reject(&mut self, records: u64, reason: String) {
+        self.rejected += records;
+        self.reason = reason;
+    }
+
+    fn read_protobuf(&mut self, bytes: &[u8], signal: Signal) -> Result<(), ExportError> {
+        if protobuf::count_fields(bytes) > MAX_ITEM_VALUES {
+            return Err(ExportError::TooMany { limit: MAX_ITEM_VALUES, what: "values" });
+        }
+        let decode = match signal {
+            Signal::Traces => protobuf::span,
+            Signal::Logs => protobuf::log,
+        };
+        for record in protobuf::records(bytes).map_err(invalid)? {
+            if self.admits(protobuf::count_fields(&record) + count_json_values(&record)) {
+                self.add(decode(&record).map_err(invalid)?);
+            }
+        }
+        Ok(())
+    }
+
+    fn read_json(&mut self, bytes: &[u8]) -> Result<(), ExportError> {
+        let json::Records { spans, logs } = json::records(bytes).map_err(invalid)?;
+        self.read_json_records(&spans, json::span)?;
+        self.read_json_records(&logs, json::log)
+    }
+
+    fn read_json_records(&mut self, all: &[&RawValue], read: fn(&Value) -> Span) -> Result<(), ExportError> {
+        for record in all.iter().map(|record| record.get().as_bytes()) {
+            if self.admits(count_json_values(record)) {
+                let record = crate::json::read::<Map<_, _>>(record).map_err(invalid)?;
+                self.add(read(&record.into()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Rejects a record with too many values.
+    fn admits(&mut self, values: usize) -> bool {
+        if values > MAX_RECORD_VALUES {
+            self.reject(1, format!("a span or log record holds more than {MAX_RECORD_VALUES} values"));
+        }
+        values <= MAX_RECORD_VALUES
+    }
+
+    fn add(&mut self, span: Span) {
+        // A log record has no id of its own, and ends no other record's trace.
+        let may_end_trace = span.is_root && !span.id.is_empty();
+        if !span.is_gen_ai() && !may_end_trace {
+            return;
+        }
+        if span.trace_id.is_empty() {
+            self.reject(1, "a span has no trace id".into());
+            return;
+        }
+        let (trace, records) = self.traces.entry(span.trace_id.to_ascii_lowercase()).or_default();
+        trace.add(&span);
+        *records += 1;
+    }
+}
+
+/// An upper bound on the JSON values in some bytes, however often they are quoted.
+fn count_json_values(bytes: &[u8]) -> usize {
+    bytes.iter().filter(|byte| matches!(byte, b'{' | b'[' | b',')).count()
+}
+
+/// The body of the response to a request that was stored, except for what it has rejected.
+pub fn response(export: &Export, encoding: Encoding, signal: Signal) -> Vec<u8> {
+    let Export { rejected, reason, .. } = export;
+    match encoding {
+        Encoding::Protobuf if *rejected == 0 => Vec::new(),
+        Encoding::Protobuf => protobuf::partial_success(*rejected, reason),
+        Encoding::Json if *rejected == 0 => b"{}".into(),
+        Encoding::Json => {
+            let field = if signal == Signal::Traces { "rejectedSpans" } else { "rejectedLogRecords" };
+            serde_json::json!({"partialSuccess": {field: rejected.to_string(), "errorMessage": reason}})
+                .to_string()
+                .into()
+        }
+    }
+}

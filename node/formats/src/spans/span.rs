@@ -1,0 +1,56 @@
+//! A span or a log record, whatever encoding it came in.
+
+use serde_json::{Map, Value};
+
+use crate::value::text_of;
+
+pub(crate) type Attributes = Map<String, Value>;
+
+/// A span. A log record is one without a duration, whose only event is the record.
+#[derive(Default)]
+pub(crate) struct Span {
+    pub trace_id: String,
+    pub id: String,
+    pub name: String,
+    /// Nanoseconds since 1970.
+    pub start: u64,
+    pub end: u64,
+    pub attributes: Attributes,
+    /// Name and attributes.
+    pub events: Vec<(String, Attributes)>,
+    /// Present if its status is an error. The message may be empty.
+    pub error: Option<String>,
+    /// Whether it has no parent.
+    pub is_root: bool,
+}
+
+impl Span {
+    /// A log record. Older conventions put an event's name into an attribute, and its fields into the body.
+    pub(crate) fn of_log(trace_id: String, time: u64, name: String, mut fields: Attributes, body: Value) -> Self {
+        let name = if name.is_empty() { fields.get("event.name").map(text_of).unwrap_or_default() } else { name };
+        if let Value::Object(body) = body {
+            fields.extend(body);
+        }
+        // A record outside any span is a trace by itself.
+        let is_root = trace_id.bytes().all(|digit| digit == b'0');
+        let trace_id = if is_root { format!("log-{time}") } else { trace_id };
+        Self { trace_id, start: time, end: time, events: vec![(name, fields)], is_root, ..Self::default() }
+    }
+
+    /// The first of these attributes that the span has, or else one of its events.
+    pub(crate) fn get(&self, names: &[&str]) -> Option<&Value> {
+        let mut levels = [&self.attributes].into_iter().chain(self.events.iter().map(|(_, fields)| fields));
+        levels.find_map(|level| names.iter().find_map(|name| level.get(*name)))
+    }
+
+    pub(crate) fn text(&self, names: &[&str]) -> String {
+        self.get(names).map(text_of).unwrap_or_default()
+    }
+
+    /// Whether it says anything about a model or a tool.
+    pub(crate) fn is_gen_ai(&self) -> bool {
+        const MARKS: [&str; 3] = ["openinference.span.kind", "traceloop.span.kind", "ai.operationId"];
+        self.attributes.keys().any(|key| key.starts_with("gen_ai.") || MARKS.contains(&key.as_str()))
+            || self.events.iter().any(|(name, _)| name.starts_with("gen_ai."))
+    }
+}

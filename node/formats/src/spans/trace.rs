@@ -1,0 +1,171 @@
+//! The turns of one trace, each once.
+//!
+//! Every model call repeats the conversation so far, a tool's span repeats its call, and an exporter repeats a batch
+//! that was not acknowledged. A turn therefore has a key, and its reports are merged, in whatever order they come.
+
+use std::collections::{BTreeMap, btree_map};
+
+use folklore_fixes::step::running_observation;
+use folklore_store::run::Run;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    conventions, pairing,
+    span::Span,
+    turn::{Call, Key, Turn, key},
+};
+use crate::{chat::Chat, parts::new_run};
+
+/// What the spans of one trace have said so far.
+#[derive(Default, Serialize, Deserialize)]
+pub struct Trace {
+    entries: BTreeMap<Key, Entry>,
+    /// The number of reports so far, which orders the turns of one moment.
+    reports: u64,
+    has_root: bool,
+    is_gen_ai: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Entry {
+    /// The time and the number of its earliest report.
+    position: (u64, u64),
+    turn: Turn,
+}
+
+impl Trace {
+    pub(crate) fn add(&mut self, span: &Span) {
+        self.has_root |= span.is_root;
+        if !span.is_gen_ai() {
+            return;
+        }
+        self.is_gen_ai = true;
+        let mut occurrences: BTreeMap<Key, usize> = BTreeMap::new();
+        for (time, turn) in conventions::turns(span) {
+            // Equal turns within one span are different turns, such as a retry.
+            let identity = identity(&turn, span);
+            let count = occurrences.entry(identity).or_default();
+            *count += 1;
+            let turn_key = key(&[&identity.to_string(), &count.to_string()]);
+            self.insert(turn_key, Entry { position: (time, self.reports), turn });
+            self.reports += 1;
+        }
+    }
+
+    /// Adds what other spans of the same trace have said.
+    pub fn merge(&mut self, other: Self) {
+        for (turn_key, Entry { position: (time, report), turn }) in other.entries {
+            self.insert(turn_key, Entry { position: (time, self.reports + report), turn });
+        }
+        self.reports += other.reports;
+        self.has_root |= other.has_root;
+        self.is_gen_ai |= other.is_gen_ai;
+    }
+
+    fn insert(&mut self, turn_key: Key, entry: Entry) {
+        let known = match self.entries.entry(turn_key) {
+            btree_map::Entry::Occupied(known) => known.into_mut(),
+            btree_map::Entry::Vacant(place) => {
+                place.insert(entry);
+                return;
+            }
+        };
+        known.position = known.position.min(entry.position);
+        match (&mut known.turn, entry.turn) {
+            (Turn::Call(call), Turn::Call(other)) | (Turn::Execution(call), Turn::Execution(other)) => {
+                call.absorb(other);
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether its root span has come, which ends last.
+    pub fn has_root(&self) -> bool {
+        self.has_root
+    }
+
+    /// Whether any span was a model's, a tool's or an agent's.
+    pub fn is_gen_ai(&self) -> bool {
+        self.is_gen_ai
+    }
+
+    /// Whether its instrumentation has recorded a message or a tool's arguments. Many do so only if asked.
+    pub fn has_content(&self) -> bool {
+        self.turns().any(|turn| !matches!(turn, Turn::Execution(call) if !call.has_arguments))
+    }
+
+    /// Whether the result of any call is known.
+    pub fn has_results(&self) -> bool {
+        self.turns().any(|turn| {
+            matches!(turn, Turn::Call(call) | Turn::Result(call) | Turn::Execution(call) if call.observation.is_some())
+        })
+    }
+
+    /// The number of its messages, calls and tool spans.
+    pub fn turn_count(&self) -> usize {
+        self.entries.len()
+    }
+
+    fn turns(&self) -> impl Iterator<Item = &Turn> {
+        self.entries.values().map(|entry| &entry.turn)
+    }
+
+    /// Passes every message to `edit_message`, and every action with its observation to `edit_call`. It has no other text.
+    pub fn edit_texts(&mut self, edit_message: impl Fn(&mut String), edit_call: impl Fn(&mut String, &mut String)) {
+        for entry in self.entries.values_mut() {
+            match &mut entry.turn {
+                Turn::User(text) | Turn::Assistant(text) | Turn::Thought(text) => edit_message(text),
+                Turn::Call(call) | Turn::Result(call) | Turn::Execution(call) => {
+                    edit_call(&mut call.action, call.observation.as_mut().unwrap_or(&mut String::new()));
+                }
+            }
+        }
+    }
+
+    /// What the traces of one conversation share, because each repeats its history: the id of the first call.
+    pub fn conversation_key(&self) -> Option<u64> {
+        let calls = self.entries.values().filter_map(|entry| match &entry.turn {
+            Turn::Call(call) => Some((entry.position, call)),
+            _ => None,
+        });
+        let (_, first) = calls.min_by_key(|(position, _)| *position)?;
+        first.id.filter(|_| first.is_unique)
+    }
+
+    /// An unlabelled run. If some calls have results, the others are marked as still running, so that they prove no fix.
+    pub fn into_run(self) -> Run {
+        let missing_result = if self.has_results() { running_observation("") } else { String::new() };
+        let mut entries: Vec<Entry> = self.entries.into_values().collect();
+        entries.sort_by_key(|entry| entry.position);
+        let mut chat = Chat::default();
+        for turn in pairing::pair(entries.into_iter().map(|entry| entry.turn).collect()) {
+            match turn {
+                Turn::User(text) => chat.user(&text),
+                Turn::Assistant(text) => chat.say(&text),
+                Turn::Thought(text) => chat.think(&text),
+                Turn::Call(call) | Turn::Execution(call) => {
+                    chat.add_step(call.action, call.observation.unwrap_or_else(|| missing_result.clone()));
+                }
+                // Its call is in an earlier trace.
+                Turn::Result(_) => {}
+            }
+        }
+        let (task, steps) = chat.finish();
+        new_run(task, steps)
+    }
+}
+
+/// What all reports of a turn share.
+fn identity(turn: &Turn, span: &Span) -> Key {
+    let id = |call: &Call| call.id.unwrap_or_default().to_string();
+    match turn {
+        Turn::User(text) => key(&["user", text]),
+        Turn::Assistant(text) => key(&["assistant", text]),
+        Turn::Thought(text) => key(&["thought", text]),
+        Turn::Call(call) if call.is_unique => key(&["call", &id(call)]),
+        Turn::Call(call) => key(&["call", &id(call), &call.action]),
+        Turn::Result(call) => key(&["result", &id(call), call.observation.as_deref().unwrap_or_default()]),
+        Turn::Execution(call) if call.is_unique => key(&["execution", &id(call)]),
+        Turn::Execution(call) => key(&["execution", &span.id, &span.start.to_string(), &call.action]),
+    }
+}
