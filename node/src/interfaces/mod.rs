@@ -6,6 +6,7 @@
 
 pub(crate) mod access;
 pub(crate) mod client;
+mod decompress;
 pub(crate) mod gateway;
 pub(crate) mod hooks;
 pub mod http;

@@ -188,6 +188,7 @@ impl Fixture {
             "refine" => each(json!({"lessons": 5}), "run", &[run, digest, &self.own.finished_run]),
             "episodes/request" => each(json!({}), "run", &[run, bank.run_name(), digest]),
             "hook" => vec![prompt("shared", None, QUERY), prompt("new", Some(id), QUERY)],
+            "traces" | "logs" => vec![json!({"resourceSpans": []})],
             "hook/why" => vec![json!({}), json!({"conversation": "shared"})],
             "hook/receipts/save" | "hook/receipts/find" => [None, Some(id.as_str())]
                 .map(|bank| {

@@ -88,6 +88,8 @@ pub(crate) const FILES: &[HomeFile] = &[
         .expires("after 30 days, or the oldest above `hooks.max_bytes`"),
     copied(&["hooks/spool", "hooks/spool-newer", "hooks/outbox-*"], "events that wait for a daemon")
         .expires("when delivered"),
+    copied(&["hooks/traces"], "OpenTelemetry traces that wait for their last spans")
+        .expires("when they become conversations"),
     copied(&["hooks/clients"], "what one hook call remembers for the next").expires("after 7 days"),
     copied(&["hooks/approved", "hooks/pins.json", "hooks/unannounced"], "ids of approved, pinned and new lessons"),
     copied(&["hooks/refused"], "ids of lessons that you hold although a curator approved them"),

@@ -1,16 +1,16 @@
 //! Receives a request's body, decompresses it, and checks its size.
 
-use std::io::{self, Read};
-
 use axum::{
     body::{Body, Bytes},
-    http::{HeaderMap, header},
+    http::HeaderMap,
 };
-use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use futures::{StreamExt, stream};
 
 use super::{error::GatewayError, traffic::Unread};
-use crate::api::checked_correction;
+use crate::{
+    api::checked_correction,
+    interfaces::decompress::{self, DecompressError},
+};
 
 /// A longer request is not read, whether it has this length before or after decompression.
 const MAX_READ_BYTES: usize = 32 * 1024 * 1024;
@@ -61,25 +61,10 @@ pub(super) async fn correction(body: Body) -> Result<Option<String>, GatewayErro
 }
 
 pub(super) fn decompress(headers: &HeaderMap, bytes: &Bytes) -> Result<Bytes, Unread> {
-    let Some(encoding) = headers.get(header::CONTENT_ENCODING) else { return Ok(bytes.clone()) };
-    let decoded = match encoding.as_bytes().trim_ascii().to_ascii_lowercase().as_slice() {
-        b"" | b"identity" => return Ok(bytes.clone()),
-        b"gzip" | b"x-gzip" => read_bounded(MultiGzDecoder::new(&bytes[..])),
-        b"deflate" => read_bounded(ZlibDecoder::new(&bytes[..])),
-        b"zstd" => zstd::Decoder::new(&bytes[..]).and_then(read_bounded),
-        _ => return Err(Unread::Encoding),
-    };
-    match decoded {
-        Ok(decoded) if decoded.len() > MAX_READ_BYTES => Err(Unread::TooLong),
-        Ok(decoded) => Ok(decoded.into()),
-        Err(_) => Err(Unread::Encoding),
-    }
-}
-
-fn read_bounded(decoder: impl Read) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    decoder.take(MAX_READ_BYTES as u64 + 1).read_to_end(&mut bytes)?;
-    Ok(bytes)
+    decompress::decompress(headers, bytes, MAX_READ_BYTES).map_err(|error| match error {
+        DecompressError::TooLong => Unread::TooLong,
+        DecompressError::Unsupported | DecompressError::Damaged(_) => Unread::Encoding,
+    })
 }
 
 /// Counts the values of a JSON text without parsing it.

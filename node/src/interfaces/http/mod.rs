@@ -19,6 +19,7 @@ mod guard;
 mod import;
 mod openapi;
 mod operation;
+mod otlp;
 mod proxy;
 mod remote;
 mod routes;

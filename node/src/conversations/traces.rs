@@ -1,0 +1,209 @@
+//! OpenTelemetry traces that wait for the rest of their spans, one file each.
+//!
+//! A file holds what its trace has said so far, redacted. It is replaced whole, so a crash leaves the old or the new one.
+
+use std::{
+    collections::HashMap,
+    fs,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    event::{Event, Kind, Origin, digest},
+    files::{self, FileError},
+};
+use crate::{formats::otlp::Trace, timing};
+
+/// A trace is complete this long after its latest batch, if its root has come. An SDK sends a batch every 5 s, and
+/// retries it for 10 s.
+const SETTLE_TIME: Duration = Duration::from_secs(15);
+/// The same for a trace whose root is missing, because it is still open or is exported elsewhere.
+const SETTLE_TIME_WITHOUT_ROOT: Duration = Duration::from_secs(300);
+const MAX_TRACE_BYTES: usize = 16 * 1024 * 1024;
+const MAX_TRACE_TURNS: usize = 8192;
+/// Every file counts at least one disk block, so the size limit also bounds the number of traces.
+const MIN_FILE_BYTES: u64 = 4096;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StoreError {
+    #[error("a trace has more than {MAX_TRACE_TURNS} messages and calls, or {} MiB of them", MAX_TRACE_BYTES >> 20)]
+    TooLarge,
+    #[error("the traces that wait have reached hooks.max_bytes: try again later")]
+    Full,
+    #[error("cannot store a trace: {0}")]
+    File(#[from] FileError),
+}
+
+/// The contents of a file.
+#[derive(Serialize, Deserialize)]
+pub(super) struct WaitingTrace {
+    /// Its session is the hash of the trace's id.
+    pub origin: Origin,
+    pub trace: Trace,
+}
+
+#[derive(Clone, Copy)]
+struct FileState {
+    bytes: u64,
+    written: Instant,
+    /// When to look at it again.
+    due: Instant,
+}
+
+#[derive(Default)]
+struct Index {
+    files: HashMap<String, FileState>,
+    bytes: u64,
+}
+
+impl Index {
+    fn insert(&mut self, name: &str, bytes: u64) {
+        self.remove(name);
+        let bytes = bytes.max(MIN_FILE_BYTES);
+        let written = Instant::now();
+        self.files.insert(name.to_owned(), FileState { bytes, written, due: written + timing::interval(SETTLE_TIME) });
+        self.bytes += bytes;
+    }
+
+    fn remove(&mut self, name: &str) {
+        self.bytes -= self.files.remove(name).map_or(0, |file| file.bytes);
+    }
+}
+
+pub(super) struct WaitingTraces {
+    dir: PathBuf,
+    max_bytes: u64,
+    /// Held while a file is changed, and taken before `index`.
+    writing: Mutex<()>,
+    /// Never held while the disk is waited for.
+    index: Mutex<Index>,
+}
+
+impl WaitingTraces {
+    /// The traces of an earlier daemon wait anew, because their exporters could not reach it meanwhile.
+    pub fn open(dir: PathBuf, max_bytes: u64) -> Self {
+        let mut index = Index::default();
+        match files::list(&dir) {
+            Ok(names) => {
+                for name in names {
+                    index.insert(&name, fs::metadata(dir.join(&name)).map_or(0, |file| file.len()));
+                }
+            }
+            Err(error) => tracing::warn!(%error, "cannot list the traces that wait"),
+        }
+        Self { dir, max_bytes, writing: Mutex::default(), index: Mutex::new(index) }
+    }
+
+    /// Adds spans to their trace. Returns its file, whose name the caller syncs, or `None` if the trace is no agent's.
+    pub fn add(&self, origin: &Origin, trace_id: &str, mut spans: Trace) -> Result<Option<PathBuf>, StoreError> {
+        let origin = Origin { session: digest(&[&origin.project, trace_id]), ..origin.clone() };
+        let name = format!("{}.json", origin.run_id());
+        if spans.turn_count() > MAX_TRACE_TURNS {
+            return Err(StoreError::TooLarge);
+        }
+        spans.edit_texts(redact_message, redact_call);
+
+        let _writing = self.writing.lock();
+        let is_known = self.index.lock().files.contains_key(&name);
+        if !is_known && !spans.is_gen_ai() {
+            return Ok(None);
+        }
+        if self.index.lock().bytes >= self.max_bytes {
+            return Err(StoreError::Full);
+        }
+        let mut trace = self.read(&name)?.map(|waiting| waiting.trace).unwrap_or_default();
+        trace.merge(spans);
+        let turns = trace.turn_count();
+        let path = self.dir.join(&name);
+        let bytes = files::at(&path, || Ok(serde_json::to_vec(&WaitingTrace { origin, trace })?))?;
+        if turns > MAX_TRACE_TURNS || bytes.len() > MAX_TRACE_BYTES {
+            return Err(StoreError::TooLarge);
+        }
+        files::at(&path, || {
+            let staged = files::stage(&path, &bytes)?;
+            staged.file().sync_all()?;
+            staged.commit_unsynced()
+        })?;
+        self.index.lock().insert(&name, bytes.len() as u64);
+        Ok(Some(path))
+    }
+
+    /// The time until a trace may be complete.
+    pub fn time_until_due(&self) -> Option<Duration> {
+        let due = self.index.lock().files.values().map(|file| file.due).min()?;
+        Some(due.saturating_duration_since(Instant::now()))
+    }
+
+    /// The names of the traces that may be complete, oldest first.
+    pub fn due(&self) -> Vec<String> {
+        let now = Instant::now();
+        let index = self.index.lock();
+        let mut due: Vec<_> = index.files.iter().filter(|(_, file)| file.due <= now).collect();
+        due.sort_by_key(|(_, file)| file.written);
+        due.into_iter().map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Passes a trace to `record` if it is complete, and then deletes it unless it has grown meanwhile. After an error
+    /// it is due again later.
+    pub fn settle<E: From<FileError>>(
+        &self,
+        name: &str,
+        record: impl FnOnce(WaitingTrace) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let now = Instant::now();
+        let patience = timing::interval(SETTLE_TIME_WITHOUT_ROOT);
+        let written = match self.index.lock().files.get_mut(name) {
+            Some(file) if file.due <= now => {
+                file.due = if now < file.written + patience { file.written + patience } else { now + patience };
+                file.written
+            }
+            _ => return Ok(()),
+        };
+        match self.read(name)? {
+            Some(waiting) if !waiting.trace.has_root() && now < written + patience => return Ok(()),
+            Some(waiting) => record(waiting)?,
+            None => {}
+        }
+        let _writing = self.writing.lock();
+        let is_unchanged = self.index.lock().files.get(name).is_some_and(|file| file.written == written);
+        if is_unchanged {
+            // If a power cut brings the file back, its events are recognised as repeats.
+            files::remove(&self.dir.join(name))?;
+            self.index.lock().remove(name);
+        }
+        Ok(())
+    }
+
+    /// `None` if the file is missing or damaged.
+    fn read(&self, name: &str) -> Result<Option<WaitingTrace>, FileError> {
+        let path = self.dir.join(name);
+        let Some(bytes) = files::at(&path, || files::optional(fs::read(&path)))? else { return Ok(None) };
+        let report = |error: &serde_json::Error| tracing::warn!(?path, %error, "dropping a damaged trace");
+        Ok(serde_json::from_slice(&bytes).inspect_err(report).ok())
+    }
+}
+
+fn redact_message(text: &mut String) {
+    if let Kind::Prompt { text: redacted } = redacted(Kind::Prompt { text: std::mem::take(text) }) {
+        *text = redacted;
+    }
+}
+
+fn redact_call(action: &mut String, observation: &mut String) {
+    let call = Kind::Tool { action: std::mem::take(action), observation: std::mem::take(observation) };
+    if let Kind::Tool { action: redacted_action, observation: redacted_observation } = redacted(call) {
+        *action = redacted_action;
+        *observation = redacted_observation;
+    }
+}
+
+/// Redacts and shortens texts as a journal does.
+fn redacted(kind: Kind) -> Kind {
+    let mut event = Event::relayed(String::new(), Origin::default(), kind);
+    event.redact();
+    event.kind
+}

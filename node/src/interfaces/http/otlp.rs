@@ -1,0 +1,123 @@
+//! The routes of OTLP over HTTP, at the paths that exporters append to their endpoint.
+
+use axum::{
+    body::Bytes,
+    http::{HeaderMap, StatusCode, header},
+};
+use futures::FutureExt;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use super::{
+    MAX_BODY_BYTES,
+    body::{LimitedBody, Reply, RequestError, with_type},
+    budget,
+    operation::{Call, Content, Route, streamed},
+};
+use crate::{
+    api::{Answer, ApiError},
+    banks::visibility::short_bank_id,
+    conversations::Origin,
+    formats::otlp::{self, Encoding, Export, Signal},
+    interfaces::{
+        access::{Action::RecordRuns, Authorized},
+        decompress::{DecompressError, decompress},
+    },
+    privacy::sanitize::{GATEWAY_AGENT, redact_name},
+};
+
+const PROTOBUF: &str = "application/x-protobuf";
+const JSON: &str = "application/json";
+/// The limit on a request, before and after decompression.
+const MAX_EXPORT_BYTES: usize = 32 * 1024 * 1024;
+const PROJECT_HEADER: &str = "Folklore-Project";
+/// The gateway's default, so that its agents get these lessons.
+const DEFAULT_PROJECT: &str = "gateway";
+const MAX_PROJECT_BYTES: usize = 200;
+
+/// A small request can expand to [`MAX_EXPORT_BYTES`], so only this many are decoded at once.
+static DECODING: Semaphore = Semaphore::const_new(2);
+
+pub(super) fn routes() -> Vec<Route> {
+    let message = Content { media_type: JSON, schema: |_| schemars::json_schema!({"type": "object"}) };
+    let spans = "Learn from OpenTelemetry spans: OTLP in JSON or protobuf";
+    let logs = "Learn from OpenTelemetry log records: OTLP in JSON or protobuf";
+    let routes = [
+        streamed("/v1/traces", RecordRuns, spans, message, |s, call| receive(s, call, Signal::Traces).boxed()),
+        streamed("/v1/logs", RecordRuns, logs, message, |s, call| receive(s, call, Signal::Logs).boxed()),
+    ];
+    let project = "The project that the lessons belong to. The default is `gateway`.";
+    routes.map(|route| route.request(message).body_limit(MAX_EXPORT_BYTES).header(PROJECT_HEADER, project)).into()
+}
+
+async fn receive(s: Authorized, Call { headers, body, calls }: Call, signal: Signal) -> Reply {
+    let encoding = encoding(&headers)?;
+    let project = project(&headers)?;
+    let (body, room) = read(body).await?;
+    let turn = DECODING.acquire().await;
+    let store = move |s: &Authorized| -> Result<Vec<u8>, RequestError> {
+        let _held = (room, turn);
+        s.recheck()?;
+        let origin = origin(s, project)?;
+        let body = decompress(&headers, &body, MAX_EXPORT_BYTES).map_err(|error| match error {
+            DecompressError::TooLong => RequestError::TooLarge(MAX_EXPORT_BYTES),
+            other => ApiError::bad_request(other.to_string()).into(),
+        })?;
+        let mut export =
+            Export::decode(&body, encoding, signal).map_err(|error| ApiError::bad_request(error.to_string()))?;
+        s.conversations.receive_traces(&origin, &mut export)?;
+        Ok(otlp::response(&export, encoding, signal))
+    };
+    let response = calls.run(async move { s.blocking(move |s| Ok(store(s))).await }.boxed()).await??;
+    Ok(with_type(StatusCode::OK, if encoding == Encoding::Json { JSON } else { PROTOBUF }, response.into()))
+}
+
+/// Reserves memory only once the body has proved large, because JavaScript's exporter never declares its length.
+async fn read(mut body: LimitedBody) -> Result<(Bytes, Option<SemaphorePermit<'static>>), RequestError> {
+    let mut bytes = Vec::new();
+    let mut room = None;
+    while let Some(chunk) = body.chunk().await? {
+        bytes.extend_from_slice(&chunk);
+        if room.is_none() && bytes.len() > MAX_BODY_BYTES {
+            room = budget::reserve_request(body.max_bytes()?).await?;
+        }
+    }
+    Ok((bytes.into(), room))
+}
+
+fn encoding(headers: &HeaderMap) -> Answer<Encoding> {
+    let value = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    match value.split(';').next().unwrap_or_default().trim().to_ascii_lowercase().as_str() {
+        PROTOBUF => Ok(Encoding::Protobuf),
+        JSON => Ok(Encoding::Json),
+        _ => Err(ApiError::bad_request(format!("the Content-Type must be {PROTOBUF} or {JSON}; gRPC is not served"))),
+    }
+}
+
+fn project(headers: &HeaderMap) -> Answer<String> {
+    match headers.get(PROJECT_HEADER).filter(|value| !value.is_empty()) {
+        None => Ok(DEFAULT_PROJECT.into()),
+        Some(value) if value.len() <= MAX_PROJECT_BYTES => Ok(String::from_utf8_lossy(value.as_bytes()).into_owned()),
+        Some(_) => Err(ApiError::bad_request(format!("{PROJECT_HEADER} may have at most {MAX_PROJECT_BYTES} bytes"))),
+    }
+}
+
+/// Traces go to the caller's default bank. They count as a gateway's conversations, which may hold customers' data.
+fn origin(s: &Authorized, mut project: String) -> Answer<Origin> {
+    redact_name(&mut project);
+    let origin = s.banks.resolve(None).and_then(|bank| {
+        if bank.is_public() {
+            let remedy = "send telemetry with a token from 'folklore token create NAME --bank PRIVATE_BANK'";
+            return Err(ApiError::refused(format!("bank '{}' is public: {remedy}", bank.name)));
+        }
+        s.ingest.check_may_write(&bank.id)?;
+        Ok(Origin {
+            agent: GATEWAY_AGENT.into(),
+            project,
+            bank: Some(short_bank_id(&bank.id)),
+            confined: s.banks.view.bank.is_some(),
+            unattended: true,
+            ..Origin::default()
+        })
+    });
+    origin.or_else(|error| s.substitutions().apply(Err(error)))
+}
