@@ -1,0 +1,102 @@
+"""The npm package, installed from its packed tarball: its own tests, and the guides that use it."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import tomllib
+
+from daemons import PROGRAM, ROOT, TIMEOUT, Daemon
+from sessions import fits, run_session, steps_of
+
+PACKAGE = ROOT / "node/typescript"
+QUICKSTART = ROOT / "docs/guides/quickstart.md"
+AGENTS = ["node/python/examples/refund_agent.py", "node/typescript/examples/refund_agent.mjs"]
+COPIED = [*AGENTS, "docs/examples/refund_model.py"]
+# Settings of the user's own agents, which must not redirect a test.
+FOREIGN_VARIABLE = re.compile(r"(OPENAI|ANTHROPIC|GOOGLE|GEMINI)_.*|MODEL|.*_PROXY", re.IGNORECASE)
+
+pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs Unix")
+
+
+def environment() -> dict[str, str]:
+    return {name: value for name, value in os.environ.items() if not FOREIGN_VARIABLE.fullmatch(name)}
+
+
+def run(folder: Path, *command: str, **variables: str) -> str:
+    env = environment() | variables
+    done = subprocess.run(command, cwd=folder, env=env, capture_output=True, text=True, timeout=5 * TIMEOUT)
+    assert done.returncode == 0, f"{done.stdout}{done.stderr}"
+    return done.stdout
+
+
+@pytest.fixture(scope="module")
+def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A user's project, with the package and the Vercel AI SDK."""
+    assert (PACKAGE / "node_modules").is_dir(), "run `tests/run --setup` first"
+    project = tmp_path_factory.mktemp("project")
+    run(PACKAGE, "npm", "pack", "--offline", "--ignore-scripts=false", "--pack-destination", str(project))
+    [tarball] = project.glob("*.tgz")
+    (project / "package.json").write_text("{}")
+    run(project, "npm", "install", "--offline", "--no-audit", str(tarball))
+    for name in ("ai", "@ai-sdk", "zod"):
+        (project / "node_modules" / name).symlink_to(PACKAGE / "node_modules" / name)
+    return project
+
+
+def test_the_tarball_has_its_types_its_licence_and_the_version_of_the_program(project: Path) -> None:
+    installed = project / "node_modules/folklore-memory"
+    manifest = json.loads((installed / "package.json").read_text())
+    assert manifest["version"] == tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    assert (installed / manifest["exports"]["."]["types"]).is_file()
+    assert "BeginRequest" in (installed / "dist/openapi.d.ts").read_text()
+    for name in ("LICENSE", "NOTICE"):
+        assert (installed / name).read_text() == (ROOT / name).read_text()
+
+
+@pytest.mark.parametrize("name", sorted(path.name for path in PACKAGE.glob("tests/*.test.mjs")))
+def test_the_package_passes_its_own_tests(project: Path, name: str) -> None:
+    shutil.copytree(PACKAGE / "tests", project / "tests", dirs_exist_ok=True)
+    report = run(project, "node", "--test", "--test-reporter=tap", f"tests/{name}", FOLKLORE_TEST_WAIT_FACTOR="25")
+    declared = (PACKAGE / "tests" / name).read_text().count("\ntest(")
+    assert f"# pass {declared}\n" in report
+
+
+def test_the_typescript_guide_prints_its_fix(project: Path, daemon: Daemon) -> None:
+    page = (ROOT / "docs/guides/typescript.md").read_text(encoding="utf-8")
+    [code] = re.findall(r"## Record a run\n\n```ts\n(.*?)```", page, re.DOTALL)
+    printed = run(project, "node", "--input-type=module", "--eval", code, FOLKLORE_DATA=str(daemon.home))
+    assert "add `-lm` to the command" in printed
+
+
+def test_the_quickstart_leads_from_a_failed_run_to_a_lesson_with_results(project: Path) -> None:
+    steps = steps_of(QUICKSTART.read_text(encoding="utf-8"))
+    for path in COPIED:
+        assert any(path in step.command for step in steps)
+        (project / path).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / path, project / path)
+    assert any("1 of 1 graded run passed" in line for step in steps for line in step.shown)
+    (project / "bin").mkdir()
+    (project / "bin/folklore").symlink_to(PROGRAM)
+    path = os.pathsep.join([str(project / "bin"), str(Path(sys.executable).parent), os.environ["PATH"]])
+    run_session(steps, project, environment() | {"PATH": path})
+
+
+@pytest.mark.parametrize(("agent", "language"), list(zip(AGENTS, ["python", "ts"], strict=True)))
+def test_the_quickstart_shows_the_three_changed_lines_of_each_agent(agent: str, language: str) -> None:
+    marked = re.findall(r"^ *(\S.*?) +(?:#|//) Folklore$", (ROOT / agent).read_text(), re.MULTILINE)
+    [shown] = re.findall(rf"```{language}\n(.*?)```", QUICKSTART.read_text(encoding="utf-8"), re.DOTALL)
+    assert len(marked) == 3
+    assert [line.strip() for line in shown.splitlines() if line.strip() not in ("", "# …", "// …")] == marked
+
+
+def test_output_that_differs_from_the_page_is_noticed() -> None:
+    assert fits(["a … c", "…", "z"], "a b c\n1\n2\nz\n")
+    assert not fits(["a … c"], "a b d\n")
+    assert not fits(["a"], "a\nb\n")
+    assert not fits(["a…b"], "a\nb\n")
