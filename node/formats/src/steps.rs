@@ -220,7 +220,7 @@ impl ToolOutput {
 
     /// An exception in a tool, as the OpenAI Agents SDK, Pydantic AI and LangGraph word it for the model.
     fn from_framework(text: &str) -> Option<Self> {
-        // The SDK's default hides the cause, so the failure must not match any lesson.
+        // The SDK's default is the same for every exception, so it is no message.
         if text == "An error occurred while running the tool." {
             return Some(Self { text: String::new(), status: Status::Exited(1) });
         }

@@ -5,6 +5,7 @@
 //! | one of the lesson's trigger phrases occurs | yes | yes | yes | [`phrases`] |
 //! | the lesson has the error's tag, or quotes its line | if it quotes an error | yes | no | the catalogue |
 //! | the lesson is for the tool's message in another framework's wrapper | if it is such a message | yes | yes | the catalogue |
+//! | the lesson is a fix for the tool, which gave no message | no | yes | no | the catalogue |
 //! | the lesson is bound to the error, because it helped there | if it quotes an error | yes | no | [`ErrorHistory`] |
 //! | the lesson describes the error, or shares rare names with it | if it quotes an error | yes | no | the catalogue |
 //! | the lesson is similar, or fixes a command that the text names | yes | no | no | the catalogue |
@@ -22,7 +23,7 @@ mod source;
 use std::iter::once_with;
 
 use folklore_fixes::{
-    Analysis, ToolError,
+    Analysis, ErrorSignature, ToolError,
     tags::{DECISION, FACT, Tags},
 };
 use folklore_protocol::{Lesson, LessonDraft, LessonId, State};
@@ -100,6 +101,14 @@ impl Selector<'_> {
     ///
     /// An author knows best when its lesson applies, so a phrase in the output leaves no room for a merely similar lesson.
     pub fn for_failure(mut self, output: &str, errors: &Analysis) -> Selection {
+        // Without a message there is nothing to search for but the tool.
+        if errors.error.as_ref().is_some_and(ErrorSignature::is_hidden)
+            && let Some(error) = &errors.tool_error
+        {
+            self.take(self.for_tool_error(error), MAX_CAUSES);
+            self.take_triggered(&errors.command, Place::Command);
+            return self.finish();
+        }
         let query = Query::from_parsed(output, &errors.stated, &errors.causes).with_command(&errors.command);
         let query = self.refine(query);
         self.ask_holders(&query, false, Some(output));

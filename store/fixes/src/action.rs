@@ -124,6 +124,13 @@ impl Call {
             && (handles_files || is_rejected_by_client || among(&subwords(&self.name).collect::<String>(), OTHER_TOOLS))
     }
 
+    /// Whether it may have changed something on a server, although its name reads like a lookup or a pause.
+    ///
+    /// A name cannot rule that out: `open_period` and `get_consent` both act. A client's own tools and thinking never do.
+    pub fn may_act(&self) -> bool {
+        !self.is_client_tool("") && !subwords(&self.name).any(|word| among(&word, "think thinking todo todos sleep"))
+    }
+
     /// The first of these space-separated arguments that is a string.
     pub fn text(&self, keys: &str) -> Option<&str> {
         keys.split(' ').find_map(|key| self.arguments.get(key)?.as_str())

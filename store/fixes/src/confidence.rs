@@ -28,6 +28,7 @@ pub(crate) fn is_conclusive(repair: &Repair<'_>, fix: &[Instruction], advice: &s
     let misses_name = is_unresolved(repair.error) || repair.error.line().contains("has no attribute");
     let is_exact = basis == Basis::Evident && (misses_name || !has_edit(fix));
     basis > Basis::Doubtful
+        && !repair.error.is_hidden()
         && identifies_cause(repair, fix, basis)
         && has_clear_result(repair, fix, basis)
         && !relapses(repair, fix, advice)

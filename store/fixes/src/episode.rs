@@ -9,8 +9,10 @@ use crate::action::{Action, Call, ToolKind};
 use crate::analysis::Analysis;
 use crate::cause::{Cause, CauseKind};
 use crate::goal::{essence, failed_command, installs, runs_program, runs_tests};
+use crate::outcome::is_transient;
 use crate::retry::{Goal, Retry, is_error_of_filter};
 use crate::shell::Command;
+use crate::signature::ErrorSignature;
 use crate::step::Step;
 use crate::tags::{UNTIL_PREFIX, hashed};
 use crate::text::{among, is_typo};
@@ -230,6 +232,7 @@ impl EpisodeTracker {
             CauseKind::LintRule if edited => Ok(Ending::Fix),
             _ if changed && is_quick => Ok(Ending::QuickFix),
             _ if changed || edited || difference == Difference::OtherValues => Ok(Ending::Fix),
+            _ if done().any(|step| may_cure(&step.action, failed, cause)) => Ok(Ending::Fix),
             _ => Err(Dismissal::BareRetry),
         })
     }
@@ -237,8 +240,8 @@ impl EpisodeTracker {
     fn episode(&self, at: usize, cause: &Cause, ending: Ending, last: &Tracked) -> Episode {
         let failed = &self.recent[at];
         let command = failed_command(failed.action.commands(), &cause.line);
-        let changes =
-            self.recent.iter().skip(at + 1).filter(|step| step.index < last.index && changes_something(&step.action));
+        let is_change = |action: &Action| changes_something(action) || may_cure(action, &failed.action, cause);
+        let changes = self.recent.iter().skip(at + 1).filter(|step| step.index < last.index && is_change(&step.action));
         let last = Some(last).filter(|last| last.index > failed.index);
         Episode {
             cause: cause.clone(),
@@ -362,6 +365,12 @@ fn resembles(failed: &Command, later: &Command) -> bool {
 
 fn changes_something(action: &Action) -> bool {
     *action != Action::Message && !matches!(action.kind(), ToolKind::Read | ToolKind::Search | ToolKind::Wait)
+}
+
+/// Whether `step` calls another tool that may have cured the tool call `failed`, whatever that tool's name.
+fn may_cure(step: &Action, failed: &Action, cause: &Cause) -> bool {
+    let (Action::Call(call), Action::Call(failed)) = (step, failed) else { return false };
+    call.name != failed.name && call.may_act() && !is_transient(&ErrorSignature::from_line(cause.line.clone()))
 }
 
 /// Whether a step may have set something up, as opposed to looking or editing.

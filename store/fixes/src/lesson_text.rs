@@ -19,6 +19,8 @@ use std::{fmt::Display, str::FromStr};
 
 /// The condition of a user's rule.
 pub const RULE_CONDITION: &str = "When working in this project.";
+/// What a fix quotes as the error of a tool that failed without a message. Stored tags contain its hash.
+pub const HIDDEN_ERROR: &str = "(no error message)";
 /// Prefix of a lesson's evidence line.
 pub const PROOF_LINE: &str = "Seen: ";
 /// Prefix of the line that gives a judging model's verdict.

@@ -4,6 +4,7 @@ use crate::action::{Action, ToolKind};
 use crate::goal::runs_tests;
 use crate::shell::Command;
 use crate::signature::{ErrorSignature, Output};
+use crate::step::without_exit_code;
 use crate::text::among;
 use crate::wrapper::announces_failure;
 
@@ -11,7 +12,7 @@ use crate::wrapper::announces_failure;
 pub(crate) enum Outcome {
     Succeeded,
     Failed(ErrorSignature),
-    /// It failed without a message, was refused or interrupted, or is still running. This proves nothing.
+    /// A command failed without a message, or the step was refused or interrupted, or is still running. This proves nothing.
     Unknown,
 }
 
@@ -30,6 +31,11 @@ impl Outcome {
         let only_looks = matches!(action, Action::Shell(commands)
             if commands.iter().all(|c| c.program() == "cd" || ToolKind::of_command(c) != ToolKind::Execute));
         if has_failure_status(start) {
+            if let Action::Call(call) = action
+                && without_exit_code(observation).trim().is_empty()
+            {
+                return Self::Failed(ErrorSignature::hidden(&call.name));
+            }
             // A line that starts with the program's name is its own message, not text that it found.
             let is_own = action.commands().iter().any(|command| start.contains(&format!("\n{}: ", command.program())));
             let errors = if only_looks && !is_own { output.stated() } else { output.likely() };

@@ -7,9 +7,10 @@ use std::cell::OnceCell;
 
 use crate::error_line::{Confidence, MAX_LINE_CHARS, error_lines, plain};
 use crate::error_tag;
+use crate::lesson_text::HIDDEN_ERROR;
 use crate::platform::restate;
 use crate::text::{among, basename, has_extension, head, mentions};
-use crate::wrapper::{below_call, hides_message};
+use crate::wrapper::{below_call, hides_message, tool_key};
 
 /// Words of a message that identify it. What follows is usually a list of values.
 const MAX_WORDS: usize = 20;
@@ -50,6 +51,8 @@ pub struct ErrorSignature {
     tokens: Vec<Token>,
     /// The output's tags without [`restate`] and [`below_call`], under which earlier releases stored lessons.
     earlier_tags: Vec<String>,
+    /// For a failure without a message, the tool that failed. Nothing else tells such failures apart.
+    hidden_by: Option<String>,
 }
 
 /// Raw tool output. Its errors are parsed on first use, and only once.
@@ -154,7 +157,17 @@ impl ErrorSignature {
 
     pub(crate) fn from_line(line: String) -> Self {
         let message = message(&line);
-        Self { tokens: tokens(&message), message, line, earlier_tags: Vec::new() }
+        Self { tokens: tokens(&message), message, line, earlier_tags: Vec::new(), hidden_by: None }
+    }
+
+    /// The error of a call of `tool` that failed without a message, as every exception does in the OpenAI Agents SDK.
+    pub(crate) fn hidden(tool: &str) -> Self {
+        Self { tokens: Vec::new(), hidden_by: Some(tool_key(tool)), ..Self::from_line(HIDDEN_ERROR.to_owned()) }
+    }
+
+    /// Whether a tool call failed without a message, so that only the tool is known.
+    pub fn is_hidden(&self) -> bool {
+        self.hidden_by.is_some()
     }
 
     /// The line as the tool printed it. A PowerShell record is joined into one line, and a Windows path has no spaces.
@@ -185,14 +198,20 @@ impl ErrorSignature {
     }
 
     fn key(&self) -> String {
-        words(&self.tokens, MAX_WORDS)
+        match &self.hidden_by {
+            Some(tool) => format!("{HIDDEN_ERROR} {tool}"),
+            None => words(&self.tokens, MAX_WORDS),
+        }
     }
 
-    /// Whether the line says more than that something failed.
+    /// Whether the error can be recognised again: by its tool, or by a line that says more than that something failed.
     pub(crate) fn is_specific(&self) -> bool {
         const VAGUE: &str = "error errors failed failure fail fatal exception an occurred command the with exit code \
             status exited unknown something went wrong aborted done killed no such file or directory \
             path does not exist found to could cannot unable open";
+        if self.is_hidden() {
+            return true;
+        }
         let key = self.key();
         if key.starts_with("usage ") && self.line.contains("[options]") || key.starts_with("resourcewarning ") {
             return false;

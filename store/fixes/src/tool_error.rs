@@ -50,6 +50,17 @@ impl ToolError {
 
     fn parse(tool: Option<&str>, output: &str, is_marked: bool) -> Option<Self> {
         let output = plain(output);
+        if let Some(tool) = tool
+            && is_marked
+            && output.trim().is_empty()
+        {
+            return Some(Self {
+                tool: Some(tool.to_owned()),
+                class: None,
+                message: ErrorSignature::hidden(tool),
+                is_marked,
+            });
+        }
         let wrapped = Wrapped::parse(&output, tool);
         let mut class = wrapped.class.map(str::to_owned);
         let mut message = wrapped.message();
@@ -69,7 +80,8 @@ impl ToolError {
 
     /// The tool's name and the message, by which candidate lessons can be searched for.
     pub fn words(&self) -> String {
-        format!("{} {}", self.tool.as_deref().unwrap_or_default(), self.message.line())
+        let tool = self.tool.as_deref().unwrap_or_default();
+        if self.message.is_hidden() { tool.to_owned() } else { format!("{tool} {}", self.message.line()) }
     }
 
     /// The tags that a lesson may have if it was learned from the message without a wrapper.
@@ -77,10 +89,26 @@ impl ToolError {
         self.message.tags()
     }
 
+    /// Like [`Self::is_answered_by`], but any fix for the tool may answer a failure whose message is hidden.
+    ///
+    /// Such a fix is worth giving. If it does not work, that says nothing about the fix.
+    pub fn may_be_answered_by(&self, condition: &str, tags: &[String]) -> bool {
+        match &self.tool {
+            Some(tool) if self.message.is_hidden() => {
+                FixCondition::parse(condition).is_some()
+                    && leading_code(condition).is_some_and(|subject| is_same_tool(tool, subject))
+            }
+            _ => self.is_answered_by(condition, tags),
+        }
+    }
+
     /// Whether the lesson with this `applies_when` and these tags is about the same message of the same tool.
     ///
     /// If both show a class, it must be the same. An unmarked result matches only a lesson that names its tool.
     pub fn is_answered_by(&self, condition: &str, tags: &[String]) -> bool {
+        if self.message.is_hidden() {
+            return tags.contains(&self.message.tag());
+        }
         let subject = leading_code(condition);
         let is_for_tool = match (&self.tool, subject) {
             (Some(tool), Some(subject)) => is_same_tool(tool, subject),

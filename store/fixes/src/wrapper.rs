@@ -104,13 +104,16 @@ pub(crate) fn below_call(output: &str) -> Option<String> {
 
 /// Whether two names are of one tool, in any naming style and with any server's prefix.
 pub(crate) fn is_same_tool(one: &str, other: &str) -> bool {
-    let words = |name: &str| {
-        let name = name.rsplit("__").next().unwrap_or(name);
-        let name = name.rsplit(['.', ':', '/']).next().unwrap_or(name);
-        let digits: String = name.chars().filter(|c| !c.is_ascii_alphabetic() && c.is_alphanumeric()).collect();
-        (subwords(name).collect::<String>(), digits)
-    };
-    words(one) == words(other)
+    tool_key(one) == tool_key(other)
+}
+
+/// A tool's name without its naming style and its server's prefix. Stored tags contain its hash.
+pub(crate) fn tool_key(name: &str) -> String {
+    let name = name.rsplit("__").next().unwrap_or(name);
+    let name = name.rsplit(['.', ':', '/']).next().unwrap_or(name);
+    let mut key: String = subwords(name).collect();
+    key.extend(name.chars().filter(|c| !c.is_ascii_alphabetic() && c.is_alphanumeric()));
+    key
 }
 
 impl<'a> Label<'a> {

@@ -396,3 +396,28 @@ proptest! {
         prop_assert!(endings(&steps).len() <= 8 * steps.len());
     }
 }
+
+#[test]
+fn a_tool_that_reads_like_a_lookup_can_end_an_episode_unless_the_error_is_transient() {
+    let call = r#"move_barge {"barge":2}"#;
+    let cured = |error, between| endings(&[(call, error), (between, "ok"), (call, "moved")]).len();
+    assert_eq!(cured("Error: the lock gate is shut", "open_gate {}"), 1);
+    assert_eq!(cured("Error: the lock gate is shut", r#"Read {"file_path":"gate.md"}"#), 0);
+    assert_eq!(cured("Error: the gate service timed out", "open_gate {}"), 0);
+}
+
+#[test]
+fn a_failure_without_a_message_is_identified_by_its_tool() {
+    let silent = "<returncode>1</returncode>\n";
+    let tag = |action| failure(action, silent).map(|error| error.tag());
+    assert!(Analysis::of("bake_tray {}", silent).has_failed());
+    assert_eq!(tag("bake_tray {}"), tag("mcp__kitchen__bakeTray {}"));
+    assert_ne!(tag("bake_tray {}"), tag("cool_tray {}"));
+    assert_eq!(tag("grep -q rolls menu.txt"), None);
+
+    let error = Analysis::of("bake_tray {}", silent).tool_error.unwrap();
+    let condition = |tool| format!("When `{tool}` fails with: the oven is cold");
+    assert!(error.may_be_answered_by(&condition("bake_tray"), &[]));
+    assert!(!error.may_be_answered_by(&condition("cool_tray"), &[]));
+    assert!(!error.is_answered_by(&condition("bake_tray"), &[]));
+}

@@ -12,7 +12,7 @@ use crate::search::index::SlotSet;
 /// The lessons that are checked from each index.
 const CANDIDATES: usize = 8;
 
-/// Up to `options.k` stored lessons that answer `error`, best supported first.
+/// Up to `options.k` stored lessons that may answer `error`, best supported first.
 pub(super) fn for_tool_error(index: &Index, inner: &Inner, error: &ToolError, options: &Wish) -> Vec<Listed> {
     let eligible = inner.eligible(options, &excluded_tasks(&options.exclude_tasks));
     // A fix quotes its tool and error, so the keyword index finds it. A model's lesson may have only the tag.
@@ -29,7 +29,7 @@ pub(super) fn for_tool_error(index: &Index, inner: &Inner, error: &ToolError, op
     let read = |slot: u32| {
         let entry = inner.entries.get(slot as usize)?;
         let lesson = index.read_lesson(&entry.id)?;
-        if !error.is_answered_by(&lesson.applies_when, &lesson.tags) || matching_rule(index, inner, slot).is_some() {
+        if !error.may_be_answered_by(&lesson.applies_when, &lesson.tags) || matching_rule(index, inner, slot).is_some() {
             return None;
         }
         let (state, standing) = inner.best_view(&index.store, &entry, inner.only(options))?;

@@ -65,7 +65,7 @@ def install_python(venv: Path) -> None:
 def install_javascript(folder: Path) -> None:
     """The agents are copied too, because Node looks for packages beside the script."""
     folder.mkdir(parents=True, exist_ok=True)
-    for name in ("package.json", "package-lock.json", "agents.mjs"):
+    for name in ("package.json", "package-lock.json", "agents.mjs", "crossing.mjs"):
         shutil.copy(HERE / name, folder)
     subprocess.run(["npm", "ci", "--silent", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=folder, check=True)
 

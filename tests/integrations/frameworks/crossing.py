@@ -12,7 +12,7 @@ import tempfile
 import time
 import uuid
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -37,12 +37,14 @@ from mcp.server.mcpserver.exceptions import ToolError
 
 from folklore_memory import Memory
 from folklore_memory.langchain import FolkloreMiddleware
+from tests.integrations.frameworks.__main__ import install_javascript
 from tests.integrations.frameworks.server import Json, Reply, Server
 
 Tool = Callable[[int], str]
 # Runs an agent with this model URL, these tools and this task.
 Agent = Callable[[str, list[Tool], str], None]
 LEARNING_SECONDS = 5
+PYTHON_ROWS = 8
 
 
 @dataclass
@@ -123,17 +125,32 @@ def langgraph_agent(url: str, tools: list[Tool], task: str) -> None:
     graph.compile().invoke({"messages": [{"role": "user", "content": task}]})
 
 
-def sdk_agent(url: str, tools: list[Tool], task: str) -> None:
-    def describe(_: Any, error: Exception) -> str:
-        return f"Tool call failed: {error!r}"
+def describe(_: Any, error: Exception) -> str:
+    return f"Tool call failed: {error!r}"
 
+
+def sdk_agent(options: Json, url: str, tools: list[Tool], task: str) -> None:
     async def run() -> None:
         async with openai.AsyncOpenAI(base_url=f"{url}/v1", api_key="none") as client:
-            wrapped: list[Any] = [agents.function_tool(tool, failure_error_function=describe) for tool in tools]
+            wrapped: list[Any] = [agents.function_tool(tool, **options) for tool in tools]
             model = agents.OpenAIChatCompletionsModel("script", client)
             await agents.Runner.run(agents.Agent("worker", tools=wrapped, model=model), task)
 
     asyncio.run(run())
+
+
+def vercel_agent(process: subprocess.Popen[str], url: str, tools: list[Tool], task: str) -> None:
+    """`process` runs crossing.mjs."""
+    assert process.stdin
+    assert process.stdout
+    by_name = {tool.__name__: tool for tool in tools}
+    print(json.dumps({"url": url, "tools": list(by_name), "task": task}), file=process.stdin, flush=True)
+    while call := json.loads(process.stdout.readline()):
+        try:
+            answer = {"result": by_name[call["name"]](call["number"])}
+        except ValueError as error:
+            answer = {"error": str(error)}
+        print(json.dumps(answer), file=process.stdin, flush=True)
 
 
 def call_llama_index(tool: Tool, arguments: Json) -> str:
@@ -168,18 +185,22 @@ class Framework:
     error: type[Exception] = ValueError
 
 
-def frameworks(home: Path, model: str, gateway: str) -> list[Framework]:
+def frameworks(home: Path, model: str, gateway: str, vercel: Agent | None) -> list[Framework]:
     folklore = FolkloreMiddleware(Memory(home=home, autostart=False))
     retry: Any = ToolRetryMiddleware(max_retries=0)
-    return [
+    rows = [
         Framework("LangChain middleware", partial(langchain_agent, [folklore]), model, ToolException),
         Framework("LangChain middleware, retries", partial(langchain_agent, [folklore, retry]), model),
         Framework("LangChain, gateway", partial(langchain_agent, []), gateway, ToolException),
         Framework("LangGraph, gateway", langgraph_agent, gateway),
-        Framework("OpenAI Agents SDK, gateway", sdk_agent, gateway),
+        Framework("OpenAI Agents SDK, gateway", partial(sdk_agent, {"failure_error_function": describe}), gateway),
         Framework("LlamaIndex tools, gateway", partial(plain_agent, call_llama_index), gateway),
         Framework("MCP tools, gateway", partial(plain_agent, call_mcp), gateway, ToolError),
+        Framework("OpenAI Agents SDK, errors hidden", partial(sdk_agent, {}), gateway),
     ]
+    if vercel:
+        rows.append(Framework("Vercel AI SDK, gateway", vercel, gateway))
+    return rows
 
 
 @contextmanager
@@ -205,19 +226,19 @@ def taught(program: list[str], cases: list[Case]) -> list[Case]:
         time.sleep(0.1)
 
 
-def measure(program: list[str], home: Path, cases: list[Case], teacher: int) -> None:
+def measure(program: list[str], home: Path, cases: list[Case], teacher: int, vercel: Agent | None) -> None:
     script = Script()
     model = Server(script, home / "requests.jsonl").url
     to_teach = [case for case in cases if case.is_taught]
     with gateway(program, model, "first") as url:
-        source = frameworks(home, model, url)[teacher]
+        source = frameworks(home, model, url, vercel)[teacher]
         for number, case in enumerate(to_teach, start=100):
             script.calls = [(tool, {"number": number}) for tool in (case.tool, case.remedy, case.tool)]
             source.agent(source.url, case.tools(source.error), f"Take care of job {number}")
     print(f"{source.name}: learned {len(taught(program, to_teach))} of {len(to_teach)}")
     # In another project, so that no briefing gives a fix before its error.
     with gateway(program, model, "second") as url:
-        for target in frameworks(home, model, url):
+        for target in frameworks(home, model, url, vercel):
             right = 0
             wrong = 0
             for number, case in enumerate(cases, start=200):
@@ -227,27 +248,43 @@ def measure(program: list[str], home: Path, cases: list[Case], teacher: int) -> 
                 given = [other for other in cases if other.remedy in after and other.remedy not in before]
                 right += case in given
                 wrong += any(other != case for other in given)
-            print(f"  {target.name:32}{right:3} fixes, {wrong} of {len(cases)} errors got another's", flush=True)
+            print(f"  {target.name:34}{right:3} fixes, {wrong} of {len(cases)} errors got another's", flush=True)
+
+
+@contextmanager
+def daemon(binary: str) -> Iterator[tuple[list[str], Path]]:
+    """The command that reaches a new node, and its home."""
+    with tempfile.TemporaryDirectory() as folder:
+        home = Path(folder, "home")
+        program = [binary, "--data", str(home)]
+        try:
+            for command in "init", "up --detach --no-listen", "bank create fleet", "bank use fleet":
+                subprocess.run([*program, *command.split()], check=True, capture_output=True)
+            yield program, home
+        finally:
+            subprocess.run([*program, "down"], check=True, capture_output=True)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary", help="the folklore program")
-    parser.add_argument("--teachers", type=int, nargs="+", default=range(7), help="the rows that learn, from 0")
+    parser.add_argument("--teachers", type=int, nargs="+", help="the rows that learn, from 0 [default: all]")
+    parser.add_argument("--cases", type=Path, default=Path(__file__).with_name("crossing.json"), help="the errors")
+    parser.add_argument("--vercel", type=Path, metavar="FOLDER", help="install the Vercel AI SDK there, as a last row")
     args = parser.parse_args()
     agents.set_tracing_disabled(True)
     logging.disable(logging.ERROR)
-    cases = [Case(**row) for row in json.loads(Path(__file__).with_name("crossing.json").read_text())]
-    for teacher in args.teachers:
-        with tempfile.TemporaryDirectory() as folder:
-            home = Path(folder, "home")
-            program = [args.binary, "--data", str(home)]
-            try:
-                for command in "init", "up --detach --no-listen", "bank create fleet", "bank use fleet":
-                    subprocess.run([*program, *command.split()], check=True, capture_output=True)
-                measure(program, home, cases, teacher)
-            finally:
-                subprocess.run([*program, "down"], check=True, capture_output=True)
+    cases = [Case(**row) for row in json.loads(args.cases.read_text())]
+    with ExitStack() as stack:
+        vercel: Agent | None = None
+        if args.vercel:
+            install_javascript(args.vercel)
+            command = ["node", str(args.vercel / "crossing.mjs")]
+            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+            vercel = partial(vercel_agent, stack.enter_context(process))
+        for teacher in args.teachers or range(PYTHON_ROWS + bool(vercel)):
+            with daemon(args.binary) as (program, home):
+                measure(program, home, cases, teacher, vercel)
 
 
 if __name__ == "__main__":

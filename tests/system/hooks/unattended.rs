@@ -83,6 +83,37 @@ fn a_bare_message_that_names_its_remedy_teaches_and_brings_the_lesson_up() {
 }
 
 #[test]
+fn a_bare_refusal_teaches_the_call_that_lifted_it_whatever_its_name() {
+    let node = Node::started("a");
+    let mut second = Unattended::new(&node, "second", "The mugs are ready");
+    for (refusal, remedy, result) in [
+        ("The flue has not been swept this season", "ask_caretaker", "The batch is in the kiln"),
+        ("Last month's gas bill is outstanding", "pay_supplier", r#"{"fired": true}"#),
+    ] {
+        let call = format!("{remedy} {{}}");
+        let steps = [(FIRE, refusal), (call.as_str(), "ok"), (FIRE, result)];
+        play(&node, remedy, "Fire batch 12", &steps, None);
+        let reply = second.call(FIRE, refusal);
+        assert!(reply.contains("Not confirmed") && reply.contains(remedy), "{reply}");
+    }
+}
+
+#[test]
+fn a_failure_without_a_message_teaches_and_gets_the_fixes_of_its_tool_alone() {
+    let node = Node::started("a");
+    let hidden = "<returncode>1</returncode>\n";
+    let mut second = Unattended::new(&node, "second", "The mugs are ready");
+    play(&node, "first", "Fire batch 12", &[(FIRE, hidden), ("open_damper {}", "ok"), (FIRE, "fired")], None);
+    let error = format!("Error: {COLD}");
+    play(&node, "other", "Fire batch 13", &[(FIRE, &error), ("preheat_kiln {}", "ready"), (FIRE, "fired")], None);
+
+    let unrelated = second.call("mix_glaze {}", hidden);
+    assert!(!unrelated.contains("open_damper") && !unrelated.contains("preheat_kiln"), "{unrelated}");
+    let reply = second.call(FIRE, hidden);
+    assert!(reply.contains("open_damper") && reply.contains("preheat_kiln"), "{reply}");
+}
+
+#[test]
 fn a_result_that_merely_changes_is_no_failure() {
     let node = Node::started("a");
     let steps = [
@@ -92,6 +123,9 @@ fn a_result_that_merely_changes_is_no_failure() {
         (FIRE, "the first half is done"),
         ("turn_shelf {}", "turned"),
         (FIRE, "all of it is done"),
+        ("cool_kiln {}", "the fans are running"),
+        ("get_weather {}", "dry"),
+        ("cool_kiln {}", "cooled"),
     ];
     play(&node, "first", "Fire batch 12", &steps, None);
     assert_eq!(lessons(&node), "");

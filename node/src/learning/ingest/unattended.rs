@@ -23,6 +23,10 @@ const CAVEAT: &str = "Not confirmed: this is only what an earlier run did before
 const MAX_RETRY_STEPS: usize = 4;
 /// A shorter word occurs in a message and a tool's name by chance.
 const MIN_SHARED_WORD_BYTES: usize = 3;
+const MAX_ACKNOWLEDGEMENT_WORDS: usize = 2;
+/// Words by which a sentence says that a request was not carried out.
+const REFUSAL_WORDS: &str = "no not cannot unable must needs required requires missing lacks invalid insufficient \
+    exceeds exceeded denied rejected refused failed forbidden unauthorized expired locked blocked closed disabled suspended";
 
 /// Adds a caveat to a fix that its run does not establish. A fix for an unmarked error also gets a trigger phrase.
 pub(super) fn as_observation(lesson: &Lesson) -> Option<Lesson> {
@@ -51,8 +55,9 @@ pub(super) fn drop_quotations(lesson: &mut LessonDraft) {
 
 /// The position of the call that the last of `steps` retries, if that call was refused without a sign of failure.
 ///
-/// The call is no lookup, and was answered with a sentence. The agent then called a tool that the sentence names, and
-/// the very same call got another answer. A result that merely changes, as a status does, shows nothing.
+/// The call is no lookup, and was answered with a sentence. The agent then called another tool, and the very same call
+/// got another answer. A result that merely changes, as a status does, shows nothing. So the sentence must name that
+/// tool, or be worded as a refusal while the later answer is not, or give way to a plain result after a change.
 pub(crate) fn refused_call(steps: &[&Step]) -> Option<usize> {
     let (retry, earlier) = steps.split_last()?;
     let tool = tool_of(retry).filter(|tool| !is_lookup(tool))?;
@@ -67,9 +72,12 @@ pub(crate) fn refused_call(steps: &[&Step]) -> Option<usize> {
         let is_telling = word.len() >= MIN_SHARED_WORD_BYTES && !is_function_word(word);
         is_telling && has_word(message, word) && !has_word(tool, word) && !has_word(&retry.observation, word)
     };
-    let is_named = between.iter().filter_map(|step| tool_of(step)).any(|other| pieces(other).any(is_clue));
+    let others: Vec<&str> = between.iter().filter_map(|step| tool_of(step)).filter(|other| *other != tool).collect();
+    let is_named = others.iter().any(|other| pieces(other).any(is_clue));
+    let is_lifted = !others.is_empty() && is_refusal(message) && !is_refusal(&retry.observation);
+    let is_settled = others.iter().any(|other| !is_lookup(other)) && is_plain_result(&retry.observation);
     let has_failed = |step: &Step| failure(&step.action, &step.observation).is_some();
-    (is_named && !has_failed(earlier[at]) && !has_failed(retry)).then_some(at)
+    ((is_named || is_lifted || is_settled) && !has_failed(earlier[at]) && !has_failed(retry)).then_some(at)
 }
 
 /// The fixes that the rules find once the [refused calls](refused_call) of a run count as failures.
@@ -90,6 +98,18 @@ pub(super) fn unmarked_fixes(run: &Run, given: Given<'_>) -> Vec<Draft> {
         draft.fields.tags.extend([UNCONFIRMED.to_owned(), UNMARKED_ERROR.to_owned()]);
     }
     drafts
+}
+
+fn is_refusal(result: &str) -> bool {
+    let is_listed = |word: &str| REFUSAL_WORDS.split(' ').any(|listed| listed.eq_ignore_ascii_case(word));
+    result.contains("n't ") || pieces(result).any(is_listed)
+}
+
+/// Whether a result is JSON or a mere acknowledgement. A tool that answers like this uses sentences for its errors.
+fn is_plain_result(result: &str) -> bool {
+    let result = result.trim();
+    result.starts_with(['{', '['])
+        || result.split_whitespace().count() <= MAX_ACKNOWLEDGEMENT_WORDS && !is_refusal(result)
 }
 
 fn tool_of(step: &Step) -> Option<&str> {

@@ -14,6 +14,7 @@ pub(super) fn find(repair: &Repair<'_>, failed: &Call) -> Option<Instruction> {
     let error = &stems(repair.error.line()) - &stems(&failed.name);
     let mut named = Vec::new();
     let mut others = Vec::new();
+    let mut lookups = Vec::new();
     // What is not there yet may appear by itself, as an element does on a page that is loading.
     let is_absent = regex!(r"(?i)not (found|match|visible)|no (match|element)").is_match(repair.error.line());
     for step in repair.steps().iter().filter(|step| step.outcome == Outcome::Succeeded && step.edits.is_empty()) {
@@ -28,9 +29,7 @@ pub(super) fn find(repair: &Repair<'_>, failed: &Call) -> Option<Instruction> {
             return None;
         }
         let changes_state = matches!(step.action.kind(), ToolKind::Other | ToolKind::Execute | ToolKind::Edit);
-        // The name of a general tool does not say what to do with it.
-        let is_general = regex!(r"(?i)^(edit|write|execute|run)$|code$|script$|eval").is_match(&call.name);
-        if changes_state && (is_general || carries_document(call)) && call.name != failed.name {
+        if changes_state && (is_general(call, failed) || carries_document(call)) && call.name != failed.name {
             return None;
         }
         if !stems(&call.name).is_disjoint(&error)
@@ -44,6 +43,8 @@ pub(super) fn find(repair: &Repair<'_>, failed: &Call) -> Option<Instruction> {
             && !is_absent
         {
             others.push(call);
+        } else if call.name != failed.name && !changes_state && call.may_act() {
+            lookups.push(call);
         }
     }
     // A tool whose whole name is in the error beats those that merely share a word with it.
@@ -55,7 +56,20 @@ pub(super) fn find(repair: &Repair<'_>, failed: &Call) -> Option<Instruction> {
     if named.is_empty() && (has_edits || confounder::omits_command(repair, &[])) {
         return None;
     }
+    // Nothing else explains the success, so a call that reads like a lookup must have acted.
+    let mut is_guess = false;
+    if named.is_empty() && others.is_empty() && is_soon_repeated(repair) && !is_transient(repair.error) {
+        let is_mentioned = |call: &&Call| !stems(&call.name).is_disjoint(&error);
+        if lookups.iter().any(is_mentioned) {
+            others.extend(lookups.into_iter().filter(is_mentioned));
+            is_guess = is_absent;
+        } else if lookups.len() == 1 && !is_absent {
+            others = lookups;
+            is_guess = true;
+        }
+    }
     let basis = match (&named[..], others.len()) {
+        _ if is_guess => Basis::Doubtful,
         ([], 1) => Basis::Observed,
         ([], _) => Basis::Doubtful,
         // The call meets one demand of a list.
@@ -79,6 +93,19 @@ pub(super) fn find(repair: &Repair<'_>, failed: &Call) -> Option<Instruction> {
     let clause = Clause::new(Verb::FirstCall, &calls[0].name, rest);
     let calls = calls.iter().map(|call| call.name.clone()).collect();
     Some(Instruction { kind: Kind::Setup, basis, calls, ..Instruction::new(clause) })
+}
+
+/// Whether the retry is the very same call, a few steps later and within the same turn.
+fn is_soon_repeated(repair: &Repair<'_>) -> bool {
+    let steps = &repair.trace.steps;
+    steps[repair.failed.at].action == steps[repair.retry.at].action && repair.is_within(MAX_DISTANCE)
+}
+
+/// Whether a call gives its own text to a general tool, whose name does not say what to do with it.
+fn is_general(call: &Call, failed: &Call) -> bool {
+    let is_own_text = |value: &Value| value.is_string() && failed.arguments.values().all(|subject| subject != value);
+    regex!(r"(?i)^(edit|write|execute|run)$").is_match(&call.name)
+        || regex!(r"(?i)code$|script$|eval").is_match(&call.name) && call.arguments.values().any(is_own_text)
 }
 
 /// Whether a call's effect lies in a document that it is given, which advice cannot repeat.
