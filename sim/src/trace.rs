@@ -3,9 +3,11 @@
 //! The format is recognised by content: the connection events of the ONE simulator, or a table such as those of
 //! SocioPatterns.
 
+mod columns;
 mod events;
 mod rows;
 mod table;
+mod unit;
 
 use std::{collections::BTreeMap, fmt, fs::File, io::Read};
 
@@ -40,7 +42,9 @@ pub enum TraceError {
         message: String,
     },
     /// A table has no header, and no column looks like its times.
-    #[error("cannot tell which column has the times; name the columns in a first line, such as `t i j` or `i j t`")]
+    #[error(
+        "cannot tell which column has the times; name the columns in a first line, such as `t i j` or `i j start end`"
+    )]
     UnknownColumns,
     /// The file has no contact.
     #[error("no contacts found; expected lines such as `140 7 12` (time and two ids) or `140 CONN 7 12 up`")]
@@ -76,16 +80,24 @@ pub struct Trace {
 impl Trace {
     /// Reads a trace, and assigns its participants to the study's nodes in the order of their ids.
     pub fn load(setup: &ContactSetup, study: &Study) -> Result<Self, TraceError> {
+        Ok(Self::load_explained(setup, study)?.0)
+    }
+
+    /// Like [`Self::load`], with a sentence that says how the columns and times were read, and what was assumed.
+    pub fn load_explained(setup: &ContactSetup, study: &Study) -> Result<(Self, String), TraceError> {
         let mut bytes = Vec::new();
         File::open(&setup.file)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
         if bytes.len() as u64 > MAX_FILE_BYTES {
             return Err(TraceError::TooLarge);
         }
         let text = rows::decode(&bytes)?;
-        let sightings =
-            if events::is_format(&text) { events::read(&text)? } else { table::read(&text, setup.interval_ms)? };
         let nodes: Vec<usize> = (0..study.scenario.nodes()).filter(|n| !study.options.is_mailbox(*n)).collect();
-        sightings.into_trace(&nodes)
+        let (sightings, reading) = if events::is_format(&text) {
+            events::read(&text, setup)?
+        } else {
+            table::read(&text, setup, nodes.len())?
+        };
+        Ok((sightings.into_trace(&nodes)?, reading))
     }
 }
 

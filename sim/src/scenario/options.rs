@@ -75,6 +75,8 @@ pub struct ContactSetup {
     pub file: PathBuf,
     /// How long the contact of a row with a single time lasts, in milliseconds. `None` assumes SocioPatterns' 20 s.
     pub interval_ms: Option<u64>,
+    /// The unit of the trace's times, in milliseconds. `None` leaves it to the header and the size of the numbers.
+    pub unit_ms: Option<u64>,
 }
 
 /// A git remote through which the nodes of the Folklore arm exchange records.

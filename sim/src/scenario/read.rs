@@ -261,7 +261,11 @@ fn contacts(table: schema::Contacts, place: &Place<'_>, scenario: &Scenario) -> 
     if scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Sybil { .. })) {
         return Err(place.table_error("has no contacts for the extra nodes of a sybil fault; use [collusion] keys"));
     }
-    Ok(ContactSetup { file: table.file, interval_ms: table.interval.map(|it| it.0) })
+    Ok(ContactSetup {
+        file: table.file,
+        interval_ms: table.interval.map(|it| it.0),
+        unit_ms: table.unit.map(|it| it.0),
+    })
 }
 
 fn trials(table: schema::Trials, place: &Place<'_>, sites: &[Site]) -> Result<TrialSetup> {

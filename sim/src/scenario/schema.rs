@@ -213,6 +213,7 @@ pub(super) struct Shift {
 pub(super) struct Contacts {
     pub file: PathBuf,
     pub interval: Option<PositiveDuration>,
+    pub unit: Option<PositiveDuration>,
 }
 
 #[derive(Deserialize)]

@@ -218,7 +218,7 @@ fn shift(shift: &Shift, sites: &[Site]) -> Table {
 
 fn contacts(contacts: &ContactSetup) -> Table {
     let table = Table::default().key("file", quoted(contacts.file.to_string_lossy()));
-    table.optional("interval", contacts.interval_ms.map(duration))
+    table.optional("interval", contacts.interval_ms.map(duration)).optional("unit", contacts.unit_ms.map(duration))
 }
 
 fn trials(trials: &TrialSetup, sites: &[Site]) -> Table {

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use super::{
     Contact, NEVER_MS, Sightings, TraceError,
     rows::{self, Row},
+    unit::Unit,
 };
+use crate::scenario::ContactSetup;
 
 /// The events about messages, which the same files may contain.
 const MESSAGE_ACTIONS: [&str; 6] = ["C", "S", "DE", "A", "DR", "R"];
@@ -26,14 +28,15 @@ pub(super) fn is_format(text: &str) -> bool {
 }
 
 /// As in the ONE simulator, an event has no effect if its link is already in that state.
-pub(super) fn read(text: &str) -> Result<Sightings<'_>, TraceError> {
+pub(super) fn read<'a>(text: &'a str, setup: &ContactSetup) -> Result<(Sightings<'a>, String), TraceError> {
+    let unit = Unit::of(setup.unit_ms, rows::without_comments(text).find(is_connection).and_then(|row| row.number(0)));
     let mut sightings = Sightings::default();
     let mut events = Vec::new();
-    let is_heading = |row: &Row<'_>| row.time_ms(0).is_err() && !is_connection(row);
+    let is_heading = |row: &Row<'_>| row.number(0).is_none() && !is_connection(row);
     for row in rows::without_comments(text).skip_while(is_heading) {
         if is_connection(&row) {
             events.push(Event {
-                at_ms: row.time_ms(0)?,
+                at_ms: unit.time_ms(&row, 0)?,
                 pair: sightings.pair(&row, [2, 3])?,
                 interface: row.fields.get(5).copied().unwrap_or_default(),
                 is_up: is_up(&row)?,
@@ -55,7 +58,7 @@ pub(super) fn read(text: &str) -> Result<Sightings<'_>, TraceError> {
     for ((pair, _), start_ms) in up_since {
         sightings.contacts.push(Contact { pair, start_ms, end_ms: NEVER_MS });
     }
-    Ok(sightings)
+    Ok((sightings, format!("read as events of the ONE simulator; {unit}")))
 }
 
 fn is_up(row: &Row<'_>) -> Result<bool, TraceError> {

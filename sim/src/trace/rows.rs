@@ -4,8 +4,6 @@ use std::borrow::Cow;
 
 use super::TraceError;
 
-/// Later than any Unix time in seconds, and earlier than any recent one in milliseconds.
-const MAX_SECONDS: f64 = 1e11;
 /// Further fields of a line are ignored.
 const MAX_FIELDS: usize = 64;
 /// After a `#`, these are broken cells rather than comments.
@@ -96,18 +94,14 @@ impl<'a> Row<'a> {
         field.copied().ok_or_else(|| self.unexpected(column, expected))
     }
 
-    /// Reads seconds. The ONE simulator writes a decimal comma in some locales. A comma before three digits is refused,
-    /// because it could also separate thousands.
-    pub fn time_ms(&self, column: usize) -> Result<u64, TraceError> {
-        let expected = "a time in seconds, such as 1400 or 12.5,";
-        let field = self.field(column, expected)?;
-        let seconds: Result<f64, _> = match field.split_once(',') {
-            Some((whole, fraction)) if fraction.len() != 3 => format!("{whole}.{fraction}").parse(),
-            _ => field.parse(),
+    /// Reads a number that is not negative. The ONE simulator writes a decimal comma in some locales. A comma before
+    /// three digits is refused, because it could also separate thousands.
+    pub fn number(&self, column: usize) -> Option<f64> {
+        let field = self.fields.get(column)?;
+        let number: f64 = match field.split_once(',') {
+            Some((whole, fraction)) if fraction.len() != 3 => format!("{whole}.{fraction}").parse().ok()?,
+            _ => field.parse().ok()?,
         };
-        match seconds {
-            Ok(seconds) if (0.0..MAX_SECONDS).contains(&seconds) => Ok((seconds * 1000.0).round() as u64),
-            _ => Err(self.unexpected(column, expected)),
-        }
+        (number.is_finite() && number >= 0.0).then_some(number)
     }
 }

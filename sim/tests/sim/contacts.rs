@@ -62,6 +62,15 @@ fn every_form_gives_the_same_contacts() {
         "9,10,140\n9,10,160\n10,11,500\n",
         "% sym positive\n9 10 1\t140\n9 10 1\t160\n10 11 1\t500\n",
         "t i j duration\n7 9 10 40\n367 10 11 20\n",
+        "9 10 140 1\n9 10 160 3\n10 11 500 2\n",
+        "9 10 143 183\n10 11 503 523\n",
+        "9\t10\t140\t180\t1\t0\n10\t11\t500\t520\t1\t0\n",
+        "9 10 143 40\n10 11 503 20\n",
+        "1385982020000 9 10\n1385982040000 9 10\n1385982380000 10 11\n",
+        "9,10,1385982020123,1385982060123\n10,11,1385982380123,1385982400123\n",
+        "9,10,1385982020000,40000\n10,11,1385982380000,20000\n",
+        "i,j,start_ms,end (ms)\n9,10,0,40000\n10,11,360000,380000\n",
+        "i j start duration_s\n9 10 1385982020000 40\n10 11 1385982380000 20\n",
         "0.10 CONN 9 10 up\n40.10 CONN 10 9 down\n360.10 CONN 10 11 up\n380.10 CONN 10 11 down\n",
         "0 C M1 p9 p10 50\n0,5 CONN p9 p10 UP bt\n5 CONN p9 p10 up wifi\n9 CONN p9 p10 down bt\n\
          40,5 CONN p9 p10 down wifi\n380,5 CONN p10 p11 down\n360,5 CONN p10 p11 up\n",
@@ -73,6 +82,27 @@ fn every_form_gives_the_same_contacts() {
 }
 
 #[test]
+fn the_reading_of_a_trace_says_what_was_assumed() {
+    let explained = |scenario: &str, trace| {
+        let (_directory, study) = study(scenario, trace);
+        assert_eq!(Study::parse("ward", &study.to_toml()).unwrap(), study);
+        let (trace, reading) = Trace::load_explained(study.options.contacts.as_ref().unwrap(), &study).unwrap();
+        format!("{trace}: {reading}")
+    };
+    let periods = "1 2 5000 9000\n2 3 61000 65000\n";
+    let assumed = explained(SCENARIO, periods);
+    assert!(assumed.contains("in 16h40m: read as `i j start end` (assumed;"), "{assumed}");
+    assert!(assumed.contains("times in seconds (assumed;"), "{assumed}");
+    let stated = explained(&SCENARIO.replace(r#""trace""#, r#""trace", unit = "1ms""#), periods);
+    assert!(stated.contains("in 1m: ") && stated.ends_with("times in milliseconds"), "{stated}");
+    let samples = explained(SCENARIO, "day t i j\n1 0 1 2\n1 20 2 3\n");
+    assert!(
+        samples.contains("`_ t i j` (named in line 1)") && samples.contains("a row lasts 20s (assumed;"),
+        "{samples}"
+    );
+}
+
+#[test]
 fn an_invalid_trace_is_refused_with_its_cause() {
     for (trace, cause) in [
         ("", "no contacts found"),
@@ -80,7 +110,11 @@ fn an_invalid_trace_is_refused_with_its_cause() {
         ("20 1 2\n40 2\n", "line 2: expected an id in column 3, found nothing"),
         ("20 1 2\nNaN 2 3\n", "line 2: expected a time in seconds"),
         ("t;i;j\n1,400;2;3\n", "line 2: expected a time in seconds"),
-        ("1385982020000 1 2\n", "line 1: expected a time in seconds"),
+        ("1385982020000000 1 2\n", "line 1: expected a time in milliseconds"),
+        ("1385982020000 1 2\n1385982040 2 3\n", "line 2: expected a Unix time in milliseconds"),
+        ("1385982020 1 2\n1385982040000 2 3\n", "line 2: expected a time in seconds"),
+        ("1 2 100 130\n1 3 250 240\n2 3 400 450\n", "line 2: the contact ends before it starts"),
+        ("1 2 17\n1 3 55\n2 3 98\n", "cannot tell which column has the times"),
         ("when who whom\n20 1 2\n", "line 1: expected a time in seconds and two ids, or a header"),
         ("20 1 2\n#N/A 2 3\n", "line 2: expected a time in seconds"),
         ("13 1 2\n14 1 2\n", "line 2: this pair has rows only 1s apart"),
@@ -138,7 +172,7 @@ fn the_command_finds_the_trace_beside_the_scenario() {
     let command = ["run", path.to_str().unwrap(), "--arm", "folklore", "--sweep", "contacts.interval=20s,40s"];
     let (code, _, stderr) = cli::run(&command);
     assert_eq!(code, 0, "{stderr}");
-    assert!(stderr.contains("3 participants, 2 contacts"), "{stderr}");
+    assert!(stderr.contains("3 participants, 2 contacts") && stderr.contains("read as `t i j`"), "{stderr}");
 
     fs::write(directory.path().join("trace"), "20 1\n").unwrap();
     let (code, _, stderr) = cli::run(&command);

@@ -32,11 +32,11 @@ pub(crate) fn study(name: &str) -> Result<Study, Failure> {
 fn check_trace(study: &Study) -> Result<(), Failure> {
     let Some(setup) = &study.options.contacts else { return Ok(()) };
     let file = setup.file.display();
-    let trace = Trace::load(setup, study).map_err(|error| match error {
+    let (trace, reading) = Trace::load_explained(setup, study).map_err(|error| match error {
         TraceError::Io(_) => Failure::NotFound(format!("{file}: {error}")),
         _ => Failure::Usage(format!("{file}: {error}")),
     })?;
-    eprintln!("{file}: {trace}");
+    eprintln!("{file}: {trace}\n{file}: {reading}");
     Ok(())
 }
 
