@@ -13,6 +13,7 @@ pub mod stats;
 pub mod summary;
 pub mod traffic;
 mod trials;
+mod windows;
 mod wire;
 
 use std::collections::BTreeMap;

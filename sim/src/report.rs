@@ -1,5 +1,6 @@
 //! Writes a report directory: `results.json`, CSV files, SVG plots and a self-contained HTML page.
 
+mod axis;
 mod columns;
 pub mod compare;
 mod compat;
@@ -7,7 +8,10 @@ mod conclusion;
 mod csv;
 mod html;
 mod labels;
+mod legend;
+mod parameter;
 mod plot;
+mod plots;
 mod scale;
 mod site_map;
 mod space_time;
@@ -39,7 +43,7 @@ pub fn write_study(directory: &Path, study: &StudyResults, scenario: &Scenario) 
     put("runs.csv", &csv::runs(results))?;
     put("summary.csv", &csv::summary(results))?;
     put("curves.csv", &csv::curves(results))?;
-    let plots = html::plots(study, scenario);
+    let plots = plots::all(study, scenario);
     for plot in &plots {
         put(&format!("{}.svg", plot.file), &svg::standalone(&plot.svg))?;
     }

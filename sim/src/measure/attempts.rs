@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Curve, Phase, Phases, RunFigures, holding::Holding};
+use super::{Curve, Phase, Phases, RunFigures, holding::Holding, windows};
 use crate::{observe::Observed, scenario::Scenario};
 
 /// Attempts at task families that some node had learnt, and the failures among them.
@@ -41,6 +41,8 @@ pub struct Attempts {
     /// The families learnt since the cuts began, but only at other sites.
     elsewhere: [Tally; 3],
     steps: Vec<Tally>,
+    /// The end of each long window in milliseconds, and its attempts.
+    windows: Vec<(u64, Tally)>,
     /// Attempts at learned problems; a failure is one where no matching lesson ranked first.
     missed_by_phase: [Tally; 3],
     /// Attempts that got lessons; a failure is one that got poison.
@@ -59,6 +61,7 @@ pub struct Attempts {
 impl Attempts {
     pub(super) fn new(scenario: &Scenario, phases: Phases, step_ms: u64) -> Self {
         let sites = scenario.sites.len();
+        let window_ends = windows::ends_ms(scenario.run.duration_ms, phases);
         Self {
             phases,
             site_names: scenario.sites.iter().map(|site| site.name.clone()).collect(),
@@ -73,6 +76,7 @@ impl Attempts {
             by_phase_and_site: vec![Default::default(); sites],
             elsewhere: Default::default(),
             steps: Vec::new(),
+            windows: window_ends.into_iter().map(|end_ms| (end_ms, Tally::default())).collect(),
             missed_by_phase: Default::default(),
             poisoned_by_phase: Default::default(),
             found_first: 0,
@@ -131,6 +135,9 @@ impl Attempts {
             self.steps.resize(step + 1, Tally::default());
         }
         self.steps[step].add(failed);
+        if let Some((_, window)) = self.windows.iter_mut().find(|(end_ms, _)| at_ms < *end_ms) {
+            window.add(failed);
+        }
         let Some(phase) = self.phases.at(at_ms) else { return };
         self.missed_by_phase[phase as usize].add(rank != Some(1));
         self.by_phase[phase as usize].add(failed);
@@ -184,6 +191,8 @@ impl Attempts {
         let at_ms = (1..=self.steps.len() as u64).map(|step| step * self.step_ms).collect();
         let rates = self.steps.iter().map(|step| step.rate()).collect();
         run.curves.insert("repeat_failure_rate".into(), Curve { at_ms, values: rates });
+        let (at_ms, values) = self.windows.iter().map(|(end_ms, window)| (*end_ms, window.rate())).unzip();
+        run.curves.insert("repeat_failure_rate_by_window".into(), Curve { at_ms, values });
         let mut failures = 0;
         let at_ms = (1..=self.steps.len() as u64).map(|step| step * self.step_ms).collect();
         let sums = self.steps.iter().map(|step| {

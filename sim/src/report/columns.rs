@@ -63,6 +63,12 @@ impl<'a> Column<'a> {
         }
     }
 
+    /// Its label without an article, for a legend.
+    pub fn short_label(&self) -> &'static str {
+        let label = self.label();
+        label.strip_prefix("a ").unwrap_or(label)
+    }
+
     /// The CSS class of its colour. A baseline that is not built in takes its arm's.
     pub fn class(&self) -> &'a str {
         if ["cached", "direct", "undefended", "clean"].contains(&self.name) { self.name } else { self.arm.name() }

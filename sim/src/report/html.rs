@@ -3,25 +3,23 @@
 use std::fmt::Write;
 
 use super::{
-    columns::{self, Column},
+    columns::Column,
     conclusion,
     labels::{self, value},
-    plot::{Chart, XAxis},
-    site_map, space_time, style,
+    plots::Plot,
+    style,
     svg::escaped,
-    timeline,
 };
 use crate::{
     measure::{
         figures::{self, Better},
         stats::Interval,
-        summary::{self, Band},
+        summary,
     },
     results::{Results, StudyResults, Verdict},
     scenario::{Arm, Scenario},
 };
 
-pub(super) const WIDTH: f64 = 920.0;
 /// Figures at the top of the page.
 const HEADLINES: [&str; 13] = [
     "trials.passed.late",
@@ -39,89 +37,6 @@ const HEADLINES: [&str; 13] = [
     "outdated.max_s",
 ];
 
-/// A plot with the name of its file, without the end.
-pub(super) struct Plot {
-    pub file: &'static str,
-    pub svg: String,
-}
-
-/// All plots that these results have something for.
-pub(super) fn plots(study: &StudyResults, scenario: &Scenario) -> Vec<Plot> {
-    let end_ms = scenario.run.duration_ms + scenario.run.settle_ms;
-    let shaded = timeline::cut_spans(scenario, end_ms);
-    let (results, columns) = (&study.results, Column::all(study));
-    let lines = |name: &str| Vec::from_iter(columns.iter().filter_map(|column| Some((*column, column.curve(name)?))));
-    let options = columns::options(results);
-    let svg = site_map::picture(scenario, options.mailbox.map(|mailbox| mailbox.host), WIDTH);
-    let mut plots = vec![Plot { file: "site-map", svg }];
-    let chart = Chart {
-        title: "Repeat failure rate and faults over time",
-        y: "repeat failure rate",
-        x: "elapsed time",
-        axis: XAxis::Even(scenario.run.duration_ms),
-        most: Some(1.0),
-        lines: lines("repeat_failure_rate"),
-        shaded: shaded.clone(),
-    };
-    if !chart.lines.is_empty() {
-        let svg = timeline::picture(&chart, scenario, &options.shifts, WIDTH);
-        plots.push(Plot { file: "timeline", svg });
-    }
-    let sums = Chart {
-        title: "Cumulative repeat failures",
-        y: "repeat failures",
-        most: None,
-        lines: lines("repeat_failures_so_far"),
-        ..chart
-    };
-    if !sums.lines.is_empty() {
-        plots.push(Plot { file: "repeat-failures", svg: sums.picture(WIDTH, 340.0) });
-    }
-    let made_up = lines("made_up");
-    if !made_up.is_empty() {
-        let (from, to) = shown_of(&made_up);
-        let chart = Chart {
-            title: "Convergence: share of missing records delivered after the heal",
-            y: "share delivered",
-            x: "time since the heal",
-            axis: XAxis::Ratios(from, to),
-            most: Some(1.0),
-            lines: made_up,
-            shaded: Vec::new(),
-        };
-        plots.push(Plot { file: "convergence", svg: chart.picture(WIDTH, 340.0) });
-    }
-    let held = lines("held_share");
-    if !held.is_empty() {
-        let chart = Chart {
-            title: "Replication coverage over all lessons and nodes",
-            y: "share stored",
-            x: "elapsed time",
-            axis: XAxis::Even(end_ms),
-            most: Some(1.0),
-            lines: held,
-            shaded,
-        };
-        plots.push(Plot { file: "held-share", svg: chart.picture(WIDTH, 340.0) });
-    }
-    let path = space_time::picture(&results.paths, scenario, scenario.run.duration_ms, WIDTH);
-    plots.extend(path.map(|svg| Plot { file: "space-time", svg }));
-    plots
-}
-
-/// From when to when curves after the heal have something to show, milliseconds: until twice the time by which the last of
-/// them is at its end.
-fn shown_of(lines: &[(Column<'_>, &Band)]) -> (f64, f64) {
-    let settled = |band: &Band| {
-        let last = band.mean.iter().rev().flatten().next().copied()?;
-        let at = band.mean.iter().rposition(|mean| mean.is_some_and(|mean| (mean - last).abs() > 1e-9))?;
-        band.at_ms.get(at + 1).or_else(|| band.at_ms.last()).copied()
-    };
-    let to = lines.iter().filter_map(|(_, band)| settled(band)).max().unwrap_or(60_000) as f64 * 2.0;
-    let first = lines.iter().filter_map(|(_, band)| band.at_ms.first()).min().copied().unwrap_or(100) as f64;
-    (first, to.max(first * 100.0))
-}
-
 const PAGE_STYLE: &str = "
 *{box-sizing:border-box}body{margin:0 auto;max-width:980px;padding:28px 24px 60px;background:var(--paper);color:var(--ink);
 font:15px/1.5 system-ui,-apple-system,'Segoe UI',Roboto,'DejaVu Sans',sans-serif}
@@ -133,7 +48,7 @@ h1{font-size:26px;margin:0 0 4px}h2{font-size:18px;margin:36px 0 8px}.soft{color
 .card p{margin:2px 0 8px;font-size:12px;color:var(--soft)}.card table{width:100%}.card td{white-space:normal}.card .interval{white-space:nowrap}
 table{border-collapse:collapse;font-variant-numeric:tabular-nums}td,th{padding:3px 10px 3px 0;text-align:right;font-size:13px;white-space:nowrap}
 td:first-child,th:first-child{text-align:left}tr.line td,tr.line th{border-top:1px solid var(--grid)}
-.interval{color:var(--soft);font-size:12px}.scroll{overflow-x:auto}.scroll table{min-width:100%}.scroll .interval{display:block}figure{margin:18px 0;overflow-x:auto}figure svg{max-width:100%;height:auto}
+.interval{color:var(--soft);font-size:12px}.scroll{overflow-x:auto}.scroll table{min-width:100%}.scroll .interval{display:block}figure{margin:18px 0;overflow-x:auto}figure svg{width:760px;max-width:100%;height:auto}
 pre{background:var(--grid);padding:12px;border-radius:8px;overflow-x:auto;font-size:12.5px}summary{cursor:pointer;margin:8px 0}
 .conclusion{font-size:18px;margin:12px 0 16px}a{color:var(--folklore)}
 code{font-family:ui-monospace,'DejaVu Sans Mono',monospace}
@@ -200,7 +115,7 @@ pub(super) fn page(study: &StudyResults, scenario: &Scenario, plots: &[Plot]) ->
         let _ = writeln!(html, "<figure id=\"{}\">{}</figure>", plot.file, plot.svg);
     }
     html.push_str(
-        "<p class=\"soft\">Lines are means over the seeds, bands and brackets 95 % intervals (Student's t). All arms of a seed \
+        "<p class=\"soft\">Lines are means over the seeds, bands, bars and brackets 95 % intervals (Student's t). All arms of a seed \
          see the same tasks and the same faults, so differences between arms are paired.</p>\n",
     );
     for (name, simulated, real, ratio) in results.real_against_simulated() {

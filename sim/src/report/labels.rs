@@ -4,6 +4,7 @@ use super::number;
 use crate::{
     figures::{self, Unit},
     measure::stats::Interval,
+    scenario::FaultKind,
 };
 
 /// Titles of the metrics whose names do not read well with spaces for their punctuation.
@@ -61,6 +62,40 @@ pub(super) fn title(name: &str) -> String {
     }
     let known = TITLES.iter().find(|(known, _)| *known == name);
     known.map_or_else(|| name.replace(['_', '.'], " "), |(_, title)| (*title).into())
+}
+
+/// A kind of fault in plain words.
+pub(super) fn fault(kind: &FaultKind) -> &'static str {
+    match kind {
+        FaultKind::DropPartition { .. } => "partition",
+        FaultKind::HoldPartition { .. } => "partition that delays messages",
+        FaultKind::OneWay { .. } => "one-way link",
+        FaultKind::Bridge { .. } => "partition with a bridge",
+        FaultKind::Isolate { .. } => "isolation",
+        FaultKind::Flapping { .. } => "intermittent partition",
+        FaultKind::Crash { .. } => "crash",
+        FaultKind::Pause { .. } => "pause",
+        FaultKind::RestartLostWrites { .. } => "power cut",
+        FaultKind::RestoreOldCopy { .. } => "restore from an old backup",
+        FaultKind::DiskFull { .. } => "full disk",
+        FaultKind::ClockSkew { .. } => "wrong clock",
+        FaultKind::ClockDrift { .. } => "drifting clock",
+        FaultKind::Join { .. } => "arrival of nodes",
+        FaultKind::Leave { .. } => "departure of nodes",
+        FaultKind::Forge { .. } => "forgery of records",
+        FaultKind::Equivocate { .. } => "equivocation",
+        FaultKind::Flood { .. } => "flood of lessons",
+        FaultKind::Withhold { .. } => "withholding of records",
+        FaultKind::StaleReplay { .. } => "replay of old records",
+        FaultKind::Poison { .. } => "poisoning",
+        FaultKind::Sybil { .. } => "Sybil attack",
+    }
+}
+
+/// `text` with a capital first letter.
+pub(super) fn capitalised(text: &str) -> String {
+    let mut chars = text.chars();
+    chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()
 }
 
 /// The text of an expectation, with a title for the metric that it begins with.

@@ -1,146 +1,174 @@
-//! Line charts: one line with its band for each arm, named at its end.
+//! Line charts: one line for each arm, with the intervals of its means.
 
 use super::{
+    axis::Axis,
     columns::Column,
+    legend::{self, Sample},
     number,
-    scale::{Scale, log_time_ticks, ticks, time_ticks},
-    svg::{Anchor, Svg},
+    scale::{Scale, ticks},
+    svg::{Anchor, Svg, WIDTH},
+    timeline::Timeline,
 };
 use crate::measure::summary::Band;
 
-/// Room around the lines: for labels on the left, names on the right.
-pub(super) const LEFT: f64 = 64.0;
-pub(super) const RIGHT: f64 = 96.0;
-const BOTTOM: f64 = 44.0;
-/// Names of lines are at least so far apart.
-const NAME_STEP: f64 = 15.0;
+/// Where the lines begin and end.
+const LEFT: f64 = 76.0;
+pub(super) const RIGHT: f64 = WIDTH - 30.0;
+/// The height of the area that has the lines.
+const HEIGHT: f64 = 240.0;
+/// The distance between the points of neighbouring arms in one window.
+const WINDOW_OFFSET: f64 = 4.0;
 
-/// The horizontal axis of a chart.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) enum XAxis<'a> {
-    /// Evenly from nothing to here, milliseconds.
-    Even(u64),
-    /// In even ratios between these, milliseconds.
-    Ratios(f64, f64),
-    /// Evenly spaced labels. A line's times are indices into them.
-    Steps(&'a [&'a str]),
+/// A mean with its interval.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Point {
+    pub x: f64,
+    pub mean: f64,
+    pub low: f64,
+    pub high: f64,
 }
 
-/// A chart.
+/// An arm's line, which has a gap at each `None`.
+pub(super) struct Series<'a> {
+    pub column: Column<'a>,
+    pub points: Vec<Option<Point>>,
+}
+
+impl<'a> Series<'a> {
+    /// A curve over time in milliseconds, with its values multiplied by `factor`.
+    pub fn of_band(column: Column<'a>, band: &Band, factor: f64) -> Self {
+        let point = |(at, x_ms): (usize, &u64)| {
+            let value = |values: &[Option<f64>]| Some((*values.get(at)?)? * factor);
+            Some(Point { x: *x_ms as f64, mean: value(&band.mean)?, low: value(&band.low)?, high: value(&band.high)? })
+        };
+        Self { column, points: band.at_ms.iter().enumerate().map(point).collect() }
+    }
+
+    /// Like [`Self::of_band`], for a curve whose times are the ends of windows. Each point is in the middle of its own.
+    pub fn of_windows(column: Column<'a>, band: &Band, factor: f64) -> Self {
+        let mut series = Self::of_band(column, band, factor);
+        let starts_ms = std::iter::once(&0).chain(&band.at_ms);
+        for (point, start_ms) in series.points.iter_mut().zip(starts_ms) {
+            if let Some(point) = point {
+                point.x = (*start_ms as f64 + point.x) / 2.0;
+            }
+        }
+        series
+    }
+
+    /// The stretches without a gap.
+    fn runs(&self) -> impl Iterator<Item = Vec<Point>> {
+        self.points.split(Option::is_none).map(|run| run.iter().flatten().copied().collect())
+    }
+}
+
+/// How points and their intervals are drawn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Marks {
+    /// A band around a line of many points.
+    Band,
+    /// A dot and a bar for each point.
+    Bars,
+    /// Dots and bars, with the arms side by side within each window of time.
+    WindowBars,
+}
+
 pub(super) struct Chart<'a> {
     pub title: &'a str,
+    /// The label of the vertical axis.
     pub y: &'a str,
-    pub x: &'a str,
-    pub axis: XAxis<'a>,
+    pub x: Axis,
     /// The upper end, where it is known beforehand.
     pub most: Option<f64>,
-    pub lines: Vec<(Column<'a>, &'a Band)>,
-    /// Stretches of time to be shaded, milliseconds.
-    pub shaded: Vec<(u64, u64)>,
+    pub series: Vec<Series<'a>>,
+    pub marks: Marks,
+    pub seeds: usize,
+    /// The faults, if the horizontal axis is the run's time.
+    pub timeline: Option<&'a Timeline>,
 }
 
 impl Chart<'_> {
-    /// As a picture of its own.
-    pub(super) fn picture(&self, width: f64, height: f64) -> String {
-        let mut svg = Svg::new(width, height, self.title);
-        self.draw(&mut svg, 40.0, width, height);
-        svg.text((16.0, 22.0), Anchor::Start, "bold", self.title);
+    pub(super) fn picture(&self) -> String {
+        let mut svg = Svg::new(self.title);
+        svg.text_line("soft", &self.method());
+        legend::draw(&mut svg, self.series.iter().map(|it| (Sample::Line(it.column.class()), it.column.short_label())));
+        svg.grow(8.0);
+        let x = self.x.scale((LEFT, RIGHT));
+        if let Some(timeline) = self.timeline {
+            timeline.draw_rows(&mut svg, &x);
+        }
+        let top = svg.grow(HEIGHT + 6.0) + 6.0;
+        if let Some(timeline) = self.timeline {
+            timeline.shade_cuts(&mut svg, &x, top, HEIGHT);
+        }
+        let y = self.draw_vertical_axis(&mut svg, top);
+        self.x.draw(&mut svg, &x);
+        // All intervals come first, so that none covers a line.
+        for (index, series) in self.series.iter().enumerate() {
+            self.draw_intervals(&mut svg, series, &|point, value| (x.at(point.x) + self.offset(index), y.at(value)));
+        }
+        for (index, series) in self.series.iter().enumerate() {
+            self.draw_line(&mut svg, series, &|point, value| (x.at(point.x) + self.offset(index), y.at(value)));
+        }
         svg.finish()
     }
 
-    /// Into a picture, between `top` and `height`.
-    pub(super) fn draw(&self, svg: &mut Svg, top: f64, width: f64, height: f64) {
-        let (left, right, bottom) = (LEFT, width - RIGHT, height - BOTTOM);
-        let highest = || {
-            let all = self.lines.iter().flat_map(|(_, band)| band.mean.iter().chain(&band.high)).flatten();
-            all.copied().fold(0.0, f64::max)
+    /// What the points and the marks around them stand for.
+    fn method(&self) -> String {
+        let means = if self.seeds == 1 { "One seed".to_owned() } else { format!("Means of {} seeds", self.seeds) };
+        let windows = if self.marks == Marks::WindowBars { ", in windows of time" } else { "" };
+        let intervals = match self.marks {
+            _ if self.seeds == 1 => "",
+            Marks::Band => " Bands are 95% confidence intervals.",
+            Marks::Bars | Marks::WindowBars => " Bars are 95% confidence intervals.",
         };
-        let y_ticks = ticks(self.most.unwrap_or_else(highest));
-        let y = Scale::linear((0.0, y_ticks[y_ticks.len() - 1]), (bottom, top));
-        let x = self.x_scale(left, right);
-        for (from, to) in &self.shaded {
-            let (a, b) = (x.at(*from as f64), x.at(*to as f64));
-            svg.rect((a, top), (b - a, bottom - top), "cut", "partition");
+        format!("{means}{windows}.{intervals}")
+    }
+
+    fn offset(&self, index: usize) -> f64 {
+        let middle = (self.series.len() as f64 - 1.0) / 2.0;
+        if self.marks == Marks::WindowBars { (index as f64 - middle) * WINDOW_OFFSET } else { 0.0 }
+    }
+
+    fn draw_vertical_axis(&self, svg: &mut Svg, top: f64) -> Scale {
+        let points = self.series.iter().flat_map(|series| series.points.iter().flatten());
+        let highest = points.map(|point| point.high.max(point.mean)).fold(0.0, f64::max);
+        let ticks = ticks(self.most.unwrap_or(highest));
+        let y = Scale::linear((0.0, ticks[ticks.len() - 1]), (top + HEIGHT, top));
+        for tick in ticks {
+            svg.line((LEFT, y.at(tick)), (RIGHT, y.at(tick)), "grid");
+            svg.text((LEFT - 8.0, y.at(tick) + 4.5), Anchor::End, "label", &number(tick));
         }
-        for tick in &y_ticks {
-            svg.line((left, y.at(*tick)), (right, y.at(*tick)), "grid");
-            svg.text((left - 8.0, y.at(*tick) + 4.0), Anchor::End, "soft small", &number(*tick));
-        }
-        let x_ticks = match self.axis {
-            XAxis::Even(to) => time_ticks(to, 9),
-            XAxis::Ratios(from, to) => log_time_ticks(from, to),
-            XAxis::Steps(labels) => (0..).map(f64::from).zip(labels.iter().map(|it| it.to_string())).collect(),
-        };
-        for (at, label) in x_ticks {
-            svg.line((x.at(at), bottom), (x.at(at), bottom + 5.0), "axis");
-            svg.text((x.at(at), bottom + 18.0), Anchor::Middle, "soft small", &label);
-        }
-        svg.line((left, bottom), (right, bottom), "axis");
-        svg.text(((left + right) / 2.0, bottom + 36.0), Anchor::Middle, "soft small", self.x);
-        svg.upward((16.0, (top + bottom) / 2.0), "soft small", self.y);
-        for (column, band) in &self.lines {
-            bands(band, &x, &y).iter().for_each(|area| svg.area(area, &format!("{}-band", column.class())));
-        }
-        let mut names = Vec::new();
-        for (column, band) in &self.lines {
-            let runs = lines(band, &x, &y);
-            for run in &runs {
-                svg.path(run, column.class());
-                if run.len() == 1 || matches!(self.axis, XAxis::Steps(_)) {
-                    run.iter().for_each(|point| svg.circle(*point, 2.5, &format!("{}-text", column.class()), ""));
+        svg.upward((20.0, top + HEIGHT / 2.0), "label", self.y);
+        y
+    }
+
+    fn draw_intervals(&self, svg: &mut Svg, series: &Series<'_>, place: &Place<'_>) {
+        let class = series.column.class();
+        for run in series.runs() {
+            if self.marks == Marks::Band {
+                let lower = run.iter().map(|point| place(point, point.low));
+                let upper = run.iter().rev().map(|point| place(point, point.high));
+                svg.area(&lower.chain(upper).collect::<Vec<_>>(), &format!("{class}-band"));
+            } else {
+                for point in &run {
+                    svg.line(place(point, point.low), place(point, point.high), &format!("{class}-bar"));
                 }
             }
-            names.extend(runs.last().and_then(|run| run.last()).map(|(_, end)| (*end, column)));
-        }
-        for (at, column) in apart(names, top, bottom) {
-            svg.text((right + 8.0, at + 4.0), Anchor::Start, &format!("{}-text bold", column.class()), column.name);
         }
     }
 
-    fn x_scale(&self, left: f64, right: f64) -> Scale {
-        match self.axis {
-            XAxis::Even(to) => Scale::linear((0.0, to as f64), (left, right)),
-            XAxis::Ratios(from, to) => Scale::log((from, to), (left, right)),
-            XAxis::Steps(labels) => Scale::linear((0.0, labels.len() as f64 - 1.0), (left, right)),
+    fn draw_line(&self, svg: &mut Svg, series: &Series<'_>, place: &Place<'_>) {
+        let class = series.column.class();
+        for run in series.runs() {
+            let means: Vec<(f64, f64)> = run.iter().map(|point| place(point, point.mean)).collect();
+            svg.path(&means, class);
+            if self.marks != Marks::Band || means.len() == 1 {
+                means.iter().for_each(|at| svg.circle(*at, 2.8, &format!("{class}-text"), ""));
+            }
         }
     }
 }
 
-/// Runs of points that have a value.
-fn lines(band: &Band, x: &Scale, y: &Scale) -> Vec<Vec<(f64, f64)>> {
-    let mut runs = vec![Vec::new()];
-    for (at, mean) in band.at_ms.iter().zip(&band.mean) {
-        match (mean, runs.last_mut()) {
-            (Some(mean), Some(run)) => run.push((x.at(*at as f64), y.at(*mean))),
-            _ => runs.push(Vec::new()),
-        }
-    }
-    runs.retain(|run| !run.is_empty());
-    runs
-}
-
-/// The areas between the ends of the intervals.
-fn bands(band: &Band, x: &Scale, y: &Scale) -> Vec<Vec<(f64, f64)>> {
-    let end = |values: &[Option<f64>]| {
-        lines(&Band { at_ms: band.at_ms.clone(), mean: values.to_vec(), ..Band::default() }, x, y)
-    };
-    let (low, high) = (end(&band.low), end(&band.high));
-    low.into_iter().zip(high).map(|(low, high)| low.into_iter().chain(high.into_iter().rev()).collect()).collect()
-}
-
-/// Moves names that would lie upon each other apart.
-fn apart<T>(mut names: Vec<(f64, T)>, top: f64, bottom: f64) -> Vec<(f64, T)> {
-    names.sort_by(|a, b| a.0.total_cmp(&b.0));
-    let mut least = top;
-    for (at, _) in &mut names {
-        *at = at.max(least);
-        least = *at + NAME_STEP;
-    }
-    // What was pushed out at the bottom comes up again.
-    let mut most = bottom;
-    for (at, _) in names.iter_mut().rev() {
-        *at = at.min(most);
-        most = *at - NAME_STEP;
-    }
-    names
-}
+/// Gives the position of one of a point's values.
+type Place<'a> = dyn Fn(&Point, f64) -> (f64, f64) + 'a;

@@ -31,7 +31,8 @@ impl Scale {
 }
 
 /// Steps that people count time in, milliseconds.
-const TIME_STEPS: [u64; 22] = [
+const TIME_STEPS: [u64; 23] = [
+    10,
     100,
     500,
     1_000,
@@ -56,17 +57,19 @@ const TIME_STEPS: [u64; 22] = [
     604_800_000,
 ];
 
-/// Ticks of an axis of time up to `to_ms`: at most `most` of them, with labels.
-pub(super) fn time_ticks(to_ms: u64, most: u64) -> Vec<(f64, String)> {
+/// The distance between ticks, such that an axis of time up to `to_ms` has at most `most` of them.
+pub(super) fn time_step_ms(to_ms: u64, most: u64) -> u64 {
     let last = TIME_STEPS[TIME_STEPS.len() - 1];
-    let step = TIME_STEPS.into_iter().find(|step| to_ms / step < most).unwrap_or(last * (to_ms / last / most + 1));
-    (0..=to_ms / step).map(|n| ((n * step) as f64, short_time(n * step))).collect()
+    TIME_STEPS.into_iter().find(|step| to_ms / step < most).unwrap_or(last * (to_ms / last / most + 1))
 }
 
-/// Ticks of an axis of time whose even steps are ratios.
+/// Ticks of an axis of time whose even steps are ratios. A short axis gets finer ones.
 pub(super) fn log_time_ticks(from_ms: f64, to_ms: f64) -> Vec<(f64, String)> {
-    let all = [100, 1_000, 10_000, 60_000, 600_000, 3_600_000, 21_600_000, 86_400_000, 604_800_000];
-    let within = all.into_iter().filter(|ms| (from_ms..=to_ms).contains(&(*ms as f64)));
+    let mut all = vec![1, 10, 100, 1_000, 10_000, 60_000, 600_000, 3_600_000, 21_600_000, 86_400_000, 604_800_000];
+    if to_ms / from_ms <= 10_000.0 {
+        all.extend([3, 30, 300, 3_000, 30_000, 180_000, 1_800_000]);
+    }
+    let within = all.into_iter().filter(|ms: &u64| (from_ms..=to_ms).contains(&(*ms as f64)));
     within.map(|ms| (ms as f64, short_time(ms))).collect()
 }
 
@@ -115,11 +118,10 @@ mod tests {
 
     #[test]
     fn time_is_counted_as_people_do() {
-        let labels: Vec<String> = time_ticks(12 * 3_600_000, 8).into_iter().map(|(_, label)| label).collect();
-        assert_eq!(labels, ["0", "2 h", "4 h", "6 h", "8 h", "10 h", "12 h"]);
+        assert_eq!(time_step_ms(12 * 3_600_000, 8), 2 * 3_600_000);
         assert_eq!(short_time(5_400_000), "1h30");
         assert_eq!(short_time(90_000), "1:30");
-        assert!(time_ticks(400 * 86_400_000, 8).len() <= 9);
+        assert!(400 * 86_400_000 / time_step_ms(400 * 86_400_000, 8) <= 8);
     }
 
     #[test]

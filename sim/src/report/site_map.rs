@@ -1,8 +1,9 @@
 //! The topology diagram: sites on a circle, with partitioned links marked.
 
 use super::{
+    legend::{self, Sample},
     number,
-    svg::{Anchor, Svg},
+    svg::{Anchor, Svg, WIDTH},
 };
 use crate::scenario::{FaultKind, LinkSpec, Scenario, units};
 
@@ -12,18 +13,25 @@ const MAX_MESH: usize = 8;
 const MAX_DOTS: usize = 24;
 
 /// The picture. `mailbox` is the node that hosts one.
-pub(super) fn picture(scenario: &Scenario, mailbox: Option<usize>, width: f64) -> String {
+pub(super) fn picture(scenario: &Scenario, mailbox: Option<usize>) -> String {
     let sites = scenario.sites.len();
-    let height = if sites <= 2 { 240.0 } else { 460.0 };
-    let mut svg = Svg::new(width, height, "Site topology");
-    svg.text((16.0, 22.0), Anchor::Start, "bold", "Site topology");
-    svg.text((16.0, 40.0), Anchor::Start, "soft small", "dashed: partitioned at some point · pink: hostile");
-    let (middle, hostile) = ((width / 2.0, height / 2.0 + 14.0), scenario.hostile());
+    let hostile = scenario.hostile();
+    let mut svg = Svg::new("Sites and the links between them");
+    svg.text_line("soft", "A site shows its number of nodes, and a link its one-way delay.");
+    let mut entries = Vec::new();
+    if (0..sites).any(|a| (a + 1..sites).any(|b| is_cut(scenario, a, b))) {
+        entries.push((Sample::Line("link-cut"), "link that is cut at some time"));
+    }
+    if hostile.contains(&true) {
+        entries.push((Sample::Dot("hostile-node"), "hostile node"));
+    }
+    legend::draw(&mut svg, entries);
+    let height = if sites <= 2 { 140.0 } else { 420.0 };
+    let middle = (WIDTH / 2.0, svg.grow(height) + height / 2.0 - 8.0);
     let place = |site: usize| {
         let turn = std::f64::consts::TAU * site as f64 / sites as f64 + std::f64::consts::PI;
-        let (rx, ry) =
-            if sites == 1 { (0.0, 0.0) } else { (width * 0.30, if sites == 2 { 0.0 } else { height * 0.33 }) };
-        (middle.0 + rx * turn.cos(), middle.1 + ry * turn.sin())
+        let reach = if sites == 1 { 0.0 } else { 1.0 };
+        (middle.0 + reach * WIDTH * 0.36 * turn.cos(), middle.1 + reach * height * 0.36 * turn.sin())
     };
     for a in 0..sites {
         for b in a + 1..sites {
@@ -37,7 +45,7 @@ pub(super) fn picture(scenario: &Scenario, mailbox: Option<usize>, width: f64) -
             if sites <= MAX_MESH {
                 // Not in the middle, where the lines of a mesh cross.
                 let at = (from.0 + (to.0 - from.0) * 0.42, from.1 + (to.1 - from.1) * 0.42 - 6.0);
-                svg.text(at, Anchor::Middle, "soft small halo", &about(scenario.links.of(a, b)));
+                svg.text(at, Anchor::Middle, "soft halo", &about(scenario.links.of(a, b)));
             }
         }
     }
@@ -68,10 +76,10 @@ pub(super) fn picture(scenario: &Scenario, mailbox: Option<usize>, width: f64) -
 
 /// A link in a few words.
 fn about(link: &LinkSpec) -> String {
-    let mut parts = vec![units::duration_text(link.latency_ms)];
+    let mut parts = vec![format!("{} ms", number(link.latency_ms as f64))];
     if link.loss_ppm > 0 || link.burst.is_some() {
         let bursts = if link.burst.is_some() { " + bursts" } else { "" };
-        parts.push(format!("{} % lost{bursts}", number(f64::from(link.loss_ppm) / 10_000.0)));
+        parts.push(format!("{}% lost{bursts}", number(f64::from(link.loss_ppm) / 10_000.0)));
     }
     parts.extend(link.rate.map(units::rate_text));
     parts.join(", ")

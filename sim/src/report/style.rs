@@ -3,13 +3,14 @@
 /// A colour's name, and its values in the light and the dark theme.
 type Colour = (&'static str, &'static str, &'static str);
 
-const BASE_COLOURS: [Colour; 7] = [
+const BASE_COLOURS: [Colour; 8] = [
     ("paper", "#fff", "#16181d"),
     ("ink", "#1b1b1f", "#e9eaee"),
     ("soft", "#5c5f66", "#a3a7b0"),
     ("grid", "#e4e5e9", "#2c3038"),
-    ("cut", "#f3d9b0", "#5a4526"),
-    ("hostile", "#f1c9d8", "#5c2f43"),
+    ("cut", "#d9a441", "#b98a35"),
+    ("shade", "#fbf1de", "#2e2719"),
+    ("hostile", "#e0689a", "#b8557f"),
     ("node", "#d8dbe2", "#3d424d"),
 ];
 
@@ -28,17 +29,17 @@ const LINE_COLOURS: [Colour; 9] = [
 
 /// Avoids attribute selectors and the `font` shorthand, which not all SVG renderers support.
 const RULES: &str = "
-.plot text{font-size:12px;font-family:system-ui,'Segoe UI',Roboto,'DejaVu Sans',sans-serif;fill:var(--ink)}
+.plot text{font-size:13px;font-family:Helvetica,Arial,'Liberation Sans','DejaVu Sans',sans-serif;fill:var(--ink)}
 .plot .soft{fill:var(--soft)}
-.plot .small{font-size:11px}
 .plot .bold{font-weight:600}
 .plot .halo{paint-order:stroke;stroke:var(--paper);stroke-width:4px}
 .plot .paper{fill:var(--paper)}
 .plot .grid{stroke:var(--grid);stroke-width:1}
 .plot .axis{stroke:var(--soft);stroke-width:1}
 .plot path{fill:none;stroke-width:2;stroke-linejoin:round}
-.plot .cut{fill:var(--cut);opacity:.75}
-.plot .hostile{fill:var(--hostile)}
+.plot .cut{fill:var(--cut)}
+.plot .shade{fill:var(--shade)}
+.plot .hostile-bar{fill:var(--hostile)}
 .plot .fault{fill:var(--soft)}
 .plot .node{fill:var(--node);stroke:var(--soft)}
 .plot .hostile-node{fill:var(--hostile);stroke:var(--soft)}
@@ -53,9 +54,10 @@ const RULES: &str = "
 .plot .direct{stroke-dasharray:14 3}
 .plot .undefended{stroke-dasharray:12 3 2 3 2 3}
 .plot .clean{stroke-width:1}
-.plot .awake{fill:var(--node)}
-.plot .step{stroke:var(--folklore);stroke-width:1.2;opacity:.75}
-.plot .late{stroke:var(--isolated);stroke-width:1.2;opacity:.75}
+.plot .awake{fill:var(--soft);opacity:.45}
+.plot .step{stroke:var(--folklore);stroke-width:1.2}
+.plot .late{stroke:var(--isolated);stroke-width:1.8}
+.plot .waiting{stroke:var(--isolated);stroke-width:1.2;stroke-dasharray:2 4}
 .plot .taught{fill:var(--folklore);stroke:none}
 ";
 
@@ -68,6 +70,7 @@ fn rules() -> String {
     for (name, ..) in LINE_COLOURS {
         rules += &format!(".plot .{name}{{stroke:var(--{name})}}\n");
         rules += &format!(".plot .{name}-band{{fill:var(--{name});opacity:.13}}\n");
+        rules += &format!(".plot .{name}-bar{{stroke:var(--{name});stroke-width:1;opacity:.55}}\n");
         rules += &format!(".plot .{name}-text{{fill:var(--{name})}}\n");
     }
     rules

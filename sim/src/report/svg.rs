@@ -4,10 +4,21 @@ use std::fmt::Write;
 
 use super::style;
 
-/// A picture under way.
+/// The width of every picture. At 7 inches, its text is 10 points high.
+pub(super) const WIDTH: f64 = 640.0;
+/// The height of a line of text.
+pub(super) const LINE: f64 = 19.0;
+/// The space at the edges of a picture.
+pub(super) const MARGIN: f64 = 12.0;
+
+/// At least the width of a text, in any of the fonts that a renderer may choose.
+pub(super) fn text_width(text: &str) -> f64 {
+    text.chars().map(|c| if c.is_ascii() { 7.2 } else { 13.0 }).sum()
+}
+
+/// A picture under way, which grows downwards.
 #[derive(Debug, Default)]
 pub(super) struct Svg {
-    width: f64,
     height: f64,
     title: String,
     body: String,
@@ -22,9 +33,24 @@ pub(super) enum Anchor {
 }
 
 impl Svg {
-    /// An empty picture. The title is what a screen reader says.
-    pub(super) fn new(width: f64, height: f64, title: &str) -> Self {
-        Self { width, height, title: title.into(), body: String::new() }
+    /// A picture that has only its title.
+    pub(super) fn new(title: &str) -> Self {
+        let mut svg = Self { height: MARGIN / 2.0, title: title.into(), body: String::new() };
+        svg.text_line("bold", title);
+        svg
+    }
+
+    /// Adds room at the bottom, and returns where it begins.
+    pub(super) fn grow(&mut self, height: f64) -> f64 {
+        let top = self.height;
+        self.height += height;
+        top
+    }
+
+    /// Adds a line of text at the bottom.
+    pub(super) fn text_line(&mut self, class: &str, text: &str) {
+        let top = self.grow(LINE);
+        self.text((MARGIN, top + 14.0), Anchor::Start, class, text);
     }
 
     pub(super) fn line(&mut self, from: (f64, f64), to: (f64, f64), class: &str) {
@@ -88,10 +114,10 @@ impl Svg {
 
     /// The element, to be put into a page that has [`style::for_page`], or to be made a file by [`standalone`].
     pub(super) fn finish(self) -> String {
-        let Self { width, height, title, body } = self;
+        let Self { height, title, body } = self;
         let title = escaped(&title);
         format!(
-            "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width:.0} {height:.0}\" width=\"{width:.0}\" \
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH:.0} {height:.0}\" width=\"{WIDTH:.0}\" \
              height=\"{height:.0}\" class=\"plot\" role=\"img\" aria-label=\"{title}\">\n\
              <rect width=\"100%\" height=\"100%\" class=\"paper\"/>\n{body}</svg>"
         )
@@ -138,7 +164,7 @@ mod tests {
 
     #[test]
     fn text_from_a_file_cannot_become_markup() {
-        let mut svg = Svg::new(10.0, 10.0, "a\"><script>");
+        let mut svg = Svg::new("a\"><script>");
         svg.text((1.0, 1.0), Anchor::Start, "soft", "</text><script>alert('x')</script>\u{0}");
         let text = standalone(&svg.finish());
         assert!(!text.contains("<script>") && !text.contains('\u{0}'), "{text}");

@@ -4,13 +4,13 @@ use std::{fmt::Write, io, path::Path};
 
 use super::{
     columns::Column,
-    conclusion, csv, html, labels,
-    plot::{Chart, XAxis},
+    conclusion, csv, html, labels, parameter,
+    plot::{Chart, Marks, Point, Series},
     svg::{escaped, standalone},
     terminal,
 };
 use crate::{
-    measure::{stats::Interval, summary::Band},
+    measure::stats::Interval,
     results::Verdict,
     scenario::Study,
     sweep::{SweepPoint, SweepResults},
@@ -19,12 +19,15 @@ use crate::{
 /// Writes `report.html`, `sweep.svg`, `sweep.csv` and `sweep.json`, and each value's own report in a subdirectory.
 pub fn write(directory: &Path, sweep: &SweepResults) -> io::Result<()> {
     std::fs::create_dir_all(directory)?;
+    let mut name = sweep.parameter.clone();
     for point in &sweep.points {
         let results = &point.results.results;
         let study = Study::parse(&results.scenario, &results.file).map_err(io::Error::other)?;
         super::write_study(&directory.join(subdirectory(point)), &point.results, &study.scenario)?;
+        name = parameter::name(&sweep.parameter, &study.scenario);
     }
-    let (put, plot) = (|name: &str, text: &str| std::fs::write(directory.join(name), text), plot(sweep));
+    let put = |file: &str, text: &str| std::fs::write(directory.join(file), text);
+    let plot = plot(sweep, &name);
     put("sweep.json", &serde_json::to_string(sweep).map_err(io::Error::other)?)?;
     put("sweep.csv", &csv::sweep(sweep))?;
     put("sweep.svg", &standalone(&plot))?;
@@ -82,29 +85,33 @@ fn verdicts(sweep: &SweepResults) -> Vec<Verdict> {
     verdicts
 }
 
-fn plot(sweep: &SweepResults) -> String {
+/// `name` is the parameter in plain words.
+fn plot(sweep: &SweepResults, name: &str) -> String {
     let (figure, columns) = (&sweep.figure, columns(sweep));
     let means = |column| sweep.points.iter().map(move |point| mean(point, column, figure));
     let largest = columns.iter().flat_map(means).flatten().map(|it| it.mean).fold(0.0, f64::max);
     let (divisor, suffix) = labels::unit(figure, largest);
-    let band = |column| {
-        let of = |part: fn(&Interval) -> f64| means(column).map(|it| Some(part(it?) / divisor)).collect();
-        let at_ms = (0..sweep.points.len() as u64).collect();
-        Band { at_ms, mean: of(|it| it.mean), low: of(|it| it.low), high: of(|it| it.high) }
-    };
-    let bands: Vec<Band> = columns.iter().map(band).collect();
-    let values: Vec<&str> = sweep.points.iter().map(|point| point.value.as_str()).collect();
+    let (x, factor) = parameter::axis(name, &sweep.points);
+    let mut series = Vec::new();
+    for column in &columns {
+        let point = |point: &SweepPoint| {
+            let Interval { mean, low, high, .. } = mean(point, column, figure)?;
+            Some(Point { x: point.number * factor, mean: mean / divisor, low: low / divisor, high: high / divisor })
+        };
+        series.push(Series { column: *column, points: sweep.points.iter().map(point).collect() });
+    }
     let title = labels::title(figure);
     let chart = Chart {
-        title: &format!("{title}, by {}", sweep.parameter),
+        title: &labels::capitalised(&title),
         y: &if suffix.is_empty() { title.clone() } else { format!("{title} ({})", suffix.trim()) },
-        x: &format!("{} (values evenly spaced)", sweep.parameter),
-        axis: XAxis::Steps(&values),
+        x,
         most: None,
-        lines: columns.iter().copied().zip(&bands).collect(),
-        shaded: Vec::new(),
+        series,
+        marks: Marks::Bars,
+        seeds: sweep.points.iter().map(|point| point.results.results.seeds.len()).min().unwrap_or(1),
+        timeline: None,
     };
-    chart.picture(html::WIDTH, 420.0)
+    chart.picture()
 }
 
 fn page(sweep: &SweepResults, plot: &str) -> String {
@@ -124,6 +131,6 @@ fn page(sweep: &SweepResults, plot: &str) -> String {
         }
         page.push_str("</tr>\n");
     }
-    page + "</table></div>\n<p class=\"soft\">Lines are means over the seeds, bands and brackets 95% intervals \
+    page + "</table></div>\n<p class=\"soft\">Lines are means over the seeds, bars and brackets 95% intervals \
             (Student's t). Each value links to its full report.</p>\n</body></html>\n"
 }

@@ -1,23 +1,115 @@
-//! The timeline of shifts and faults, drawn above the repeat failure rate.
+//! The shifts and faults of a run, drawn as labelled bars above a plot over time.
 
 use super::{
-    plot::{Chart, LEFT, RIGHT},
+    labels,
+    plot::RIGHT,
     scale::{Scale, short_time},
-    svg::{Anchor, Svg},
+    svg::{Anchor, MARGIN, Svg, text_width},
 };
 use crate::scenario::{Fault, FaultKind, Scenario, Shift};
 
-/// Most rows of faults that are drawn; the others are counted.
-const MAX_ROWS: usize = 10;
+/// Most rows that are drawn; the others are counted.
+const MAX_ROWS: usize = 8;
 /// Most bars of one fault that comes and goes.
 const MAX_BARS: u64 = 400;
-const ROW: f64 = 18.0;
+/// The most sites that a label names.
+const MAX_NAMED_SITES: usize = 3;
+const ROW_HEIGHT: f64 = 25.0;
+const BAR_HEIGHT: f64 = 6.0;
 
-/// The label, CSS class and spans of a shift or a fault.
-type Row = (String, &'static str, Vec<(u64, u64)>);
+/// A start and an end, in milliseconds.
+type Span = (u64, u64);
 
-/// When a fault is on, milliseconds.
-pub(super) fn spans(fault: &Fault, end_ms: u64) -> Vec<(u64, u64)> {
+/// A shift, or the faults of one kind at the same sites.
+struct Row {
+    label: String,
+    class: &'static str,
+    spans: Vec<Span>,
+}
+
+pub(super) struct Timeline {
+    rows: Vec<Row>,
+    /// When links are cut anywhere.
+    cuts: Vec<Span>,
+}
+
+impl Timeline {
+    /// What happens until `end_ms`.
+    pub fn new(scenario: &Scenario, shifts: &[Shift], end_ms: u64) -> Self {
+        let shift_row = |shift: &Shift| Row {
+            label: format!("working hours at {}", sites(scenario, |node| shift.nodes.contains(&node))),
+            class: "awake",
+            spans: periodic(shift.at_ms, shift.for_ms, shift.every_ms, end_ms),
+        };
+        let mut rows: Vec<Row> = shifts.iter().map(shift_row).collect();
+        let mut cuts = Vec::new();
+        for fault in &scenario.faults {
+            let spans = spans(fault, end_ms);
+            if fault.kind.is_cut() {
+                cuts.extend_from_slice(&spans);
+            }
+            let label = label(&fault.kind, scenario);
+            match rows.iter_mut().find(|row| row.label == label) {
+                Some(row) => row.spans.extend(spans),
+                None => rows.push(Row { label, class: class(&fault.kind), spans }),
+            }
+        }
+        Self { rows, cuts: merged(cuts) }
+    }
+
+    /// Adds the rows at the bottom of the picture. A label stands above its first bar.
+    pub fn draw_rows(&self, svg: &mut Svg, x: &Scale) {
+        for Row { label, class, spans } in self.rows.iter().take(MAX_ROWS) {
+            let y = svg.grow(ROW_HEIGHT) + ROW_HEIGHT - BAR_HEIGHT;
+            for &(from, to) in spans {
+                let left = x.at(from as f64);
+                let about = format!("{label} from {} to {}", short_time(from), short_time(to));
+                svg.rect((left, y), ((x.at(to as f64) - left).max(3.0), BAR_HEIGHT), class, &about);
+            }
+            let first_ms = spans.iter().map(|(from, _)| *from).min().unwrap_or(0);
+            let left = x.at(first_ms as f64).min(RIGHT - text_width(label)).max(MARGIN);
+            svg.text((left, y - 4.0), Anchor::Start, "label", label);
+        }
+        if self.rows.len() > MAX_ROWS {
+            svg.text_line("soft", &format!("and {} more rows of faults", self.rows.len() - MAX_ROWS));
+        }
+    }
+
+    /// Shades the times at which links are cut, in a plot that begins at `top`.
+    pub fn shade_cuts(&self, svg: &mut Svg, x: &Scale, top: f64, height: f64) {
+        for &(from, to) in &self.cuts {
+            let left = x.at(from as f64);
+            svg.rect((left, top), (x.at(to as f64) - left, height), "shade", "links are cut");
+        }
+    }
+}
+
+fn class(kind: &FaultKind) -> &'static str {
+    match kind {
+        kind if kind.is_hostile() => "hostile-bar",
+        kind if kind.is_cut() => "cut",
+        _ => "fault",
+    }
+}
+
+/// A fault in plain words. One that has a single set of nodes says where they are.
+fn label(kind: &FaultKind, scenario: &Scenario) -> String {
+    let name = labels::fault(kind);
+    match kind.sets()[..] {
+        [nodes] if scenario.sites.len() > 1 => format!("{name} at {}", sites(scenario, |node| nodes.contains(&node))),
+        _ => name.to_owned(),
+    }
+}
+
+/// The names of the sites that have one of the nodes, or their number if they are many.
+fn sites(scenario: &Scenario, is_included: impl Fn(usize) -> bool) -> String {
+    let has_node = |site: &usize| scenario.nodes_of(*site).any(&is_included);
+    let names: Vec<&str> = (0..scenario.sites.len()).filter(has_node).map(|site| &*scenario.sites[site].name).collect();
+    if names.len() > MAX_NAMED_SITES { format!("{} sites", names.len()) } else { names.join(", ") }
+}
+
+/// When a fault is on.
+fn spans(fault: &Fault, end_ms: u64) -> Vec<Span> {
     let end = match fault.kind {
         FaultKind::Join { .. } | FaultKind::Leave { .. } => fault.at_ms,
         _ => fault.end_ms().unwrap_or(end_ms).min(end_ms),
@@ -27,7 +119,7 @@ pub(super) fn spans(fault: &Fault, end_ms: u64) -> Vec<(u64, u64)> {
 }
 
 /// Spans of `for_ms` that begin once in each period, or a single span if there are too many to draw.
-fn periodic(from_ms: u64, for_ms: u64, period_ms: u64, end_ms: u64) -> Vec<(u64, u64)> {
+fn periodic(from_ms: u64, for_ms: u64, period_ms: u64, end_ms: u64) -> Vec<Span> {
     if end_ms.saturating_sub(from_ms) / period_ms > MAX_BARS {
         return vec![(from_ms, end_ms)];
     }
@@ -35,63 +127,11 @@ fn periodic(from_ms: u64, for_ms: u64, period_ms: u64, end_ms: u64) -> Vec<(u64,
     starts.map(|at| (at, (at + for_ms).min(end_ms))).collect()
 }
 
-fn rows(scenario: &Scenario, shifts: &[Shift], end_ms: u64) -> Vec<Row> {
-    let shifts = shifts.iter().map(|shift| {
-        let has_node = |site: &usize| scenario.nodes_of(*site).any(|node| shift.nodes.contains(&node));
-        let sites: Vec<_> = (0..scenario.sites.len()).filter(has_node).map(|it| &*scenario.sites[it].name).collect();
-        (format!("{} awake", sites.join(", ")), "awake", periodic(shift.at_ms, shift.for_ms, shift.every_ms, end_ms))
-    });
-    let faults = scenario.faults.iter().map(|fault| {
-        let class = match &fault.kind {
-            kind if kind.is_hostile() => "hostile",
-            kind if kind.is_cut() => "cut",
-            _ => "fault",
-        };
-        (fault.kind.name().to_owned(), class, spans(fault, end_ms))
-    });
-    shifts.chain(faults).collect()
-}
-
-/// The picture.
-pub(super) fn picture(chart: &Chart<'_>, scenario: &Scenario, shifts: &[Shift], width: f64) -> String {
-    let end_ms = scenario.run.duration_ms;
-    let all = rows(scenario, shifts, end_ms);
-    let rows = all.len().min(MAX_ROWS);
-    let more = all.len() - rows;
-    let strip = 46.0 + ROW * (rows + usize::from(more > 0)) as f64;
-    let height = strip + 330.0;
-    let mut svg = Svg::new(width, height, chart.title);
-    svg.text((16.0, 22.0), Anchor::Start, "bold", chart.title);
-    let x = Scale::linear((0.0, end_ms as f64), (LEFT, width - RIGHT));
-    for (row, (label, class, spans)) in all.into_iter().take(rows).enumerate() {
-        let y = 40.0 + ROW * row as f64;
-        let mut first = None;
-        for (from, to) in spans {
-            let (a, b) = (x.at(from as f64), x.at(to as f64));
-            let about = format!("{label} from {} to {}", short_time(from), short_time(to));
-            svg.rect((a, y), ((b - a).max(3.0), ROW - 5.0), class, &about);
-            first.get_or_insert(a);
-        }
-        let at = first.unwrap_or(LEFT);
-        // A name that would run out of the picture stands before its bar.
-        let (at, anchor) = if at > width * 0.75 { (at - 6.0, Anchor::End) } else { (at + 4.0, Anchor::Start) };
-        svg.text((at, y + 11.0), anchor, "small", &label);
-    }
-    if more > 0 {
-        let y = 51.0 + ROW * rows as f64;
-        svg.text((LEFT, y), Anchor::Start, "soft small", &format!("and {more} more"));
-    }
-    chart.draw(&mut svg, strip, width, height);
-    svg.finish()
-}
-
-/// When links are cut anywhere, as few stretches as that takes, milliseconds.
-pub(super) fn cut_spans(scenario: &Scenario, end_ms: u64) -> Vec<(u64, u64)> {
-    let cuts = scenario.faults.iter().filter(|fault| fault.kind.is_cut());
-    let mut all: Vec<(u64, u64)> = cuts.flat_map(|fault| spans(fault, end_ms)).collect();
-    all.sort_unstable();
-    let mut merged: Vec<(u64, u64)> = Vec::new();
-    for (from, to) in all {
+/// The same times in as few spans as possible.
+fn merged(mut spans: Vec<Span>) -> Vec<Span> {
+    spans.sort_unstable();
+    let mut merged: Vec<Span> = Vec::new();
+    for (from, to) in spans {
         match merged.last_mut() {
             Some(last) if from <= last.1 => last.1 = last.1.max(to),
             _ => merged.push((from, to)),

@@ -118,6 +118,10 @@ fn a_repeat_failure_is_one_of_a_family_that_somebody_anywhere_had_learnt() {
     let curve = &run.curves["repeat_failure_rate"];
     assert_eq!(curve.at_ms[..3], [50_000, 100_000, 150_000]);
     assert_eq!(curve.values[..3], [Some(0.5), None, Some(2.0 / 3.0)]);
+    // Windows end where the cut begins and where it heals.
+    let windows = &run.curves["repeat_failure_rate_by_window"];
+    assert_eq!(windows.at_ms[..6], [33_333, 66_666, 100_000, 133_333, 166_666, 200_000]);
+    assert_eq!(windows.values[..6], [Some(0.5), None, None, Some(1.0), Some(0.0), None]);
 }
 
 #[test]

@@ -68,6 +68,26 @@ fn a_sweep_reports_the_runs_that_it_stands_for() {
 }
 
 #[test]
+fn a_sweep_is_plotted_to_scale_on_an_axis_in_plain_words() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = written(directory.path(), "small.toml", SMALL);
+    let out = directory.path().join("out");
+    let sweep = ["--sweep", "fault.0.for=1m,2m,4m", "--figure", "staleness.max_s", "--out", out.to_str().unwrap()];
+    let (code, _, stderr) = run(&[&["run", &file, "--arm", "folklore", "--seeds", "1"], &sweep[..]].concat());
+    assert_eq!(code, 0, "{stderr}");
+
+    let plot = std::fs::read_to_string(out.join("sweep.svg")).unwrap();
+    assert!(plot.contains(">length of the partition (minutes)<") && !plot.contains("fault.0"), "{plot}");
+    let dots = plot.lines().filter(|line| line.starts_with("<circle") && line.contains("folklore-text"));
+    let x: Vec<f64> = dots.map(|dot| dot.split('"').nth(1).unwrap().parse().unwrap()).collect();
+    assert!(x.len() == 3 && ((x[2] - x[1]) / (x[1] - x[0]) - 2.0).abs() < 0.01, "{x:?}");
+    for file in ["timeline.svg", "repeat-failures.svg", "held-share.svg", "space-time.svg"] {
+        let plot = std::fs::read_to_string(out.join("at-4m").join(file)).unwrap();
+        assert!(plot.contains(">partition</text>") && plot.contains(">time since the start (minutes)<"), "{file}");
+    }
+}
+
+#[test]
 fn a_sweep_names_the_values_at_which_an_expectation_fails() {
     let directory = tempfile::tempdir().unwrap();
     let bound = "[[expect.bound]]\nfigure = \"staleness.max_s\"\nat_most = 150\n";
