@@ -18,6 +18,20 @@ pub(super) fn one_of<T: Copy + Send + Sync + 'static, const N: usize>(
     PossibleValuesParser::new(choices.map(|(name, _)| name)).try_map(move |word| find(word).ok_or("unknown value"))
 }
 
+/// The content of the Markdown code fence that a model put around its JSON, or else the whole text.
+///
+/// It ends at the last fence, because the JSON may quote fences itself. Two blocks are therefore not valid JSON.
+pub(super) fn unfenced(text: &str) -> &str {
+    if text.trim_start_matches('\u{feff}').trim_start().starts_with('{') {
+        return text;
+    }
+    let first = ["```", "~~~"].into_iter().filter_map(|fence| Some((text.find(fence)?, fence))).min();
+    let Some((at, fence)) = first else { return text };
+    let Some((inside, _)) = text[at + fence.len()..].rsplit_once(fence) else { return text };
+    let is_fence = |c: char| fence.contains(c);
+    inside.trim_start_matches(|c: char| is_fence(c) || c == ' ' || c.is_alphanumeric()).trim_end_matches(is_fence)
+}
+
 pub(super) fn kinds() -> impl TypedValueParser<Value = LessonKind> {
     one_of(LessonKind::ALL.map(|kind| (kind.as_str(), kind)))
 }

@@ -13,11 +13,16 @@ use std::{
 use clap::Args;
 use serde::Serialize;
 
-use super::{Context, input::read_text, prompt, words::count};
+use super::{
+    Context,
+    input::{read_text, unfenced},
+    prompt,
+    words::count,
+};
 use crate::{
     api::{
         Answer, ApiError, AppliedPlan, ApplyPlanRequest, ModelPlan, TidyPlan, TidyProposal, TidyRequest, TidyWork,
-        UndonePass,
+        UndonePass, json,
     },
     interfaces::{client::typed, http::MAX_BODY_BYTES},
     sharing::transfer::cannot,
@@ -116,7 +121,7 @@ impl Pass<'_> {
             let mut opened = File::open(file).map_err(cannot(format!("read {}", file.display())))?;
             read_text(&mut opened, MAX_BODY_BYTES, "the plan")?
         };
-        let plan = serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
+        let plan = json::read(unfenced(&text).as_bytes()).map_err(|error| {
             ApiError::bad_request(format!("the plan is not valid: {error}; 'folklore tidy' shows its form"))
         })?;
         let outcome = self.apply(plan).await?;

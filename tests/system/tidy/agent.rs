@@ -45,6 +45,25 @@ fn a_plan_is_shown_first_and_changes_only_the_lessons_that_it_names() {
 }
 
 #[test]
+fn a_plan_may_come_in_one_markdown_fence() {
+    let node = Node::started("a");
+    let checkout = Checkout::of(&node);
+    let id = checkout.teach("depot_pb2", STUBS, &[]);
+    let plan = json!({"changes": [{"ids": [id], "text": "Run ```buf generate``` first."}]});
+    for answer in [
+        format!("```json\n{plan:#}\n```\n"),
+        format!("\u{feff}Here is the plan:\r\n\r\n```` JSON\r\n{plan}\r\n````\r\nShall I apply it?"),
+        format!("~~~\n{plan}\n~~~"),
+    ] {
+        let preview = checkout.run(&["tidy", "--apply", "-"], &answer).ok().stdout;
+        assert!(preview.contains("buf generate"), "{answer}: {preview}");
+    }
+    let two_plans = format!("```json\n{plan}\n```\nOr rather:\n```json\n{{}}\n```");
+    let refused = checkout.run(&["tidy", "--apply", "-", "--yes"], &two_plans).code(2);
+    assert!(refused.stderr.contains("the plan is not valid"), "{}", refused.stderr);
+}
+
+#[test]
 fn a_pass_cannot_revive_what_a_personal_correction_replaced() {
     let node = Node::started("a");
     let checkout = Checkout::of(&node);
