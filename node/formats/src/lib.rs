@@ -49,7 +49,8 @@ mod mini_swe_agent;
 mod notes;
 mod opencode;
 mod openhands;
-mod otlp;
+#[doc(hidden)]
+pub mod otlp;
 pub mod outcomes;
 mod parts;
 mod paths;
@@ -61,6 +62,7 @@ mod reasoning_traces;
 mod reflexion;
 mod script;
 mod session;
+mod skillbook;
 mod skillrl;
 mod spans;
 mod spelling;
@@ -185,6 +187,7 @@ pub fn formats() -> &'static [Format] {
         gsm8k::SOLUTIONS,
         skillrl::FORMAT,
         playbook::FORMAT,
+        skillbook::FORMAT,
         workflow::AWM,
         memento::FORMAT,
         dynamic_cheatsheet::FORMAT,

@@ -66,18 +66,28 @@ impl Playbook {
         if content.is_empty() {
             return parts.skip(id, "the bullet is empty");
         }
-        let lower = self.section.to_ascii_lowercase();
-        let pitfall = ["mistake", "pitfall", "avoid"].iter().any(|word| lower.contains(word));
-        // "For refunds: look first" says itself when it applies.
-        let when = content.split_once(": ").map(|(when, _)| when).filter(|when| {
-            ["For ", "When ", "If ", "Before ", "After "].iter().any(|start| when.starts_with(start))
-                && !when.contains(". ")
-        });
-        let tag = lower.split_whitespace().collect::<Vec<_>>().join("-");
-        let tags = Some(tag).filter(|tag| !tag.is_empty()).into_iter().collect();
-        let kind = if pitfall { LessonKind::Pitfall } else { LessonKind::Strategy };
-        let applies_when = when.unwrap_or_default();
-        parts.lesson(id, RawLesson { kind, applies_when, content: content.clone(), tags, ..RawLesson::default() });
+        parts.lesson(id, lesson(&self.section, &content));
+    }
+}
+
+/// The lesson for a bullet of a playbook, or for a skill of a skillbook.
+pub(super) fn lesson<'a>(section: &str, content: &'a str) -> RawLesson<'a> {
+    let lower = section.to_ascii_lowercase();
+    let pitfall = ["mistake", "pitfall", "avoid"].iter().any(|word| lower.contains(word));
+    // "For refunds: look first" says itself when it applies.
+    let when = content.split_once(": ").map(|(when, _)| when).filter(|when| {
+        ["For ", "When ", "If ", "Before ", "After "].iter().any(|start| when.starts_with(start))
+            && !when.contains(". ")
+    });
+    let tag = lower.split_whitespace().collect::<Vec<_>>().join("-");
+    let tags = Some(tag).filter(|tag| !tag.is_empty()).into_iter().collect();
+    let kind = if pitfall { LessonKind::Pitfall } else { LessonKind::Strategy };
+    RawLesson {
+        kind,
+        applies_when: when.unwrap_or_default(),
+        content: content.to_owned(),
+        tags,
+        ..RawLesson::default()
     }
 }
 

@@ -16,6 +16,8 @@ mod logs;
 mod real;
 mod samples;
 mod shapes;
+mod skillbooks;
+mod telemetry;
 mod traps;
 
 type Skips = Vec<(String, String)>;

@@ -155,6 +155,12 @@ pub const SAMPLES: &[(&str, &str, usize, usize)] = &[
         3,
     ),
     ("ace-playbook", "## RULES\n[shr-00001] Look first.\nThen go.\n[shr-00002] helpful=1 harmful=0 :: Ask.\n", 0, 2),
+    (
+        "ace-skillbook",
+        r#"{"skills":{"forms-00001":{"id":"forms-00001","section":"forms","content":"Look first.","helpful":2}},"sections":{"forms":["forms-00001"]},"next_id":1}"#,
+        0,
+        1,
+    ),
     ("awm", "Query: Upvote\n<think>\nt\n</think>\n<action>\nclick('1')\n</action>\n", 0, 1),
     ("memento", r#"{"case":"q","plan":"{\"plan\":[{\"id\":1,\"description\":\"d\"}]}","case_label":"positive"}"#, 0, 1),
     (
