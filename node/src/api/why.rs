@@ -4,13 +4,14 @@ use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{TimeMs, schema};
+use super::{BankLabel, JobView, RunSummary, TimeMs, schema};
 
 /// Request body of `hook/why`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct WhyRequest {
-    /// A conversation's name, or the start of its id or of its client's session id. Without it, the latest one.
+    /// A conversation's name, the start of its id or of its client's session id, or a run's name or id. Without it,
+    /// the latest conversation.
     pub conversation: Option<String>,
     /// Consider only the conversations of this project, given by its name or git remote.
     pub project: Option<String>,
@@ -19,8 +20,39 @@ pub(crate) struct WhyRequest {
 /// Response of `hook/why`. All text is redacted and untrusted.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct WhyResponse {
-    /// Null if hooks recorded no conversation of the project.
+    /// Null if hooks recorded no conversation of the project, or if the request names a run of `begin` and `end`.
     pub conversation: Option<ConversationReport>,
+    /// What became of that conversation or run.
+    #[serde(default)]
+    pub run: Option<RunReport>,
+    /// If nothing was found: the id of the latest run of the gateway, or of `begin` and `end`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latest_run: Option<String>,
+}
+
+/// A run's outcome, its model jobs and its lessons.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "WhyRun")]
+pub(crate) struct RunReport {
+    /// The name that its agent gave it, or else the start of its id.
+    pub name: String,
+    pub summary: RunSummary,
+    /// The bank that gets its lessons. Null if they stay on this node.
+    pub bank: Option<BankLabel>,
+    /// The daemon's model for ended runs, if it has one.
+    pub model: Option<String>,
+    /// The jobs about it that are waiting, running or failed. A job that is done leaves the queue.
+    pub jobs: Vec<JobView>,
+    /// What keeps waiting jobs from running, if it has any job.
+    pub queue_error: Option<String>,
+    /// The lessons that a run of `begin` and `end` got. A conversation's are in its own report.
+    pub given: Vec<LessonInBank>,
+    /// The lessons that a model or the rules drew from it, including those that were withdrawn or replaced since.
+    pub learned: Vec<LessonInBank>,
+    /// Its lessons that wait in `review`, because redaction would take an essential word.
+    pub waiting_lessons: usize,
+    /// For an agent that cannot be asked for a lesson, the command that teaches it a rule.
+    pub teach: Option<String>,
 }
 
 /// What a conversation was given and asked, and what its errors taught.

@@ -8,7 +8,10 @@ mod shards;
 use clap::Subcommand;
 use serde_json::value::RawValue;
 
-pub(super) use self::members::refusals;
+pub(super) use self::{
+    members::{consequences, refusals},
+    policy::{customer_data_text, trials_text},
+};
 use super::{
     Context, prompt, team,
     words::{bank_label, count, fields, short_hash, table},

@@ -1,5 +1,6 @@
 //! `folklore doctor`: health checks, some of which work without a daemon.
 
+mod gateway;
 pub(super) mod hooks;
 
 use std::{convert::Infallible, path::Path, time::Duration};
@@ -44,6 +45,7 @@ pub(super) async fn run(args: DoctorArgs, context: &mut Context) -> Answer<u8> {
     } else if let Some(home) = look_at_home(&context.data()?, &mut checks) {
         let bar = context.progress_bar("checking {bar:30} {pos}/{len} values, {eta} left").filter(|_| args.verify);
         look_at_daemon(&home, request, bar.as_ref(), &mut checks).await;
+        checks.extend(gateway::check(context).await);
     }
     if let Ok(dir) = context.data() {
         checks.extend(hooks::check(&dir).await);

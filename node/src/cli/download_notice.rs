@@ -1,6 +1,6 @@
 //! Tells the user of a new home that its daemon will download the re-ranking model.
 
-use super::{Context, up::SavedFlags};
+use super::{Context, up::home_config};
 use crate::{config::home::Home, embedding::reranker::download_notice};
 
 /// Whether a local home is yet to be made.
@@ -10,7 +10,7 @@ pub(super) fn lacks_home(context: &Context) -> bool {
 
 /// For a command other than `up` that makes a home, or whose hooks will. The daemon reports invalid settings.
 pub(super) fn for_new_home(context: &mut Context) {
-    let config = context.data().and_then(|dir| SavedFlags::default().parse()?.config(&dir));
+    let config = context.data().and_then(|dir| home_config(&dir));
     if let Some(notice) = config.ok().and_then(|config| download_notice(config.reranking(true))) {
         context.out.note(&notice);
     }

@@ -6,30 +6,43 @@ use clap::Args;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use super::{Context, background::ensure_running, download_notice, up::stop_on_signals};
+use super::{
+    Context,
+    background::ensure_running,
+    download_notice,
+    up::{home_config, stop_on_signals},
+    words::{bank_label, short_hash},
+};
 use crate::{
-    api::{Answer, ApiError, ErrorCode},
-    config::settings::ServeSettings,
+    api::{Answer, ApiError, ErrorCode, ResolvedBank},
+    banks::engine::local_bank,
+    config::settings::{GatewaySettings, ServeSettings},
     interfaces::{
         gateway::{self, Settings, Upstream},
         hooks::Relay,
         http::ProxyListener,
     },
+    recall::results::wording::is_plain_argument,
 };
+
+pub(super) const DEFAULT_PROJECT: &str = "gateway";
+const NO_UPSTREAM: &str = "name the model server with --upstream URL, or save it with 'folklore fleet init'";
 
 #[derive(Debug, Args)]
 pub(super) struct GatewayArgs {
-    /// Base URL of the model server, with or without /v1
+    /// Base URL of the model server, with or without /v1 [default: the fleet's, in gateway.upstream]
     #[arg(long, value_name = "URL")]
-    upstream: String,
-    /// Where to listen. Beyond loopback, callers need a token, and the gateway TLS or --behind-proxy
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7878")]
-    listen: SocketAddr,
-    /// Share lessons with this private bank and trust its members [default: a bank that is never shared]
+    upstream: Option<String>,
+    /// Where to listen. Beyond loopback, callers need a token, and the gateway TLS or --behind-proxy [default:
+    /// gateway.listen, or else 127.0.0.1:7878]
+    #[arg(long, value_name = "ADDR")]
+    listen: Option<SocketAddr>,
+    /// Share lessons with this private bank and trust its members [default: the fleet's, in gateway.bank, or else a
+    /// bank that is never shared]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
     /// The project of requests without a Folklore-Project header
-    #[arg(long, value_name = "NAME", default_value = "gateway")]
+    #[arg(long, value_name = "NAME", default_value = DEFAULT_PROJECT)]
     project: String,
     /// Treat every call as an agent's task, even one without tools, unless it has the header Folklore-Task: false
     #[arg(long)]
@@ -69,15 +82,20 @@ pub(super) fn run(args: GatewayArgs, context: &mut Context) -> Answer<u8> {
 }
 
 async fn serve(args: GatewayArgs, context: &mut Context) -> Answer<()> {
-    let GatewayArgs { bank, project, tls_cert, tls_key, behind_proxy, allowed_hosts, .. } = args;
-    let (upstream, home, remote) = (Upstream::new(&args.upstream)?, context.data()?, context.remote()?);
+    let saved = saved_settings(&args, context)?;
+    let GatewayArgs { project, tls_cert, tls_key, behind_proxy, allowed_hosts, .. } = args;
+    let address = args.listen.unwrap_or(saved.address());
+    let has_saved_bank = args.bank.is_none() && saved.bank.is_some();
+    let bank = args.bank.or(saved.bank);
+    let upstream_url = args.upstream.or(saved.upstream).ok_or_else(|| ApiError::bad_request(NO_UPSTREAM))?;
+    let (upstream, home, remote) = (Upstream::new(&upstream_url)?, context.data()?, context.remote()?);
     if args.induce && remote.is_some() {
         return Err(ApiError::bad_request(
             "--induce needs the daemon of a local home: without it, set [induction] on the daemon at --url",
         ));
     }
     let serve = ServeSettings { address: None, tls_cert, tls_key, behind_proxy, allowed_hosts };
-    let listener = ProxyListener::bind(args.listen, serve).await?;
+    let listener = ProxyListener::bind(address, serve).await?;
     let ready = async {
         if remote.is_none() {
             if download_notice::lacks_home(context) {
@@ -85,18 +103,20 @@ async fn serve(args: GatewayArgs, context: &mut Context) -> Answer<()> {
             }
             ensure_running(&home, &[]).await?;
         }
-        context.client()?.post("bank/resolve", &json!({"bank": bank})).await
+        context.client()?.resolve_bank(bank.clone()).await
     };
     match ready.await {
-        Err(error) if bank.is_some() && error.code == ErrorCode::NotFound => return Err(error),
+        Err(error) if bank.is_some() && error.code == ErrorCode::NotFound => {
+            return Err(if has_saved_bank { unknown_bank(context) } else { error });
+        }
         Err(error) => context.out.note(&format!("folklore: warning: requests get no lessons for now: {error}")),
-        Ok(_) => {}
+        Ok(resolved) => context.out.note(&destination(&resolved, bank.is_some())),
     }
     let settings = Settings {
         bank,
         project,
         assume_task: args.assume_task,
-        induce_url: args.induce.then_some(args.upstream),
+        induce_url: args.induce.then_some(upstream_url),
         wait: Duration::from_millis(args.wait_ms.into()),
         idle: Duration::from_secs(args.idle_seconds.into()),
         stop: Duration::from_secs(args.stop_seconds.into()),
@@ -107,4 +127,59 @@ async fn serve(args: GatewayArgs, context: &mut Context) -> Answer<()> {
     context.show_own(&json!({"url": url}), |_| url.clone())?;
     gateway::serve(listener, upstream, relay, settings, stop).await;
     Ok(())
+}
+
+/// The settings describe the local daemon's gateway, so they do not apply with `--url`.
+fn saved_settings(args: &GatewayArgs, context: &mut Context) -> Answer<GatewaySettings> {
+    if context.remote()?.is_some() {
+        return Ok(GatewaySettings::default());
+    }
+    match home_config(&context.data()?) {
+        Ok(config) => Ok(config.gateway),
+        // A damaged file must not take the agents' model away.
+        Err(error) if args.upstream.is_some() => {
+            context.out.note(&format!("folklore: warning: the gateway's settings are ignored: {error}"));
+            Ok(GatewaySettings::default())
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// The bank that `gateway.bank` names, if that is set.
+pub(super) async fn configured_bank(context: &Context) -> Answer<Option<ResolvedBank>> {
+    let Some(bank) = home_config(&context.data()?)?.gateway.bank else { return Ok(None) };
+    match context.client()?.resolve_bank(Some(bank)).await {
+        Err(error) if error.code == ErrorCode::NotFound => Err(unknown_bank(context)),
+        resolved => resolved.map(Some),
+    }
+}
+
+fn unknown_bank(context: &Context) -> ApiError {
+    let reason = "this node does not have that bank: run 'folklore fleet join', or remove the setting";
+    match context.data().and_then(|dir| home_config(&dir)) {
+        Ok(config) => config.sources.error("gateway.bank", reason),
+        Err(error) => error,
+    }
+}
+
+/// Says where lessons go. `resolved` is the gateway's bank if one `is_chosen`, and else the node's default.
+fn destination(resolved: &ResolvedBank, is_chosen: bool) -> String {
+    let ResolvedBank { bank, shared, .. } = resolved;
+    let label = bank_label(bank);
+    match (is_chosen, shared) {
+        (true, true) => format!("Lessons go to {label}, and reach its members."),
+        (true, false) if bank.bank_name == local_bank::NAME => "Lessons stay on this node.".to_owned(),
+        (true, false) => format!("Lessons go to {label}, which has no other member yet."),
+        (false, true) => {
+            let name = if is_plain_argument(&bank.bank_name) { &bank.bank_name } else { short_hash(&bank.bank) };
+            format!(
+                "folklore: warning: lessons stay on this node, although the default {label} is shared. To share them, \
+                 start the gateway with --bank {name}"
+            )
+        }
+        (false, false) => {
+            "Lessons stay on this node. To share them with other sites, run 'folklore fleet init', or pass --bank."
+                .into()
+        }
+    }
 }

@@ -5,18 +5,23 @@ use clap::{Command, builder::StyledStr};
 use super::words::{indent, table};
 
 /// Headings and their subcommands. One that is missing here is listed under the last heading.
-const GROUPS: [(&str, &str); 7] = [
+const GROUPS: [(&str, &str); 8] = [
+    ("Run a fleet", "fleet gateway"),
     ("Everyday commands", "install scan teach list edit remove why team ui status"),
     ("Tend lessons", "show recall tidy cure pin project review approve rate endorse dispute withdraw forget stats"),
     ("Import and export", "import formats induce jobs export backup restore"),
     ("Share", "bank share sync peers bundle token key"),
     ("Run the daemon", "up down service config doctor init uninstall"),
-    ("For agents and scripts", "mcp hook gateway begin step end resume runs attempts refine"),
+    ("For agents and scripts", "mcp hook begin step end resume runs attempts refine"),
     ("Other", "demo eval completions man"),
 ];
 
 const EXAMPLES: &str = "\
-Start here:
+Start here, with your own agents at one or more sites:
+  folklore fleet init
+  folklore gateway
+
+Or with a coding agent:
   folklore install claude-code
   folklore teach \"Use pnpm, not npm.\"
   folklore list";

@@ -22,6 +22,7 @@ mod end;
 mod eval;
 mod export;
 mod files;
+mod fleet;
 mod forget;
 mod formats;
 mod gateway;
@@ -118,7 +119,9 @@ struct Cli {
     command: Command,
 }
 
+// The order puts these after each subcommand's own options in its help.
 #[derive(Debug, Args)]
+#[command(next_display_order = 900)]
 struct Global {
     /// The node's home directory [default: $XDG_DATA_HOME/folklore or ~/.local/share/folklore]
     #[arg(long, global = true, env = "FOLKLORE_DATA", value_name = "DIR")]
@@ -163,6 +166,9 @@ enum Command {
     /// Share a project's lessons with its team, through the git remote
     #[command(subcommand)]
     Team(team::TeamCommand),
+    /// Start or join a fleet: sites whose agents learn from each other through a gateway
+    #[command(subcommand)]
+    Fleet(fleet::FleetCommand),
     /// Show the node's identity, banks and peers
     Status,
     /// Open the dashboard with a one-time login link
@@ -252,7 +258,7 @@ enum Command {
     Backup(backup::BackupArgs),
     /// Recreate a home from a backup
     Restore(backup::RestoreArgs),
-    /// Explain what the last conversation was given or asked, and why an error taught nothing
+    /// Explain what the last run or conversation was given and what it taught, or why it taught nothing
     Why(why::WhyArgs),
     /// Run health checks
     Doctor(doctor::DoctorArgs),
@@ -509,6 +515,7 @@ fn dispatch(command: Command, verbose: u8, launch: up::BoxedLaunch, context: &mu
         Command::Forget(args) => wait(forget::run(args, context)),
         Command::Share(args) => wait(share::run(args, context)),
         Command::Team(command) => wait(team::run(command, context)),
+        Command::Fleet(command) => wait(fleet::run(command, context)),
         Command::Bank(command) => wait(bank::run(command, context)),
         Command::Token(command) => wait(token::run(command, context)),
         Command::Key(command) => key::run(command, context),

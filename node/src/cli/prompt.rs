@@ -22,8 +22,31 @@ pub(super) fn declined(context: &Context, consequence: &str) -> ApiError {
     ApiError::bad_request(format!("{consequence}{remedy}"))
 }
 
-/// Asks on stderr and reads one line. Without a terminal the reply is empty, which selects the default.
+/// Asks until the reply is valid. `None` if it is empty.
+pub(super) fn ask_for<T>(
+    context: &mut Context,
+    question: &str,
+    parse: impl Fn(&str) -> Result<T, String>,
+) -> Answer<Option<T>> {
+    loop {
+        let reply = read_reply(context, question)?;
+        if reply.is_empty() {
+            return Ok(None);
+        }
+        match parse(&reply) {
+            Ok(value) => return Ok(Some(value)),
+            Err(error) => context.out.note(&format!("folklore: {error}")),
+        }
+    }
+}
+
+/// Asks for one of several words, and returns the reply in lower case.
 pub(super) fn ask(context: &mut Context, question: &str) -> Answer<String> {
+    Ok(read_reply(context, question)?.to_lowercase())
+}
+
+/// Asks on stderr and reads one line. Without a terminal the reply is empty, which selects the default.
+fn read_reply(context: &mut Context, question: &str) -> Answer<String> {
     let mut reply = String::new();
     if is_interactive(context) {
         context.out.note(question);
@@ -31,5 +54,5 @@ pub(super) fn ask(context: &mut Context, question: &str) -> Answer<String> {
             .read_line(&mut reply)
             .map_err(|error| ApiError::failed(format!("cannot read the reply: {error}")))?;
     }
-    Ok(reply.trim().to_lowercase())
+    Ok(reply.trim().to_owned())
 }

@@ -33,7 +33,10 @@ impl RemoteArgs {
         self.url = self.url.filter(|url| is_flag("url") || !(url.is_empty() || is_flag("data") || creates_node));
         if self.url.is_some()
             && (creates_node
-                || matches!(command, Command::Down | Command::Backup(_) | Command::Restore(_) | Command::Key(_)))
+                || matches!(
+                    command,
+                    Command::Down | Command::Fleet(_) | Command::Backup(_) | Command::Restore(_) | Command::Key(_)
+                ))
         {
             return Err(ApiError::bad_request(format!(
                 "'{}' works only on a local home: run it on the daemon's machine, without --url or FOLKLORE_URL",

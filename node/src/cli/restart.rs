@@ -1,4 +1,5 @@
-//! `folklore restart-outdated` (hidden): replaces an [`Outdated`] daemon by one with the same flags and environment.
+//! Replaces a background daemon by one with the same flags and environment: after its settings have changed, or in
+//! `folklore restart-outdated` (hidden) because it is [`Outdated`].
 
 use std::{
     collections::BTreeMap,
@@ -50,6 +51,22 @@ pub(super) async fn run(dir: &Path) -> Answer<u8> {
     let lost = |error| ApiError::failed(format!("the outdated daemon was stopped, but no new one runs: {error}"));
     start_successor(dir, daemon.pid, &invocation, &lock).await.map_err(lost)?;
     Ok(0)
+}
+
+/// Restarts the background daemon `pid`, which also gets this shell's API keys. If it then fails to start, `undo`
+/// restores its earlier settings, and it is started with those.
+pub(super) async fn reload(dir: &Path, pid: u32, undo: impl FnOnce() -> Answer<()>) -> Answer<()> {
+    let failed =
+        |reason: &str| ApiError::failed(format!("cannot restart the daemon: {reason}; run 'folklore down' first"));
+    let lock = RestartLock::acquire(dir).map_err(|error| failed(&error.to_string()))?;
+    let Some(mut invocation) = invocation_of(pid) else {
+        return undo().and(Err(failed("its options cannot be read from this user or container")));
+    };
+    invocation.variables.extend(environment::service_variables().map(|(name, value)| (name.into(), value)));
+    terminate(dir, pid)?;
+    let Err(error) = start_successor(dir, pid, &invocation, &lock).await else { return Ok(()) };
+    undo()?;
+    start_successor(dir, pid, &invocation, &lock).await.and(Err(error))
 }
 
 /// Everything that can be checked while the old daemon still serves.

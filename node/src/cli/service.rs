@@ -140,7 +140,7 @@ async fn install(service: &Service, up: &UpArgs, dry_run: bool, context: &mut Co
 }
 
 /// The flags of the daemon that runs now, if one does. Empty if they cannot be read.
-async fn running_flags(dir: &Path) -> Answer<Option<SavedFlags>> {
+pub(super) async fn running_flags(dir: &Path) -> Answer<Option<SavedFlags>> {
     let flags_of = |pid| {
         let process = process_of(pid)?;
         let Command::Up(args) = Cli::try_parse_from(process.flags).ok()?.command else { return None };

@@ -4,6 +4,7 @@ use clap::Args;
 
 use super::{
     Context, trail,
+    up::home_config,
     words::{count, indent, len, short_id, table, with_lines},
 };
 use crate::api::{
@@ -12,6 +13,21 @@ use crate::api::{
 
 const CONTROL_HINT: &str = "To measure whether lessons help, withhold them from a random share of conversations: add \
     'control_share = 0.2' under [hooks] in the home's folklore.toml, and restart the daemon.";
+
+/// The next steps, which depend on how agents reach the node.
+struct Advice {
+    connect: &'static str,
+    repeated_error: &'static str,
+}
+
+const FOR_FLEETS: Advice = Advice {
+    connect: "run 'folklore gateway', and give your agents its base URL",
+    repeated_error: "'folklore why RUN' says what a run's errors taught, and how to teach a fix yourself.",
+};
+const FOR_OTHERS: Advice = Advice {
+    connect: "connect a coding agent with 'folklore install', or your own with 'folklore fleet init'",
+    repeated_error: "To remove an error's cause from the repository: folklore cure 'ERROR'",
+};
 
 #[derive(Debug, Args)]
 pub(super) struct StatsArgs {
@@ -24,14 +40,17 @@ pub(super) struct StatsArgs {
 }
 
 pub(super) async fn run(args: StatsArgs, context: &mut Context) -> Answer<u8> {
-    context.post("stats", &StatsRequest { bank: args.bank, days: Some(args.days) }, text).await
+    let config = context.data().and_then(|dir| home_config(&dir));
+    let is_fleet = context.remote()?.is_none() && config.is_ok_and(|config| config.gateway.is_set_up());
+    let advice = if is_fleet { &FOR_FLEETS } else { &FOR_OTHERS };
+    context.post("stats", &StatsRequest { bank: args.bank, days: Some(args.days) }, |stats| text(stats, advice)).await
 }
 
-fn text(stats: &Stats) -> String {
+fn text(stats: &Stats, advice: &Advice) -> String {
     let is_active = stats.totals != UsageCounts::default();
     let mut sections = Vec::from_iter(stats.control.as_ref().map(control_text));
     if is_active || !stats.top_errors.is_empty() || stats.control.is_none() {
-        sections.push(usage_text(stats));
+        sections.push(usage_text(stats, advice));
     }
     // A node that has nothing yet needs an agent first.
     if let Some(ranking) = &stats.ranking
@@ -77,10 +96,10 @@ fn measure_row(label: &str, measure: &Measure, scale: f64, digits: usize) -> Vec
     vec![label.into(), mean(measure.with_lessons), mean(measure.without_lessons), difference, interval]
 }
 
-fn daily_text(stats: &Stats) -> String {
+fn daily_text(stats: &Stats, advice: &Advice) -> String {
     let period = count(len(&stats.days), "day");
     if stats.totals == UsageCounts::default() {
-        return format!("no activity in {period}: connect an agent with 'folklore install'");
+        return format!("no activity in {period}: {}", advice.connect);
     }
     let header = ["date (UTC)", "learned", "received", "given", "helped", "hurt", "errors", "tokens (estimate)"];
     let mut rows =
@@ -91,8 +110,8 @@ fn daily_text(stats: &Stats) -> String {
     table(rows)
 }
 
-fn usage_text(stats: &Stats) -> String {
-    let mut sections = vec![daily_text(stats)];
+fn usage_text(stats: &Stats, advice: &Advice) -> String {
+    let mut sections = vec![daily_text(stats, advice)];
     for (word, has_fix) in [("without", false), ("with", true)] {
         let errors = stats.top_errors.iter().filter(|error| error.fix.is_some() == has_fix);
         let rows: Vec<_> = errors.flat_map(error_rows).collect();
@@ -101,7 +120,7 @@ fn usage_text(stats: &Stats) -> String {
         }
     }
     if stats.top_errors.iter().any(|error| error.count > 1) {
-        sections.push("To remove an error's cause from the repository: folklore cure 'ERROR'".to_owned());
+        sections.push(advice.repeated_error.to_owned());
     }
     sections.join("\n\n")
 }

@@ -8,15 +8,15 @@ use folklore_store::run::{clean, one_line, shorten};
 use serde_json::{Map, Value, json};
 
 use super::{
-    Context,
-    input::{project, read_text},
+    Context, gateway,
+    input::{project, read_text, unfenced},
     installed, prompt,
     words::{in_bank, len, removed, replaced, short_id, with_lines},
 };
 use crate::{
     api::{
         Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SHELL_AGENT, SupersedeEffect,
-        SupersedeResponse, json,
+        SupersedeResponse, WhyRequest, WhyResponse, json,
         spelling::{dropped_code_points, spelling_warning},
     },
     banks::engine::local_bank,
@@ -311,10 +311,18 @@ async fn known_project(text: &str, context: &Context) -> Answer<Project> {
     names.retain(|name| format!("/{name}").ends_with(&format!("/{}", text.to_lowercase())));
     match &names[..] {
         [name] => Ok(Project { name: name.clone(), ..named }),
+        [] if text == gateway::DEFAULT_PROJECT || has_conversation(text, context).await => Ok(named),
         _ => Err(ApiError::not_found(format!(
             "'{text}' does not name one known project: give its folder, such as ./{text}, or its git remote"
         ))),
     }
+}
+
+/// A gateway's project has no checkout, and may have no lesson yet. False if the caller may not read conversations.
+async fn has_conversation(project: &str, context: &Context) -> bool {
+    let request = WhyRequest { conversation: None, project: Some(project.to_owned()) };
+    let response = async { typed::<WhyResponse>(&context.client()?.post("hook/why", &request).await?) };
+    response.await.is_ok_and(|response| response.conversation.is_some())
 }
 
 /// Whether a folder is the user's home or a root, where a rule is not meant for that folder alone.
@@ -376,15 +384,6 @@ fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
         lesson.insert("personal".into(), true.into());
     }
     Ok(lesson)
-}
-
-/// The content of the Markdown code fence that a model put around its JSON, or else the whole text.
-fn unfenced(text: &str) -> &str {
-    let opened = text.split_once("```").filter(|_| !text.trim_start().starts_with('{'));
-    let fenced = opened.and_then(|(_, rest)| rest.rsplit_once("```"));
-    fenced.map_or(text, |(inside, _)| {
-        inside.trim_start_matches(|c: char| c == '`' || c.is_alphanumeric()).trim_end_matches('`')
-    })
 }
 
 fn outcome(response: &SupersedeResponse, show_id: fn(&str) -> String) -> String {

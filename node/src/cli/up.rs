@@ -10,7 +10,10 @@ use futures::future::LocalBoxFuture;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-pub(super) use self::{flags::UpArgs, saved::SavedFlags};
+pub(super) use self::{
+    flags::UpArgs,
+    saved::{SavedFlags, home_config},
+};
 use super::{Context, background, down, logging, wait};
 use crate::{
     api::{Answer, ApiError, UpReady},

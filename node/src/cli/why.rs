@@ -1,28 +1,38 @@
-//! `folklore why`: explain what a conversation was given and asked, and why its errors taught nothing.
+//! `folklore why`: explain what a run or conversation was given and asked, and what it taught.
 
-use std::collections::BTreeMap;
+mod run;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
+use folklore_fixes::lesson_text::HIDDEN_ERROR;
 use serde::Serialize;
 
 use super::{
     Context, doctor, show, trail,
+    up::home_config,
     words::{count, indent, short_hash, short_id, table, with_lines},
 };
 use crate::{
     api::{
         Answer, ApiError, Check, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName,
-        LessonTrail, Reason, RequestReport, SetAsideLesson, SetAsideReason, WhyRequest, WhyResponse,
+        LessonState, LessonTrail, Reason, RequestReport, RunReport, SetAsideLesson, SetAsideReason, WhyRequest,
+        WhyResponse,
     },
     interfaces::client::typed,
     learning::episodes::MAX_REQUESTS,
+    privacy::sanitize::GATEWAY_AGENT,
     workspace::project::{OPT_OUT_FILE, Project},
 };
 
+const HIDDEN_EXCEPTION: &str = "Without a message, all errors of a tool look alike. The OpenAI Agents SDK hides \
+    exceptions: return the message from the tool, or set failure_error_function.";
+
 #[derive(Debug, Args)]
 pub(super) struct WhyArgs {
-    /// A conversation's name from 'runs --all', or the start of its id or session id [default: this project's latest]
-    #[arg(value_name = "CONVERSATION")]
+    /// A run's name, as in the header Folklore-Run or in 'runs --all', or the start of a conversation's id or session
+    /// id [default: this project's latest conversation, or without hooks the latest run]
+    #[arg(value_name = "RUN")]
     conversation: Option<String>,
     /// Explain the latest conversation of any project
     #[arg(long, conflicts_with = "conversation")]
@@ -38,6 +48,17 @@ struct Report {
     /// The state of each client's hooks, as in `doctor`. Null for a remote daemon.
     hooks: Option<Vec<Check>>,
     conversation: Option<ConversationReport>,
+    /// What became of that conversation, or of a run of `begin` and `end`.
+    run: Option<RunReport>,
+    /// The id of the latest run, if it was not shown because the user works with hooks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    latest_run: Option<String>,
+    /// Whether the home has settings for a gateway.
+    #[serde(skip)]
+    is_fleet: bool,
+    /// The ids of the withdrawn ones among its lessons.
+    #[serde(skip)]
+    withdrawn: BTreeSet<String>,
     /// By lesson id, what the checkout now lacks of the names in the given lessons.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     outdated: BTreeMap<String, String>,
@@ -53,25 +74,48 @@ pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context:
     let here = || std::env::current_dir().map_err(|error| ApiError::failed(format!("no working directory: {error}")));
     let project = (conversation.is_none() && !any_project).then(here).transpose()?.map(|dir| Project::of(&dir));
     let request = WhyRequest { conversation, project: project.as_ref().map(|project| project.name.clone()) };
-    let WhyResponse { conversation } = typed(&context.client()?.post("hook/why", &request).await?)?;
+    let client = context.client()?;
+    let mut response: WhyResponse = typed(&client.post("hook/why", &request).await?)?;
     let hooks = if context.remote()?.is_none() { Some(doctor::hooks::check(&context.data()?).await) } else { None };
     let opted_out = project.is_some_and(|project| project.opted_out);
+    let config = context.data().and_then(|dir| home_config(&dir));
+    let is_fleet = hooks.is_some() && config.is_ok_and(|config| config.gateway.is_set_up());
+    let has_hooks = hooks.as_ref().is_some_and(|checks| !checks.is_empty());
+    if (is_fleet || !has_hooks) && !opted_out && response.latest_run.is_some() {
+        let latest = WhyRequest { conversation: response.latest_run, project: None };
+        response = typed(&client.post("hook/why", &latest).await?)?;
+    }
+    let WhyResponse { conversation, run, latest_run } = response;
     let given = conversation.iter().flat_map(|it| &it.given).map(|it| (it.lesson.id.clone(), it.bank.clone()));
     let mut lessons = show::fetch(given.collect(), context).await?;
     let outdated = show::warnings(&lessons, context);
     let others = conversation.iter().flat_map(|it| it.withheld.iter().chain(&it.learned));
+    let others = others.chain(run.iter().flat_map(|it| it.given.iter().chain(&it.learned)));
     let others = others.map(|it| (it.lesson.id.clone(), Some(it.bank.clone())));
     lessons.extend(show::fetch(others.collect(), context).await?);
+    let withdrawn = lessons.iter().filter(|it| it.shown.standing.state == LessonState::Withdrawn);
+    let withdrawn = withdrawn.map(|it| it.shown.lesson.id.clone()).collect();
     let trails = lessons.into_iter().filter_map(|it| Some((it.shown.lesson.id, it.trail?))).collect();
-    context.show_own(&Report { project: request.project, opted_out, hooks, conversation, outdated, trails }, text)
+    let project = request.project;
+    let report =
+        Report { project, opted_out, hooks, conversation, run, latest_run, is_fleet, withdrawn, outdated, trails };
+    context.show_own(&report, text)
 }
 
 fn text(report: &Report) -> String {
-    let mut parts = Vec::from_iter(report.conversation.iter().flat_map(|it| conversation(it, &report.trails)));
-    if parts.is_empty() {
-        let project = report.project.as_ref().map_or_else(String::new, |name| format!(" in {name}"));
-        parts.push(format!("No conversation{project} is on record."));
-    }
+    let mut parts = match (&report.conversation, &report.run) {
+        (Some(found), _) => conversation(found, report),
+        (None, Some(run)) => recorded_run(run, report),
+        (None, None) if report.is_fleet && report.hooks.as_ref().is_some_and(Vec::is_empty) => {
+            let advice = "Run 'folklore gateway', and give your agents its base URL. 'folklore doctor' shows whether \
+                their calls arrive.";
+            return format!("No run is on record.\n\n{advice}");
+        }
+        (None, None) => {
+            let project = report.project.as_ref().map_or_else(String::new, |name| format!(" in {name}"));
+            vec![format!("No conversation{project} is on record.")]
+        }
+    };
     if !report.outdated.is_empty() {
         let lines = report.outdated.iter().map(|(id, warning)| format!("  {} {warning}", short_id(id)));
         parts.push(with_lines("May be outdated".to_owned(), lines));
@@ -82,16 +126,20 @@ fn text(report: &Report) -> String {
         parts.push(format!(
             "Hooks record nothing here, because this folder or one above it has a {OPT_OUT_FILE}. Delete that file to opt in."
         ));
-    } else if report.conversation.is_none() {
+    } else if report.conversation.is_none() && report.run.is_none() {
         parts.push(no_events(report.hooks.as_deref()));
     }
+    parts.extend(
+        report.latest_run.as_ref().map(|id| format!("For the latest run of your own agents: folklore why {id}")),
+    );
     parts.join("\n\n")
 }
 
 fn no_events(hooks: Option<&[Check]>) -> String {
     let state = match hooks {
         Some([]) => {
-            "No client's settings have hooks for this home: run 'folklore install CLIENT', and restart the client."
+            "No client's settings have hooks for this home. For a coding agent, run 'folklore install CLIENT', and \
+             restart the client.\nFor your own agents, run 'folklore fleet init' and 'folklore gateway'."
         }
         _ => "Restart the client if it was running during 'folklore install', and send a prompt from this folder.",
     };
@@ -100,26 +148,58 @@ fn no_events(hooks: Option<&[Check]>) -> String {
     with_lines(state.to_owned(), lines) + "\n'folklore why --any-project' looks beyond this project."
 }
 
-fn conversation(report: &ConversationReport, trails: &Trails) -> Vec<String> {
+fn section(title: &str, body: &str) -> String {
+    format!("{title}\n{}", indent(body, "  "))
+}
+
+fn names(lessons: &[LessonInBank], whole: &Report) -> Vec<String> {
+    let line = |LessonInBank { lesson, .. }: &LessonInBank| {
+        name(lesson) + if whole.withdrawn.contains(&lesson.id) { " (withdrawn since)" } else { "" }
+    };
+    lessons.iter().map(line).collect()
+}
+
+fn recorded_run(run: &RunReport, whole: &Report) -> Vec<String> {
+    let given = if run.given.is_empty() { "Nothing.".to_owned() } else { names(&run.given, whole).join("\n") };
+    let mut parts = vec![run::head(run, None), section("Given", &given)];
+    parts.extend(learning(run, whole));
+    if !whole.trails.is_empty() {
+        parts.push(section("Results at all sites", &records(&whole.trails)));
+    }
+    parts
+}
+
+fn learning(run: &RunReport, whole: &Report) -> [String; 2] {
+    [section("Model", &run::model(run)), section("Learned", &run::learned(run, names(&run.learned, whole)))]
+}
+
+fn head(report: &ConversationReport) -> String {
     let ConversationReport { id, agent, project, task, touched, steps, .. } = report;
     let (id, steps) = (short_hash(id), count((*steps).into(), "step"));
     let head = format!("Conversation {id} of {agent} in {project}: {steps}, the last at {touched}");
     let head = with_lines(head, (!task.is_empty()).then(|| format!("Task: {task}")));
-    let head = with_lines(head, report.outcome.map(|outcome| format!("Outcome: {outcome}")));
-    let asked = match report.requests.as_slice() {
-        [] => "Nothing.".to_owned(),
-        requests => table(requests.iter().map(request)),
-    };
-    let section = |title: &str, body: String| format!("{title}\n{}", indent(&body, "  "));
-    let mut parts = vec![head, section("Given", given(report))];
-    for (title, lessons) in [("Withheld", &report.withheld), ("Learned", &report.learned)] {
-        if !lessons.is_empty() {
-            let names: Vec<_> = lessons.iter().map(|LessonInBank { lesson, .. }| name(lesson)).collect();
-            parts.push(section(title, names.join("\n")));
+    with_lines(head, report.outcome.map(|outcome| format!("Outcome: {outcome}")))
+}
+
+fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
+    // A daemon of an earlier release does not report on the run.
+    let gateway_run = whole.run.as_ref().filter(|_| report.agent == GATEWAY_AGENT);
+    let head = gateway_run.map_or_else(|| head(report), |run| run::head(run, Some(&report.project)));
+    let mut parts = vec![head, section("Given", &given(report))];
+    if !report.withheld.is_empty() {
+        parts.push(section("Withheld", &names(&report.withheld, whole).join("\n")));
+    }
+    if let Some(run) = gateway_run {
+        parts.extend(learning(run, whole));
+    } else {
+        parts.extend(whole.run.iter().filter(|run| !run.jobs.is_empty()).map(|run| section("Model", &run::model(run))));
+        let learned = whole.run.as_ref().map_or(&report.learned, |run| &run.learned);
+        if !learned.is_empty() {
+            parts.push(section("Learned", &names(learned, whole).join("\n")));
         }
     }
-    if !trails.is_empty() {
-        parts.push(section("Results at all sites", records(trails)));
+    if !whole.trails.is_empty() {
+        parts.push(section("Results at all sites", &records(&whole.trails)));
     }
     let mut rows: Vec<String> = report.set_aside.iter().map(set_aside).collect();
     for it in &report.out_of_scope {
@@ -133,14 +213,20 @@ fn conversation(report: &ConversationReport, trails: &Trails) -> Vec<String> {
         }));
     }
     if !rows.is_empty() {
-        parts.push(section("Set aside", rows.join("\n")));
+        parts.push(section("Set aside", &rows.join("\n")));
     }
     if !report.rules_left_out.is_empty() {
         let mut lines: Vec<_> = report.rules_left_out.iter().map(name).collect();
         lines.push("Shorten or merge rules, limit some with --path, or run 'folklore pin ID'.".to_owned());
-        parts.push(section("Rules that do not fit the briefing", lines.join("\n")));
+        parts.push(section("Rules that do not fit the briefing", &lines.join("\n")));
     }
-    parts.extend([section("Asked", asked), section("Errors", errors(report))]);
+    let teach = whole.run.as_ref().and_then(|run| run.teach.as_deref());
+    match report.requests.as_slice() {
+        [] if teach.is_some() => {}
+        [] => parts.push(section("Asked", "Nothing.")),
+        requests => parts.push(section("Asked", &table(requests.iter().map(request)))),
+    }
+    parts.push(section("Errors", &errors(report, teach)));
     parts
 }
 
@@ -228,21 +314,33 @@ fn request(RequestReport { episode, step, subject, reason, lesson }: &RequestRep
     vec![format!("step {step}"), format!("episode {episode}"), fate, subject.clone()]
 }
 
-/// Errors with the same reason share its explanation.
-fn errors(report: &ConversationReport) -> String {
+/// Errors with the same reason share its explanation. `teach` is the command for an agent that cannot be asked.
+fn errors(report: &ConversationReport, teach: Option<&str>) -> String {
     let mut groups = BTreeMap::<Reason, Vec<&ErrorReport>>::new();
     report.errors.iter().for_each(|error| groups.entry(error.reason).or_default().push(error));
     let mut parts = Vec::from_iter(groups.iter().map(|(reason, errors)| {
-        let (explanation, remedy) = explain(*reason);
+        let (explanation, remedy) = match teach {
+            Some(teach) => (explain_unattended(*reason), format!("If you know the fix: {teach}")),
+            None => {
+                let (explanation, remedy) = explain(*reason);
+                (explanation, remedy.to_owned())
+            }
+        };
         let is_needed = !remedy.is_empty() && errors.iter().any(|error| error.lesson.is_none());
-        let lines = errors.iter().map(|it| error(it)).chain(is_needed.then(|| remedy.to_owned()));
+        let lines = errors.iter().map(|it| error(it)).chain(is_needed.then_some(remedy));
         with_lines(explanation, lines.map(|line| indent(&line, "  ")))
     }));
     parts.extend(groups.is_empty().then(|| "No failure was seen.".to_owned()));
+    if teach.is_some() && groups.is_empty() && report.steps > 0 {
+        parts.push("A tool's error can go unseen unless its result begins with \"Error:\".".into());
+    }
+    if report.errors.iter().any(|it| it.error == HIDDEN_ERROR) {
+        parts.push(HIDDEN_EXCEPTION.into());
+    }
     if report.first_step > 1 {
         parts.push(format!("Steps before {} are no longer kept.", report.first_step));
     }
-    if report.turn_open && !groups.is_empty() {
+    if report.turn_open && teach.is_none() && !groups.is_empty() {
         parts.push("The turn has not ended. The rules may still learn a simple fix when it does.".into());
     }
     parts.join("\n")
@@ -261,6 +359,18 @@ fn error(report: &ErrorReport) -> String {
 
 fn name(lesson: &LessonName) -> String {
     format!("{} {}", short_id(&lesson.id), if lesson.title.is_empty() { "(erased)" } else { &lesson.title })
+}
+
+/// What happened, without the words about shells and requests that fit only a coding agent.
+fn explain_unattended(reason: Reason) -> String {
+    match reason {
+        Reason::Unattended | Reason::Unrecorded | Reason::FirstOccurrence | Reason::AskingOff => {
+            "The agent got past it.".into()
+        }
+        Reason::Unresolved => "The agent was not seen to get past it.".into(),
+        Reason::BareRetry => "It went away on a retry, and no call in between counts as its fix.".into(),
+        _ => explain(reason).0,
+    }
 }
 
 /// What happened, and what the user can do while the error has no lesson.

@@ -16,12 +16,14 @@ mod reference;
 mod schema;
 pub mod settings;
 mod sources;
+mod toml_edit;
 mod toml_file;
 mod typed;
 
 pub(crate) use self::{
     layer::read_text,
     sources::ShownSetting,
+    toml_edit::{Change, TomlEdit},
     toml_file::{add_section, check_file},
     typed::Config,
 };

@@ -6,8 +6,8 @@ use super::{
     declare::{Declared, Setting},
     induction::Tuning,
     settings::{
-        BankSettings, EmbedderKeys, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings,
-        NodeSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
+        BankSettings, EmbedderKeys, GatewaySettings, HookSettings, LogSettings, MailboxSettings, McpSettings,
+        NetworkSettings, NodeSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
     },
 };
 
@@ -24,6 +24,7 @@ pub(super) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
         Table::of::<RecallSettings>("recall"),
         Table::of::<Tuning>("induction"),
         Table::of::<HookSettings>("hooks"),
+        Table::of::<GatewaySettings>("gateway"),
         Table::of::<McpSettings>("mcp"),
         Table::of::<MailboxSettings>("mailbox"),
         Table::of::<ThreadSettings>("threads"),

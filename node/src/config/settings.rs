@@ -30,8 +30,8 @@ use serde::Deserialize;
 pub(crate) use self::{
     embedder::{EMBEDDERS, EmbedderKeys},
     sections::{
-        BankSettings, DEFAULT_BANK_NAME, HookSettings, LOG_FORMATS, LogFormat, LogSettings, MailboxSettings,
-        McpSettings, NodeSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
+        BankSettings, DEFAULT_BANK_NAME, GatewaySettings, HookSettings, LOG_FORMATS, LogFormat, LogSettings,
+        MailboxSettings, McpSettings, NodeSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
     },
 };
 use super::{

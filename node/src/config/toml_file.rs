@@ -20,17 +20,27 @@ pub(crate) fn check_file(dir: &Path) -> Answer<()> {
 
 /// Appends a section to the TOML file, and returns the file's path. The user's own settings are never changed.
 pub(crate) fn add_section(dir: &Path, section: &str, settings: &str) -> Answer<PathBuf> {
-    let path = named_by_variable().unwrap_or_else(|| dir.join(FILE));
+    let path = path(dir);
     let failed = |error: &dyn fmt::Display| ApiError::failed(format!("cannot change {}: {error}", path.display()));
     let old = private_files::optional(layer::read_text(&path)).map_err(|error| failed(&error))?.unwrap_or_default();
     let new = format!("{old}{}[{section}]\n{settings}", if old.is_empty() { "" } else { "\n" });
     if layer::from_toml(&path, &new).is_err() {
         return Err(failed(&format!("add these lines to its [{section}] section yourself:\n{settings}")));
     }
-    // A link to the user's dotfiles stays a link.
-    let target = folklore_os::dirs::canonicalize(&path).unwrap_or_else(|_| path.clone());
-    private_files::replace(&target, new.as_bytes())?;
+    write(&path, &new)?;
     Ok(path)
+}
+
+/// The file that a daemon without `--config` reads.
+pub(super) fn path(dir: &Path) -> PathBuf {
+    named_by_variable().unwrap_or_else(|| dir.join(FILE))
+}
+
+pub(super) fn write(path: &Path, text: &str) -> Answer<()> {
+    // A link to the user's dotfiles stays a link.
+    let target = folklore_os::dirs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+    private_files::replace(&target, text.as_bytes())?;
+    Ok(())
 }
 
 pub(super) fn read(dir: &Path, flag: Option<&PathBuf>) -> Answer<Layer> {

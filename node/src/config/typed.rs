@@ -12,8 +12,8 @@ use clap::ArgMatches;
 use super::{
     induction::{InductionError, InductionSettings},
     settings::{
-        BankSettings, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings, NodeSettings,
-        RecallSettings, ServeSettings, ThreadSettings, TokenSettings, UpOptions,
+        BankSettings, GatewaySettings, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings,
+        NodeSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings, UpOptions,
     },
     sources::{Section, ShownSetting, Sources},
 };
@@ -24,6 +24,7 @@ use crate::{
 
 pub(crate) struct Config {
     pub bank: BankSettings,
+    pub gateway: GatewaySettings,
     pub log: LogSettings,
     pub mailbox: MailboxSettings,
     pub mcp: McpSettings,
@@ -79,6 +80,7 @@ impl Config {
         let model_base = if sources.is_flag("embedder.model") { Path::new(".") } else { home };
         Ok(Self {
             bank: sources.plain("bank")?,
+            gateway: sources.plain("gateway")?,
             log: sources.plain("log")?,
             mailbox: sources.plain("mailbox")?,
             mcp: sources.plain("mcp")?,

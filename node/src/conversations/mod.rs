@@ -17,11 +17,12 @@ mod retention;
 mod service;
 mod session;
 mod spool;
+mod traces;
 
 pub(crate) use ending::{Ended, Ending, Judge};
 pub(crate) use event::{CheckoutBelow, Event, Kind, MAX_EVENT_BYTES, Origin, Reply, Visit, digest};
 pub(crate) use losses::{DropCause, Losses};
-pub(crate) use service::{Conversations, finish::Finished};
+pub(crate) use service::{Conversations, finish::Finished, listing::gateway_run_name};
 pub(crate) use spool::{Spool, Spooled};
 
 use crate::config::private_files as files;

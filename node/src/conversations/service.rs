@@ -5,11 +5,12 @@ pub(super) mod finish;
 mod follow_up;
 mod inject;
 mod invitation;
-mod listing;
+pub(super) mod listing;
 mod receipts;
 mod record;
 mod reflect;
 mod shared_rules;
+mod telemetry;
 mod upkeep;
 mod uses;
 mod visits;
@@ -17,7 +18,10 @@ mod visits;
 use std::{
     collections::HashSet,
     path::PathBuf,
-    sync::{Arc, atomic::AtomicBool},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64},
+    },
 };
 
 use folklore_protocol::{BankId, Lesson, LessonId, Outcome};
@@ -39,6 +43,7 @@ use super::{
     retention::Expiry,
     session::{Entry, Session},
     spool::{Spool, Spooled},
+    traces::WaitingTraces,
 };
 use crate::{
     api::{Answer, ApiError, OtherBanks, short_id},
@@ -75,6 +80,9 @@ pub(crate) struct Conversations {
     backlog: Backlog,
     summaries: Mutex<listing::SummaryCache>,
     spool: Spool,
+    traces: WaitingTraces,
+    /// The traces since the start whose instrumentation recorded no messages.
+    traces_without_content: AtomicU64,
     losses: Losses,
     /// The spool's files that are recorded, and wait for their journal's sync.
     replaying: Mutex<HashSet<PathBuf>>,
@@ -111,6 +119,8 @@ impl Conversations {
             has_searched_rules: AtomicBool::new(false),
             unused_local_bank,
             spool: Spool::new(home),
+            traces: WaitingTraces::open(dir.join("traces"), settings.max_bytes),
+            traces_without_content: AtomicU64::new(0),
             losses: Losses::new(home),
             settings,
             outages: Outages::new(health),
@@ -458,7 +468,7 @@ impl Conversations {
         Ok(self.ingest.count_run(&run, &given, outcome, None)?)
     }
 
-    /// Completes urgent events, replays the spool, polls for outages and applies retention until `stop`.
+    /// Completes urgent events, replays the spool, records traces, polls for outages and applies retention until `stop`.
     pub(crate) async fn maintain(self: Arc<Self>, stop: CancellationToken) {
         // The first event need not wait for the indexes of paths and decisions.
         let ingest = self.ingest.clone();
@@ -466,7 +476,7 @@ impl Conversations {
             ingest.library().index_paths();
             ingest.library().index_decisions();
         });
-        tokio::join!(self.clone().work_off_backlog(&stop), self.clone().poll(&stop));
+        tokio::join!(self.clone().work_off_backlog(&stop), self.clone().poll(&stop), self.clone().record_traces(&stop));
         logged("save the error history", self.blocking(|service| service.episodes.save()).await);
     }
 

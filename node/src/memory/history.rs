@@ -1,5 +1,6 @@
 //! The history service: lists, shows and erases recorded runs and hook conversations alike. It takes no leases.
 
+mod explain;
 mod sources;
 
 use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
@@ -10,7 +11,10 @@ use folklore_store::{
     runs::log::Lease,
 };
 
-use super::runs::{Runs, States, to_detail, to_run, to_summary};
+use super::{
+    jobs::Jobs,
+    runs::{Runs, States, to_detail, to_run, to_summary},
+};
 use crate::{
     api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode, RunSummary},
     banks::{archive, service::Banks},
@@ -31,6 +35,7 @@ pub(crate) struct History {
     pub(super) finder: Arc<RunFinder>,
     pub(super) episodes: Episodes,
     pub(super) reflections: Reflections,
+    pub(super) jobs: Arc<Jobs>,
 }
 
 impl History {

@@ -229,7 +229,7 @@ impl Services {
             curation,
             waiting: wire!(Waiting: banks, ingest, episodes),
             inbox: wire!(Inbox: banks, episodes),
-            history: wire!(History: banks, runs, states, finder, episodes, reflections),
+            history: wire!(History: banks, runs, states, finder, episodes, reflections, jobs),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
             admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, reranker, jobs, review, mailboxes, threads, http, opening, verifying),
             episodes: episodes.clone(),

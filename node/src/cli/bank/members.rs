@@ -109,7 +109,7 @@ fn removal(node: &str, change: &BankChange) -> String {
     text + &consequences(change)
 }
 
-pub(super) fn consequences(change: &BankChange) -> String {
+pub(in crate::cli) fn consequences(change: &BankChange) -> String {
     let mut text = String::new();
     if change.tickets_closed {
         text += "\nPlain tickets no longer admit new keys. For a member missing below, run 'folklore bank admit NODE'.";

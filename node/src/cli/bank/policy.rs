@@ -91,6 +91,14 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
     context.show_with_warnings(&answer, |change: &BankChange| text(&change.policy) + &consequences(change))
 }
 
+pub(in crate::cli) fn trials_text(is_on: bool) -> &'static str {
+    if is_on { "on" } else { "off" }
+}
+
+pub(in crate::cli) fn customer_data_text(is_possible: bool) -> &'static str {
+    if is_possible { "possible: lessons lose it" } else { "none: lessons lose only secrets" }
+}
+
 fn text(policy: &BankPolicy) -> String {
     let list = |nodes: &[String]| if nodes.is_empty() { "only the owner".to_owned() } else { nodes.join("\n") };
     let quota = |records: u32| format!("{records} records");
@@ -101,11 +109,8 @@ fn text(policy: &BankPolicy) -> String {
         ("writers", &list(&policy.writers)),
         ("curators", &list(&policy.curators)),
         ("review", if policy.review { "on" } else { "off" }),
-        ("trials", if policy.trials { "on" } else { "off" }),
-        (
-            "customer data",
-            if policy.customer_data { "possible: lessons lose it" } else { "none: lessons lose only secrets" },
-        ),
+        ("trials", trials_text(policy.trials)),
+        ("customer data", customer_data_text(policy.customer_data)),
         ("author quota", &quota(policy.author_quota)),
         ("unvouched quota", &policy.unvouched_quota.map_or(NONE.into(), quota)),
     ]);

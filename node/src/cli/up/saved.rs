@@ -106,6 +106,11 @@ impl UpArgs {
     }
 }
 
+/// The configuration with which a daemon would start if this shell gave it no flags.
+pub(in crate::cli) fn home_config(dir: &Path) -> Answer<Config> {
+    SavedFlags::default().parse()?.config(dir)
+}
+
 fn command() -> Command {
     UpArgs::augment_args(Command::new("up"))
 }

@@ -1,7 +1,7 @@
 //! The sections of the configuration that have no public type.
 
 use std::{
-    net::SocketAddr,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
 };
 
@@ -16,6 +16,7 @@ use crate::{
 };
 
 pub(crate) const DEFAULT_BANK_NAME: &str = "home";
+const DEFAULT_GATEWAY_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7878);
 pub(crate) const LOG_FORMATS: [&str; 2] = ["text", "json"];
 
 section! {
@@ -148,6 +149,34 @@ section! {
 }
 
 section! {
+    /// The defaults of `folklore gateway`, which [`folklore fleet`](fleet.md) writes. A gateway reads them when it
+    /// starts, unless it uses a remote daemon.
+    #[derive(Deserialize)]
+    #[serde(default)]
+    pub(crate) struct GatewaySettings {
+        /// The base URL of the model server that agents call.
+        #[setting(kind = Kind::Url)]
+        pub upstream: Option<String>,
+        /// The name or id of the private bank that gets its lessons. Without one, they stay on this machine.
+        pub bank: Option<String>,
+        /// The loopback address at which it listens. For other machines, use its flags.
+        #[setting(kind = Kind::Loopback, shown_default = DEFAULT_GATEWAY_ADDRESS)]
+        listen: Option<SocketAddr>,
+    }
+}
+
+impl GatewaySettings {
+    pub fn address(&self) -> SocketAddr {
+        self.listen.unwrap_or(DEFAULT_GATEWAY_ADDRESS)
+    }
+
+    /// Whether the home serves a fleet's agents, so that advice for coding agents would not fit.
+    pub fn is_set_up(&self) -> bool {
+        self.upstream.is_some() || self.bank.is_some() || self.listen.is_some()
+    }
+}
+
+section! {
     /// How lessons are found.
     #[derive(Deserialize)]
     #[serde(default)]
@@ -215,8 +244,8 @@ section! {
         pub idle_seconds: u64 = 30 * 60,
         /// An ended conversation is deleted after this time. Its lessons stay.
         pub keep_seconds: u64 = 7 * 24 * 3600,
-        /// Above this total, the oldest conversations are deleted, ended ones first. The gateway's receipts have a
-        /// limit of the same size.
+        /// Above this total, the oldest conversations are deleted, ended ones first. The gateway's receipts and the
+        /// OpenTelemetry traces that wait for more spans each have a limit of the same size.
         pub max_bytes: u64 = 256 * 1024 * 1024,
     }
 }

@@ -12,12 +12,11 @@ use folklore_fixes::{Analysis, Cause, Dismissal, ToolKind};
 use folklore_protocol::{BankId, LessonId, Verdict, results::Arm};
 use folklore_store::run::{Step, one_line, shorten};
 
-use super::Conversations;
+use super::{Conversations, listing::gateway_run_name};
 use crate::{
     api::{
-        Answer, ApiError, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName,
-        OutOfScopeLesson, Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest,
-        WhyResponse,
+        Answer, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName, OutOfScopeLesson,
+        Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest,
     },
     conversations::session::{Context, Offer, PROMPT_ACTION, Session},
     learning::{
@@ -46,7 +45,7 @@ impl Conversations {
     }
 
     /// Explains the latest conversation that matches. `only` restricts them to one bank.
-    pub(crate) fn why(&self, request: &WhyRequest, only: Option<BankId>) -> Answer<WhyResponse> {
+    pub(crate) fn why(&self, request: &WhyRequest, only: Option<BankId>) -> Answer<Option<ConversationReport>> {
         let projects = request.project.as_ref().map(|name| {
             project::tags(name, &[]).iter().flat_map(|tag| self.project_history().synonyms(tag)).collect::<Vec<_>>()
         });
@@ -55,7 +54,10 @@ impl Conversations {
         };
         let mut runs = self.runs(true, only)?;
         runs.retain(|run| request.conversation.as_ref().is_none_or(|name| is_named(run, name)));
-        runs.sort_by_key(|run| Reverse(run.touched));
+        // `order-1` is also the start of `order-12`.
+        let has_whole_name =
+            |run: &RunSummary| gateway_run_name(run).is_some_and(|name| request.conversation.as_deref() == Some(name));
+        runs.sort_by_key(|run| Reverse((has_whole_name(run), run.touched)));
         for run in &runs {
             let conversation = self.journals.with(&run.id, |journal| {
                 let own = journal.session().projects();
@@ -63,13 +65,10 @@ impl Conversations {
                 (journal.exists() && is_wanted).then(|| self.explain(run, journal.session(), only)).transpose()
             })?;
             if conversation.is_some() {
-                return Ok(WhyResponse { conversation });
+                return Ok(conversation);
             }
         }
-        match request.conversation {
-            Some(_) => Err(ApiError::not_found("no conversation has this id: 'folklore runs --all' lists them")),
-            None => Ok(WhyResponse { conversation: None }),
-        }
+        Ok(None)
     }
 
     fn explain(&self, run: &RunSummary, session: &Session, only: Option<BankId>) -> Answer<ConversationReport> {
@@ -117,7 +116,7 @@ impl Conversations {
 
     fn in_banks(&self, mut lessons: Vec<(BankId, LessonId)>, only: Option<BankId>) -> Vec<LessonInBank> {
         lessons.retain(|(bank, _)| only.is_none_or(|only| only == *bank));
-        lessons.iter().map(|(bank, id)| LessonInBank { lesson: self.name(id), bank: bank.to_string() }).collect()
+        lessons.iter().map(|(bank, id)| LessonInBank { lesson: self.lesson_name(id), bank: bank.to_string() }).collect()
     }
 
     fn given(&self, subagent: Option<&str>, context: &Context, offer: &Offer) -> GivenLesson {
@@ -132,7 +131,7 @@ impl Conversations {
             Some(_) => GivenState::Unrated,
         };
         GivenLesson {
-            lesson: self.name(&offer.lesson),
+            lesson: self.lesson_name(&offer.lesson),
             bank: Some(offer.bank.to_string()),
             step: (!is_briefing).then_some(offer.step),
             subagent: subagent.map(String::from),
@@ -156,7 +155,7 @@ impl Conversations {
             .map(|(candidate, latest)| (candidate.lesson.id(), SetAsideReason::Folded, latest.to_string()));
         let found = folded.chain(selector.set_aside(&tags, only)).filter(|(id, ..)| listed.insert(*id));
         let row = |(id, reason, detail): (_, _, String)| SetAsideLesson {
-            lesson: self.name(&id),
+            lesson: self.lesson_name(&id),
             reason: match reason {
                 SetAsideReason::Folded => SetAsideReason::Replaced,
                 SetAsideReason::Stopped => SetAsideReason::Disputed,
@@ -175,7 +174,7 @@ impl Conversations {
         let given: BTreeSet<LessonId> = session.context(None).offers.values().map(|offer| offer.lesson).collect();
         let mut rules = self.episodes.selector(audience).rules_left_out(self.episodes.history());
         rules.retain(|rule| only.is_none_or(|bank| bank == rule.bank) && !given.contains(&rule.lesson.id()));
-        rules.iter().map(|rule| self.name(&rule.lesson.id())).collect()
+        rules.iter().map(|rule| self.lesson_name(&rule.lesson.id())).collect()
     }
 
     /// `None` if the agent was not asked about the episode.
@@ -183,7 +182,7 @@ impl Conversations {
         let (step, is_delivered) = session.request_about(&episode.id)?;
         let statement = || episode.steps.last().map_or_else(String::new, |step| brief(&step.observation));
         let (reason, lesson) = match episode.state {
-            State::Answered(id) => (Reason::Answered, Some(self.name(&id))),
+            State::Answered(id) => (Reason::Answered, Some(self.lesson_name(&id))),
             State::Declined => (Reason::Declined, None),
             State::Open => (if is_delivered { Reason::Unanswered } else { Reason::Undelivered }, None),
         };
@@ -196,7 +195,7 @@ impl Conversations {
         let Occurrence { key, step, errors, mut report } = it;
         let selector = self.episodes.selector(self.audience(session));
         let working = errors.and_then(|errors| selector.working(&step.observation, &errors));
-        report.lesson = working.map(|known| self.name(&known.lesson.id()));
+        report.lesson = working.map(|known| self.lesson_name(&known.lesson.id()));
         report.reason = session.decision(&key).unwrap_or(report.reason);
         let about = episodes.iter().filter(|episode| episode.error.as_ref().is_some_and(|error| error.id == key));
         let Some(episode) = about.max_by_key(|episode| (episode.state != State::Open, episode.at_ms)) else {
@@ -205,7 +204,7 @@ impl Conversations {
         match episode.state {
             State::Answered(id) => {
                 report.reason = Reason::Answered;
-                report.lesson.get_or_insert_with(|| self.name(&id));
+                report.lesson.get_or_insert_with(|| self.lesson_name(&id));
             }
             State::Declined => report.reason = Reason::Declined,
             State::Open => {
@@ -217,7 +216,7 @@ impl Conversations {
         report
     }
 
-    fn name(&self, id: &LessonId) -> LessonName {
+    pub(crate) fn lesson_name(&self, id: &LessonId) -> LessonName {
         let title = self.lesson(id).map(|lesson| one_line(&redacted(&lesson).title));
         LessonName { id: id.to_string(), title: title.unwrap_or_default() }
     }
@@ -248,7 +247,9 @@ fn occurrences(session: &Session) -> Vec<Occurrence<'_>> {
         let is_unexplained = progress.causes.is_empty()
             && step.status().has_exit_code()
             && ToolKind::of_action(&step.action) == ToolKind::Execute;
-        let causes = if is_unexplained { vec![None] } else { progress.causes.iter().map(Some).collect() };
+        let hidden = analysis.error.as_ref().filter(|error| error.is_hidden());
+        let causes =
+            if is_unexplained || hidden.is_some() { vec![None] } else { progress.causes.iter().map(Some).collect() };
         for cause in causes {
             let key = cause.map_or(step.action.as_str(), Cause::id);
             if let Some(earlier) = found.iter_mut().find(|earlier| earlier.key == key) {
@@ -257,6 +258,7 @@ fn occurrences(session: &Session) -> Vec<Occurrence<'_>> {
             }
             let open = |cause: &Cause| Dismissal::of_kind(cause.kind).map_or(Reason::Unresolved, reason);
             let output = step.observation.split_once('\n').map_or("", |(_, output)| output);
+            let output = hidden.map_or(output, |error| error.line());
             let report = ErrorReport {
                 step: n,
                 action: brief(&step.action),
@@ -266,7 +268,7 @@ fn occurrences(session: &Session) -> Vec<Occurrence<'_>> {
                 episode: None,
                 lesson: None,
             };
-            let errors = cause.map(|cause| analysis.about(cause));
+            let errors = cause.map(|cause| analysis.about(cause)).or_else(|| hidden.map(|_| analysis.clone()));
             found.push(Occurrence { key: key.to_owned(), step, errors, report });
         }
         let dismissed = progress.dismissed.iter().map(|(cause, dismissal)| (cause, reason(*dismissal)));

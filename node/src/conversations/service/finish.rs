@@ -6,7 +6,10 @@ use folklore_store::run::{Run, RunStatus};
 use super::{Conversations, logged, record::without_user};
 use crate::{
     api::{Answer, ApiError},
-    conversations::event::{Event, Kind},
+    conversations::{
+        event::{Event, Kind, Origin},
+        session::Session,
+    },
     learning::{induction::Plan, reflections::Conversation},
     stats::run_ledger::RunKey,
 };
@@ -60,19 +63,30 @@ impl Conversations {
             if !journal.exists() {
                 return Ok(None);
             }
-            let origin = &journal.session().origin;
-            let bank = self.target_bank(origin)?;
-            let mut run = without_user(origin, journal.session().recent_run());
-            run.outcome.status = match journal.session().outcome {
-                Some(Outcome::Success) => RunStatus::Success,
-                Some(Outcome::Failure) => RunStatus::Failure,
-                Some(Outcome::Partial) => RunStatus::Partial,
-                Some(Outcome::Unknown) | None => RunStatus::Unknown,
-            };
-            // Attempts at one task share a key, and identical ones get different digests.
-            run.task_key = Run::key_from_task(&run.task);
-            run.attempt = conversation.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok());
+            let bank = self.target_bank(&journal.session().origin)?;
+            let run = to_run(&conversation, journal.session());
             Ok(Some(Finished { bank, key: self.run_key(journal.session()), run, corrected, is_guessed }))
         })
     }
+
+    /// A conversation as [`Self::finish`] would give it now, with where it takes place. `None` if it is not stored.
+    pub(crate) fn as_run(&self, id: &str) -> Answer<Option<(Origin, Run)>> {
+        self.journals.with(id, |journal| {
+            Ok(journal.exists().then(|| (journal.session().origin.clone(), to_run(id, journal.session()))))
+        })
+    }
+}
+
+fn to_run(id: &str, session: &Session) -> Run {
+    let mut run = without_user(&session.origin, session.recent_run());
+    run.outcome.status = match session.outcome {
+        Some(Outcome::Success) => RunStatus::Success,
+        Some(Outcome::Failure) => RunStatus::Failure,
+        Some(Outcome::Partial) => RunStatus::Partial,
+        Some(Outcome::Unknown) | None => RunStatus::Unknown,
+    };
+    // Attempts at one task share a key, and identical ones get different digests.
+    run.task_key = Run::key_from_task(&run.task);
+    run.attempt = id.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok());
+    run
 }

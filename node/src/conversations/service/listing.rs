@@ -10,9 +10,13 @@ use crate::{
     api::{Answer, RunSummary, TimeMs},
     banks::engine::local_bank,
     conversations::{event::Origin, journal::JournalFile, session::Session},
+    privacy::sanitize::GATEWAY_AGENT,
     recall::Audience,
     workspace::project,
 };
+
+/// The search for the gateway's latest conversation reads only this many journals.
+const RECENT_JOURNALS: usize = 32;
 
 /// By journal id and file size, so that a listing reads only the journals that have changed.
 pub(super) type SummaryCache = HashMap<(String, u64), (Origin, RunSummary)>;
@@ -52,6 +56,15 @@ impl Conversations {
     /// Lists the open hook runs, and with `all` the ended ones too. `only` restricts them to one bank.
     pub(crate) fn runs(&self, all: bool, only: Option<BankId>) -> Answer<Vec<RunSummary>> {
         Ok(self.list(only, |file| all || !file.ended)?.into_iter().map(|(_, run)| run).collect())
+    }
+
+    /// The gateway's latest conversation, unless many others have been active since.
+    pub(crate) fn latest_of_gateway(&self, only: Option<BankId>) -> Answer<Option<RunSummary>> {
+        let mut files = self.journals.files()?;
+        files.sort_by_key(|file| file.idle);
+        files.truncate(RECENT_JOURNALS);
+        let recent = self.list(only, |file| files.iter().any(|it| it.id == file.id))?.into_iter().map(|(_, run)| run);
+        Ok(recent.filter(|run| run.agent == GATEWAY_AGENT).max_by_key(|run| run.touched))
     }
 
     /// All stored conversations, with where they took place.
@@ -121,6 +134,11 @@ impl Conversations {
         *self.summaries.lock() = cache;
         Ok(runs)
     }
+}
+
+/// The name in a conversation's `Folklore-Run` header. The gateway calls such a session `RUN.INSTANCE.NUMBER`.
+pub(crate) fn gateway_run_name(conversation: &RunSummary) -> Option<&str> {
+    conversation.task_key.rsplitn(3, '.').nth(2).filter(|_| conversation.agent == GATEWAY_AGENT)
 }
 
 /// The summary that is cached. It lacks the bank and whether the run has ended, which can change while the journal

@@ -21,7 +21,7 @@ use super::{
     body::{Reply, error_response, parse_json, reply, with_type},
     import, openapi,
     operation::{Call, Content, Input, Route, get, post, post_async, post_input, public, streamed},
-    transfer,
+    otlp, transfer,
 };
 use crate::{
     api::{self, Answer, ApiError, Empty},
@@ -47,8 +47,19 @@ const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset
 const PROMETHEUS_TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 pub(super) static TABLE: LazyLock<Vec<Route>> = LazyLock::new(|| {
-    let groups =
-        [lessons, runs, learning, tidy, transfer::routes, sharing, membership, mailboxes, dashboard, administration];
+    let groups = [
+        lessons,
+        runs,
+        learning,
+        otlp::routes,
+        tidy,
+        transfer::routes,
+        sharing,
+        membership,
+        mailboxes,
+        dashboard,
+        administration,
+    ];
     groups.into_iter().flat_map(|group| group()).collect()
 });
 
@@ -125,8 +136,8 @@ fn runs() -> Vec<Route> {
         post("/v1/hook/end", RecordRuns, "End a conversation with its outcome", hook_end).body_limit(MAX_EVENT_BYTES),
         post("/v1/hook/receipts/save", RecordRuns, "Save what a gateway added to a request", save_receipt),
         post("/v1/hook/receipts/find", RecordRuns, "Find what a gateway added to a request", find_receipt),
-        post("/v1/hook/why", ReadConversations, "Explain a conversation", |s, q| {
-            s.conversations.why(&q, s.banks.view.bank)
+        post("/v1/hook/why", ReadConversations, "Explain a conversation or a run", |s, q| {
+            s.history.why(&s.conversations, &q)
         }),
         get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals().list())
             .watch_reads(true),
@@ -310,7 +321,8 @@ fn administration() -> Vec<Route> {
         }),
         get("/v1/status", ReadBank, "Show the node's status", |s| s.admin.status_response()).watch_reads(false),
         post("/v1/doctor", ManageNode, "Run health checks", |s, q| {
-            s.admin.doctor(q, [s.waiting.checks()?, s.tokens.problems()].concat())
+            let last_run = Vec::from_iter(s.history.check_last_run(&s.conversations));
+            s.admin.doctor(q, [last_run, s.waiting.checks()?, s.tokens.problems()].concat())
         }),
         get("/v1/tokens", ManageNode, "List tokens", |s| Ok(api::TokenList { tokens: s.tokens.list() })),
         post("/v1/token/create", ManageNode, "Create a token", |s, q| s.tokens.create(s, q)),

@@ -168,6 +168,16 @@ impl Reflections {
         self.drop_digests(|id| id.split('-').nth(1) == Some(&name)).map(drop)
     }
 
+    /// The queued and failed jobs that read a conversation.
+    pub fn jobs_of(&self, conversation: &str) -> Vec<JobId> {
+        let name = short_hash(conversation);
+        self.digest_jobs()
+            .into_iter()
+            .filter(|(_, id)| id.split('-').nth(1) == Some(&name))
+            .map(|(job, _)| job)
+            .collect()
+    }
+
     /// Deletes the digests that no job names, after a drop or a crash.
     pub fn sweep(&self) -> Answer<()> {
         let _updating = self.updating.lock();

@@ -1,10 +1,21 @@
 //! What to tell a person whose nodes cannot reach each other.
 
-use crate::network::{Address, Scope};
+use crate::{
+    config::Config,
+    network::{Address, Scope},
+};
 
 /// The two ways to sync that need no connection between members' machines.
 pub(crate) const REMEDY: &str = "To sync through a repository's git remote instead, run 'folklore team init' in a \
     checkout. Or keep one member always on at a public address: 'folklore service install --listen 0.0.0.0:4001'";
+
+const FLEET_REMEDY: &str = "One site of the fleet must be in reach of the others: run 'folklore fleet set --address \
+    HOST:PORT' there";
+
+/// A fleet's agents have no checkout through whose remote they could sync.
+pub(super) fn remedy(config: &Config) -> &'static str {
+    if config.gateway.is_set_up() { FLEET_REMEDY } else { REMEDY }
+}
 
 /// Where `addresses` work, unless one works from anywhere. `None` also if there is none.
 pub(crate) fn limitation(addresses: impl IntoIterator<Item = impl AsRef<str>>) -> Option<&'static str> {

@@ -6,7 +6,7 @@ use folklore_store::{bank::BankInfo, index::dense::SpaceOnDisk, runs::log::MAX_O
 
 use super::{
     Admin,
-    advice::{REMEDY, limitation},
+    advice::{limitation, remedy},
     fleet, recovery, secrets, shards,
 };
 use crate::{
@@ -45,7 +45,11 @@ impl Admin {
             checks.push(Check::new("listening", true, "off, as configured: this node dials its peers"));
             checks.push(Check::new("reachable", true, relays));
         } else {
-            checks.extend([self.check_listening(), check_reachable(&info, !self.mailboxes.all().is_empty())]);
+            let advice = match self.mailboxes.all().is_empty() {
+                true => remedy(&self.banks.home.config()),
+                false => "Banks that sync through git need none",
+            };
+            checks.extend([self.check_listening(), check_reachable(&info, advice)]);
         }
         checks.extend(check_pre_shared_key(&info, snapshot));
         checks.extend(check_limits(&info.limit_hits, self.network.time_since_full()));
@@ -234,11 +238,10 @@ impl Admin {
     }
 }
 
-fn check_reachable(info: &api::NetworkInfo, has_mailbox: bool) -> Check {
+fn check_reachable(info: &api::NetworkInfo, advice: &str) -> Check {
     let by_relay = info.relays.len();
     if let Some(limitation) = limitation(&info.announced).filter(|_| info.nat != NatKind::Private) {
         // Not a fault: a node that dials its peers, or syncs through git, needs no address.
-        let advice = if has_mailbox { "Banks that sync through git need none" } else { REMEDY };
         return Check::new("reachable", true, format!("this node has {limitation}. {advice}"));
     }
     let detail = match (info.nat, by_relay) {

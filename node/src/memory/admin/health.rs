@@ -6,7 +6,7 @@ use folklore_protocol::{AuthorId, Availability, Contact, Time};
 
 use super::{
     Admin,
-    advice::{REMEDY, why_cut_off},
+    advice::{self, why_cut_off},
     fleet::{self, Fleet},
 };
 use crate::{
@@ -32,6 +32,7 @@ impl Admin {
     pub(super) fn health_at(&self, snapshot: &Snapshot) -> Answer<NetworkHealth> {
         let observed = wait(self.peers.engine.observations())?;
         let (now, tickets) = (self.peers.engine.clock.now(), self.banks.home.tickets()?);
+        let remedy = advice::remedy(&self.banks.home.config());
         let mut banks = Vec::new();
         let mut duplicates = BTreeSet::new();
         for bank in self.banks.all().into_iter().filter(|bank| !is_local(bank)) {
@@ -50,7 +51,7 @@ impl Admin {
             let peers = self.peer_health(&fleet, &expected, opened);
             // A node that joined a bank relies on its members. They in turn come to its founder and to its servers.
             let needs_peer = is_dialled && presence.own_profile.availability() != Availability::AlwaysOn;
-            let mut health = summarize(&fleet, peers, fleet.list(&expected), needs_peer);
+            let mut health = summarize(&fleet, peers, fleet.list(&expected), needs_peer, remedy);
             if let Some(report) = mailbox {
                 count_mailbox(&mut health, report);
             }
@@ -117,7 +118,13 @@ fn expected_peers(fleet: &Fleet<'_>, is_dialled: bool) -> Vec<AuthorId> {
     if met.is_empty() && is_dialled { vec![roster.owner()] } else { met.into_iter().collect() }
 }
 
-fn summarize(fleet: &Fleet<'_>, peers: Vec<PeerHealth>, others: Vec<MemberHealth>, needs_peer: bool) -> BankHealth {
+fn summarize(
+    fleet: &Fleet<'_>,
+    peers: Vec<PeerHealth>,
+    others: Vec<MemberHealth>,
+    needs_peer: bool,
+    remedy: &str,
+) -> BankHealth {
     let Fleet { members, snapshot, .. } = fleet;
     let missing_records = snapshot.banks.get(&members.bank.id).map_or(0, |view| view.missing as u64);
     let split_since = fleet::split_since(&others);
@@ -134,7 +141,7 @@ fn summarize(fleet: &Fleet<'_>, peers: Vec<PeerHealth>, others: Vec<MemberHealth
             let absent = snapshot.peers.iter().filter(|view| peers.iter().any(|it| it.id == view.id.to_string()));
             let cause = why_cut_off(&absent.flat_map(|view| &view.addresses).collect::<Vec<_>>());
             let problem = format!(
-                "cut off: 0 of {known_peers} peers connected, so new lessons stay on this node. {cause}. {REMEDY}. \
+                "cut off: 0 of {known_peers} peers connected, so new lessons stay on this node. {cause}. {remedy}. \
                  'folklore peers' shows each error, and 'folklore peers drop ID' forgets a peer that is gone for good"
             );
             (BankState::CutOff, Some(problem))

@@ -89,6 +89,14 @@ impl History {
 
     /// The ids of the lessons that were written from a run or conversation. `finished` has a run's storage key.
     pub(super) fn lessons_of(&self, summary: &RunSummary, finished: Option<(RunDigest, &Run)>) -> Answer<Vec<String>> {
+        Ok(self.lesson_ids(summary, finished)?.iter().map(ToString::to_string).collect())
+    }
+
+    pub(super) fn lesson_ids(
+        &self,
+        summary: &RunSummary,
+        finished: Option<(RunDigest, &Run)>,
+    ) -> Answer<BTreeSet<LessonId>> {
         let ingest = &self.finder.ingest;
         let banks = self.banks.all();
         let source = finished.map_or_else(|| SourceId::conversation(&summary.id), |(key, _)| SourceId::Run(key));
@@ -113,7 +121,8 @@ impl History {
                 }
             }
         }
-        Ok(lessons.iter().filter(|id| self.banks.store.has_lesson(id)).map(ToString::to_string).collect())
+        lessons.retain(|id| self.banks.store.has_lesson(id));
+        Ok(lessons)
     }
 
     /// A finished run by its storage key. An imported one has no other id, and no times.

@@ -111,6 +111,12 @@ impl Jobs {
         Ok(ended)
     }
 
+    /// The finished runs that stand for a conversation, which `run` has as [`Conversations::as_run`] gives it.
+    pub(in crate::memory) fn stored_runs_of_conversation(&self, bank: &BankId, mut run: Run) -> Vec<(RunDigest, Run)> {
+        complete(&mut run, None);
+        self.stored_versions(bank, &run)
+    }
+
     /// The runs that earlier ends of a conversation stored, the longest last. Their digests may differ from that of
     /// `run`: the conversation may have gone on, and a gateway that has restarted does not know the last answer.
     fn stored_versions(&self, bank: &BankId, run: &Run) -> Vec<(RunDigest, Run)> {

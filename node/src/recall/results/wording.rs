@@ -5,7 +5,8 @@ use folklore_store::bank::BankInfo;
 
 use crate::api::short_id;
 
-pub(crate) const HOW_TO_GRADE: &str = "end runs with an outcome, as in `folklore end RUN --outcome success`";
+pub(crate) const HOW_TO_GRADE: &str = "end runs with an outcome, as in `folklore end RUN --outcome success` or with \
+    the gateway's header Folklore-Outcome";
 
 pub(crate) fn summary(finding: Finding, is_stopped: bool) -> &'static str {
     match finding {
@@ -41,7 +42,11 @@ pub(crate) fn how_to_start_trials(bank: &BankInfo) -> String {
 
 /// A bank's name for a command. A ticket supplies the name, and the command is pasted into a shell.
 pub(crate) fn bank_argument(bank: &BankInfo) -> &str {
-    let is_plain = bank.name.starts_with(|first: char| first.is_ascii_alphanumeric())
-        && bank.name.chars().all(|it| it.is_ascii_alphanumeric() || "-_.".contains(it));
-    if is_plain { &bank.name } else { "BANK" }
+    if is_plain_argument(&bank.name) { &bank.name } else { "BANK" }
+}
+
+/// Whether a shell passes `text` on as it is, and no command takes it for an option.
+pub(crate) fn is_plain_argument(text: &str) -> bool {
+    text.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && text.chars().all(|it| it.is_ascii_alphanumeric() || "-_.".contains(it))
 }

@@ -1,0 +1,75 @@
+//! Checks the gateway that the home's settings describe. It asks only the configured address on loopback.
+
+use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+
+use serde::Deserialize;
+
+use crate::{
+    api::{Check, ErrorCode},
+    cli::{
+        Context, gateway,
+        up::home_config,
+        words::{bank_label, count},
+    },
+    timing,
+};
+
+const NAME: &str = "gateway";
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The response of `/folklore/health`.
+#[derive(Deserialize)]
+struct Health {
+    calls: Calls,
+}
+
+#[derive(Deserialize)]
+struct Calls {
+    tasks: u64,
+    plain: u64,
+    unread: BTreeMap<String, u64>,
+}
+
+/// `None` unless the home has `gateway.upstream`. Another check reports a damaged configuration.
+pub(super) async fn check(context: &Context) -> Option<Check> {
+    let settings = home_config(&context.data().ok()?).ok()?.gateway;
+    settings.upstream.as_ref()?;
+    let bank = match gateway::configured_bank(context).await {
+        Ok(Some(resolved)) => format!("; its lessons go to {}", bank_label(&resolved.bank)),
+        Ok(None) => "; without --bank, its lessons stay on this machine".to_owned(),
+        Err(error) if error.code == ErrorCode::BadRequest => return Some(Check::new(NAME, false, error.message)),
+        Err(_) => String::new(),
+    };
+    let address = settings.address();
+    Some(match calls(address).await {
+        Some(calls) => Check::new(NAME, true, format!("answers at http://{address}, {}{bank}", describe(&calls))),
+        None => Check::new(
+            NAME,
+            false,
+            format!("none answers at http://{address} (gateway.listen): run 'folklore gateway'"),
+        ),
+    })
+}
+
+async fn calls(address: SocketAddr) -> Option<Calls> {
+    let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
+    let http = http.tls_certs_only([]).timeout(timing::wait(TIMEOUT)).build().ok()?;
+    let body = http.get(format!("http://{address}/folklore/health")).send().await.ok()?.bytes().await.ok()?;
+    Some(serde_json::from_slice::<Health>(&body).ok()?.calls)
+}
+
+fn describe(Calls { tasks, plain, unread }: &Calls) -> String {
+    let unread: u64 = unread.values().sum();
+    let mut text = match (tasks, plain) {
+        (0, 0) if unread == 0 => "and no agent has called it yet".to_owned(),
+        (0, 1..) => format!(
+            "but took none of {} for an agent's task: send the header Folklore-Run, or pass --assume-task",
+            count(*plain, "call")
+        ),
+        _ => format!("and has read {} of agents", count(*tasks, "call")),
+    };
+    if unread > 0 {
+        text += &format!("; warning: {} passed unread, and its log says why", count(unread, "call"));
+    }
+    text
+}

@@ -1,0 +1,238 @@
+//! `folklore fleet`: sets up a site's daemon, bank, model and gateway in one command.
+
+mod options;
+mod report;
+mod site;
+
+use std::{
+    num::{NonZeroU32, NonZeroU64},
+    time::{Duration, Instant},
+};
+
+use clap::{Args, Subcommand, builder::BoolishValueParser};
+
+use self::{options::SiteArgs, report::Report};
+use super::{Context, bank, gateway, prompt, up::home_config, words::count};
+use crate::{
+    api::{
+        Answer, ApiError, BankChange, BankCreateRequest, BankInfo, BankRequest, BankState, InviteRequest, Invited,
+        JoinRequest, Joined, MemberList, NetworkHealth, PolicyUpdate, Tickets, TimeMs, ticket::TicketError,
+    },
+    interfaces::client::{Client, typed},
+    memory::advice::limitation,
+    timing,
+};
+
+const DEFAULT_NAME: &str = "fleet";
+/// Each `fleet init` issues a ticket, so those that nobody needed must not stay valid.
+const TICKET_DAYS: u64 = 7;
+/// How long `fleet join` waits for the first sync.
+const SYNC_WAIT: Duration = Duration::from_secs(10);
+/// A member locks every newcomer out until it has checked the invitation, and sends no verdict.
+const LASTING_REFUSAL: Duration = Duration::from_secs(8);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const INIT_EXAMPLES: &str = "Examples:
+  folklore fleet init
+  folklore fleet init --address a.example.com:4001 --upstream https://api.openai.com --model NAME";
+const JOIN_EXAMPLES: &str = "Examples:
+  folklore fleet join TICKET --upstream https://api.openai.com --model NAME";
+
+#[derive(Debug, Subcommand)]
+pub(super) enum FleetCommand {
+    /// Start a fleet at this site, and print a ticket for another site
+    ///
+    /// Makes a closed bank the default, saves the options in folklore.toml and starts the daemon. 'folklore gateway'
+    /// then needs no options. On a terminal, it asks for what the options leave out. Run it again for another ticket.
+    #[command(after_help = INIT_EXAMPLES)]
+    Init(InitArgs),
+    /// Join a fleet at this site
+    ///
+    /// Makes its bank the default, saves the options in folklore.toml and starts the daemon. 'folklore gateway' then
+    /// needs no options.
+    #[command(after_help = JOIN_EXAMPLES)]
+    Join {
+        /// The ticket that 'folklore fleet init' printed
+        ticket: String,
+        #[command(flatten)]
+        site: SiteArgs,
+    },
+    /// Change this site's upstream, model or address, and show its set-up
+    Set(SiteArgs),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct InitArgs {
+    #[command(flatten)]
+    site: SiteArgs,
+    /// Withhold lessons that models wrote from some graded runs, to find out which of them work [default: off]
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    trials: Option<bool>,
+    /// Whether the fleet's runs may hold customers' data. With 'no', lessons lose only secrets [default: yes]
+    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    customer_data: Option<bool>,
+    /// Name of the fleet's bank [default: this site's fleet, or else 'fleet']
+    #[arg(long)]
+    name: Option<String>,
+}
+
+impl InitArgs {
+    /// Asks for what the command line leaves out.
+    fn ask(&mut self, context: &mut Context) -> Answer<()> {
+        self.site.ask_for_models(context)?;
+        self.site.ask_for_address(context)?;
+        let trials = "Turn trials on? Some graded runs then go without a lesson, to find the lessons that do harm.";
+        if self.trials.is_none() && prompt::confirm(context, trials)? {
+            self.trials = Some(true);
+        }
+        let no_data = "Are your runs free of customers' data? Lessons then lose only secrets, and not every word that \
+            may be a customer's.";
+        if self.customer_data.is_none() && prompt::confirm(context, no_data)? {
+            self.customer_data = Some(false);
+        }
+        Ok(())
+    }
+}
+
+pub(super) async fn run(command: FleetCommand, context: &mut Context) -> Answer<u8> {
+    match command {
+        FleetCommand::Init(args) => init(args, context).await,
+        FleetCommand::Join { ticket, site } => join(&ticket, site, context).await,
+        FleetCommand::Set(site) => {
+            site::apply(&site, context).await?;
+            let report = Report::of_site(context).await?;
+            context.show_own(&report, Report::rows)
+        }
+    }
+}
+
+async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
+    let settings = home_config(&context.data()?)?.gateway;
+    args.site.fix_gateway_port(&settings);
+    let is_new = settings.bank.is_none();
+    if is_new {
+        args.ask(context)?;
+    }
+    site::apply(&args.site, context).await?;
+    let client = context.client()?;
+    let configured = if args.name.is_none() { gateway::configured_bank(context).await? } else { None };
+    let bank = match configured {
+        Some(resolved) => resolved.bank.bank,
+        None => create_bank(&client, args.name.as_deref().unwrap_or(DEFAULT_NAME)).await?,
+    };
+    close(&client, &bank, &args, context).await?;
+    let request = InviteRequest {
+        bank: Some(bank.clone()),
+        max_uses: Some(NonZeroU32::MIN),
+        expires_in_seconds: NonZeroU64::new(TICKET_DAYS * 24 * 3600),
+        ..InviteRequest::default()
+    };
+    let invited: Invited = typed(&client.post("bank/invite", &request).await?)?;
+    site::use_bank(&bank, context).await?;
+    let report = Report::of_site(context).await?.with_ticket(invited.ticket.ticket.clone());
+    if !context.out.is_json() {
+        let head = if is_new { "Started a fleet." } else { "The fleet is set up." };
+        context.out.note(&report.after_init(head));
+    }
+    for warning in invited.warnings {
+        context.out.note(&format!("folklore: warning: {warning}"));
+    }
+    // Nothing but the ticket on stdout, so that it can go straight into a variable.
+    context.show_own(&report, |_| invited.ticket.ticket)
+}
+
+/// Returns the id of this node's bank of that name, which may exist already.
+async fn create_bank(client: &Client, name: &str) -> Answer<String> {
+    let request = BankCreateRequest { name: name.to_owned(), public: false };
+    Ok(typed::<BankInfo>(&client.post("bank/create", &request).await?)?.id)
+}
+
+/// Admits only invited nodes from now on, and applies the owner's choices.
+async fn close(client: &Client, bank: &str, args: &InitArgs, context: &mut Context) -> Answer<()> {
+    let had_members = client.resolve_bank(Some(bank.to_owned())).await?.shared;
+    let update = PolicyUpdate {
+        bank: Some(bank.to_owned()),
+        closed: Some(true),
+        trials: args.trials,
+        customer_data: args.customer_data,
+        ..PolicyUpdate::default()
+    };
+    let change: BankChange = typed(&client.post("bank/policy/set", &update).await?)?;
+    if had_members && change.tickets_closed {
+        context.out.note(bank::consequences(&change).trim_start());
+    }
+    Ok(())
+}
+
+async fn join(ticket: &str, mut site: SiteArgs, context: &mut Context) -> Answer<u8> {
+    // Terminals and mail programs wrap long lines.
+    let ticket: String = ticket.split_whitespace().collect();
+    let tickets: Tickets = ticket.parse().map_err(|error: TicketError| ApiError::bad_request(error.to_string()))?;
+    if tickets.first().bank().is_public() {
+        return Err(ApiError::bad_request("a public bank cannot be a fleet's: follow it with 'folklore bank join'"));
+    }
+    let settings = home_config(&context.data()?)?.gateway;
+    site.fix_gateway_port(&settings);
+    if settings.bank.is_none() {
+        if tickets.is_expired(TimeMs::now().0) {
+            return Err(refused("the ticket has expired"));
+        }
+        site.ask_for_models(context)?;
+    }
+    site::apply(&site, context).await?;
+    let client = context.client()?;
+    // The default moves only once no member has refused the ticket.
+    let request = JoinRequest { ticket, keep_default: true, keep_mode: true, ..JoinRequest::default() };
+    let bank = typed::<Joined>(&client.post("bank/join", &request).await?)?.joined.bank;
+    let state = await_first_sync(&client, &bank).await?;
+    site::use_bank(&bank, context).await?;
+    let mut report = Report::of_site(context).await?;
+    let head = match state {
+        BankState::InSync => format!("Joined the fleet, which has {}.", count(report.lessons, "lesson")),
+        BankState::QueryOnly => "Joined the fleet as a query-only member.".to_owned(),
+        BankState::Syncing | BankState::Behind => "Joined the fleet. Its lessons are still arriving.".to_owned(),
+        BankState::Alone | BankState::CutOff | BankState::Refused => {
+            report.forget_policy();
+            context.out.note(&unreached(&tickets));
+            "Joined the fleet, but no other site has answered. Lessons stay here until one does.".to_owned()
+        }
+    };
+    context.show_own(&report, |report| report.after_join(&head))
+}
+
+/// Returns the bank's state once it is in sync, or after [`SYNC_WAIT`]. Fails if the members refuse this node.
+async fn await_first_sync(client: &Client, bank: &str) -> Answer<BankState> {
+    let deadline = Instant::now() + timing::wait(SYNC_WAIT);
+    let mut refused_since = None;
+    loop {
+        let health: NetworkHealth = typed(&client.get("health").await?)?;
+        let state = health.banks.iter().find(|it| it.id == bank).map_or(BankState::Alone, |it| it.state);
+        let members = client.post("bank/members", &BankRequest { bank: Some(bank.to_owned()) }).await?;
+        match typed::<MemberList>(&members)?.refusal {
+            Some(refusal) => {
+                if refused_since.get_or_insert_with(Instant::now).elapsed() >= LASTING_REFUSAL {
+                    return Err(refused(&refusal));
+                }
+            }
+            None if matches!(state, BankState::InSync | BankState::QueryOnly) || Instant::now() >= deadline => {
+                return Ok(state);
+            }
+            None => refused_since = None,
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn refused(reason: &str) -> ApiError {
+    ApiError::refused(format!("not joined: {reason}. 'folklore fleet init' at the first site prints a new ticket"))
+}
+
+fn unreached(tickets: &Tickets) -> String {
+    let cause = match limitation(tickets.first().addresses().iter().map(ToString::to_string)) {
+        Some(limitation) => format!(
+            "the ticket holds {limitation}. If the first site is elsewhere, run 'folklore fleet init --address \
+             HOST:PORT' there, and join with its new ticket"
+        ),
+        None => "check that the first site's daemon runs, and that its port is open".to_owned(),
+    };
+    format!("folklore: warning: {cause}. This site keeps dialling, and 'folklore peers' shows each error.")
+}

@@ -1,0 +1,211 @@
+//! The options of one site, the questions that stand in for them, and the settings that they become.
+
+use std::{
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    num::NonZeroU16,
+    path::PathBuf,
+};
+
+use clap::{Args, builder::TypedValueParser};
+use reqwest::Url;
+use serde_json::json;
+
+use crate::{
+    api::{Answer, ApiError},
+    cli::{Context, input::one_of, prompt, up::home_config},
+    config::{Change, Config, induction::is_same_address, settings::GatewaySettings},
+    network::{Address, Scope},
+    service::{ChatProvider, Endpoint, Secret, chat::check_model_name},
+};
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct SiteArgs {
+    /// Base URL of the model server that your agents call
+    #[arg(long, value_name = "URL")]
+    upstream: Option<String>,
+    /// The model that reads this site's finished runs and corrections, and writes lessons [default: none, so that
+    /// only the fixes of errors are learned]
+    #[arg(long, value_name = "NAME", value_parser = model_name)]
+    model: Option<String>,
+    /// Base URL of that model's server [default: the upstream]
+    #[arg(long, value_name = "URL", requires = "model")]
+    model_url: Option<String>,
+    /// That server's API [default: the vendor's for a vendor's URL, else openai]
+    #[arg(long, value_name = "API", requires = "model", value_parser = apis())]
+    model_api: Option<ChatProvider>,
+    /// File with that server's key [default: $OPENAI_API_KEY, $ANTHROPIC_API_KEY or $GEMINI_API_KEY]
+    #[arg(long, value_name = "FILE", requires = "model")]
+    key_file: Option<PathBuf>,
+    /// Where other sites reach this one. Opens that port on every interface [default: only from this machine]
+    #[arg(long, value_name = "HOST:PORT", value_parser = SiteAddress::parse)]
+    address: Option<SiteAddress>,
+    /// The gateway's port on 127.0.0.1 [default: 7878]
+    #[arg(long, value_name = "PORT")]
+    gateway_port: Option<NonZeroU16>,
+}
+
+#[derive(Debug, Clone)]
+struct SiteAddress {
+    announce: String,
+    listen: SocketAddr,
+}
+
+impl SiteAddress {
+    fn parse(text: &str) -> Result<Self, String> {
+        const EXPECTED: &str = "expected the name or IP address by which other sites reach this machine, and a port, \
+            such as a.example.com:4001";
+        let port = text.rsplit_once(':').and_then(|(_, port)| port.parse::<NonZeroU16>().ok()).ok_or(EXPECTED)?;
+        let ip = text.parse::<SocketAddr>().ok().map(|socket| socket.ip());
+        if ip.is_some_and(|ip| ip.is_unspecified()) {
+            return Err(EXPECTED.into());
+        }
+        let is_loopback = Address::parse(text).map_err(|error| error.to_string())?.scope() == Scope::Loopback;
+        let interface = match ip {
+            _ if is_loopback => ip.unwrap_or(Ipv4Addr::LOCALHOST.into()),
+            Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
+            _ => Ipv4Addr::UNSPECIFIED.into(),
+        };
+        Ok(Self { announce: text.to_owned(), listen: SocketAddr::new(interface, port.get()) })
+    }
+}
+
+fn apis() -> impl TypedValueParser<Value = ChatProvider> {
+    one_of(ChatProvider::ALL.map(|api| (api.as_str(), api)))
+}
+
+fn model_name(text: &str) -> Result<String, String> {
+    check_model_name(text).map(|()| text.to_owned()).map_err(|error| error.to_string())
+}
+
+fn server_url(text: &str) -> Result<String, String> {
+    Endpoint::parse(text).map(|_| text.to_owned()).map_err(|error| error.to_string())
+}
+
+impl SiteArgs {
+    pub(super) fn ask_for_models(&mut self, context: &mut Context) -> Answer<()> {
+        if self.upstream.is_none() {
+            let question = "Which model server do your agents call? For example, https://api.openai.com [none]";
+            self.upstream = prompt::ask_for(context, question, server_url)?;
+        }
+        let has_model = home_config(&context.data()?)?.induction.is_ok_and(|it| it.options.provider.is_some());
+        if self.model.is_none() && self.upstream.is_some() && !has_model {
+            let question = "Which of its models should write lessons? It reads finished runs, at your cost. Without \
+                one, corrections teach nothing. [none]";
+            self.model = prompt::ask_for(context, question, model_name)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn ask_for_address(&mut self, context: &mut Context) -> Answer<()> {
+        if self.address.is_none() {
+            let question = "At which HOST:PORT can other sites reach this machine? For example, a.example.com:4001 \
+                [only from this machine]";
+            self.address = prompt::ask_for(context, question, SiteAddress::parse)?;
+        }
+        Ok(())
+    }
+
+    /// Has even the default port saved, which tells a daemon that starts before the bank is known that it is a fleet's.
+    pub(super) fn fix_gateway_port(&mut self, settings: &GatewaySettings) {
+        if self.gateway_port.is_none() && !settings.is_set_up() {
+            self.gateway_port = NonZeroU16::new(settings.address().port());
+        }
+    }
+
+    /// The changes to `config` that the daemon reads when it starts.
+    pub(super) fn daemon_changes(&self, config: &Config) -> Answer<Vec<Change>> {
+        let mut changes = Vec::new();
+        if let Some(SiteAddress { announce, listen }) = &self.address {
+            changes.push(Change::Set("network.listen", json!([listen])));
+            changes.push(Change::Set("network.announce", json!([announce])));
+            changes.push(Change::Unset("network.no_listen"));
+        }
+        if let Some(model) = &self.model {
+            changes.extend(self.model_changes(model, config)?);
+        }
+        Ok(changes)
+    }
+
+    /// The changes that the gateway reads when it starts.
+    pub(super) fn gateway_changes(&self) -> Answer<Vec<Change>> {
+        let mut changes = Vec::new();
+        if let Some(url) = &self.upstream {
+            changes.push(Change::Set("gateway.upstream", checked_url("--upstream", url)?.into()));
+        }
+        if let Some(port) = self.gateway_port {
+            changes.push(Change::Set("gateway.listen", json!(SocketAddr::from((Ipv4Addr::LOCALHOST, port.get())))));
+        }
+        Ok(changes)
+    }
+
+    fn model_changes(&self, model: &str, config: &Config) -> Answer<Vec<Change>> {
+        let old = config.induction.clone().unwrap_or_default().options;
+        let old_api = old.provider.filter(|_| old.client().is_none());
+        let old_url = old_api.map(|api| old.url.as_deref().unwrap_or(api.default_url()));
+        let url = self.model_url.as_deref().or(self.upstream.as_deref()).or(old_url);
+        let url = url.or(config.gateway.upstream.as_deref()).or(self.model_api.map(ChatProvider::default_url));
+        let url =
+            url.ok_or_else(|| ApiError::bad_request("--model needs its server: add --upstream or --model-url"))?;
+        let url = checked_url("--model-url", url)?;
+        let is_same_server = old_api.is_some() && is_same_address(old_api, Some(&url), old_url);
+        let api = self.model_api.or(old_api.filter(|_| is_same_server)).unwrap_or_else(|| api_at(&url));
+        let mut changes = vec![
+            Change::Set("induction.provider", api.as_str().into()),
+            Change::Set("induction.url", url.into()),
+            Change::Set("induction.model", model.into()),
+        ];
+        if let Some(file) = &self.key_file {
+            Secret::from_file(file).map_err(|error| ApiError::bad_request(format!("--key-file: {error}")))?;
+            let path = std::path::absolute(file).ok().and_then(|path| path.to_str().map(String::from));
+            let path =
+                path.ok_or_else(|| ApiError::bad_request("--key-file cannot be saved: its path is not UTF-8"))?;
+            changes.push(Change::Set("induction.key_file", path.into()));
+        } else if !is_same_server {
+            // One server's key must not be sent to another.
+            changes.push(Change::Unset("induction.key_file"));
+        }
+        Ok(changes)
+    }
+}
+
+/// Not a parser for clap, whose error would quote a URL that holds a key.
+fn checked_url(flag: &str, url: &str) -> Answer<String> {
+    server_url(url).map_err(|error| ApiError::bad_request(format!("{flag}: {error}")))
+}
+
+/// The API that a server most likely speaks. Gemini also offers OpenAI's, under a path of that name.
+fn api_at(url: &str) -> ChatProvider {
+    let origin = |url: &str| Url::parse(url).ok().map(|url| url.origin());
+    let vendor = ChatProvider::ALL.into_iter().find(|api| origin(api.default_url()) == origin(url));
+    vendor.filter(|_| !url.contains("/openai")).unwrap_or(ChatProvider::OpenAi)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_address_beyond_loopback_opens_every_interface() {
+        for (address, listen) in [
+            ("a.example.com:4001", "0.0.0.0:4001"),
+            ("192.0.2.1:4001", "0.0.0.0:4001"),
+            ("[2001:db8::1]:4001", "[::]:4001"),
+            ("localhost:4001", "127.0.0.1:4001"),
+            ("[::1]:4001", "[::1]:4001"),
+        ] {
+            assert_eq!(SiteAddress::parse(address).unwrap().listen.to_string(), listen);
+        }
+    }
+
+    #[test]
+    fn the_api_follows_from_a_vendors_url() {
+        for (url, api) in [
+            ("https://api.anthropic.com/v1", ChatProvider::Anthropic),
+            ("https://generativelanguage.googleapis.com", ChatProvider::Gemini),
+            ("https://generativelanguage.googleapis.com/v1beta/openai", ChatProvider::OpenAi),
+            ("http://127.0.0.1:11434", ChatProvider::OpenAi),
+        ] {
+            assert_eq!(api_at(url), api, "{url}");
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! What the `fleet` subcommands print: a site's set-up as its daemon reports it, and the next steps.
+
+use serde::Serialize;
+
+use super::TICKET_DAYS;
+use crate::{
+    api::{Answer, BankLabel, BankPolicy, BankRequest, Status},
+    cli::{
+        Context, bank, gateway,
+        up::home_config,
+        words::{fields, indent, short_hash},
+    },
+    interfaces::client::typed,
+    network::{Address, Scope},
+};
+
+#[derive(Serialize)]
+pub(super) struct Report {
+    /// Absent if the site is in no fleet.
+    #[serde(flatten)]
+    bank: Option<BankLabel>,
+    /// Whether it gets the lessons that name no bank.
+    is_default: bool,
+    pub lessons: u64,
+    /// Where other sites reach this one, as multiaddresses.
+    addresses: Vec<String>,
+    upstream: Option<String>,
+    /// The model that writes lessons, and its server.
+    model: Option<String>,
+    /// Null until the bank's policy has arrived, like `customer_data`.
+    trials: Option<bool>,
+    customer_data: Option<bool>,
+    base_url: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ticket: Option<String>,
+    /// The options with which another site gets the same models.
+    #[serde(skip)]
+    join_options: String,
+}
+
+impl Report {
+    pub async fn of_site(context: &Context) -> Answer<Self> {
+        let client = context.client()?;
+        let config = home_config(&context.data()?)?;
+        let status: Status = typed(&client.get("status").await?)?;
+        let bank = gateway::configured_bank(context).await?.map(|it| it.bank);
+        let mut policy: Option<BankPolicy> = None;
+        if let Some(BankLabel { bank, .. }) = &bank {
+            policy = Some(typed(&client.post("bank/policy", &BankRequest { bank: Some(bank.clone()) }).await?)?);
+        }
+        let held = status.banks.iter().find(|it| bank.as_ref().is_some_and(|label| label.bank == it.id));
+        let base_url = format!("http://{}/v1", config.gateway.address());
+        let upstream = config.gateway.upstream;
+        let model = config.induction.unwrap_or_default().options;
+        let mut join_options = format!("--upstream {}", upstream.as_deref().unwrap_or("URL"));
+        if let Some(name) = model.model.filter(|_| model.url == upstream) {
+            join_options += &format!(" --model {name}");
+        }
+        Ok(Self {
+            is_default: held.is_some_and(|it| it.default),
+            lessons: held.map_or(0, |it| it.lessons),
+            bank,
+            addresses: status.network.announced,
+            upstream,
+            model: status.induction.and_then(|it| it.service),
+            trials: policy.as_ref().map(|it| it.trials),
+            customer_data: policy.as_ref().map(|it| it.customer_data),
+            base_url,
+            ticket: None,
+            join_options,
+        })
+    }
+
+    pub fn with_ticket(self, ticket: String) -> Self {
+        Self { ticket: Some(ticket), ..self }
+    }
+
+    /// A node that has reached no member has only the defaults.
+    pub fn forget_policy(&mut self) {
+        self.trials = None;
+        self.customer_data = None;
+    }
+
+    pub fn rows(&self) -> String {
+        let bank = match &self.bank {
+            Some(label) => {
+                let role = if self.is_default { ", the default" } else { "" };
+                format!("{} ({}){role}", label.bank_name, short_hash(&label.bank))
+            }
+            None => {
+                "none, so the gateway's lessons stay here: run 'folklore fleet init' or 'folklore fleet join'".into()
+            }
+        };
+        let no_model = "none, so corrections teach nothing: add one with 'folklore fleet set --model NAME'";
+        fields(&[
+            ("bank", &bank),
+            ("address", &self.address()),
+            ("upstream", self.upstream.as_deref().unwrap_or_default()),
+            ("model", self.model.as_deref().unwrap_or(no_model)),
+            ("trials", self.trials.map_or("", bank::trials_text)),
+            ("customer data", self.customer_data.map_or("", bank::customer_data_text)),
+            ("base URL", &self.base_url),
+        ])
+    }
+
+    pub fn after_init(&self, head: &str) -> String {
+        let mut steps = vec![format!("Run {}", self.gateway_step())];
+        if self.scope() <= Some(Scope::Loopback) {
+            steps.push(
+                "For sites on other machines, get a ticket with 'folklore fleet init --address HOST:PORT'.".into(),
+            );
+        }
+        steps.push(format!("At another site, run 'folklore fleet join TICKET {}'.", self.join_options));
+        let steps: Vec<String> = (1..).zip(steps).map(|(number, step)| format!("  {number}. {step}")).collect();
+        format!(
+            "{head} Only invited sites can join it.\n{}\n\nNext:\n{}\n\nThe ticket admits one site within \
+             {TICKET_DAYS} days. Send it as you would a password. For another, run 'folklore fleet init' again.",
+            indent(&self.rows(), "  "),
+            steps.join("\n")
+        )
+    }
+
+    pub fn after_join(&self, head: &str) -> String {
+        format!("{head}\n{}\n\nNext: run {}", indent(&self.rows(), "  "), self.gateway_step())
+    }
+
+    fn gateway_step(&self) -> String {
+        let options = if self.upstream.is_some() { "" } else { " --upstream URL" };
+        format!(
+            "'folklore gateway{options}', and give your agents the base URL (without /v1 for Anthropic and Gemini)."
+        )
+    }
+
+    /// From how far the best address works.
+    fn scope(&self) -> Option<Scope> {
+        self.addresses.iter().filter_map(|text| Some(Address::parse(text).ok()?.scope())).max()
+    }
+
+    fn address(&self) -> String {
+        let addresses: Vec<String> = self.addresses.iter().map(|text| host_and_port(text)).collect();
+        let limit = match self.scope() {
+            None => return "none: this site only dials others".into(),
+            Some(Scope::Loopback) => " (only from this machine)",
+            Some(Scope::Private) => " (only from the same network or VPN)",
+            Some(_) => "",
+        };
+        format!("{}{limit}", addresses.join(", "))
+    }
+}
+
+/// A TCP multiaddress in the form that `--address` takes.
+fn host_and_port(address: &str) -> String {
+    match address.split('/').collect::<Vec<_>>()[..] {
+        ["", "ip6", host, "tcp", port] => format!("[{host}]:{port}"),
+        ["", _, host, "tcp", port] => format!("{host}:{port}"),
+        _ => address.to_owned(),
+    }
+}

@@ -1,0 +1,102 @@
+//! Saves a site's settings, and has its daemon run with them.
+
+use std::path::Path;
+
+use super::options::SiteArgs;
+use crate::{
+    api::{Answer, ApiError, NamedBankRequest},
+    cli::{
+        Context,
+        background::{ensure_running, probe},
+        download_notice, restart,
+        service::running_flags,
+        up::home_config,
+        words::short_hash,
+    },
+    config::{Change, Config, TomlEdit, environment::service_variables, home::Home},
+    interfaces::client::detach,
+};
+
+/// Returns once the daemon answers. If it cannot start with the new settings, the old ones are put back.
+pub(super) async fn apply(args: &SiteArgs, context: &mut Context) -> Answer<()> {
+    let dir = std::path::absolute(context.data()?).map_err(|error| ApiError::failed(error.to_string()))?;
+    let config = home_config(&dir)?;
+    let mut changes = args.gateway_changes()?;
+    let for_daemon = args.daemon_changes(&config)?;
+    let needs_restart = TomlEdit::prepare(&dir, &for_daemon)?.changes_values();
+    changes.extend(for_daemon.iter().cloned());
+    let edit = TomlEdit::prepare(&dir, &changes)?;
+    if download_notice::lacks_home(context) {
+        download_notice::for_new_home(context);
+    }
+    Home::create_for_user(&dir, &config.bank.name)?;
+    edit.write()?;
+    match probe(&dir).await? {
+        None => {
+            if let Err(error) = ensure_running(&dir, &[]).await {
+                return edit.undo().and(Err(error));
+            }
+        }
+        // Even with equal settings, this shell may have a key that the daemon lacks.
+        Some(daemon) if !for_daemon.is_empty() && detach::is_detached(&dir).unwrap_or(false) => {
+            restart::reload(&dir, daemon.pid, || edit.undo()).await?;
+        }
+        Some(daemon) if needs_restart => {
+            return Err(ApiError::failed(format!(
+                "the settings are saved, but a service or a terminal runs the daemon (pid {}): restart it, and repeat \
+                 this command",
+                daemon.pid
+            )));
+        }
+        Some(_) => {}
+    }
+    for warning in warnings(&dir, &changes).await? {
+        context.out.note(&format!("folklore: warning: {warning}"));
+    }
+    Ok(())
+}
+
+/// Makes a bank the default, and the gateway's.
+pub(super) async fn use_bank(id: &str, context: &Context) -> Answer<()> {
+    // A name may come to match two banks, and the whole id would admit a reader of the file to an open one.
+    TomlEdit::prepare(&context.data()?, &[Change::Set("gateway.bank", short_hash(id).into())])?.write()?;
+    context.client()?.post("bank/use", &NamedBankRequest { bank: id.to_owned() }).await.map(drop)
+}
+
+/// What keeps the saved settings from working.
+async fn warnings(dir: &Path, changes: &[Change]) -> Answer<Vec<String>> {
+    let config = running_flags(dir).await?.unwrap_or_default().parse()?.config(dir)?;
+    let is_set = |key: &str| changes.iter().any(|change| matches!(change, Change::Set(set, _) if *set == key));
+    let mut warnings = Vec::new();
+    for setting in config.show()?.iter().filter(|setting| is_set(&setting.key)) {
+        if config.sources.is_flag(&setting.key) {
+            warnings.push(format!(
+                "{} is saved, but a flag of the daemon overrides it: run 'folklore down' and repeat this command, or \
+                 change the flags of its service",
+                setting.key
+            ));
+        } else if setting.source.starts_with('$') {
+            warnings.push(format!("{} is saved, but {} overrides it", setting.key, setting.source));
+        }
+    }
+    if is_set("induction.model") {
+        warnings.extend(missing_key(&config));
+    }
+    Ok(warnings)
+}
+
+fn missing_key(config: &Config) -> Option<String> {
+    let options = &config.induction.as_ref().ok()?.options;
+    let target = options.target().ok()?;
+    let variables = target.provider.key_variables();
+    let has_key = options.key_file.is_some() || service_variables().any(|(name, _)| variables.contains(&name));
+    if has_key || target.is_self_hosted() {
+        return None;
+    }
+    let [_, variable] = variables;
+    Some(format!(
+        "this shell has no key for {}. If that server needs one, set {variable} or add --key-file, and run 'folklore \
+         fleet set --model {}'",
+        target.url, target.model
+    ))
+}

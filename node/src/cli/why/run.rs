@@ -1,0 +1,100 @@
+//! The sections of `why` that follow a run from its outcome through its model jobs to its lessons.
+
+use folklore_protocol::Outcome;
+
+use crate::{
+    api::{JobState, JobView, RunReport},
+    cli::words::{bank_label, count, indent, short_hash, with_lines},
+};
+
+/// The first lines for a run of the gateway or of telemetry, whose `project` is known, or of `begin` and `end`.
+pub(super) fn head(run: &RunReport, project: Option<&str>) -> String {
+    let summary = &run.summary;
+    let place = project.map_or_else(String::new, |project| format!(" in project {project}"));
+    let steps = count(summary.steps.into(), "step");
+    let mut lines = Vec::new();
+    if !summary.task.is_empty() {
+        lines.push(format!("Task: {}", summary.task));
+    }
+    lines.push(match summary.outcome {
+        None => "Outcome: none yet, because the run has not ended".to_owned(),
+        Some(Outcome::Unknown) => "Outcome: none was reported".to_owned(),
+        Some(outcome) => format!("Outcome: {outcome}"),
+    });
+    lines.push(match &run.bank {
+        Some(bank) => format!("Its lessons go to {}.", bank_label(bank)),
+        None => "Its lessons stay on this machine. To share later ones, run 'folklore fleet init', or start the \
+            gateway with --bank."
+            .to_owned(),
+    });
+    with_lines(format!("Run {}{place}: {steps}, the last at {}", run.name, summary.touched), lines)
+}
+
+pub(super) fn model(run: &RunReport) -> String {
+    if !run.jobs.is_empty() {
+        return run.jobs.iter().map(|it| job(it, run.queue_error.as_deref())).collect::<Vec<_>>().join("\n");
+    }
+    match (&run.model, run.summary.outcome) {
+        (None, _) => "The daemon has none, so only the rules learn, and corrections are not kept.\n\
+            To add one: folklore fleet set --model NAME"
+            .to_owned(),
+        (Some(model), None) => format!("{model} gets the run once it has ended."),
+        (Some(model), Some(_)) => format!("No job about this run is left for {model}."),
+    }
+}
+
+fn job(job: &JobView, queue_error: Option<&str>) -> String {
+    let id = short_hash(&job.id);
+    let service = &job.service;
+    let (state, problem) = match job.state {
+        JobState::Running => (format!("is running: {service} reads the run"), None),
+        JobState::Waiting => (format!("is waiting for {service}"), queue_error),
+        JobState::Held => ("is held".to_owned(), Some("the budget of its import is spent")),
+        JobState::Failed => (format!("for {service} has failed"), job.reason.as_deref()),
+    };
+    let Some(problem) = problem else { return format!("Job {id} {state}.") };
+    let mut lines = vec![problem.to_owned()];
+    // The daemon keeps the environment that it was started with.
+    if problem.contains("HTTP 401") {
+        lines.push("To give the daemon a key, export it and run: folklore fleet set --model NAME".to_owned());
+    }
+    let when =
+        if job.state == JobState::Waiting { "It is tried again by itself. To do so now" } else { "To try again" };
+    lines.push(format!("{when}: folklore jobs retry {id}"));
+    format!("Job {id} {state}:\n{}", indent(&lines.join("\n"), "  "))
+}
+
+/// `lessons` has a line for each lesson that the run taught.
+pub(super) fn learned(run: &RunReport, mut lessons: Vec<String>) -> String {
+    if run.waiting_lessons > 0 {
+        lessons.push(format!(
+            "{} for your decision, because redaction would take an essential word: see 'folklore review'.",
+            if run.waiting_lessons == 1 {
+                "1 lesson waits".into()
+            } else {
+                format!("{} lessons wait", run.waiting_lessons)
+            }
+        ));
+    }
+    if !lessons.is_empty() {
+        return lessons.join("\n");
+    }
+    if !run.jobs.is_empty() {
+        return "Nothing yet.".to_owned();
+    }
+    let mut advice = Vec::new();
+    if run.summary.outcome != Some(Outcome::Success) {
+        advice.push(how_to_correct(run).to_owned());
+    }
+    advice.extend(run.teach.as_ref().map(|teach| format!("To write the lesson yourself: {teach}")));
+    with_lines("Nothing.".to_owned(), advice)
+}
+
+fn how_to_correct(run: &RunReport) -> &'static str {
+    if run.teach.is_some() {
+        "If the run went wrong, send a correction with report_outcome in Python, reportOutcome in TypeScript, or POST \
+         /folklore/end."
+    } else {
+        "If the run went wrong, send a correction: folklore end RUN --outcome failure --correction TEXT"
+    }
+}

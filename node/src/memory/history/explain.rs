@@ -1,0 +1,248 @@
+//! Follows a run or a conversation from its outcome through its model jobs to its lessons, for `why` and `doctor`.
+
+use std::collections::BTreeSet;
+
+use folklore_protocol::{LessonId, Outcome, RunDigest};
+use folklore_store::{
+    bank::BankInfo,
+    run::{Run, digest_hex},
+    runs::log::RunInfo,
+};
+
+use super::History;
+use crate::{
+    api::{self, Answer, ApiError, Check, JobState, LessonInBank, RunReport, RunSummary, short_id},
+    banks::{archive, engine::local_bank},
+    conversations::{Conversations, Origin, gateway_run_name},
+    learning::{ingest::SourceId, reflections::imported_conversation},
+    memory::{briefings::main_tag, runs::to_summary},
+    privacy::sanitize::{brief, redacted},
+    recall::results::wording::{bank_argument, is_plain_argument},
+};
+
+/// The characters of an id that a command is given.
+const ID_PREFIX_CHARS: usize = 12;
+
+/// A run of an agent that has no user to ask.
+enum FleetRun {
+    Gateway(RunSummary),
+    Recorded(Box<RunInfo>),
+}
+
+impl History {
+    pub fn why(&self, conversations: &Conversations, request: &api::WhyRequest) -> Answer<api::WhyResponse> {
+        let found = conversations.why(request, self.banks.view.bank)?;
+        let mut response = api::WhyResponse { conversation: None, run: None, latest_run: None };
+        if let Some(conversation) = found {
+            response.run = self.report_conversation(conversations, &conversation.id)?;
+            response.conversation = Some(conversation);
+        }
+        let Some(name) = &request.conversation else {
+            if response.conversation.is_none() {
+                response.latest_run = self.latest_fleet_run(conversations)?.map(|run| match run {
+                    FleetRun::Gateway(summary) => summary.id,
+                    FleetRun::Recorded(info) => info.id.to_string(),
+                });
+            }
+            return Ok(response);
+        };
+        // A conversation is also found by the start of its name, which another run's whole name outranks.
+        if response.run.as_ref().is_none_or(|run| run.name != *name)
+            && let Some(info) = self.recorded().find(|run| run.name == *name || run.id.to_string() == *name)
+        {
+            let run = self.report_recorded(conversations, info)?;
+            return Ok(api::WhyResponse { conversation: None, run: Some(run), latest_run: None });
+        }
+        if response.conversation.is_none() {
+            return Err(ApiError::not_found("no run or conversation has this name: 'folklore runs --all' lists them"));
+        }
+        Ok(response)
+    }
+
+    /// The row of `doctor` about the latest run of the gateway, or of `begin` and `end`.
+    pub fn check_last_run(&self, conversations: &Conversations) -> Option<Check> {
+        const NAME: &str = "last run";
+        let report = self.latest_fleet_run(conversations).and_then(|run| match run {
+            Some(FleetRun::Gateway(summary)) => self.report_conversation(conversations, &summary.id),
+            Some(FleetRun::Recorded(info)) => self.report_recorded(conversations, *info).map(Some),
+            None => Ok(None),
+        });
+        let run = match report {
+            Ok(run) => run?,
+            // Other checks judge the storage.
+            Err(error) => return Some(Check::new(NAME, true, format!("warning: it cannot be read: {error}"))),
+        };
+        let is_blocked = run.queue_error.is_some() && run.jobs.iter().any(|job| job.state == JobState::Waiting);
+        let mut parts = vec![outcome_text(&run), job_text(&run), lesson_text(&run)];
+        parts.extend(self.unshared_warning(&run));
+        let name = if is_plain_argument(&run.name) { &run.name } else { &run.summary.id };
+        let detail = format!("{}. See 'folklore why {name}'", parts.join("; "));
+        // Elsewhere, a model that is away is a fault only once its jobs have waited for hours.
+        let is_fleet = self.banks.home.config().gateway.is_set_up();
+        Some(Check::new(NAME, !(is_fleet && is_blocked), detail))
+    }
+
+    fn unshared_warning(&self, run: &RunReport) -> Option<String> {
+        let default = self.banks.resolve(None).ok().filter(|_| run.bank.is_none())?;
+        self.banks.is_shared(&default).ok()?.then(|| {
+            let bank = self.selector_of(&default);
+            format!(
+                "warning: its lessons stay on this machine. To share later ones, start the gateway with --bank {bank}"
+            )
+        })
+    }
+
+    /// The runs of `begin` and `end` that this node has recorded itself.
+    fn recorded(&self) -> impl Iterator<Item = RunInfo> {
+        self.banks.view.runs(&self.banks.store).into_iter().filter(|run| run.copy_of.is_none() && !run.is_state())
+    }
+
+    fn latest_fleet_run(&self, conversations: &Conversations) -> Answer<Option<FleetRun>> {
+        let gateway = conversations.latest_of_gateway(self.banks.view.bank)?;
+        let gateway_ms = gateway.as_ref().map_or(0, |run| run.touched.0);
+        Ok(match self.recorded().max_by_key(|run| run.touched_ms) {
+            Some(info) if info.touched_ms > gateway_ms => Some(FleetRun::Recorded(Box::new(info))),
+            _ => gateway.map(FleetRun::Gateway),
+        })
+    }
+
+    /// `None` if the conversation has expired meanwhile.
+    fn report_conversation(&self, conversations: &Conversations, id: &str) -> Answer<Option<RunReport>> {
+        let Some((summary, _)) = conversations.get(id, self.banks.view.bank)? else { return Ok(None) };
+        let Some((origin, run)) = conversations.as_run(id)? else { return Ok(None) };
+        let bank = self.shareable_bank(&summary);
+        let bank_id = summary.bank.parse().map_err(|_| ApiError::failed("the conversation's bank has no valid id"))?;
+        let stored = self.jobs.stored_runs_of_conversation(&bank_id, run);
+        let mut lessons = self.lesson_ids(&summary, None)?;
+        lessons.extend(self.fixes_seen_in(&origin));
+        let name = gateway_run_name(&summary).map_or_else(|| id.chars().take(ID_PREFIX_CHARS).collect(), String::from);
+        let teach = origin.unattended.then(|| self.teach_command(bank.as_ref(), &origin.project));
+        let report = self.report(conversations, summary, &[id.to_owned()], &stored, lessons)?;
+        Ok(Some(RunReport { name, teach, ..report }))
+    }
+
+    fn report_recorded(&self, conversations: &Conversations, info: RunInfo) -> Answer<RunReport> {
+        let given = self.in_banks(conversations, info.given.iter().copied(), &info.bank.to_string());
+        let key = info.ended.map(|ended| ended.digest).filter(|key| self.banks.store.run_outcome(key).is_some());
+        let mut summary = to_summary(info);
+        let mut names = vec![summary.name.clone()];
+        let mut stored = Vec::new();
+        if let Some(key) = key {
+            let (run, _) = archive::load(&self.banks.store, &key)?;
+            // Only the archive has a finished run's task, and the outcome that a later correction gave it.
+            summary.task = brief(&redacted(&run.task));
+            summary.outcome = Some(run.outcome.status.into());
+            names.push(imported_conversation(&run, &digest_hex(&run.digest())));
+            stored.push((key, run));
+        }
+        Ok(RunReport { given, ..self.report(conversations, summary, &names, &stored, BTreeSet::new())? })
+    }
+
+    /// Reflection knows the run under `names`, and induction as the `stored` runs. `lessons` are known to come from it.
+    fn report(
+        &self,
+        conversations: &Conversations,
+        summary: RunSummary,
+        names: &[String],
+        stored: &[(RunDigest, Run)],
+        mut lessons: BTreeSet<LessonId>,
+    ) -> Answer<RunReport> {
+        let mut sources: Vec<SourceId> = names.iter().map(|name| SourceId::conversation(name)).collect();
+        for (key, run) in stored {
+            sources.push(SourceId::Run(*key));
+            lessons.extend(self.lesson_ids(&summary, Some((*key, run)))?);
+        }
+        let reflections = names.iter().flat_map(|name| self.reflections.jobs_of(name));
+        let reflections: Vec<String> = reflections.map(|id| id.to_string()).collect();
+        let digests: Vec<String> = stored.iter().map(|(key, _)| digest_hex(key)).collect();
+        let api::JobsResponse { mut jobs, error, .. } = self.jobs.list();
+        jobs.retain(|job| reflections.contains(&job.id) || job.runs.iter().any(|run| digests.contains(run)));
+        let waiting = self.finder.ingest.waiting().all()?;
+        let waiting = waiting.iter().filter(|lesson| lesson.sources.iter().any(|source| sources.contains(source)));
+        Ok(RunReport {
+            name: summary.name.clone(),
+            bank: self.shareable_bank(&summary).as_ref().map(Into::into),
+            model: self.reflections.correction_plan().map(|plan| plan.target.describe()),
+            queue_error: error.filter(|_| !jobs.is_empty()),
+            jobs,
+            given: Vec::new(),
+            learned: self.in_banks(conversations, lessons, &summary.bank),
+            waiting_lessons: waiting.count(),
+            teach: None,
+            summary,
+        })
+    }
+
+    /// The fixes that the rules found in a conversation. They cite its steps at that moment, which are not stored.
+    fn fixes_seen_in(&self, origin: &Origin) -> Vec<LessonId> {
+        let sightings = &self.finder.ingest.library().sightings;
+        let project = main_tag(origin);
+        let ranked = sightings.most_seen(&project).into_iter().map(|(lesson, _)| lesson);
+        ranked.filter(|lesson| sightings.was_seen_in(&project, lesson, &origin.session)).collect()
+    }
+
+    /// Each lesson with the bank `preferred`, or else with another that has it.
+    fn in_banks(
+        &self,
+        conversations: &Conversations,
+        lessons: impl IntoIterator<Item = LessonId>,
+        preferred: &str,
+    ) -> Vec<LessonInBank> {
+        let in_bank = |id: LessonId| {
+            let bank = self.banks.of_lesson(&id, Some(preferred)).or_else(|_| self.banks.of_lesson(&id, None)).ok()?;
+            Some(LessonInBank { lesson: conversations.lesson_name(&id), bank: bank.id.to_string() })
+        };
+        lessons.into_iter().filter_map(in_bank).collect()
+    }
+
+    /// `None` for the bank that never leaves this node.
+    fn shareable_bank(&self, run: &RunSummary) -> Option<BankInfo> {
+        self.banks.resolve(Some(&run.bank)).ok().filter(|bank| !local_bank::is_local(bank))
+    }
+
+    /// Without both options, a rule would go to the project of the user's shell.
+    fn teach_command(&self, bank: Option<&BankInfo>, project: &str) -> String {
+        let bank = bank.map_or_else(|| local_bank::NAME.to_owned(), |bank| self.selector_of(bank));
+        // A caller's header names the project, and the command is pasted into a shell.
+        let project = if is_plain_argument(project) { project } else { "PROJECT" };
+        format!("folklore teach --bank {bank} --project {project} TEXT")
+    }
+
+    /// The bank's name, or the start of its id if that name would not select it.
+    fn selector_of(&self, bank: &BankInfo) -> String {
+        let name = bank_argument(bank);
+        if self.banks.resolve(Some(name)).is_ok_and(|found| found.id == bank.id) {
+            return name.to_owned();
+        }
+        bank.id.to_string().chars().take(ID_PREFIX_CHARS).collect()
+    }
+}
+
+fn outcome_text(run: &RunReport) -> String {
+    let name = brief(&run.name);
+    match run.summary.outcome {
+        None => format!("{name} has not ended"),
+        Some(Outcome::Unknown) => format!("{name} ended without an outcome"),
+        Some(outcome) => format!("{name} ended with outcome {outcome}"),
+    }
+}
+
+fn job_text(run: &RunReport) -> String {
+    let failed = run.jobs.iter().find(|job| job.state == JobState::Failed);
+    match (failed, &run.queue_error) {
+        (Some(job), _) => format!("its model job has failed: {}", job.reason.as_deref().unwrap_or_default()),
+        (None, Some(error)) => format!("its model job waits: {error}"),
+        (None, None) if !run.jobs.is_empty() => "its model job waits or runs".to_owned(),
+        (None, None) if run.model.is_some() => "no model job waits".to_owned(),
+        (None, None) => "the daemon has no model".to_owned(),
+    }
+}
+
+fn lesson_text(run: &RunReport) -> String {
+    match &run.learned[..] {
+        [] if run.waiting_lessons > 0 => "its lesson waits in 'folklore review'".to_owned(),
+        [] => "no lesson".to_owned(),
+        [only] => format!("lesson {}", short_id(&only.lesson.id)),
+        several => format!("{} lessons", several.len()),
+    }
+}
