@@ -39,6 +39,8 @@ impl Messages {
         let calls = unwrapped(&message["tool_calls"]);
         match role {
             Role::System => {}
+            // The content was not recorded, which does not show that the call succeeded.
+            Role::Tool if content.is_null() => {}
             Role::Tool if !list(content).iter().any(is_result) => self.add_result(message, content),
             _ => {
                 // The content may repeat the calls.

@@ -91,7 +91,10 @@ impl Trace {
 
     /// Whether its instrumentation has recorded a message or a tool's arguments. Many do so only if asked.
     pub fn has_content(&self) -> bool {
-        self.turns().any(|turn| !matches!(turn, Turn::Execution(call) if !call.has_arguments))
+        self.turns().any(|turn| match turn {
+            Turn::User(_) | Turn::Assistant(_) | Turn::Thought(_) => true,
+            Turn::Call(call) | Turn::Result(call) | Turn::Execution(call) => call.has_arguments,
+        })
     }
 
     /// Whether the result of any call is known.

@@ -138,6 +138,14 @@ fn a_result_finds_its_call_when_the_server_keeps_the_history() {
 }
 
 #[test]
+fn a_tools_message_without_content_does_not_hide_the_result_in_its_span() {
+    let history = [user("Build"), calls(&[("a", "make")]), json!({"role": "tool", "id": "a"})];
+    let tool = span(2, json!({"gen_ai.tool.name": "bash", "gen_ai.tool.call.result": "no rule"}));
+    let spans = [chat(1, &history[..1], &history[1..2]), tool, chat(3, &history, &[])];
+    assert_eq!(imported(&spans), [["make", "no rule"]]);
+}
+
+#[test]
 fn a_retry_is_kept_when_every_call_has_the_same_id() {
     let make = calls(&[("0", "make")]);
     let history = [user("Build"), make.clone(), result("0", "locked"), make.clone(), result("0", "built")];
