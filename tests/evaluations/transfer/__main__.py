@@ -11,6 +11,7 @@ from . import report
 from .benchmark import ARMS, DEVELOPMENT, TEST, Benchmark
 from .driver import Driver
 from .formula import Formula
+from .geoquery import GeoQuery
 from .models import add_model_arguments, choose_models
 from .sde import SdeBench
 
@@ -20,6 +21,8 @@ STAGES = ["work", "learn", *ARMS]
 def load(name: str, sources: Path) -> Benchmark:
     if name == "formula":
         return Formula(sources)
+    if name == "geoquery":
+        return GeoQuery(sources)
     if name == "sde-bench":
         return SdeBench(sources)
     # tau2 reads these when it is imported. Without the first, it goes online.
@@ -33,7 +36,7 @@ def load(name: str, sources: Path) -> Benchmark:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tests.evaluations.transfer", description=__doc__)
-    parser.add_argument("benchmark", choices=["formula", "sde-bench", "tau-banking"])
+    parser.add_argument("benchmark", choices=["formula", "geoquery", "sde-bench", "tau-banking"])
     parser.add_argument("sources", type=Path, help="the folder with the benchmarks' clones")
     add_model_arguments(parser)
     parser.add_argument("--split", choices=[TEST, DEVELOPMENT], default=TEST)

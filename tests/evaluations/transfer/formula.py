@@ -1,4 +1,4 @@
-"""Formula: financial questions with a number for an answer. The agent uses Folklore's Python client."""
+"""Formula: financial questions with a number for an answer."""
 
 import json
 import math
@@ -6,11 +6,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from folklore_memory import Memory
-
-from ..agent_benchmark.sites import BANK, TIMEOUT_S, Node
+from ..agent_benchmark.sites import Node
 from .benchmark import DEVELOPMENT, TEST, TRAINING, Arm, Attempt, deal
-from .chat import Chat, Json, text_of
+from .chat import Chat, text_of
+from .questions import lessons_for, opening, record_failures
 
 FILES = {TRAINING: "formula_train_subset_500", DEVELOPMENT: "formula_val_subset_300", TEST: "formula_test"}
 # The test set has four questions on each formula, so no batch has a formula twice.
@@ -64,10 +63,6 @@ def is_correct(reply: str, target: str) -> bool:
     return last_number(reply) == last_number(target)
 
 
-def opening(question: Question, arm: Arm, lessons: str) -> list[Json]:
-    return [arm.system_message(INSTRUCTIONS), {"role": "user", "content": f"{question.text}\n\n{lessons}".strip()}]
-
-
 class Formula:
     other_roles: tuple[str, ...] = ()
     has_second_round: bool = True
@@ -82,25 +77,11 @@ class Formula:
 
     def attempt(self, task: str, models: Mapping[str, Chat], arm: Arm) -> Attempt:
         question = self._questions[task]
-        lessons = ""
-        if arm.node:
-            with connect(arm.node) as memory:
-                lessons = str(memory.context(question.text))
-        messages = opening(question, arm, lessons)
+        lessons = lessons_for(question.text, arm, PROJECT)
+        messages = opening(INSTRUCTIONS, question.text, arm, lessons)
         reply = models["agent"]({"messages": messages})
         solved = is_correct(text_of(reply), question.target)
         return Attempt(solved, [*messages, reply], lessons, question.correction)
 
     def record(self, node: Node, attempts: Mapping[str, Attempt]) -> Iterator[str]:
-        with connect(node) as memory:
-            for task, attempt in attempts.items():
-                if attempt.solved:
-                    continue
-                with memory.run(self._questions[task].text, resume=False, recall=False) as run:
-                    run.step(f"respond: {text_of(attempt.messages[-1])}", recall=False)
-                    run.end("failure", correction=attempt.correction)
-                yield task
-
-
-def connect(node: Node) -> Memory:
-    return Memory(home=node.home, bank=BANK, project=PROJECT, autostart=False, timeout=TIMEOUT_S)
+        return record_failures(node, PROJECT, attempts, lambda task: self._questions[task].text)

@@ -12,9 +12,10 @@ from ...agent_benchmark.sites import BANK, Node
 from ..benchmark import ARMS, TEST, TRAINING, Arm, Attempt
 from ..chat import Chat, ask_together, text_of
 from ..driver import NOTES, current_lessons, save_attempt, save_lessons, side_by_side, unfinished
-from ..formula import Question, connect, opening
+from ..formula import INSTRUCTIONS, PROJECT, Question
 from ..locks import lock_any
 from ..models import Models
+from ..questions import connect, opening
 from ..writer import lesson_writer
 from .plan import CHANGE, CORRECTIONS, Grader, evaluation_batches, grader_of, training_batches
 from .sites import copy_homes, create_sites, learning_sites, lone_site, settle
@@ -142,7 +143,7 @@ class Experiment:
             save_attempt(stage.results, task, attempt)
 
     def _answer_in_runs(self, stage: Stage, agent: Chat, tasks: list[str], node: Node) -> None:
-        with connect(node) as memory:
+        with connect(node, PROJECT) as memory:
             # A `with` block would end the runs as failures after an error of the harness, and blame their lessons.
             runs = {task: memory.run(self.questions[task].text, resume=False) for task in tasks}
             attempts = self._answer(stage, agent, {task: run.context.text for task, run in runs.items()}, Arm())
@@ -154,7 +155,9 @@ class Experiment:
 
     def _answer(self, stage: Stage, agent: Chat, blocks: Mapping[str, str], arm: Arm) -> dict[str, Attempt]:
         """Ask the questions in one turn, each with its block of lessons, and grade the replies."""
-        openings = {task: opening(self.questions[task], arm, block) for task, block in blocks.items()}
+        openings = {
+            task: opening(INSTRUCTIONS, self.questions[task].text, arm, block) for task, block in blocks.items()
+        }
         replies = ask_together(agent, [{"messages": messages} for messages in openings.values()])
         attempts = {}
         for task, reply in zip(openings, replies, strict=True):
