@@ -13,10 +13,10 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from . import junit, pool, rust
-from .pool import Job
+from . import junit, long_jobs, pool, rust
+from .pool import Job, JobTime
 from .process import ROOT
-from .tally import Tally, fail_skipped, slowest, summary
+from .tally import SLOWEST_SHOWN, Tally, fail_skipped, slowest, summary
 
 SUITES = ("rust", "python", "dashboard")
 
@@ -33,7 +33,7 @@ def build(suites: Sequence[str]) -> list[dict[str, Any]]:
 
 
 def plan(suites: Sequence[str], name_filter: str, executables: list[dict[str, Any]]) -> tuple[list[Job], Tally]:
-    """Return the jobs, the long kinds first, and the tests that are skipped."""
+    """Return the jobs, the long ones first, and the tests that are skipped."""
     jobs = []
     skipped = Tally()
     if "dashboard" in suites:
@@ -46,7 +46,15 @@ def plan(suites: Sequence[str], name_filter: str, executables: list[dict[str, An
         its_jobs, its_skipped = binary.plan(name_filter)
         jobs += its_jobs
         skipped.add(its_skipped)
-    return jobs, skipped
+    if set(suites) == set(SUITES) and not name_filter:
+        skipped.failed += long_jobs.check_names(jobs, [name for name, _ in skipped.skipped])
+    return long_jobs.first(jobs), skipped
+
+
+def print_cpu_times(times: Sequence[JobTime]) -> None:
+    print("\n== jobs with the most CPU time")
+    for job_time in sorted(times, key=lambda it: it.cpu_seconds, reverse=True)[:SLOWEST_SHOWN]:
+        print(job_time)
 
 
 def run_suites(suites: Sequence[str], name_filter: str, pool_size: int) -> Tally:
@@ -57,15 +65,18 @@ def run_suites(suites: Sequence[str], name_filter: str, pool_size: int) -> Tally
         cause = error.output if isinstance(error.output, str) else "see the compiler's errors above"
         return Tally(failed=[("the build", f"{error}\n{cause}")])
     built = time.monotonic()
-    tally, suite_seconds = pool.run_all(jobs, pool_size)
+    tally, times = pool.run_all(jobs, pool_size)
     total.add(tally)
 
     print("\n== slowest tests", *slowest(total), sep="\n")
+    print_cpu_times(times)
     print("\n== times")
     print(f"{built - began:7.0f} s  build")
     print(f"{time.monotonic() - built:7.0f} s  tests, {pool_size} jobs at a time")
-    for suite, seconds in sorted(suite_seconds.items()):
-        print(f"{seconds:7.0f} s  sum of the {suite} jobs")
+    for suite in suites:
+        seconds = sum(it.seconds for it in times if it.job.suite == suite)
+        cpu_seconds = sum(it.cpu_seconds for it in times if it.job.suite == suite)
+        print(f"{seconds:7.0f} s  sum of the {suite} jobs, with {cpu_seconds:.0f} s of CPU")
     return total
 
 

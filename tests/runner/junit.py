@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 
 import tomllib
 
-from .process import ROOT, run, succeeds
+from .process import ROOT, Finished, run, succeeds
 from .tally import Tally
 
 BROWSERS = (
@@ -48,20 +48,20 @@ def python_files() -> list[str]:
     return files
 
 
-def run_python(file: str, name_filter: str) -> tuple[Tally, str]:
+def run_python(file: str, name_filter: str) -> tuple[Tally, Finished]:
     with tempfile.TemporaryDirectory() as folder:
         report = Path(folder, "report.xml")
         command = [sys.executable, "-m", "pytest", "-q", "--tb=short", f"--junitxml={report}", "-k", name_filter, file]
         # Without cached bytecode, every subprocess would compile the frameworks again.
         finished = run(command, PYTHONDONTWRITEBYTECODE="")
         if finished.status == PYTEST_FOUND_NOTHING and name_filter:
-            return Tally(), finished.output
-        return parse_junit(report).require_failure(file, finished), finished.output
+            return Tally(), finished
+        return parse_junit(report).require_failure(file, finished), finished
 
 
-def run_dashboard(name_filter: str) -> tuple[Tally, str]:
+def run_dashboard(name_filter: str) -> tuple[Tally, Finished]:
     if not succeeds("node", "-e", "process.exit(+(parseInt(process.versions.node) < 20))"):
-        return Tally(skipped=[("dashboard", "needs Node.js 20 or newer")]), ""
+        return Tally(skipped=[("dashboard", "needs Node.js 20 or newer")]), Finished(0, [])
     candidates = [os.environ["CHROMIUM"]] if "CHROMIUM" in os.environ else BROWSERS
     browser = next(filter(None, map(shutil.which, candidates)), None)
     command = ["node", "node_modules/@playwright/test/cli.js", "test", "--project=tests"]
@@ -74,4 +74,4 @@ def run_dashboard(name_filter: str) -> tuple[Tally, str]:
         tally = parse_junit(report).require_failure("Playwright", finished)
     if not browser:
         tally.skipped = [(name, "needs Chromium or Chrome; CHROMIUM may name it") for name, _ in tally.skipped]
-    return tally, finished.output
+    return tally, finished

@@ -3,12 +3,12 @@
 import math
 import os
 import time
-from collections import defaultdict
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import dataclass
 from pathlib import Path
 
+from .process import Finished
 from .tally import Tally
 
 # Most tests wait for daemons for much of their time.
@@ -21,8 +21,17 @@ class Job:
 
     suite: str
     name: str
-    # Returns the results and the output.
-    run: Callable[[], tuple[Tally, str]]
+    run: Callable[[], tuple[Tally, Finished]]
+
+
+@dataclass
+class JobTime:
+    job: Job
+    seconds: float
+    cpu_seconds: float
+
+    def __str__(self) -> str:
+        return f"{self.seconds:6.1f} s {self.cpu_seconds:6.1f} s CPU  {self.job.name}"
 
 
 def cores() -> int:
@@ -35,32 +44,31 @@ def cores() -> int:
         return count
 
 
-def run_timed(job: Job) -> tuple[Tally, str, float]:
+def run_timed(job: Job) -> tuple[Tally, str, JobTime]:
     began = time.monotonic()
     try:
-        tally, output = job.run()
+        tally, finished = job.run()
     except Exception as error:
         # A missing tool or an unreadable report must not hide the other jobs' results.
-        tally, output = Tally(failed=[(job.name, repr(error))]), repr(error)
-    return tally, output, time.monotonic() - began
+        return Tally(failed=[(job.name, repr(error))]), repr(error), JobTime(job, time.monotonic() - began, 0.0)
+    return tally, finished.output, JobTime(job, time.monotonic() - began, finished.cpu_seconds)
 
 
-def run_all(jobs: Sequence[Job], size: int) -> tuple[Tally, dict[str, float]]:
-    """Start the jobs in order, `size` at a time. Also return the sum of the jobs' seconds for each suite."""
+def run_all(jobs: Sequence[Job], size: int) -> tuple[Tally, list[JobTime]]:
+    """Start the jobs in order, `size` at a time."""
     total = Tally()
-    suite_seconds: dict[str, float] = defaultdict(float)
+    times = []
     pool = ThreadPoolExecutor(size)
     try:
-        started = {pool.submit(run_timed, job): job for job in jobs}
+        started = [pool.submit(run_timed, job) for job in jobs]
         for count, future in enumerate(as_completed(started), 1):
-            job = started[future]
-            tally, output, seconds = future.result()
-            print(f"[{count}/{len(jobs)}] {'FAILED' if tally.failed else 'ok':6} {seconds:6.1f} s  {job.name}")
+            tally, output, job_time = future.result()
+            print(f"[{count}/{len(jobs)}] {'FAILED' if tally.failed else 'ok':6} {job_time}")
             if tally.failed:
                 print(output)
             total.add(tally)
-            suite_seconds[job.suite] += seconds
+            times.append(job_time)
     finally:
         # After Ctrl-C, the waiting jobs must not start.
         pool.shutdown(cancel_futures=True)
-    return total, suite_seconds
+    return total, times

@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -15,6 +16,8 @@ class Finished:
     status: int
     # The lines of stdout and stderr, each with the seconds from the start until it arrived.
     lines: list[tuple[float, str]]
+    # Includes the children that it waited for, but no detached daemon. Windows does not report it.
+    cpu_seconds: float = 0.0
 
     @property
     def output(self) -> str:
@@ -34,7 +37,18 @@ def run(command: Sequence[str | Path], cwd: Path = ROOT, **variables: str) -> Fi
         errors="replace",
     ) as process:
         lines = [(time.monotonic() - began, line) for line in process.stdout or ()]
-    return Finished(process.returncode, lines)
+        cpu_seconds = wait(process)
+    return Finished(process.returncode, lines, cpu_seconds)
+
+
+def wait(process: subprocess.Popen[str]) -> float:
+    """Wait for the process to end, and return its CPU time."""
+    if sys.platform == "win32":
+        process.wait()
+        return 0.0
+    _, status, usage = os.wait4(process.pid, 0)
+    process.returncode = os.waitstatus_to_exitcode(status)
+    return usage.ru_utime + usage.ru_stime
 
 
 def succeeds(*command: str) -> bool:

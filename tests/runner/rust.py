@@ -8,6 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from .long_jobs import is_long
 from .needs import MANUAL, is_met
 from .pool import Job
 from .process import ROOT, Finished, run
@@ -76,14 +77,16 @@ class TestBinary:
         chosen = [name for name in self.names(name_filter) if name not in skipped and name not in entry_points]
 
         size = 1 if self.source == ONE_TEST_PER_JOB else TESTS_PER_JOB
+        groups = [[name] for name in chosen if is_long(f"{self.source} {name}")]
+        short = [name for name in chosen if [name] not in groups]
+        groups += [short[start : start + size] for start in range(0, len(short), size)]
         jobs = []
-        for start in range(0, len(chosen), size):
-            names = chosen[start : start + size]
+        for names in groups:
             more = f" and {len(names) - 1} more" if len(names) > 1 else ""
             jobs.append(Job("rust", f"{self.source} {names[0]}{more}", partial(self.run_tests, names)))
         return jobs, Tally(skipped=list(skipped.items()))
 
-    def run_tests(self, names: list[str]) -> tuple[Tally, str]:
+    def run_tests(self, names: list[str]) -> tuple[Tally, Finished]:
         finished = self.libtest("--include-ignored", "--test-threads=1", "--exact", *names)
         tally = parse_libtest(finished.output).require_failure(self.executable, finished)
         if not tally.failed and tally.passed != len(names):
@@ -95,7 +98,7 @@ class TestBinary:
             if (test := re.match(r"test (\S+) ", line)) and test[1] in names:
                 tally.times.append((ended - began, f"{test[1]} in {self.source}"))
                 began = ended
-        return tally, finished.output
+        return tally, finished
 
 
 def test_binaries(executables: list[dict[str, Any]]) -> list[TestBinary]:
@@ -108,9 +111,9 @@ def test_binaries(executables: list[dict[str, Any]]) -> list[TestBinary]:
     return sorted(binaries, key=lambda binary: (binary.source == ONE_TEST_PER_JOB, binary.source))
 
 
-def run_doc_tests() -> tuple[Tally, str]:
+def run_doc_tests() -> tuple[Tally, Finished]:
     finished = run([*CARGO_TEST, "--doc", "--no-fail-fast"])
     output = finished.output
     tally = Tally(passed=sum(map(int, re.findall(r"^test result: \w+\. (\d+) passed", output, re.M))))
     tally.failed += re.findall(r"^---- (.+?) stdout ----\n((?s:.*?))(?=^---- |^failures:)", output, re.M)
-    return tally.require_failure("doc tests", finished), output
+    return tally.require_failure("doc tests", finished), finished

@@ -1,13 +1,15 @@
 """The test runner, against a real libtest binary."""
 
 import subprocess
+import sys
 import threading
 from pathlib import Path
 
 import pytest
 
-from . import junit, needs, pool, rust
+from . import junit, long_jobs, needs, pool, rust
 from .pool import Job
+from .process import Finished, run
 from .tally import Tally, fail_skipped, slowest, summary
 
 SOURCE = r"""
@@ -107,17 +109,36 @@ def test_a_job_that_does_not_run_all_its_tests_is_a_failure(executable: str, tmp
 def test_suites_run_together_and_a_broken_job_hides_no_other() -> None:
     both_running = threading.Barrier(2, timeout=120)
 
-    def meet() -> tuple[Tally, str]:
+    def meet() -> tuple[Tally, Finished]:
         both_running.wait()
-        return Tally(passed=1), ""
+        return Tally(passed=1), Finished(0, [])
 
-    def break_down() -> tuple[Tally, str]:
+    def break_down() -> tuple[Tally, Finished]:
         raise FileNotFoundError("node")
 
     jobs = [Job("dashboard", "broken", break_down), Job("python", "one", meet), Job("rust", "two", meet)]
-    tally, suite_seconds = pool.run_all(jobs, 2)
+    tally, times = pool.run_all(jobs, 2)
     assert (tally.passed, tally.failed) == (2, [("broken", "FileNotFoundError('node')")])
-    assert sorted(suite_seconds) == ["dashboard", "python", "rust"]
+    assert sorted(it.job.suite for it in times) == ["dashboard", "python", "rust"]
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="needs Unix")
+def test_a_jobs_cpu_time_includes_its_children() -> None:
+    spin = "import time\nwhile time.process_time() < 0.3: pass"
+    parent = f"import subprocess, sys; subprocess.run([sys.executable, '-c', {spin!r}]); sys.exit(3)"
+    finished = run([sys.executable, "-c", parent])
+    assert finished.status == 3
+    assert finished.cpu_seconds >= 0.3
+
+
+def test_a_long_test_starts_first_in_a_job_of_its_own(
+    executable: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(long_jobs, "NAMES", ["lib.rs renamed", "lib.rs reads_data", "lib.rs passes"])
+    jobs, tally = rust.TestBinary(executable, tmp_path, "lib.rs").plan("")
+    assert [job.name for job in long_jobs.first(jobs[::-1])] == ["lib.rs passes", "lib.rs aborts and 3 more"]
+    unknown = long_jobs.check_names(jobs, [name for name, _ in tally.skipped])
+    assert [name for name, _ in unknown] == ["lib.rs renamed"]
 
 
 def test_the_python_jobs_include_nested_and_own_files() -> None:
