@@ -1,0 +1,21 @@
+#!/bin/sh
+# Records graded runs until a lesson is stopped, for docs/guides/trials.md.
+#
+# The shop has dropped its reserve account, so a run fails exactly if it gets the lesson that names it.
+set -eu
+
+task="Refund a damaged parcel."
+for _ in $(seq 200); do
+    run=$(folklore begin "$task")
+    lessons=$(folklore recall --run "$run" --format compact "$task")
+    case $lessons in
+        *"reserve account"*) outcome=failure ;;
+        *) outcome=success ;;
+    esac
+    folklore end "$run" --outcome "$outcome" > /dev/null
+    if folklore list | grep -F '[stopped]' > /dev/null; then
+        exit 0
+    fi
+done
+echo "No lesson was stopped. Are trials on?" >&2
+exit 1
