@@ -6,8 +6,8 @@ set -eu
 
 task="Refund a damaged parcel."
 for _ in $(seq 200); do
-    run=$(folklore begin "$task")
-    lessons=$(folklore recall --run "$run" --format compact "$task")
+    run=$(folklore begin "$task" 2> /dev/null)
+    lessons=$(folklore recall --run "$run" --format compact "$task" 2> /dev/null)
     case $lessons in
         *"reserve account"*) outcome=failure ;;
         *) outcome=success ;;
