@@ -71,7 +71,8 @@ pub(crate) async fn with_warnings(mut found: ContextResponse, project: &Project)
 mod tests {
     use folklore_protocol::{BankId, Lesson, LessonDraft, LessonKind, Standing};
 
-    use super::{super::Selection, *};
+    use super::*;
+    use crate::recall::{Candidate, Selection};
 
     fn block(days: u64, budget: usize) -> String {
         let lesson = Lesson::new(LessonDraft {
