@@ -154,7 +154,7 @@ fn a_teammates_lessons_are_named_filtered_and_removed_without_harm_to_the_rest()
         assert_eq!(rows(&bob, filters).len(), count, "{filters:?}");
     }
     let [lint, tabs, deploy] = ["lint", "tabs", "deploy"].map(|word| listed_id(&bob, word));
-    assert!(run(&bob, &["show", &lint]).ok().stdout.contains("taught  ann"));
+    assert!(run(&bob, &["show", &lint]).ok().stdout.contains("ann taught it"));
     let only_own = bob.door().post("lessons/remove", &json!({"ids": [lint], "only_own": true})).1;
     assert_eq!(only_own["removed"][0]["effect"], Value::from("kept"));
 

@@ -1,5 +1,8 @@
 //! `folklore show`: print a lesson, its trail and its claims.
 
+mod claims;
+mod standing;
+
 use std::{collections::BTreeMap, time::Duration};
 
 use clap::Args;
@@ -7,13 +10,10 @@ use clap::Args;
 use super::{
     Context,
     input::number,
-    words::{author, count, fields, indent, short_node, state, table},
+    words::{author, count, fields},
 };
 use crate::{
-    api::{
-        Answer, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, DetailedShow, DetailedShowRequest, MAX_CLAIMS_LIMIT,
-        ShowRequest, TrustExplanation, VoteInfo,
-    },
+    api::{Answer, Author, DEFAULT_CLAIMS_LIMIT, DetailedShow, DetailedShowRequest, MAX_CLAIMS_LIMIT, ShowRequest},
     interfaces::client::typed,
     timing,
     workspace::project::{Checkout, ProjectHistory, anchors, lack_notice},
@@ -45,7 +45,7 @@ pub(super) async fn run(args: ShowArgs, context: &mut Context) -> Answer<u8> {
     let request = DetailedShowRequest { request: ShowRequest { id, limit, offset }, bank, why };
     let here = Here::find(context);
     let shown = |it: &DetailedShow| {
-        let why = it.why.as_ref().map(|why| explanation(why, it));
+        let why = it.why.as_ref().map(|why| format!("\n\n{}", standing::explanation(why, it)));
         let notice = here.and_then(|here| here.lack_notices(std::slice::from_ref(it)).into_values().next());
         text(it, &notice.unwrap_or_default()) + &why.unwrap_or_default()
     };
@@ -104,23 +104,16 @@ fn member(node: &str, members: &[Author]) -> String {
     known.map_or_else(|| node.to_owned(), author)
 }
 
-fn text(
-    DetailedShow { shown: response, members, reports, held, replaced_by, trail, .. }: &DetailedShow,
-    warning: &str,
-) -> String {
+fn text(detailed: &DetailedShow, warning: &str) -> String {
+    let DetailedShow { shown: response, members, reports, replaced_by, trail, .. } = detailed;
     let authors: Vec<_> = response.authors.iter().map(|node| member(node, members)).collect();
     let lesson = &response.lesson.fields;
-    let reports = if reports.is_empty() { String::new() } else { reports.to_string() };
-    let state = match trail {
-        Some(trail) if trail.stopped && held.is_none() => "stopped: graded runs show that it hurts".to_owned(),
-        _ => state(&response.standing, held.as_deref()),
-    };
     let about = fields(&[
         ("id", &response.lesson.id),
         ("bank", &response.bank),
         ("taught by", &authors.join(", ")),
-        ("state", &state),
-        ("reports", &reports),
+        ("state", &standing::state(detailed)),
+        ("reports", &standing::reports(reports)),
         ("replaced by", replaced_by.as_deref().unwrap_or_default()),
         ("warning", warning),
         ("task", &lesson.task),
@@ -129,55 +122,15 @@ fn text(
         ("not when", &lesson.not_when),
         ("tags", &lesson.tags.join(", ")),
     ]);
-    let mut claims = response.claims.iter().map(|claim| claim_text(claim, members)).collect::<Vec<_>>().join("\n");
+    let mut history: Vec<_> = response.claims.iter().map(|it| claims::text(it, &member(&it.author, members))).collect();
     if let Some(next) = response.next {
         let left = response.total.saturating_sub(next as u64);
-        claims.push_str(&format!("\n  {} more: --offset {next}", count(left, "claim")));
+        history.push(format!("  To see {}, use --offset {next}.", count(left, "more claim")));
     }
+    let history = history.join("\n");
     let trail = trail.as_ref().map(|trail| super::trail::text(trail) + "\n\n").unwrap_or_default();
     format!(
-        "{} [{}]\n{about}\n\n{}\n\n{trail}claims (times are the authors' own clocks)\n{claims}",
+        "{} [{}]\n{about}\n\n{}\n\n{trail}What members have claimed, with times by their own clocks:\n{history}",
         lesson.title, lesson.kind, lesson.content
     )
-}
-
-fn explanation(why: &TrustExplanation, DetailedShow { members, replaced_by, trail, .. }: &DetailedShow) -> String {
-    let injected = match &why.held {
-        Some(danger) => format!("no: it {danger}; see 'folklore review'"),
-        None if why.injectable => "yes".into(),
-        None if replaced_by.is_some() => "no: a correction replaces it".into(),
-        None if trail.as_ref().is_some_and(|trail| trail.stopped) => "no: its results have stopped it".into(),
-        None => "no: it needs the backing of this node, a curator or a trusted member".into(),
-    };
-    let row = |vote: &VoteInfo| {
-        let ignored = vote.ignored.as_ref().map(|reason| format!("ignored: {reason}")).unwrap_or_default();
-        let voter = members.iter().find(|it| it.node == vote.node).map_or_else(|| short_node(&vote.node), author);
-        vec![vote.vote.clone(), voter, vote.voice.clone(), ignored]
-    };
-    let mut votes = table(why.votes.iter().map(row));
-    if why.total_votes > why.votes.len() {
-        votes += &format!("\n{} more: raise --limit", why.total_votes - why.votes.len());
-    }
-    let weight = format!("{:.2}", why.weight);
-    let rows =
-        fields(&[("why", &why.summary), ("score factor", &weight), ("injectable", &injected), ("votes", &votes)]);
-    format!("\n\n{rows}")
-}
-
-fn claim_text(claim: &ClaimView, members: &[Author]) -> String {
-    let mut lines = vec![format!("  {}  {}  {} #{}", claim.at, claim.claim, member(&claim.author, members), claim.seq)];
-    if let Some(evidence) = &claim.evidence {
-        // A directly taught lesson has no run.
-        let runs = (evidence.attempts > 0).then(|| count(evidence.attempts.into(), "run"));
-        let mut parts = Vec::from_iter(runs.map(|runs| format!("{} of {runs}", evidence.outcome)));
-        let judge = match evidence.judged_by.strip_prefix(folklore_protocol::claim::CREDIT_PREFIX) {
-            Some(author) => ("first taught by", author),
-            None => ("judged by", evidence.judged_by.as_str()),
-        };
-        let names = [("by", evidence.agent.as_str()), judge, ("drawn by", &evidence.induced_by)];
-        parts.extend(names.iter().filter(|(_, name)| !name.is_empty()).map(|(role, name)| format!("{role} {name}")));
-        lines.extend((!parts.is_empty()).then(|| indent(&parts.join(", "), "      ")));
-    }
-    lines.extend(claim.reason.iter().map(|reason| indent(reason, "      ")));
-    lines.join("\n")
 }

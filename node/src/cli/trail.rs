@@ -24,10 +24,10 @@ pub(super) fn text(trail: &LessonTrail) -> String {
     with_lines(parts.join("\n\n"), trail.notes.iter().map(|note| quoted(note)))
 }
 
-/// The finding and its counts in one line.
-pub(super) fn record(trail: &LessonTrail) -> String {
-    let word = finding(&trail.finding, trail.stopped);
-    trail.record.as_ref().map_or_else(|| word.to_owned(), |record| format!("{word}: {record}"))
+/// The finding and its counts, and for a stopped lesson what to do.
+pub(super) fn results(trail: &LessonTrail) -> String {
+    let remedy = trail.remedy.as_deref().filter(|_| trail.stopped).map(quoted);
+    with_lines(trail.summary.clone(), trail.record.clone().into_iter().chain(remedy))
 }
 
 /// One section for each list that has lessons, and the hint.

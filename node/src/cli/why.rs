@@ -25,6 +25,7 @@ use crate::{
     workspace::project::{OPT_OUT_FILE, Project},
 };
 
+const NOTHING_GIVEN: &str = "It was given no lesson.";
 const HIDDEN_EXCEPTION: &str = "Without a message, all errors of a tool look alike. The OpenAI Agents SDK hides \
     exceptions: return the message from the tool, or set failure_error_function.";
 
@@ -160,7 +161,7 @@ fn names(lessons: &[LessonInBank], whole: &Report) -> Vec<String> {
 }
 
 fn recorded_run(run: &RunReport, whole: &Report) -> Vec<String> {
-    let given = if run.given.is_empty() { "Nothing.".to_owned() } else { names(&run.given, whole).join("\n") };
+    let given = if run.given.is_empty() { NOTHING_GIVEN.to_owned() } else { names(&run.given, whole).join("\n") };
     let mut parts = vec![run::head(run, None), section("Given", &given)];
     parts.extend(learning(run, whole));
     if !whole.trails.is_empty() {
@@ -187,7 +188,7 @@ fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
     let head = gateway_run.map_or_else(|| head(report), |run| run::head(run, Some(&report.project)));
     let mut parts = vec![head, section("Given", &given(report))];
     if !report.withheld.is_empty() {
-        parts.push(section("Withheld", &names(&report.withheld, whole).join("\n")));
+        parts.push(section("Withheld", &withheld(&report.withheld, whole)));
     }
     if let Some(run) = gateway_run {
         parts.extend(learning(run, whole));
@@ -223,16 +224,28 @@ fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
     let teach = whole.run.as_ref().and_then(|run| run.teach.as_deref());
     match report.requests.as_slice() {
         [] if teach.is_some() => {}
-        [] => parts.push(section("Asked", "Nothing.")),
+        [] => parts.push(section("Asked", "The agent was not asked for a lesson.")),
         requests => parts.push(section("Asked", &table(requests.iter().map(request)))),
     }
     parts.push(section("Errors", &errors(report, teach)));
     parts
 }
 
+fn withheld(lessons: &[LessonInBank], whole: &Report) -> String {
+    let explained = lessons.iter().zip(names(lessons, whole)).map(|(it, name)| {
+        let cause = if whole.trails.get(&it.lesson.id).is_some_and(|trail| trail.stopped) {
+            "It is stopped: no agent gets it, because it hurts. See its results below."
+        } else {
+            "It was left out to compare runs with and without it."
+        };
+        section(&name, cause)
+    });
+    explained.collect::<Vec<_>>().join("\n")
+}
+
 fn records(trails: &Trails) -> String {
-    let rows = table(trails.iter().map(|(id, trail)| vec![short_id(id).to_owned(), trail::record(trail)]));
-    rows + "\n'folklore show ID' has a lesson's source, and each site's results."
+    let lessons: Vec<_> = trails.iter().map(|(id, trail)| section(short_id(id), &trail::results(trail))).collect();
+    lessons.join("\n") + "\n'folklore show ID' has a lesson's source, and each site's results."
 }
 
 fn set_aside(SetAsideLesson { lesson, reason, detail, folded, stopped }: &SetAsideLesson) -> String {
@@ -250,9 +263,10 @@ fn set_aside(SetAsideLesson { lesson, reason, detail, folded, stopped }: &SetAsi
         SetAsideReason::Disputed if !stopped => {
             format!("It is disputed. If it is right, run 'folklore rate {id} helped'.")
         }
-        SetAsideReason::Disputed | SetAsideReason::Stopped => {
-            format!("It was stopped: {detail} See 'folklore review'.")
-        }
+        SetAsideReason::Disputed | SetAsideReason::Stopped => format!(
+            "It is stopped, so no agent gets it. {detail}\n\
+             Correct it with 'folklore edit {id}', or give it all the same with 'folklore pin {id}'."
+        ),
         SetAsideReason::Held => format!("It is held, because it {detail}. Read it, then 'folklore approve {id}'."),
         SetAsideReason::Untrusted => {
             format!("Its source in bank {detail} is not trusted here. See 'folklore show {id} --why'.")
@@ -263,7 +277,7 @@ fn set_aside(SetAsideLesson { lesson, reason, detail, folded, stopped }: &SetAsi
         SetAsideReason::Withdrawn => format!("It was withdrawn. See 'folklore show {id} --why'."),
         SetAsideReason::Quarantined => format!("It is quarantined. See 'folklore show {id} --why'."),
     };
-    format!("{}\n  {explanation}", name(lesson))
+    section(&name(lesson), &explanation)
 }
 
 fn given(report: &ConversationReport) -> String {
@@ -285,10 +299,10 @@ fn given(report: &ConversationReport) -> String {
         vec![when + subagent.as_ref().map_or("", |_| " (subagent)"), state.to_owned(), name(lesson) + &cause]
     };
     let lessons = match report.given.as_slice() {
-        [] if report.control => "Nothing: it is in the control group, which gets no lessons.".to_owned(),
-        [] if !report.withheld.is_empty() => "Nothing.".to_owned(),
+        [] if report.control => "It was given no lesson, because it is in the control group.".to_owned(),
+        [] if !report.withheld.is_empty() => NOTHING_GIVEN.to_owned(),
         [] => {
-            "Nothing. 'folklore recall --explain TEXT' shows how near each lesson comes to a task or an error.".into()
+            format!("{NOTHING_GIVEN} 'folklore recall --explain TEXT' shows how near each comes to a task or an error.")
         }
         given => table(given.iter().map(row)),
     };
@@ -349,8 +363,8 @@ fn errors(report: &ConversationReport, teach: Option<&str>) -> String {
 fn error(report: &ErrorReport) -> String {
     let times = if report.count > 1 { format!(" ({} times)", report.count) } else { String::new() };
     let next = match (&report.lesson, &report.episode) {
-        (Some(lesson), _) => Some(format!("lesson {}", name(lesson))),
-        (None, Some(episode)) => Some(format!("write the lesson: folklore teach --episode {episode} TEXT")),
+        (Some(lesson), _) => Some(format!("It has a lesson: {}", name(lesson))),
+        (None, Some(episode)) => Some(format!("To write the lesson: folklore teach --episode {episode} TEXT")),
         (None, None) => None,
     };
     let details = Some(report.error.clone()).filter(|error| !error.is_empty()).into_iter().chain(next);
@@ -385,14 +399,29 @@ fn explain(reason: Reason) -> (String, &'static str) {
         ),
         Reason::Undelivered => ("The request did not reach the agent in time.", AUTHOR),
         Reason::Declined => ("Reflection found nothing reusable.", TEACH),
-        Reason::Known => ("The error already had a lesson.", "That lesson no longer applies: folklore teach TEXT"),
-        Reason::RequestLimit => return (format!("Not asked: a conversation gets {MAX_REQUESTS} requests."), AUTHOR),
-        Reason::OtherRequest => ("Not asked: that step's request was about another error.", AUTHOR),
-        Reason::AskingOff => ("Not asked: hooks.ask is off.", "Turn it on in folklore.toml, and restart the daemon."),
-        Reason::Unattended => ("Not asked: this agent cannot answer requests.", AUTHOR),
-        Reason::BackingOff => ("Not asked: earlier requests brought no lesson, so the next one is delayed.", TEACH),
+        Reason::Known => (
+            "The error already had a lesson.",
+            "That lesson no longer applies. To write a new one: folklore teach TEXT",
+        ),
+        Reason::RequestLimit => {
+            return (
+                format!("The agent was not asked, because a conversation gets only {MAX_REQUESTS} requests."),
+                AUTHOR,
+            );
+        }
+        Reason::OtherRequest => {
+            ("The agent was not asked, because that step's request was about another error.", AUTHOR)
+        }
+        Reason::AskingOff => (
+            "The agent was not asked, because hooks.ask is off.",
+            "Turn it on in folklore.toml, and restart the daemon.",
+        ),
+        Reason::Unattended => ("The agent was not asked, because it cannot answer requests.", AUTHOR),
+        Reason::BackingOff => {
+            ("The agent was not asked, because earlier requests brought no lesson. The next is delayed.", TEACH)
+        }
         Reason::FirstOccurrence => (
-            "Not asked: the fix took an edit or many steps, and the error was new to the project.",
+            "The agent was not asked, because the error was new to the project and took an edit or many steps to fix.",
             "The next conversation that meets it is asked. To teach it now: folklore teach TEXT",
         ),
         Reason::Unrecorded => ("The agent got past it, but no decision is on record.", TEACH),

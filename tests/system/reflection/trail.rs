@@ -145,7 +145,11 @@ fn trials_rank_lessons_and_a_token_of_another_bank_learns_nothing_of_them() {
     work_until(node, &bank, "freight rate", &good, "helps");
     work_until(node, &bank, "storage fee", &bad, "hurts");
     assert_prints(node, &["show", &good], &["It helps"]);
-    assert_prints(node, &["show", &bad, "--why"], &["was stopped", "folklore pin", "its results have stopped it"]);
+    assert_prints(
+        node,
+        &["show", &bad, "--why"],
+        &["It is stopped: no agent gets it", "folklore pin", "its results have stopped it"],
+    );
     assert_prints(node, &["list"], &[&format!("[stopped] {BAD}")]);
     assert_prints(node, &["stats"], &[&format!("helps {GOOD}"), &format!("stopped {BAD}")]);
     let ranking = node.json(["stats"])["ranking"].take();
@@ -191,7 +195,7 @@ fn why_gives_the_outcome_and_the_lessons_that_were_withheld_with_their_record() 
         (!has_lesson).then_some(session)
     });
 
-    let withheld = format!("Withheld {} {GOOD}", &id[..20]);
+    let withheld = format!("Withheld {} {GOOD} It was left out to compare runs", &id[..20]);
     assert_prints(
         node,
         &["why", &session],

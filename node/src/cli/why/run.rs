@@ -35,11 +35,11 @@ pub(super) fn model(run: &RunReport) -> String {
         return run.jobs.iter().map(|it| job(it, run.queue_error.as_deref())).collect::<Vec<_>>().join("\n");
     }
     match (&run.model, run.summary.outcome) {
-        (None, _) => "The daemon has none, so only the rules learn, and corrections are not kept.\n\
+        (None, _) => "The daemon has no model, so only the rules learn, and corrections are not kept.\n\
             To add one: folklore fleet set --model NAME"
             .to_owned(),
         (Some(model), None) => format!("{model} gets the run once it has ended."),
-        (Some(model), Some(_)) => format!("No job about this run is left for {model}."),
+        (Some(model), Some(_)) => format!("{model} has no work left on this run."),
     }
 }
 
@@ -87,7 +87,7 @@ pub(super) fn learned(run: &RunReport, mut lessons: Vec<String>) -> String {
         advice.push(how_to_correct(run).to_owned());
     }
     advice.extend(run.teach.as_ref().map(|teach| format!("To write the lesson yourself: {teach}")));
-    with_lines("Nothing.".to_owned(), advice)
+    with_lines("No lesson came of this run.".to_owned(), advice)
 }
 
 fn how_to_correct(run: &RunReport) -> &'static str {
