@@ -10,6 +10,10 @@ fn the_demo_tells_its_story_with_numbers() {
     for word in ["lessons", "bytes", "Permission denied", "chmod +x", "episode=", "folklore | Before publishing"] {
         assert!(story.contains(word), "the story does not tell of {word}");
     }
+    let (_, trial) = story.split_once("teaches a wrong lesson").expect("the scene of the trial");
+    for words in ["north: 0 of ", "south: 0 of ", "West never saw the lesson fail"] {
+        assert!(trial.contains(words), "the trial does not tell of {words}");
+    }
     assert!(story.bytes().any(|byte| byte.is_ascii_digit()));
 }
 
@@ -22,4 +26,9 @@ fn the_demo_as_json_holds_the_numbers_and_they_fit_together() {
     assert!(number("lessons_missed") > 0 && number("catch_up_bytes") > 0, "{told}");
     assert!(number("questions") > 0 && number("right_while_cut") < number("right_after"), "{told}");
     assert_eq!(number("right_after"), number("questions"), "{told}");
+
+    let trial = |arm: &str, name: &str| told["trial"][arm][name].as_u64().unwrap();
+    assert!(trial("with", "runs") >= 4 && trial("with", "passed") == 0, "{told}");
+    assert!(trial("without", "runs") >= 4 && trial("without", "passed") == trial("without", "runs"), "{told}");
+    assert_eq!(told["trial"]["sites"], 2, "west did no graded run: {told}");
 }

@@ -1,4 +1,4 @@
-//! `folklore demo`: share a fix between local nodes across a network partition.
+//! `folklore demo`: share a fix between local nodes across a network partition, and stop a wrong lesson.
 
 use super::Context;
 use crate::{
@@ -14,9 +14,9 @@ pub(super) async fn run(context: &mut Context) -> Answer<u8> {
             out.text(line);
         }
     };
-    let outcome = demo::run(&mut say).await.map_err(|error| ApiError::failed(error.to_string()))?;
+    let report = demo::play(&mut say).await.map_err(|error| ApiError::failed(error.to_string()))?;
     if json {
-        context.out.json(&outcome)?;
+        context.out.json(&report)?;
     }
     Ok(0)
 }

@@ -1,10 +1,12 @@
 //! `folklore demo`: an agent writes a lesson at one site, and a site that was offline has it before the error.
+//! Then the outcomes of runs at two sites stop a wrong lesson at the third.
 //!
 //! The daemons, sockets, commands and hook calls are real; only the agent's choices are scripted. The demo waits for
 //! observed conditions, and fails if a step does not hold.
 
 mod agent;
 mod site;
+mod trial;
 
 use std::{
     collections::BTreeSet,
@@ -13,9 +15,11 @@ use std::{
 };
 
 use serde::Serialize;
+use serde_json::json;
 
 use agent::{LESSON, Session, TASKS, UNUSUAL_TASK};
 use site::Site;
+use trial::Trial;
 
 use crate::timing;
 
@@ -63,15 +67,28 @@ pub struct Outcome {
     pub seconds: f64,
 }
 
+/// The measurements of all scenes. [`Outcome`] is released, so it cannot get further fields.
+#[derive(Debug, Serialize)]
+pub(crate) struct Report {
+    #[serde(flatten)]
+    outcome: Outcome,
+    trial: Trial,
+}
+
 /// Runs the demo, passing each line of narration to `say`.
 pub async fn run(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
+    Ok(play(say).await?.outcome)
+}
+
+/// Like [`run`], with the results of the trial.
+pub(crate) async fn play(say: &mut dyn FnMut(&str)) -> Step<Report> {
     match tokio::time::timeout(timing::limit(LIMIT), story(say)).await {
-        Ok(outcome) => outcome,
+        Ok(report) => report,
         Err(_) => Err(DemoError::new(format!("it took longer than {} s", LIMIT.as_secs()))),
     }
 }
 
-async fn story(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
+async fn story(say: &mut dyn FnMut(&str)) -> Step<Report> {
     let began = Instant::now();
     let dir = tempfile::Builder::new()
         .prefix("folklore-demo-")
@@ -81,7 +98,7 @@ async fn story(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
     let Team { north, south, west, bank, .. } = &team;
     let all = [north, south, west];
     let errors = TASKS.len() as u64 + 1;
-    say("Real daemons, commands and hook calls, with a scripted agent. No model, key or label is involved.");
+    say("Real daemons, commands and hook calls, with a scripted agent and grader. No model or key is involved.");
 
     team.cut_west(true).await?;
     until("west is cut off", || async { Ok(west.connected().await? == 0) }).await?;
@@ -121,15 +138,21 @@ async fn story(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
         return Err(DemoError::new(format!("west received the fix for only {right_after} of {errors} errors")));
     }
 
+    let trial = trial::stop_wrong_lesson(&team, say).await?;
+
     until("all sites agree", || same_root(&all, bank)).await?;
     let held_root = north.root(bank).await?;
     for site in [team.north, team.south, team.west] {
         site.stop().await?;
     }
     let seconds = began.elapsed().as_secs_f64();
-    say(&format!("\n{right_after} of {errors} fixes reached west and worked there ({seconds:.1} s in all)."));
-    say("Connect your own agent: folklore install claude-code (or codex, gemini, opencode, copilot, cursor)");
-    Ok(Outcome {
+    say(&format!(
+        "\n{right_after} of {errors} fixes reached west and worked there, and the wrong lesson was stopped \
+         ({seconds:.1} s in all)."
+    ));
+    say("Start a fleet of your own agents: folklore fleet init");
+    say("Or connect a coding agent: folklore install claude-code (or codex, gemini, opencode, copilot, cursor)");
+    let outcome = Outcome {
         runs: errors,
         lessons,
         to_connected_site_ms,
@@ -141,7 +164,8 @@ async fn story(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
         right_after,
         held_root,
         seconds,
-    })
+    };
+    Ok(Report { outcome, trial })
 }
 
 /// Three sites that share north's bank.
@@ -181,7 +205,7 @@ impl<'a> Team<'a> {
         let episode = session.solve_until_asked().await?;
         UNUSUAL_TASK.solution.iter().for_each(|command| say(&format!("   $ {command}")));
         say(&format!("   folklore asks for a lesson (episode={episode})\n   agent: {LESSON}"));
-        self.north.teach(&episode, LESSON).await
+        self.north.teach(&json!({"episode": episode, "content": LESSON})).await.map(drop)
     }
 
     /// Starts the unusual task in another clone. Returns 1 if the agent is briefed, and then never meets the error.

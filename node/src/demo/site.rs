@@ -8,7 +8,7 @@ use std::{
 };
 
 use serde::de::{DeserializeOwned, IgnoredAny};
-use serde_json::{json, value::RawValue};
+use serde_json::{Value, json, value::RawValue};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::{Child, Command},
@@ -16,7 +16,10 @@ use tokio::{
 
 use super::{DemoError, Step};
 use crate::{
-    api::{Answer, BankInviteResponse, BlockRequest, Status},
+    api::{
+        Answer, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DetailedShow, LessonTrail, Status,
+        TeachResponse,
+    },
     config::home::{DEFAULT_BANK, Home},
     interfaces::client::{Client, typed},
 };
@@ -28,7 +31,7 @@ const STOP_WAIT: Duration = Duration::from_secs(5);
 pub(super) struct Site {
     pub name: &'static str,
     pub dir: PathBuf,
-    id: String,
+    pub id: String,
     client: Client,
     process: Child,
 }
@@ -91,10 +94,41 @@ impl Site {
         self.parse(self.client.post("block", &BlockRequest { peer: other.id.clone(), blocked }).await)
     }
 
-    /// Answers a request for a lesson, as the MCP tool `teach` does.
-    pub(super) async fn teach(&self, episode: &str, content: &str) -> Step<()> {
-        let lesson = json!({"episode": episode, "content": content});
-        self.parse::<IgnoredAny>(self.client.post("teach", &lesson).await).map(drop)
+    /// Returns the lesson's id.
+    pub(super) async fn teach(&self, lesson: &Value) -> Step<String> {
+        Ok(self.parse::<TeachResponse>(self.client.post("teach", lesson).await)?.id)
+    }
+
+    pub(super) async fn start_trials(&self, bank: &str) -> Step<()> {
+        let update = json!({"bank": bank, "trials": true});
+        self.parse::<IgnoredAny>(self.client.post("bank/policy/set", &update).await).map(drop)
+    }
+
+    /// Returns the run's handle.
+    pub(super) async fn begin(&self, bank: &str, task: &str) -> Step<String> {
+        Ok(self.parse::<BeginResponse>(self.client.post("begin", &json!({"task": task, "bank": bank})).await)?.run)
+    }
+
+    /// Whether an agent gets the lesson `id` for a task. Only a `run` takes part in trials.
+    pub(super) async fn offers(&self, bank: &str, task: &str, run: Option<&str>, id: &str) -> Step<bool> {
+        let request = json!({"query": task, "bank": bank, "run": run});
+        let context: ContextResponse = self.parse(self.client.post("context", &request).await)?;
+        Ok(context.lessons.iter().any(|lesson| lesson == id))
+    }
+
+    pub(super) async fn end(&self, run: &str, has_passed: bool) -> Step<()> {
+        let request = json!({"run": run, "outcome": if has_passed { "success" } else { "failure" }});
+        self.parse::<IgnoredAny>(self.client.post("end", &request).await).map(drop)
+    }
+
+    /// Publishes the counts of all graded runs, without waiting for a batch to fill.
+    pub(super) async fn publish_results(&self) -> Step<()> {
+        self.parse::<IgnoredAny>(self.client.post("sync", &json!({})).await).map(drop)
+    }
+
+    pub(super) async fn trail(&self, id: &str) -> Step<LessonTrail> {
+        let shown: DetailedShow = self.parse(self.client.post("show", &json!({"id": id})).await)?;
+        shown.trail.ok_or_else(|| DemoError::new(format!("{} has no results for the lesson", self.name)))
     }
 
     pub(super) async fn connected(&self) -> Step<usize> {
