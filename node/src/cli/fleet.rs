@@ -31,11 +31,6 @@ const SYNC_WAIT: Duration = Duration::from_secs(10);
 /// A member locks every newcomer out until it has checked the invitation, and sends no verdict.
 const LASTING_REFUSAL: Duration = Duration::from_secs(8);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-const INIT_EXAMPLES: &str = "Examples:
-  folklore fleet init
-  folklore fleet init --address a.example.com:4001 --upstream https://api.openai.com --model NAME";
-const JOIN_EXAMPLES: &str = "Examples:
-  folklore fleet join TICKET --upstream https://api.openai.com --model NAME";
 
 #[derive(Debug, Subcommand)]
 pub(super) enum FleetCommand {
@@ -43,13 +38,11 @@ pub(super) enum FleetCommand {
     ///
     /// Makes a closed bank the default, saves the options in folklore.toml and starts the daemon. 'folklore gateway'
     /// then needs no options. On a terminal, it asks for what the options leave out. Run it again for another ticket.
-    #[command(after_help = INIT_EXAMPLES)]
     Init(InitArgs),
     /// Join a fleet at this site
     ///
     /// Makes its bank the default, saves the options in folklore.toml and starts the daemon. 'folklore gateway' then
     /// needs no options.
-    #[command(after_help = JOIN_EXAMPLES)]
     Join {
         /// The ticket that 'folklore fleet init' printed
         ticket: String,

@@ -1,7 +1,12 @@
-//! The layout of `folklore --help`. Man pages and completions are generated from the plain definition.
+//! The layout of `folklore --help`. Man pages and completions keep the flat list of subcommands.
+
+mod examples;
+#[cfg(test)]
+mod tests;
 
 use clap::{Command, builder::StyledStr};
 
+pub(super) use self::examples::with_examples;
 use super::words::{indent, table};
 
 /// Headings and their subcommands. One that is missing here is listed under the last heading.
@@ -16,17 +21,19 @@ const GROUPS: [(&str, &str); 8] = [
     ("Other", "demo eval completions man"),
 ];
 
-const EXAMPLES: &str = "\
+const INTRODUCTION: &str = "\
 Start here, with your own agents at one or more sites:
-  folklore fleet init
-  folklore gateway
+  folklore fleet init           # at the first site; prints a ticket
+  folklore fleet join TICKET    # at another site
+  folklore gateway              # at each site; your agents use it as their base URL
+  folklore why                  # what the last run was given, and what it taught
 
-Or with a coding agent:
+Start here, with a coding agent:
   folklore install claude-code
   folklore teach \"Use pnpm, not npm.\"
   folklore list";
 
-/// Replaces the flat list of subcommands in the help of `command` with groups.
+/// Replaces the flat list of subcommands in the help of `command` with groups, and adds the examples.
 pub(super) fn grouped(command: Command) -> Command {
     let visible: Vec<_> = command.get_subcommands().filter(|it| !it.is_hide_set()).collect();
     let place = |name: &str| {
@@ -46,8 +53,9 @@ pub(super) fn grouped(command: Command) -> Command {
         }
         listing += &format!("{}\n", indent(line, "  "));
     }
-    command.help_template(format!(
-        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{EXAMPLES}\n{listing}\n\
-         'folklore help COMMAND' explains a command.\n\nOptions:\n{{options}}{{after-help}}"
+    with_examples(command).help_template(format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{INTRODUCTION}\n{listing}\n\
+         'folklore help COMMAND' explains a command. 'folklore demo' shows three sites at work.\n\n\
+         Global options:\n{{options}}{{after-help}}"
     ))
 }

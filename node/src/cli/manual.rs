@@ -7,7 +7,7 @@ use clap_complete::Shell;
 use clap_mangen::Man;
 use serde_json::json;
 
-use super::{Cli, Context};
+use super::{Cli, Context, help::with_examples};
 use crate::api::{Answer, ApiError};
 
 #[derive(Debug, Args)]
@@ -38,7 +38,8 @@ pub(super) fn man(args: &ManArgs, context: &mut Context) -> Answer<u8> {
     };
     let shown = dir.display().to_string();
     let failed = |error: io::Error| ApiError::failed(format!("cannot write man pages to {shown}: {error}"));
-    fs::create_dir_all(dir).and_then(|()| clap_mangen::generate_to(Cli::command(), dir)).map_err(failed)?;
+    let program = with_examples(Cli::command());
+    fs::create_dir_all(dir).and_then(|()| clap_mangen::generate_to(program, dir)).map_err(failed)?;
     context.show_own(&json!({"out": shown}), |_| format!("wrote the man pages to {shown}"))?;
     Ok(0)
 }

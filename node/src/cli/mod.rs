@@ -119,9 +119,8 @@ struct Cli {
     command: Command,
 }
 
-// The order puts these after each subcommand's own options in its help.
 #[derive(Debug, Args)]
-#[command(next_display_order = 900)]
+#[command(next_help_heading = "Global options")]
 struct Global {
     /// The node's home directory [default: $XDG_DATA_HOME/folklore or ~/.local/share/folklore]
     #[arg(long, global = true, env = "FOLKLORE_DATA", value_name = "DIR")]
@@ -264,7 +263,7 @@ enum Command {
     Doctor(doctor::DoctorArgs),
     /// Measure recall quality on labelled data sets, without a daemon
     Eval(eval::EvalArgs),
-    /// Watch one agent's fix reach another after a network partition
+    /// Watch a fix cross a network partition, and failed runs stop a wrong lesson
     Demo,
     /// List the supported import formats
     Formats,

@@ -37,16 +37,9 @@ const AGENT_VARIABLES: [&str; 7] =
     ["AI_AGENT", "CLAUDECODE", "CODEX_THREAD_ID", "CODEX_SANDBOX", "CURSOR_AGENT", "GEMINI_CLI", "OPENCODE"];
 
 #[derive(Debug, Args)]
-#[command(after_help = r#"Examples:
-  folklore teach "Deploy with make ship, never with kubectl."
-  folklore teach --when "No module named 'shop_pb2'" "Run make proto first: a fresh clone lacks the generated modules."
-  folklore teach --decision --when "retry limit" "Exports retry 3 times, because the bank charges for each attempt."
-  folklore teach --path 'legacy/**' "Write ES3: the kiosks understand nothing newer."
-  folklore teach --all-projects "Never commit to main."
-  folklore teach --personal "Keep explanations short."
-  echo '{"kind": "pitfall", "title": "Linking", "content": "Add -lm."}' | folklore teach
-
-A lesson in JSON has "kind" (strategy, pitfall, contrast or procedure), "title" and "content", and may have "when", "applies_when", "not_when", "task", "domain" and "tags"."#)]
+#[command(
+    after_help = r#"A lesson in JSON has "kind" (strategy, pitfall, contrast or procedure), "title" and "content", and may have "when", "applies_when", "not_when", "task", "domain" and "tags"."#
+)]
 pub(super) struct TeachArgs {
     /// A rule that this project's agents get when a conversation starts, or with --when or --decision a lesson
     /// [default: read a lesson in JSON from stdin]

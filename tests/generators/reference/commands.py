@@ -11,11 +11,13 @@ INTRODUCTION = """\
 This page holds the `--help` of every command. [Command line and HTTP API](api.md) explains ids, JSON output and exit
 codes. The [guides](../README.md#guides) show the commands at work."""
 
+# The "Start here, …" blocks of the program's help have a comma, so they are no lists.
 HEADING = re.compile(r"[A-Z][\w ]*:")
 # A description's further lines are indented by more than the names of commands and options.
 ENTRY = re.compile(r"(?: {2}| {6}(?=--))(?P<name>\S+(?: \S+)*)(?: {2,}(?P<description>.*))?")
 # The space before an option's list of values, or before one of those values.
 VALUE_LIST = re.compile(r" (?=Possible values:|- [\w-]+: )")
+GLOBAL_OPTIONS = "Global options"  # the last list of every help
 NOT_OF_INTEREST = ("help", "-h, --help", "-V, --version")
 
 Entries = dict[str, str]  # the description of each command, argument or option
@@ -48,11 +50,13 @@ def parse_entries(lines: list[str]) -> Entries:
 def parse(text: str) -> Help:
     summary, _, rest = text.partition("Usage: ")
     usage, _, rest = rest.partition("\n\n")
+    # A long help continues in further paragraphs, and its first has no full stop.
+    summary = ". ".join(part.removesuffix(".") for part in summary.strip().split("\n\n"))
     # The usage begins with the name of the program's file, which may be any.
     result = Help(one_line(summary), re.sub(r"^ *\S+", "folklore", usage, flags=re.MULTILINE))
     for section in re.split(r"\n\n(?=\S)", rest.rstrip()):
         first, *lines = section.splitlines()
-        if "Options" in result.lists:
+        if GLOBAL_OPTIONS in result.lists:
             result.remarks += f"\n\n{section}"
         elif HEADING.fullmatch(first):
             result.lists[first.removesuffix(":")] = parse_entries(lines)
@@ -76,13 +80,12 @@ def command_table(parents: list[str], entries: Entries) -> str:
     return markdown.table(["command", "purpose"], rows)
 
 
-def describe(program: Program, words: list[str], global_options: Entries) -> Iterator[str]:
+def describe(program: Program, words: list[str]) -> Iterator[str]:
     """Yield the blocks about one command, and then those about its subcommands."""
     described = parse(program.output(*words, "--help"))
-    options = {name: text for name, text in described.lists["Options"].items() if global_options.get(name) != text}
-    parameters = described.lists.get("Arguments", {}) | options
+    parameters = described.lists.get("Arguments", {}) | described.lists.get("Options", {})
     subcommands = described.lists.get("Commands", {})
-    if unknown := described.lists.keys() - {"Options", "Arguments", "Commands"}:
+    if unknown := described.lists.keys() - {"Options", "Arguments", "Commands", GLOBAL_OPTIONS}:
         raise ValueError(f"the help of {' '.join(words)} has sections that the page would lose: {unknown}")
 
     yield f"{'#' * (len(words) + 2)} folklore {' '.join(words)}"
@@ -95,17 +98,16 @@ def describe(program: Program, words: list[str], global_options: Entries) -> Ite
     if subcommands:
         yield command_table(words, subcommands)
     for name in subcommands:
-        yield from describe(program, [*words, name], global_options)
+        yield from describe(program, [*words, name])
 
 
 def render(program: Program) -> str:
     groups = parse(program.output("--help")).lists
-    global_options = groups.pop("Options")
-    del groups["Start here"]
+    global_options = groups.pop(GLOBAL_OPTIONS)
 
     blocks = [INTRODUCTION, "## Options of every command", entry_table("option", global_options)]
     for heading, commands in groups.items():
         blocks += [f"## {heading}", command_table([], commands)]
         for name in commands:
-            blocks += describe(program, [name], global_options)
+            blocks += describe(program, [name])
     return markdown.page("Commands", blocks)

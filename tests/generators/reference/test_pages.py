@@ -41,9 +41,13 @@ def test_every_command_with_a_man_page_has_a_section(program: Program, tmp_path:
     ids=["beside the names", "below the names"],
 )
 def test_descriptions_are_read_in_both_layouts(options: str) -> None:
-    parsed = commands.parse(f"Write\n\nUsage: other.exe write\n\nOptions:\n{options}\nExamples:\n  folklore write\n")
+    ending = "Global options:\n      --json  Print JSON\n\nExamples:\n  folklore write\n"
+    parsed = commands.parse(f"Write\n\nUsage: other.exe write\n\nOptions:\n{options}\n{ending}")
     assert parsed.usage == "folklore write"
-    assert parsed.lists == {"Options": {"-o, --out <PATH>": "The file to write", "--force": "Replace it"}}
+    assert parsed.lists == {
+        "Options": {"-o, --out <PATH>": "The file to write", "--force": "Replace it"},
+        "Global options": {"--json": "Print JSON"},
+    }
     assert parsed.remarks.strip() == "Examples:\n  folklore write"
 
 
