@@ -221,7 +221,7 @@ mod tests {
 
     #[test]
     fn the_ticket_that_the_format_page_works_out_is_this_one() {
-        let page = std::fs::read_to_string(folklore_tests::program::workspace().join("docs/reference/wire-format.md"))
+        let page = std::fs::read_to_string(folklore_tests::program::workspace().join("docs/internals/wire-format.md"))
             .unwrap();
         let text = page.lines().find_map(|line| line.strip_prefix("→ ").filter(|t| t.starts_with(PREFIX))).unwrap();
         let owner = Keypair::from_seed(&[1; 32]).author();

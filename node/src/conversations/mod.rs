@@ -4,7 +4,7 @@
 //! The service folds the events of a conversation into a `session`, and reads no path that a client names.
 //!
 //! Conversations are kept in `journal` files outside the store. Peers are served from the store alone, so no peer
-//! request can reach a transcript. See `docs/concepts/hooks.md`.
+//! request can reach a transcript. See `docs/concepts/learning.md#hooks`.
 
 mod ending;
 mod event;

@@ -1,4 +1,4 @@
-//! The hook process of a coding agent. See `docs/concepts/hooks.md`.
+//! The hook process of a coding agent. See `docs/concepts/learning.md#hooks`.
 //!
 //! `client` handles one hook call, and `agent` turns its JSON into the neutral events of [`crate::conversations`].
 //! `relay` takes the events of a long-running process, such as the gateway. Both hand them to `delivery`, which posts

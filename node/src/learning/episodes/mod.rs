@@ -1,5 +1,5 @@
 //! Episodes: rules detect that an error recurs or was overcome, and a model writes the lesson. See
-//! `docs/concepts/episodes.md`.
+//! `docs/concepts/learning.md#episodes`.
 //!
 //! A caller reports each step with its [`Scene`], and passes on the request that may come back. Nothing here knows
 //! how the agent is connected. All calls block.
