@@ -73,6 +73,18 @@ def test_a_harmful_lesson_stops_on_every_node_and_one_for_hard_tasks_stays(fleet
     assert c.record("crate rate").endswith("It does harm.")
 
 
+def test_why_names_the_stopped_lesson_that_a_recorded_run_went_without(fleet):
+    harmful = fleet.learn("crate rate", CRATES)
+    site = fleet.owner
+    site.work_until("crate rate", fails_with(CRATES), lambda: CRATES not in site.offered("crate rate"))
+    site.work("crate rate", always(True), name="after-the-stop")
+
+    report = site.daemon.cli("why", "after-the-stop")
+    assert report["run"]["given"] == []
+    assert [it["lesson"]["id"] for it in report["run"]["withheld"]] == [harmful]
+    assert report["trails"][harmful]["stopped"]
+
+
 def test_a_query_only_member_shows_the_results_and_stops_a_lesson_in_its_cache(fleet, caplog):
     fleet.learn("crate rate", CRATES)
     reader = fleet.join("--query-only")

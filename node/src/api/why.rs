@@ -47,6 +47,9 @@ pub(crate) struct RunReport {
     pub queue_error: Option<String>,
     /// The lessons that a run of `begin` and `end` got. A conversation's are in its own report.
     pub given: Vec<LessonInBank>,
+    /// The lessons that such a run would have got, but for a trial or because they are stopped.
+    #[serde(default)]
+    pub withheld: Vec<LessonInBank>,
     /// The lessons that a model or the rules drew from it, including those that were withdrawn or replaced since.
     pub learned: Vec<LessonInBank>,
     /// Its lessons that wait in `review`, because redaction would take an essential word.

@@ -91,7 +91,7 @@ pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context:
     let mut lessons = show::fetch(given.collect(), context).await?;
     let outdated = show::warnings(&lessons, context);
     let others = conversation.iter().flat_map(|it| it.withheld.iter().chain(&it.learned));
-    let others = others.chain(run.iter().flat_map(|it| it.given.iter().chain(&it.learned)));
+    let others = others.chain(run.iter().flat_map(|it| it.given.iter().chain(&it.withheld).chain(&it.learned)));
     let others = others.map(|it| (it.lesson.id.clone(), Some(it.bank.clone())));
     lessons.extend(show::fetch(others.collect(), context).await?);
     let withdrawn = lessons.iter().filter(|it| it.shown.standing.state == LessonState::Withdrawn);
@@ -163,6 +163,9 @@ fn names(lessons: &[LessonInBank], whole: &Report) -> Vec<String> {
 fn recorded_run(run: &RunReport, whole: &Report) -> Vec<String> {
     let given = if run.given.is_empty() { NOTHING_GIVEN.to_owned() } else { names(&run.given, whole).join("\n") };
     let mut parts = vec![run::head(run, None), section("Given", &given)];
+    if !run.withheld.is_empty() {
+        parts.push(section("Withheld", &withheld(&run.withheld, whole)));
+    }
     parts.extend(learning(run, whole));
     if !whole.trails.is_empty() {
         parts.push(section("Results at all sites", &records(&whole.trails)));

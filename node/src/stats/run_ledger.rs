@@ -206,6 +206,11 @@ impl RunLedger {
         self.0.lock().table.row(&run.id).map(|row| row.arms.clone()).unwrap_or_default()
     }
 
+    /// The lessons that a trial or a stop has denied to a run.
+    pub fn withheld(&self, run: &RunKey) -> Vec<BankLesson> {
+        self.arms(run).into_iter().filter(|(_, arm)| *arm == Arm::Withheld).map(|(lesson, _)| lesson).collect()
+    }
+
     /// This node's totals for a lesson, published or not.
     pub fn totals(&self, lesson: &BankLesson) -> Option<LessonResults> {
         self.0.lock().table.totals(lesson).cloned()

@@ -72,7 +72,7 @@ section! {
         /// The client or API that writes lessons. Without one, the daemon calls no model by itself.
         #[setting(kind = Kind::Choice(&PROVIDERS), needs = &["model"], when = &["openai", "anthropic"])]
         provider: Option<String>,
-        /// The base URL of the [server](../concepts/induction.md#servers). The default is the provider's.
+        /// The base URL of the [server](models.md#servers). The default is the provider's.
         #[setting(kind = Kind::Url, tied_to = &["provider"])]
         url: Option<String>,
         /// The model's name. `openai` and `anthropic` need it, and a client does not.
@@ -94,7 +94,7 @@ section! {
         /// Let a client use the API key in the daemon's environment instead of its own login.
         #[setting(shown_default = false)]
         client_key: Option<bool>,
-        /// Variables that choose the client's [server or account](../concepts/induction.md#its-server-and-account),
+        /// Variables that choose the client's [server or account](models.md#its-server-and-account),
         /// which it does not inherit otherwise. `NAME=VALUE` sets one, and `NAME` passes the daemon's on.
         #[setting(tied_to = &["provider"])]
         client_env: Vec<String>,
@@ -102,7 +102,7 @@ section! {
         /// yourself.
         #[setting(shown_default = DEFAULT_JUDGE)]
         judge: Option<bool>,
-        /// Let the model judge the lessons of other nodes, and [hold](../concepts/hooks.md#dangerous-fixes) dangerous ones.
+        /// Let the model judge the lessons of other nodes, and [hold](../concepts/security.md#dangerous-lessons) dangerous ones.
         #[setting(shown_default = true)]
         pub(crate) screen: Option<bool>,
         /// Also extract procedures.

@@ -228,7 +228,7 @@ impl ServeSettings {
 }
 
 section! {
-    /// What [hooks](../concepts/hooks.md) ask of agents, and how long conversations are kept.
+    /// What [hooks](../concepts/learning.md#hooks) ask of agents, and how long conversations are kept.
     #[derive(Debug, Clone, Deserialize)]
     #[serde(default, deny_unknown_fields)]
     pub(crate) struct HookSettings {
@@ -237,7 +237,7 @@ section! {
         /// The share of conversations, from 0 to 1, in the [control group](../guides/control-group.md), which gets no
         /// lessons.
         pub control_share: f64,
-        /// The tokens that [search](../concepts/learning.md#search-during-a-conversation) at prompts, commands and plan
+        /// The tokens that [search](../concepts/delivery.md#search-during-a-conversation) at prompts, commands and plan
         /// items may add to an agent's context. 0 turns that search off.
         pub search_tokens: usize = 400,
         /// A conversation that is idle for this long is learned from and ended. Its next step reopens it.

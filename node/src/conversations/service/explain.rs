@@ -9,7 +9,7 @@ use std::{
 };
 
 use folklore_fixes::{Analysis, Cause, Dismissal, ToolKind};
-use folklore_protocol::{BankId, LessonId, Verdict, results::Arm};
+use folklore_protocol::{BankId, LessonId, Verdict};
 use folklore_store::run::{Step, one_line, shorten};
 
 use super::{Conversations, listing::gateway_run_name};
@@ -87,8 +87,7 @@ impl Conversations {
             .map(|it| OutOfScopeLesson { lesson: it.lesson, scope: it.detail })
             .collect();
         let errors = occurrences.into_iter().map(|it| self.error(session, it, &episodes, &requests));
-        let arms = self.ingest.library().ledger.arms(&self.run_key(session)).into_iter();
-        let withheld = arms.filter(|(_, arm)| *arm == Arm::Withheld).map(|(lesson, _)| lesson).collect();
+        let withheld = self.ingest.library().ledger.withheld(&self.run_key(session));
         let linked = self.ingest.sources().lessons_of(&SourceId::conversation(&run.id)).into_iter();
         let learned = linked.filter(|it| it.relation == Relation::Wrote).map(|it| (it.bank, it.lesson)).collect();
         Ok(ConversationReport {

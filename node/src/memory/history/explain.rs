@@ -17,7 +17,10 @@ use crate::{
     learning::{ingest::SourceId, reflections::imported_conversation},
     memory::{briefings::main_tag, runs::to_summary},
     privacy::sanitize::{brief, redacted},
-    recall::results::wording::{bank_argument, is_plain_argument},
+    recall::results::{
+        TrialRun,
+        wording::{bank_argument, is_plain_argument},
+    },
 };
 
 /// The characters of an id that a command is given.
@@ -123,6 +126,8 @@ impl History {
 
     fn report_recorded(&self, conversations: &Conversations, info: RunInfo) -> Answer<RunReport> {
         let given = self.in_banks(conversations, info.given.iter().copied(), &info.bank.to_string());
+        let withheld = self.finder.ingest.library().ledger.withheld(&TrialRun::of(&info).key);
+        let withheld = self.in_banks(conversations, withheld.into_iter().map(|(_, id)| id), &info.bank.to_string());
         let key = info.ended.map(|ended| ended.digest).filter(|key| self.banks.store.run_outcome(key).is_some());
         let mut summary = to_summary(info);
         let mut names = vec![summary.name.clone()];
@@ -135,7 +140,7 @@ impl History {
             names.push(imported_conversation(&run, &digest_hex(&run.digest())));
             stored.push((key, run));
         }
-        Ok(RunReport { given, ..self.report(conversations, summary, &names, &stored, BTreeSet::new())? })
+        Ok(RunReport { given, withheld, ..self.report(conversations, summary, &names, &stored, BTreeSet::new())? })
     }
 
     /// Reflection knows the run under `names`, and induction as the `stored` runs. `lessons` are known to come from it.
@@ -166,6 +171,7 @@ impl History {
             queue_error: error.filter(|_| !jobs.is_empty()),
             jobs,
             given: Vec::new(),
+            withheld: Vec::new(),
             learned: self.in_banks(conversations, lessons, &summary.bank),
             waiting_lessons: waiting.count(),
             teach: None,
