@@ -6,14 +6,13 @@ use super::{
     legend::{self, Sample},
     number,
     scale::{Scale, ticks},
-    svg::{Anchor, Svg, WIDTH},
+    svg::{Anchor, RIGHT, Svg},
     timeline::Timeline,
 };
 use crate::measure::summary::Band;
 
-/// Where the lines begin and end.
+/// Where the lines begin.
 const LEFT: f64 = 76.0;
-pub(super) const RIGHT: f64 = WIDTH - 30.0;
 /// The height of the area that has the lines.
 const HEIGHT: f64 = 240.0;
 /// The distance between the points of neighbouring arms in one window.

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use super::{
     axis::Axis,
     legend::{self, Sample},
-    plot::RIGHT,
     scale::{Scale, short_time},
-    svg::{Anchor, MARGIN, Svg, text_width},
+    svg::{Anchor, MARGIN, RIGHT, Svg, text_width},
     timeline::Timeline,
 };
 use crate::{measure::paths::Paths, scenario::Scenario};

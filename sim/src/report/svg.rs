@@ -6,6 +6,8 @@ use super::style;
 
 /// The width of every picture. At 7 inches, its text is 10 points high.
 pub(super) const WIDTH: f64 = 640.0;
+/// Where the horizontal axis of a plot ends.
+pub(super) const RIGHT: f64 = WIDTH - 30.0;
 /// The height of a line of text.
 pub(super) const LINE: f64 = 19.0;
 /// The space at the edges of a picture.

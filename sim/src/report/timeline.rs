@@ -2,9 +2,8 @@
 
 use super::{
     labels,
-    plot::RIGHT,
     scale::{Scale, short_time},
-    svg::{Anchor, MARGIN, Svg, text_width},
+    svg::{Anchor, MARGIN, RIGHT, Svg, text_width},
 };
 use crate::scenario::{Fault, FaultKind, Scenario, Shift};
 
