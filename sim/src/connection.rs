@@ -8,6 +8,13 @@ use crate::link::{Lane, Link};
 /// Nothing keeps a connection from answering.
 const ALIVE: u64 = u64::MAX;
 
+/// Identifies a connection. Slots are reused, so the number tells a connection from its successors.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ConnectionId {
+    pub(crate) slot: u32,
+    pub(crate) number: u64,
+}
+
 /// How a node sees its end of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum State {
@@ -220,29 +227,34 @@ impl Connections {
         Some(number)
     }
 
-    /// The connection in a slot, if it is still the one of this number.
-    pub(crate) fn get(&self, slot: u32, number: u64) -> Option<&Connection> {
-        self.slots.get(slot as usize).filter(|c| c.number == number)
+    /// The connection, unless it has been closed.
+    pub(crate) fn get(&self, id: ConnectionId) -> Option<&Connection> {
+        self.slots.get(id.slot as usize).filter(|c| c.number == id.number)
     }
 
-    /// The same, to change.
-    pub(crate) fn get_mut(&mut self, slot: u32, number: u64) -> Option<&mut Connection> {
-        self.slots.get_mut(slot as usize).filter(|c| c.number == number)
+    pub(crate) fn get_mut(&mut self, id: ConnectionId) -> Option<&mut Connection> {
+        self.slots.get_mut(id.slot as usize).filter(|c| c.number == id.number)
     }
 
-    /// The number of the connection in a slot.
-    pub(crate) fn number(&self, slot: u32) -> Option<u64> {
-        self.slots.get(slot as usize).map(|c| c.number).filter(|number| *number != 0)
+    fn id(&self, slot: u32) -> Option<ConnectionId> {
+        let connection = self.slots.get(slot as usize).filter(|c| c.number != 0)?;
+        Some(ConnectionId { slot, number: connection.number })
     }
 
-    /// Whom a node is connected with, ascending, and over which slots.
-    pub(crate) fn of(&self, node: usize) -> Vec<(usize, u32)> {
-        self.of[node].iter().map(|(other, slot)| (*other as usize, *slot)).collect()
+    /// The connection between two nodes.
+    pub(crate) fn id_between(&self, a: usize, b: usize) -> Option<ConnectionId> {
+        self.id(self.between(a, b)?)
     }
 
-    /// Every connection that stands, by slot.
-    pub(crate) fn all(&self) -> impl Iterator<Item = (u32, &Connection)> {
-        (0..).zip(&self.slots).filter(|(_, connection)| connection.number != 0)
+    /// A node's peers in ascending order, each with its connection.
+    pub(crate) fn of(&self, node: usize) -> Vec<(usize, ConnectionId)> {
+        self.of[node].iter().filter_map(|(other, slot)| Some((*other as usize, self.id(*slot)?))).collect()
+    }
+
+    /// Every open connection, in the order of the slots.
+    pub(crate) fn all(&self) -> impl Iterator<Item = (ConnectionId, &Connection)> {
+        let open = (0..).zip(&self.slots).filter(|(_, connection)| connection.number != 0);
+        open.map(|(slot, connection)| (ConnectionId { slot, number: connection.number }, connection))
     }
 }
 
@@ -259,8 +271,9 @@ mod tests {
         assert_eq!((all.close(first), all.between(0, 2)), (None, None));
         let second = all.open(1, 2, 8, 100, 10_000);
         assert_eq!(first, second);
-        assert!(all.get(second, 7).is_none() && all.get(second, 8).is_some());
-        assert_eq!(all.of(2), [(1, second)]);
+        let id = |number| ConnectionId { slot: second, number };
+        assert!(all.get(id(7)).is_none() && all.get(id(8)).is_some());
+        assert_eq!(all.of(2), [(1, id(8))]);
         assert_eq!(all.all().count(), 1);
     }
 

@@ -471,7 +471,7 @@ impl<'a> Experiment<'a> {
         let claims = (0..(in_trials + self.scenario.workload.preload) as u64).map(teaching);
         let items = self.world.sign(0, self.bank, claims);
         for n in (0..self.world.len()).filter(|n| self.down[*n] == 0) {
-            self.world.put(n, self.bank, &items);
+            self.world.storage.put(n, self.bank, &items);
         }
         self.server.records = self.world.disk(0).numbers(&self.bank).cloned().unwrap_or_default();
         self.memory.take_in(self.world.library())?;
@@ -551,7 +551,7 @@ impl<'a> Experiment<'a> {
 
     fn sample_wire(&mut self) {
         let now_ms = self.world.now_ms();
-        let Some(wire) = &mut self.world.wire else { return };
+        let Some(wire) = &mut self.world.network.wire else { return };
         let total_bytes = wire.total_bytes(now_ms);
         let running = (0..self.world.len()).filter(|n| self.world.is_up(*n)).count();
         self.observer.sample(now_ms, Sample::Wire { total_bytes, running });

@@ -1,8 +1,54 @@
 //! The event queue, ordered by time and then sequence number.
 
+use std::{cmp::Reverse, collections::BinaryHeap};
+
 use folklore_protocol::{BankId, Incoming, Message, QueryMessage, RecordId, Ticket};
 
 use crate::disk::Stored;
+
+/// The virtual clock and the scheduled events. Events of the same instant keep the order in which they were scheduled.
+#[derive(Debug, Default)]
+pub(crate) struct EventQueue {
+    now_ms: u64,
+    sequence: u64,
+    heap: BinaryHeap<Reverse<Entry>>,
+}
+
+impl EventQueue {
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.now_ms
+    }
+
+    /// Moves the clock to a time before which no event is due.
+    pub(crate) fn skip_to(&mut self, at_ms: u64) {
+        self.now_ms = at_ms;
+    }
+
+    /// A positive number that no event or connection has had before.
+    pub(crate) fn next_sequence(&mut self) -> u64 {
+        self.sequence += 1;
+        self.sequence
+    }
+
+    pub(crate) fn schedule(&mut self, in_ms: u64, happening: Happening) {
+        self.schedule_at(self.now_ms + in_ms, happening);
+    }
+
+    pub(crate) fn schedule_at(&mut self, at_ms: u64, happening: Happening) {
+        let sequence = self.next_sequence();
+        self.heap.push(Reverse(Entry { at_ms, sequence, happening }));
+    }
+
+    /// Removes the next event and moves the clock to it, unless it is due after `end_ms`.
+    pub(crate) fn pop_until(&mut self, end_ms: u64) -> Option<Entry> {
+        if self.heap.peek()?.0.at_ms > end_ms {
+            return None;
+        }
+        let Reverse(entry) = self.heap.pop()?;
+        self.now_ms = entry.at_ms;
+        Some(entry)
+    }
+}
 
 /// A message in transit.
 #[derive(Debug)]

@@ -116,7 +116,7 @@ impl Run {
         let mut world = World::new(WorldConfig { seed, nodes, protocol, keeps_account: false, ..Default::default() });
         if conditions.peer_limit.is_some() {
             world = world.with_discovery();
-            world.queries.peer_limit = conditions.peer_limit;
+            world.dialler.peer_limit = conditions.peer_limit;
         }
         let bank = world.open_bank(0, 0..holders);
         world.teach_all(0, bank, 0..LESSONS);

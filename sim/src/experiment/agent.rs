@@ -67,7 +67,7 @@ impl Experiment<'_> {
             self.check_served(node, &shown);
         }
         self.sample_advice(&shown);
-        self.world.mark(&[12, number as u64, u64::from(failed), rank.map_or(0, |rank| rank as u64 + 1)]);
+        self.world.timeline.mark(&[12, number as u64, u64::from(failed), rank.map_or(0, |rank| rank as u64 + 1)]);
         self.observe(Observed::Attempted {
             node,
             task: number as u64,

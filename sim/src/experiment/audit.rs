@@ -315,7 +315,7 @@ impl Experiment<'_> {
             if self.shares() { nodes.map(|n| self.world.held_root(n, &self.bank)).collect() } else { Vec::new() };
         let mut digest = vec![counters.handled_messages, counters.handled_timers, counters.total_bytes()];
         digest.extend(roots.iter().flatten().filter_map(|root| root.0.first_chunk().map(|b| u64::from_le_bytes(*b))));
-        self.world.mark(&digest);
+        self.world.timeline.mark(&digest);
         Ok(RunEnd {
             digest: self.world.digest(),
             messages: counters.handled_messages,

@@ -43,10 +43,10 @@ impl Experiment<'_> {
             let Some(secret) = self.ticket(node) else { continue };
             let terms = Invitation::new(&secret, &format!("node {node}"));
             let invitation = self.write_initial(OWNER, Statement::Invited(terms).to_claim());
-            self.world.put(node, self.bank, &invitation);
+            self.world.storage.put(node, self.bank, &invitation);
             self.write_initial(node, Statement::join(&secret, &self.bank, &self.world.author(node)).to_claim());
         }
-        self.world.policy_bug = setup.plant;
+        self.world.bugs.policy = setup.plant;
         for (at, change) in self.options.changes.iter().enumerate() {
             self.call(change.at_ms, Call::Policy(at));
         }
@@ -54,7 +54,7 @@ impl Experiment<'_> {
 
     fn write_initial(&mut self, node: usize, claim: Claim) -> Vec<Stored> {
         let items = self.world.sign(node, self.bank, [(claim, None)]);
-        self.world.put(node, self.bank, &items);
+        self.world.storage.put(node, self.bank, &items);
         for number in items.iter().filter_map(|(record, _)| self.world.library().number_of(&record.id())) {
             self.server.records.insert(number);
         }

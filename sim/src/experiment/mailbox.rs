@@ -157,7 +157,7 @@ impl Experiment<'_> {
 
     fn reaches_mailbox(&mut self, node: usize, host: usize) -> bool {
         if self.world.is_cut(node, host) {
-            self.world.counters.stopped += 1;
+            self.world.timeline.recorder.counters.stopped += 1;
             self.observe(Observed::Lost { from: self.face(node), to: host, cause: LossCause::Cut });
             return false;
         }
@@ -242,9 +242,9 @@ impl Experiment<'_> {
         let (mut at_ms, mut trips, mut losses) = (world.now_ms(), 2 * ROUND_TRIPS, 0);
         while trips > 0 && losses < MAX_LOSSES {
             let payload = if trips == 1 { bytes } else { 0 };
-            match world.links.arrival(lane, (from, to), at_ms, payload, &mut world.nodes[from].rng) {
+            match world.network.packet_arrival(lane, (from, to), at_ms, payload) {
                 Ok(arrival_ms) => (at_ms, trips) = (arrival_ms, trips - 1),
-                Err(_) => (at_ms, losses) = (at_ms + world.links.get(from, to).rto_ms(), losses + 1),
+                Err(_) => (at_ms, losses) = (at_ms + world.network.links.get(from, to).rto_ms(), losses + 1),
             }
         }
         (trips == 0).then(|| at_ms - world.now_ms())

@@ -82,7 +82,7 @@ impl Experiment<'_> {
         }
         let given = arms.iter().filter(|(_, arm)| *arm == TrialArm::Given).map(|(lesson, _)| lesson);
         let has_passed = seeds::chance(&mut rng, trials.curriculum.pass_ppm(task, given.clone(), has_changed));
-        self.world.mark(&[13, number as u64, u64::from(has_passed)]);
+        self.world.timeline.mark(&[13, number as u64, u64::from(has_passed)]);
         self.observe(Observed::Attempted {
             node,
             task: number as u64,

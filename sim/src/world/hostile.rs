@@ -1,13 +1,19 @@
 //! Byzantine peers, which run the production protocol and also inject or alter messages.
 
-use folklore_protocol::{BankId, Claim, Evidence, Item, Lesson, LessonDraft, LessonKind, Message, RecordId};
+use std::collections::BTreeMap;
+
+use folklore_protocol::{BankId, Item, Lesson, LessonDraft, LessonKind, Message, RecordId};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 
+use super::{
+    hosts::{Host, Hosts},
+    lessons::taught,
+};
 use crate::{
-    heap::Happening,
+    disk::Stored,
+    heap::{EventQueue, Happening},
     seeds::{self, Purpose},
-    world::World,
 };
 
 /// The number of received records that a hostile node keeps for its attacks.
@@ -18,7 +24,7 @@ const FLOOD_IDS: usize = 64;
 /// The number of old records in each replay.
 const REPLAYED: usize = 16;
 /// The offset of the author's key in a record, after the format version and the bank id
-/// (`docs/reference/wire-format.md`).
+/// (`docs/internals/wire-format.md`).
 const AUTHOR_AT: usize = 33;
 
 /// What a hostile node does.
@@ -43,7 +49,7 @@ pub enum Attack {
 pub struct Hostile {
     attack: Attack,
     bank: BankId,
-    pub(crate) every_ms: u64,
+    every_ms: u64,
     rng: ChaCha8Rng,
     /// Misleading lessons, in reverse order of teaching.
     lies: Vec<Lesson>,
@@ -52,31 +58,43 @@ pub struct Hostile {
     made: u64,
 }
 
-impl World {
-    /// Makes node `n` attack every `every_ms`. `lies` are misleading lessons, each of which it teaches once.
-    pub fn turn_hostile(&mut self, n: usize, attack: Attack, bank: BankId, every_ms: u64, mut lies: Vec<Lesson>) {
-        lies.reverse();
-        let rng = seeds::stream(self.config.seed, n as u64, Purpose::Hostile);
-        let every_ms = every_ms.max(1);
-        let (heard, old_greeting, made) = (Vec::new(), None, 0);
-        self.nodes[n].hostile =
-            Some(Box::new(Hostile { attack, bank, every_ms, rng, lies, heard, old_greeting, made }));
-        self.schedule_attack(n, every_ms);
+/// One step of an attack, which the world performs for the hostile node.
+pub(super) enum Action {
+    /// Sends a message past the node's state machine.
+    Send { to: usize, message: Box<Message> },
+    /// Stores and announces signed records.
+    Commit { bank: BankId, items: Vec<Stored> },
+}
+
+impl Action {
+    fn send(to: usize, message: Message) -> Self {
+        Self::Send { to, message: Box::new(message) }
+    }
+}
+
+/// The hostile nodes of a world, by their index.
+#[derive(Default)]
+pub(super) struct Adversaries(BTreeMap<usize, Hostile>);
+
+impl Adversaries {
+    pub(super) fn insert(&mut self, n: usize, hostile: Hostile) {
+        self.0.insert(n, hostile);
     }
 
-    /// Stops the attacks of node `n`, without undoing their effects.
-    pub fn turn_honest(&mut self, n: usize) {
-        self.nodes[n].hostile = None;
+    pub(super) fn remove(&mut self, n: usize) {
+        self.0.remove(&n);
     }
 
-    pub(crate) fn schedule_attack(&mut self, n: usize, in_ms: u64) {
-        let life = self.nodes[n].life;
-        self.schedule(in_ms, Happening::Attack { node: n as u32, life });
+    /// Schedules the next attack of a node, if it is hostile.
+    pub(super) fn schedule(&self, host: &Host, queue: &mut EventQueue) {
+        if let Some(hostile) = self.0.get(&host.index()) {
+            queue.schedule(hostile.every_ms, Happening::Attack { node: host.index() as u32, life: host.life() });
+        }
     }
 
     /// Lets a hostile node collect material for its attacks from a received message.
-    pub(crate) fn overhear(&mut self, n: usize, message: &Message) {
-        let Some(hostile) = &mut self.nodes[n].hostile else { return };
+    pub(super) fn overhear(&mut self, n: usize, message: &Message) {
+        let Some(hostile) = self.0.get_mut(&n) else { return };
         let items: &[Item] = match message {
             Message::Push { item, .. } => std::slice::from_ref(item),
             Message::Records { items, .. } => items,
@@ -87,8 +105,8 @@ impl World {
     }
 
     /// The message that node `from` sends in place of `message`. `None` if it withholds the message.
-    pub(crate) fn tampered(&mut self, from: usize, message: Message) -> Option<Message> {
-        let Some(hostile) = &mut self.nodes[from].hostile else { return Some(message) };
+    pub(super) fn tamper(&mut self, from: usize, message: Message) -> Option<Message> {
+        let Some(hostile) = self.0.get_mut(&from) else { return Some(message) };
         match (hostile.attack, message) {
             (
                 Attack::Withhold,
@@ -107,93 +125,106 @@ impl World {
         }
     }
 
-    pub(crate) fn attack(&mut self, n: usize) {
-        let Some(mut hostile) = self.nodes[n].hostile.take() else { return };
-        let every_ms = hostile.every_ms;
+    /// The steps of one attack of node `n`, in order. There are none if it is honest.
+    pub(super) fn attack(&mut self, n: usize, neighbours: &[usize], hosts: &mut Hosts, now_ms: u64) -> Vec<Action> {
+        let Some(hostile) = self.0.get_mut(&n) else { return Vec::new() };
         match hostile.attack {
-            Attack::Forge => self.forge_records(n, &mut hostile),
-            Attack::Equivocate => self.equivocate(n, &mut hostile),
-            Attack::Flood => self.flood(n, &mut hostile),
-            Attack::Replay => self.replay(n, &mut hostile),
-            Attack::Poison => {
-                if let Some(lie) = hostile.lies.pop() {
-                    self.publish(n, hostile.bank, [taught(&lie)]);
-                }
-            }
-            Attack::Withhold => {}
-        }
-        self.nodes[n].hostile.get_or_insert(hostile);
-        self.schedule_attack(n, every_ms);
-    }
-
-    fn neighbours(&self, n: usize) -> Vec<usize> {
-        self.connections.of(n).into_iter().map(|(other, _)| other).collect()
-    }
-
-    fn forge_records(&mut self, n: usize, hostile: &mut Hostile) {
-        let neighbours = self.neighbours(n);
-        let victim = neighbours.get(seeds::below(&mut hostile.rng, neighbours.len() as u64) as usize).copied();
-        let lie = junk(hostile.next(), n);
-        let (claim, body) = taught(&lie);
-        let record = self.sign_as(n, hostile.bank, 1_000_000 + hostile.made, claim);
-        let mut forged = record.bytes().to_vec();
-        if let Some(victim) = victim {
-            forged[AUTHOR_AT..AUTHOR_AT + 32].copy_from_slice(&self.author(victim).0);
-        }
-        let mut items = vec![Item { record: forged, body: body.map(|body| body.to_vec()) }];
-        if let Some(mut broken) = hostile.any_heard() {
-            if let Some(last) = broken.record.last_mut() {
-                *last ^= 1;
-            }
-            items.push(broken);
-        }
-        for to in neighbours {
-            for item in &items {
-                self.transmit(n, to, Message::Push { bank: hostile.bank, hops: 0, item: item.clone() });
-            }
-        }
-    }
-
-    fn equivocate(&mut self, n: usize, hostile: &mut Hostile) {
-        let seq = self.seq_of(n, &hostile.bank) + 1;
-        let mut sides = Vec::new();
-        for _ in 0..2 {
-            let (claim, body) = taught(&junk(hostile.next(), n));
-            sides.push((self.sign_as(n, hostile.bank, seq, claim), body));
-        }
-        for (at, to) in self.neighbours(n).into_iter().enumerate() {
-            let (record, body) = &sides[at % 2];
-            let item = Item { record: record.bytes().to_vec(), body: body.as_ref().map(|body| body.to_vec()) };
-            self.transmit(n, to, Message::Push { bank: hostile.bank, hops: 0, item });
-        }
-        // Advance the counter, so that the node's next record gets a new sequence number.
-        self.nodes[n].seq.insert(hostile.bank, seq);
-        self.commit(n, hostile.bank, vec![sides.swap_remove(0)]);
-    }
-
-    fn flood(&mut self, n: usize, hostile: &mut Hostile) {
-        let lessons: Vec<Lesson> = (0..FLOOD_LESSONS).map(|_| junk(hostile.next(), n)).collect();
-        self.publish(n, hostile.bank, lessons.iter().map(taught));
-        let ids: Vec<RecordId> = (0..FLOOD_IDS).map(|_| made_up(&mut hostile.rng)).collect();
-        for to in self.neighbours(n) {
-            self.transmit(n, to, Message::Have { bank: hostile.bank, ids: ids.clone() });
-        }
-    }
-
-    fn replay(&mut self, n: usize, hostile: &mut Hostile) {
-        let old: Vec<Item> = (0..REPLAYED).filter_map(|_| hostile.any_heard()).collect();
-        for to in self.neighbours(n) {
-            for item in &old {
-                self.transmit(n, to, Message::Push { bank: hostile.bank, hops: 1, item: item.clone() });
-            }
-            if let Some(greeting) = hostile.old_greeting.clone() {
-                self.transmit(n, to, greeting);
-            }
+            Attack::Forge => hostile.forge(n, neighbours, hosts, now_ms),
+            Attack::Equivocate => hostile.equivocate(&mut hosts[n], neighbours, now_ms),
+            Attack::Flood => hostile.flood(&mut hosts[n], neighbours, now_ms),
+            Attack::Replay => hostile.replay(neighbours),
+            Attack::Poison => hostile.poison(&mut hosts[n], now_ms),
+            Attack::Withhold => Vec::new(),
         }
     }
 }
 
 impl Hostile {
+    pub(super) fn new(seed: u64, n: usize, attack: Attack, bank: BankId, every_ms: u64, mut lies: Vec<Lesson>) -> Self {
+        lies.reverse();
+        Self {
+            attack,
+            bank,
+            every_ms: every_ms.max(1),
+            rng: seeds::stream(seed, n as u64, Purpose::Hostile),
+            lies,
+            heard: Vec::new(),
+            old_greeting: None,
+            made: 0,
+        }
+    }
+
+    fn forge(&mut self, n: usize, neighbours: &[usize], hosts: &Hosts, now_ms: u64) -> Vec<Action> {
+        let victim = neighbours.get(seeds::below(&mut self.rng, neighbours.len() as u64) as usize).copied();
+        let (claim, body) = taught(&junk(self.next(), n));
+        let record = hosts[n].sign_as(self.bank, 1_000_000 + self.made, claim, now_ms);
+        let mut forged = record.bytes().to_vec();
+        if let Some(victim) = victim {
+            forged[AUTHOR_AT..AUTHOR_AT + 32].copy_from_slice(&hosts[victim].author().0);
+        }
+        let mut items = vec![Item { record: forged, body: body.map(|body| body.to_vec()) }];
+        if let Some(mut broken) = self.any_heard() {
+            if let Some(last) = broken.record.last_mut() {
+                *last ^= 1;
+            }
+            items.push(broken);
+        }
+        let mut actions = Vec::new();
+        for &to in neighbours {
+            for item in &items {
+                actions.push(Action::send(to, Message::Push { bank: self.bank, hops: 0, item: item.clone() }));
+            }
+        }
+        actions
+    }
+
+    fn equivocate(&mut self, host: &mut Host, neighbours: &[usize], now_ms: u64) -> Vec<Action> {
+        let seq = host.next_seq(self.bank);
+        let mut sides = Vec::new();
+        for _ in 0..2 {
+            let (claim, body) = taught(&junk(self.next(), host.index()));
+            sides.push((host.sign_as(self.bank, seq, claim, now_ms), body));
+        }
+        let mut actions = Vec::new();
+        for (at, &to) in neighbours.iter().enumerate() {
+            let (record, body) = &sides[at % 2];
+            let item = Item { record: record.bytes().to_vec(), body: body.as_ref().map(|body| body.to_vec()) };
+            actions.push(Action::send(to, Message::Push { bank: self.bank, hops: 0, item }));
+        }
+        actions.push(Action::Commit { bank: self.bank, items: vec![sides.swap_remove(0)] });
+        actions
+    }
+
+    fn flood(&mut self, host: &mut Host, neighbours: &[usize], now_ms: u64) -> Vec<Action> {
+        let bank = self.bank;
+        let lessons: Vec<Lesson> = (0..FLOOD_LESSONS).map(|_| junk(self.next(), host.index())).collect();
+        let mut actions = vec![Action::Commit { bank, items: host.sign(bank, lessons.iter().map(taught), now_ms) }];
+        let ids: Vec<RecordId> = (0..FLOOD_IDS).map(|_| made_up(&mut self.rng)).collect();
+        for &to in neighbours {
+            actions.push(Action::send(to, Message::Have { bank, ids: ids.clone() }));
+        }
+        actions
+    }
+
+    fn replay(&mut self, neighbours: &[usize]) -> Vec<Action> {
+        let old: Vec<Item> = (0..REPLAYED).filter_map(|_| self.any_heard()).collect();
+        let mut actions = Vec::new();
+        for &to in neighbours {
+            for item in &old {
+                actions.push(Action::send(to, Message::Push { bank: self.bank, hops: 1, item: item.clone() }));
+            }
+            if let Some(greeting) = self.old_greeting.clone() {
+                actions.push(Action::send(to, greeting));
+            }
+        }
+        actions
+    }
+
+    fn poison(&mut self, host: &mut Host, now_ms: u64) -> Vec<Action> {
+        let Some(lie) = self.lies.pop() else { return Vec::new() };
+        vec![Action::Commit { bank: self.bank, items: host.sign(self.bank, [taught(&lie)], now_ms) }]
+    }
+
     fn next(&mut self) -> u64 {
         self.made += 1;
         self.made
@@ -203,11 +234,6 @@ impl Hostile {
         let at = seeds::below(&mut self.rng, self.heard.len() as u64) as usize;
         self.heard.get(at).cloned()
     }
-}
-
-fn taught(lesson: &Lesson) -> (Claim, Option<std::sync::Arc<[u8]>>) {
-    let claim = Claim::Taught { lesson_id: lesson.id(), evidence: Evidence::told("sim") };
-    (claim, Some(lesson.bytes().clone()))
 }
 
 fn made_up(rng: &mut ChaCha8Rng) -> RecordId {
@@ -240,7 +266,7 @@ fn verifies(record: &folklore_protocol::Record) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::WorldConfig;
+    use crate::world::{World, WorldConfig};
 
     const MINUTE: u64 = 60_000;
 
