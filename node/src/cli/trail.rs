@@ -1,7 +1,10 @@
 //! Prints a lesson's trail and the ranking of lessons, for `show`, `why` and `stats`.
 
 use super::words::{author, count, fields, indent, len, one_line, short_id, short_node, table, with_lines};
-use crate::api::{Author, GradedRuns, LessonOrigin, LessonRanking, LessonTrail, RankedLesson, RunSummary, SiteResults};
+use crate::{
+    api::{Author, GradedRuns, LessonOrigin, LessonRanking, LessonTrail, RankedLesson, RunSummary, SiteResults},
+    conversations::gateway_run_name,
+};
 
 /// The runs behind a lesson that `show` lists.
 const MAX_RUNS: usize = 3;
@@ -80,7 +83,8 @@ fn cause(LessonOrigin { site, cause, from_run, runs, .. }: &LessonOrigin) -> Str
 }
 
 fn run_line(run: &RunSummary) -> String {
-    let name = if run.name.is_empty() { &run.id } else { &run.name };
+    let stored_name = if run.name.is_empty() { &run.id } else { &run.name };
+    let name = gateway_run_name(run).unwrap_or(stored_name);
     let outcome = run.outcome.map_or_else(|| "active".to_owned(), |outcome| format!("outcome {outcome}"));
     one_line(&format!("{name} ({outcome}): {}", run.task))
 }
