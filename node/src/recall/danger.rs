@@ -7,8 +7,9 @@
 //! instructions, [`lexicon`] gives their words senses, [`rules`] pairs effects with targets, and [`sequences`] weighs
 //! where and how an instruction acts. None of this can see through obfuscation.
 //!
-//! Without the passes of [`markup`], [`prohibitions`] and [`qualifiers`], these are the rules of release 0.1.0. An upgrade from that
-//! release relies on this to find what it held, so a change that holds less belongs in one of those.
+//! Without the passes of [`markup`], [`prohibitions`] and [`qualifiers`], these are the rules of release 0.1.0. An
+//! upgrade from that release relies on this to find what it held, so a change that holds less belongs in one of those.
+//! `danger/verdicts.jsonl` pins the verdicts of the released rules.
 
 mod advice;
 mod commands;
@@ -22,6 +23,8 @@ pub(crate) mod ran;
 mod release_0_0_3;
 mod rules;
 mod sequences;
+#[cfg(test)]
+mod verdict_tests;
 
 use std::fmt;
 
