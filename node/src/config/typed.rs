@@ -44,8 +44,7 @@ pub(crate) struct Config {
 impl Config {
     /// `is_default` is the home's default for `recall.rerank`.
     pub fn reranking(&self, is_default: bool) -> reranker::Choice {
-        let has_other_embedder = self.embedder.as_ref().is_ok_and(|embedder| *embedder != EmbedderSettings::default());
-        reranker::Choice { setting: self.recall.rerank, is_default, has_other_embedder }
+        reranker::Choice { setting: self.recall.rerank, is_default, has_other_embedder: self.has_other_embedder() }
     }
 
     /// Reads all sources for the home in `dir`, which need not exist. The id of a flag is the key that it sets.
@@ -110,8 +109,11 @@ impl Config {
 
     /// Whether a model or an embedder besides the built-in one is configured.
     pub fn uses_service(&self) -> bool {
-        self.induction.as_ref().is_ok_and(|induction| induction.options.provider.is_some())
-            || self.embedder.as_ref().is_ok_and(|embedder| *embedder != EmbedderSettings::default())
+        self.induction.as_ref().is_ok_and(|induction| induction.options.provider.is_some()) || self.has_other_embedder()
+    }
+
+    fn has_other_embedder(&self) -> bool {
+        self.embedder.as_ref().is_ok_and(|embedder| *embedder != EmbedderSettings::default())
     }
 
     /// Checks every section, and lists all settings.
