@@ -86,9 +86,9 @@ impl Briefings {
                 Ok(id) if request.remove => id,
                 _ => lessons.resolve(&request.id)?,
             };
-            let id = selector.latest_version(id);
-            self.approvals.pins().update(selector.projects(), |pins| {
-                let mut local: Vec<_> = pins.into_iter().map(|pin| selector.latest_version(pin)).collect();
+            let id = selector.eligibility.latest_version(id);
+            self.approvals.pins().update(selector.eligibility.projects(), |pins| {
+                let mut local: Vec<_> = pins.into_iter().map(|pin| selector.eligibility.latest_version(pin)).collect();
                 let shared = selector.bank_pins()?;
                 if request.remove {
                     self.unpin(id, request.local, &mut local, &shared)?;
@@ -189,10 +189,10 @@ impl Briefings {
     fn brief(&self, audience: &Audience<'_>, task: &str, bank_assumed: bool) -> Answer<api::Briefing> {
         let selector = self.episodes.selector(audience.clone());
         let pins = selector.pins()?;
-        let mut selection = selector.for_task(task, self.episodes.history());
+        let mut selection = selector.for_task(task);
         let text = selection.render(BUDGET).unwrap_or_default();
         let mut ids: Vec<_> = selection.injected.iter().map(|it| it.lesson.id()).collect();
-        let rules = self.episodes.selector(audience.clone()).rules_left_out(self.episodes.history());
+        let rules = self.episodes.selector(audience.clone()).rules_left_out();
         let without_room: Vec<_> = rules.iter().map(|rule| rule.lesson.id()).collect();
         for id in pins.iter().map(|pin| pin.lesson).chain(selection.held_ids()).chain(without_room.iter().copied()) {
             if !ids.contains(&id) {

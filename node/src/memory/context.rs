@@ -68,7 +68,7 @@ impl Contexts {
             Some(ids) => selector.among(ids.iter().filter_map(|id| self.find(id))),
             None if request.error => selector.for_failure(&request.query, &Analysis::of_output(&request.query)),
             None if request.matches_only => selector.for_query(&request.query),
-            None => selector.for_task(&request.query, self.episodes.history()),
+            None => selector.for_task(&request.query),
         };
         let budget = request.budget.unwrap_or(recall::BUDGET);
         let mut selected = selection.injected.len();

@@ -15,7 +15,7 @@ use super::{Services, stats::shown_banks};
 use crate::{
     api::{self, Answer, ApiError, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
     conversations::Conversations,
-    recall::{Audience, Candidate, Selector},
+    recall::{Audience, Candidate, Eligibility, Selector},
     stats::errors::{CountedError, Source},
     workspace::project,
 };
@@ -81,6 +81,10 @@ impl Services {
 }
 
 impl Search<'_> {
+    fn eligibility(&self) -> Eligibility<'_> {
+        self.services.episodes.eligibility(self.audience.clone())
+    }
+
     fn selector(&self) -> Selector<'_> {
         self.services.episodes.selector(self.audience.clone())
     }
@@ -174,7 +178,7 @@ impl Search<'_> {
     /// The errors in the statistics, the most frequent first.
     fn counted(&self) -> Vec<CountedError> {
         let ingest = &self.services.ingest;
-        ingest.usage().errors(&shown_banks(ingest.catalogue(), self.only), self.sources, self.selector().projects())
+        ingest.usage().errors(&shown_banks(ingest.catalogue(), self.only), self.sources, self.eligibility().projects())
     }
 
     /// The errors in the statistics that belong to the project, without its slips and failing tests.
@@ -192,10 +196,10 @@ impl Search<'_> {
         let history = self.services.episodes.history();
         let ranked = self.audience.projects.iter().flat_map(|project| history.ranking(project)).take(RANKED_ERRORS);
         let tags = ranked.map(|(tag, _)| tag).chain([RECOVERY.to_owned()]);
-        let selector = self.selector();
+        let eligibility = self.eligibility();
         // These errors are quoted from their lessons, so one that is held, expired or replaced must not supply any.
-        let is_given = |it: &Candidate| !self.selector().among([it.lesson.id()].into_iter()).injected.is_empty();
-        tags.flat_map(|tag| selector.in_project(&tag)).filter(is_given).map(|it| self.answered(it)).collect()
+        let is_given = |it: &Candidate| eligibility.allows(&it.lesson.id());
+        tags.flat_map(|tag| eligibility.in_project(&tag)).filter(is_given).map(|it| self.answered(it)).collect()
     }
 
     /// The errors of the project's episodes that lack a lesson.

@@ -252,7 +252,7 @@ impl Recall {
         }
         self.banks.catalogue.cache_used(remote, &ids);
         let audience = Audience { is_explicit: true, ..Audience::new(Some(bank), api::OtherBanks::None) };
-        self.episodes.selector(audience).with_remote(remote.clone()).describe_rivals(&lesson.id())
+        self.episodes.eligibility(audience).with_remote(remote.clone()).describe_rivals(&lesson.id())
     }
 
     /// Why each hit is held back, if it is. Judging ten hits takes longer than finding them in most banks.

@@ -7,7 +7,7 @@ use std::{
 
 use folklore_fixes::{
     lesson_text::leading_code,
-    tags::{ALL_PROJECTS, RECOVERY, Tags},
+    tags::{ALL_PROJECTS, Tags},
 };
 use folklore_protocol::Lesson;
 
@@ -24,7 +24,6 @@ use super::{
 use crate::{
     api::ReportCounts,
     scope::{PATHS_TAG, TEAM_TAG},
-    stats::errors::ErrorHistory,
 };
 
 /// The size of a briefing's lessons in characters. With its frame and remarks, that is about 470 tokens.
@@ -43,19 +42,19 @@ impl Selector<'_> {
     /// for the task are those that have a phrase in it, or else its best `matches`.
     ///
     /// Matches that do not belong to the project, and the rules of all projects, come on top of the briefing's size.
-    pub(super) fn brief(&mut self, task: &str, mut matches: Vec<Candidate>, history: &ErrorHistory) {
-        matches.retain(|it| self.has_tool_of(&it.lesson));
+    pub(super) fn brief(&mut self, task: &str, mut matches: Vec<Candidate>) {
+        matches.retain(|it| self.eligibility.has_tool_of(&it.lesson));
         let rules = self.in_order(&self.of_project(Section::Rules, CANDIDATES), |it| support(&it.standing));
         let mut rules: Vec<Candidate> = rules.into_iter().map(|(_, rule)| rule).collect();
-        let pitfalls = self.facts(history);
+        let pitfalls = self.facts();
         let reserved = pitfalls.iter().map(|it| compact::size(it.lesson.fields())).sum::<usize>().min(PITFALL_CHARS);
         let mut used = self.take_pinned();
         used += self.fill(&mut rules, (BRIEFING_CHARS - reserved).saturating_sub(used));
         let before = self.selection.injected.len();
         if !self.take_triggered_by_task(task) {
-            self.take(matches, self.audience.matches);
+            self.take(matches, self.eligibility.audience.matches);
         }
-        let known = self.selection.injected[before..].iter().filter(|it| self.is_of_project(&it.lesson));
+        let known = self.selection.injected[before..].iter().filter(|it| self.eligibility.is_of_project(&it.lesson));
         used += known.map(|it| compact::size(it.lesson.fields())).sum::<usize>();
         let notes = self.of_project(Section::Notes, CANDIDATES).into_iter().map(|it| it.candidate).collect();
         for mut candidates in [pitfalls, rules, notes] {
@@ -65,18 +64,19 @@ impl Selector<'_> {
     }
 
     /// The rules that a briefing has no room for, even without a task.
-    pub fn rules_left_out(mut self, history: &ErrorHistory) -> Vec<Candidate> {
-        self.brief("", Vec::new(), history);
+    pub fn rules_left_out(mut self) -> Vec<Candidate> {
+        self.brief("", Vec::new());
         let rules = self.of_project(Section::Rules, MAX_LISTED_RULES).into_iter().map(|it| it.candidate);
         let is_left_out = |Candidate { lesson, .. }: &Candidate| {
-            self.is_new(lesson) && !self.selection.covers(lesson) && !self.is_held(lesson)
+            self.is_new(lesson) && !self.selection.covers(lesson) && !self.eligibility.is_held(lesson)
         };
         rules.chain(self.general_rules(MAX_LISTED_RULES)).filter(is_left_out).collect()
     }
 
     /// The best rules that hold in every project. A public bank cannot set any.
     fn general_rules(&self, count: usize) -> Vec<Candidate> {
-        let is_wanted = |rule: &Candidate| !self.public.contains(&rule.bank) && self.is_valid(&rule.lesson);
+        let is_wanted =
+            |rule: &Candidate| !self.eligibility.public.contains(&rule.bank) && self.eligibility.is_valid(&rule.lesson);
         self.top_ranked(ALL_PROJECTS, Section::Rules, count, is_wanted).into_iter().map(|it| it.candidate).collect()
     }
 
@@ -92,12 +92,12 @@ impl Selector<'_> {
 
     /// Selects all pinned lessons, and returns their size. If the pins cannot be read, the briefing goes on without them.
     fn take_pinned(&mut self) -> usize {
-        let pinned: Vec<_> = self.readable_pins().iter().filter_map(|pin| self.load(&pin.lesson)).collect();
+        let pinned: Vec<_> = self.readable_pins().iter().filter_map(|pin| self.eligibility.load(&pin.lesson)).collect();
         let count = pinned.len();
         // A person has asked for these, so they are not folded.
-        let is_explicit = std::mem::replace(&mut self.audience.is_explicit, true);
+        let is_explicit = std::mem::replace(&mut self.eligibility.audience.is_explicit, true);
         self.take(pinned, count);
-        self.audience.is_explicit = is_explicit;
+        self.eligibility.audience.is_explicit = is_explicit;
         self.selection.injected.iter().map(|it| compact::size(it.lesson.fields())).sum()
     }
 
@@ -118,8 +118,9 @@ impl Selector<'_> {
     /// The project's best candidates for a section: `count` for each of its names and banks.
     fn of_project(&self, section: Section, count: usize) -> Vec<Ranked> {
         // Every project has the team's tag, so it must not let another bank's lessons in.
-        let is_teams = |it: &Candidate| !self.public.contains(&it.bank) && self.is_of_project(&it.lesson);
-        let ranked = self.projects.iter().flat_map(|tag| {
+        let is_teams =
+            |it: &Candidate| !self.eligibility.public.contains(&it.bank) && self.eligibility.is_of_project(&it.lesson);
+        let ranked = self.eligibility.projects.iter().flat_map(|tag| {
             self.top_ranked(tag, section, count, |it| (tag != TEAM_TAG || is_teams(it)) && self.may_brief(it))
         });
         let mut ids = BTreeSet::new();
@@ -127,24 +128,26 @@ impl Selector<'_> {
     }
 
     fn may_brief(&self, Candidate { lesson, .. }: &Candidate) -> bool {
-        !repeats_client_tool(lesson) && self.has_tool_of(lesson) && self.is_valid(lesson)
+        !repeats_client_tool(lesson) && self.eligibility.has_tool_of(lesson) && self.eligibility.is_valid(lesson)
     }
 
     /// The project's best facts and pitfalls, and the lessons for the errors that this node meets most often.
-    fn facts(&self, history: &ErrorHistory) -> Vec<Candidate> {
+    fn facts(&self) -> Vec<Candidate> {
         let catalogue = &self.library.catalogue;
         let mut for_errors = Vec::new();
         let mut sightings = BTreeMap::new();
         let mut conversations = BTreeMap::new();
-        for project in &self.projects {
-            let errors = history.ranking(project);
-            let mut seen = [history.bound_in(project), self.library.sightings.most_seen(project)].concat();
+        for project in &self.eligibility.projects {
+            let errors = self.history.ranking(project);
+            let mut seen = [self.history.bound_in(project), self.library.sightings.most_seen(project)].concat();
             // What this node has counted for a lesson speaks for its successor.
             for (id, _) in &mut seen {
-                *id = self.banks.iter().find_map(|bank| catalogue.current_versions(bank, id).pop()).unwrap_or(*id);
+                let mut banks = self.eligibility.banks.iter();
+                *id = banks.find_map(|bank| catalogue.current_versions(bank, id).pop()).unwrap_or(*id);
             }
-            for_errors.extend(errors.iter().flat_map(|(tag, _)| self.tagged(&[tag, project])).take(2 * CANDIDATES));
-            for_errors.extend(seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES));
+            let tagged = errors.iter().flat_map(|(tag, _)| self.eligibility.tagged(&[tag, project]));
+            for_errors.extend(tagged.take(2 * CANDIDATES));
+            for_errors.extend(seen.iter().filter_map(|(id, _)| self.eligibility.load(id)).take(2 * CANDIDATES));
             for (id, count) in seen {
                 let most: &mut u32 = sightings.entry(id).or_default();
                 *most = count.max(*most);
@@ -158,7 +161,7 @@ impl Selector<'_> {
         let mut ids: BTreeSet<_> = known.iter().map(|it| it.candidate.lesson.id()).collect();
         for_errors.retain(|it| ids.insert(it.lesson.id()) && !it.lesson.tags.is_users_word() && self.may_brief(it));
         for candidate in for_errors {
-            let reports = self.reports(&candidate);
+            let reports = self.library.report_counts(&candidate);
             if !is_mostly_irrelevant(reports) && !candidate.lesson.tags.has(PATHS_TAG) {
                 known.push(Ranked { candidate, reports });
             }
@@ -183,7 +186,7 @@ impl Selector<'_> {
         let mut room = UNCONFIRMED_CHARS;
         facts.retain(|(score, Candidate { lesson, .. })| {
             let can_wait = triggers::phrases(lesson).next().is_some() && lesson.tags.errors().next().is_none();
-            if *score > UNIT || !can_wait || self.is_held(lesson) {
+            if *score > UNIT || !can_wait || self.eligibility.is_held(lesson) {
                 return true;
             }
             let size = compact::size(lesson.fields());
@@ -198,7 +201,7 @@ impl Selector<'_> {
     /// Merges candidates into one order, each with its score. `evidence` says how often one was taught, confirmed or
     /// needed for its error.
     fn in_order(&self, known: &[Ranked], evidence: impl Fn(&Candidate) -> u64) -> Vec<(u64, Candidate)> {
-        let mut groups = self.wordings(&Vec::from_iter(known.iter().map(|it| &it.candidate)));
+        let mut groups = self.eligibility.wordings(&Vec::from_iter(known.iter().map(|it| &it.candidate)));
         groups.sort_by_key(Wordings::latest);
         let mut ranked = Vec::new();
         for group in groups {
@@ -215,16 +218,6 @@ impl Selector<'_> {
             Reverse((!self.counts(candidate).is_blocked, *is_latest, *rank, candidate.lesson.tags.is_by_model()))
         });
         ranked.into_iter().map(|(_, rank, at)| (rank, known[at].candidate.clone())).collect()
-    }
-
-    /// False for a lesson about the failure of a tool or program that the agent cannot call.
-    fn has_tool_of(&self, lesson: &Lesson) -> bool {
-        let tools = self.audience.tools;
-        if tools.is_empty() || !lesson.tags.has(RECOVERY) {
-            return true;
-        }
-        let program = leading_code(&lesson.applies_when).and_then(|command| command.split(' ').next());
-        program.is_none_or(|program| tools.iter().any(|tool| tool == program))
     }
 }
 

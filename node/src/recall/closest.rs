@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
+use folklore_fixes::tags::{CORRECTION, DECISION, FACT};
 use folklore_protocol::{BankId, Lesson};
 use folklore_store::{
     catalogue::{Query, Wish},
@@ -47,44 +47,42 @@ impl Selector<'_> {
         let mut found: Vec<Candidate> =
             self.triggered(text, Place::Prompt).into_iter().map(|it| it.candidate).collect();
         found.extend(self.ranked(text));
-        found.extend(self.remote.iter().filter_map(|hit| self.remote_candidate(hit)));
+        found.extend(self.eligibility.remote.iter().filter_map(|hit| self.eligibility.remote_candidate(hit)));
         // In a bank of many projects, the best matches may all be other projects' lessons.
-        for project in &self.projects {
-            found.extend([FACT, DECISION, CORRECTION].into_iter().flat_map(|tag| self.tagged(&[project, tag])));
+        for project in &self.eligibility.projects {
+            for tag in [FACT, DECISION, CORRECTION] {
+                found.extend(self.eligibility.tagged(&[project, tag]));
+            }
         }
         let mut ids = BTreeSet::new();
+        found.retain(|it| ids.insert(it.lesson.id()) && self.eligibility.is_in_scope(&it.lesson));
         let mut scored = Vec::new();
-        for candidate in found.into_iter().filter(|it| ids.insert(it.lesson.id()) && self.is_in_scope(&it.lesson)) {
+        for candidate in found {
             let known = Wording::of(&candidate.lesson);
             let bonus = if wording.shares_trigger(&known) { MIN_OVERLAP } else { 0.0 };
             scored.push((wording.overlap(&known) + bonus, candidate));
         }
         scored.retain(|(score, _)| *score >= MIN_OVERLAP);
         scored.sort_by(|(one, _), (other, _)| other.total_cmp(one));
-        let is_given = |it: &Candidate| self.is_valid(&it.lesson) && !self.is_held(&it.lesson);
+        let is_given = |it: &Candidate| self.eligibility.is_valid(&it.lesson) && !self.eligibility.is_held(&it.lesson);
         scored.into_iter().map(|(_, candidate)| candidate).filter(is_given).take(limit).collect()
     }
 
     /// The project's rules that read like the opposite of `rule`.
     pub fn opposite_rules(&self, rule: &Lesson) -> Vec<Candidate> {
-        let mut rules = self.in_project(CORRECTION);
-        rules.retain(|it| self.is_in_scope(&it.lesson) && may_conflict(rule, &it.lesson));
-        rules.retain(|it| self.is_valid(&it.lesson) && !self.is_held(&it.lesson));
+        let mut rules = self.eligibility.in_project(CORRECTION);
+        rules.retain(|it| self.eligibility.is_in_scope(&it.lesson) && may_conflict(rule, &it.lesson));
+        rules.retain(|it| self.eligibility.is_valid(&it.lesson) && !self.eligibility.is_held(&it.lesson));
         rules
-    }
-
-    /// Whether a lesson belongs to the audience's project, or to no project.
-    fn is_in_scope(&self, lesson: &Lesson) -> bool {
-        self.is_of_project(lesson) || !lesson.tags.has_project()
     }
 
     /// The best trusted matches of `text`, however weak.
     fn ranked(&self, text: &str) -> Vec<Candidate> {
         let mut found = Vec::new();
-        for &bank in &self.banks {
+        for &bank in &self.eligibility.banks {
             let options = Wish { k: CANDIDATES, bank: Some(bank), min_score: Some(0.0), ..Wish::default() };
             let hits = self.library.catalogue.recall_each(text, &[options], &[]).pop().unwrap_or_default().hits;
-            let trusted = hits.into_iter().filter(|hit| self.trusts(bank, &hit.lesson.id()));
+            let trusted = hits.into_iter().filter(|hit| self.eligibility.trusts(bank, &hit.lesson.id()));
             found.extend(trusted.map(|hit| Candidate { lesson: hit.lesson, bank, standing: hit.standing }));
         }
         found

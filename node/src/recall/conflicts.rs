@@ -6,15 +6,13 @@
 use folklore_protocol::{BankId, History, Lesson, LessonId, Record, Voice};
 use folklore_store::sameness::Profile;
 
-use super::{Candidate, Library, Selector, redacted};
+use super::{Candidate, Library, Selector};
 use crate::{
-    api::{Rival, TimeMs, short_id},
+    api::{TimeMs, short_id},
     banks::views::to_author,
     scope::{Scope, exception_tag},
 };
 
-/// The rivals that come with one lesson.
-const MAX_RIVALS: usize = 4;
 /// The end of a node id that stands for an author without a name.
 const NODE_CHARS: usize = 8;
 
@@ -24,7 +22,7 @@ impl Library {
         self.byline_of(&self.catalogue.teaching(id, Some(bank))?)
     }
 
-    fn byline_of(&self, record: &Record) -> Option<String> {
+    pub(super) fn byline_of(&self, record: &Record) -> Option<String> {
         let roster = self.catalogue.roster(&record.bank())?;
         let author = to_author(&roster, &record.author(), &self.me);
         let name = match author.name {
@@ -37,45 +35,14 @@ impl Library {
 }
 
 impl Selector<'_> {
-    /// The rivals of a lesson that the audience may be given, apart from those with its own advice.
-    pub fn rivals(&self, Candidate { lesson, bank, .. }: &Candidate) -> Vec<Candidate> {
-        let mut rivals: Vec<Candidate> = Vec::new();
-        for rival in
-            self.library.catalogue.rivals_among(bank, lesson, &self.remote).iter().filter_map(|id| self.load(id))
-        {
-            let known = rivals.iter().map(|it| &it.lesson).chain([lesson]);
-            let is_repeat = known.into_iter().any(|it| has_same_advice(it, &rival.lesson));
-            if !is_repeat && self.applies(&rival.lesson) && !self.is_held(&rival.lesson) && !self.is_stopped(&rival) {
-                rivals.push(rival);
-            }
-            if rivals.len() == MAX_RIVALS {
-                break;
-            }
-        }
-        rivals
-    }
-
-    /// The [rivals](Self::rivals) of a stored or remote lesson, for a caller that formats them itself.
-    pub fn describe_rivals(&self, id: &LessonId) -> Vec<Rival> {
-        let describe = |rival: Candidate| Rival {
-            id: rival.lesson.id().to_string(),
-            by: self.byline(&rival).unwrap_or_default(),
-            content: redacted(&rival.lesson).content,
-        };
-        self.load(id).map(|it| self.rivals(&it)).unwrap_or_default().into_iter().map(describe).collect()
-    }
-
-    fn byline(&self, candidate: &Candidate) -> Option<String> {
-        self.library.byline_of(&self.teaching(candidate)?)
-    }
-
     /// Gives each selected lesson that disagrees with another a note that says so.
     pub(super) fn mark_conflicts(&mut self) {
         let selected = &self.selection.injected;
         let mut notes = Vec::new();
         for candidate in selected {
             let others = || selected.iter().filter(|other| other.lesson != candidate.lesson);
-            let recorded = self.library.catalogue.rivals_among(&candidate.bank, &candidate.lesson, &self.remote);
+            let recorded =
+                self.library.catalogue.rivals_among(&candidate.bank, &candidate.lesson, &self.eligibility.remote);
             // No history has the corrections that are in another bank, or that wait for a curator.
             let is_rival = |other: &&Candidate| {
                 let (one, two) = (&candidate.lesson, &other.lesson);
@@ -92,7 +59,8 @@ impl Selector<'_> {
             {
                 format!("Replaces {} where it applies.", labels(&[wider]))
             } else if let Some(other) = others().find(|other| may_conflict(&candidate.lesson, &other.lesson)) {
-                let order = match (self.is_later(candidate, other), self.is_later(other, candidate)) {
+                let is_later = |one, other| self.eligibility.is_later(one, other);
+                let order = match (is_later(candidate, other), is_later(other, candidate)) {
                     (true, _) => ", which the same author wrote earlier",
                     (_, true) => ", which the same author wrote later",
                     _ => "",
@@ -101,7 +69,7 @@ impl Selector<'_> {
             } else {
                 continue;
             };
-            let byline = self.byline(candidate);
+            let byline = self.eligibility.byline(candidate);
             let byline = byline.map(|byline| format!(" This one is by {byline}:")).unwrap_or_default();
             notes.push((candidate.lesson.id(), note + &byline));
         }

@@ -24,7 +24,7 @@ use self::curators::Curators;
 pub(super) use self::index::DecisionIndex;
 use crate::banks::engine::local_bank;
 
-/// Assigned in `docs/reference/wire-format.md`.
+/// Assigned in `docs/internals/wire-format.md`.
 const EXTENSION_KIND: u32 = 2;
 const MAX_PAYLOAD_BYTES: usize = 512;
 pub(crate) const MAX_DESCRIPTION_BYTES: usize = 480;

@@ -14,7 +14,7 @@ use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, FOLDS_PREFIX, Tags};
 use folklore_protocol::{AuthorId, History, Lesson, LessonId};
 use folklore_store::sameness::Profile;
 
-use super::{Candidate, Selector, support};
+use super::{Candidate, Eligibility, support};
 use crate::{api::short_id, scope::Scope};
 
 /// Words cannot tell a new wording from different advice, so more than one is shown.
@@ -47,7 +47,7 @@ impl Wordings {
     }
 }
 
-impl Selector<'_> {
+impl Eligibility<'_> {
     /// The correction or the later rule under which a lesson is folded.
     pub fn folded_under(&self, lesson: &Lesson) -> Option<LessonId> {
         if lesson.tags.has(CORRECTION) {

@@ -3,7 +3,7 @@
 use folklore_protocol::{AuthorId, Lesson, LessonId, State, Tally, Viewer};
 use folklore_store::bank::BankInfo;
 
-use super::{Approvals, Audience, Library, Recipients, Selector};
+use super::{Approvals, Audience, Eligibility, Library, Recipients};
 use crate::api::{Answer, OtherBanks};
 
 /// A key that has made no claim.
@@ -11,7 +11,7 @@ const NEWCOMER: AuthorId = AuthorId([0; 32]);
 
 /// Judges lessons without this node's privileges: its own verdicts are ordinary votes, and its approvals do not count.
 pub(crate) struct FollowerView<'a> {
-    selector: Selector<'a>,
+    eligibility: Eligibility<'a>,
     bank: &'a BankInfo,
     /// The bank's control records.
     policy: Tally,
@@ -25,13 +25,13 @@ impl<'a> FollowerView<'a> {
                 policy.apply(record);
             }
         }
-        let selector = Selector::new(library, approvals, Audience::new(Some(bank.id), OtherBanks::None));
-        Self { selector, bank, policy }
+        let eligibility = Eligibility::new(library, approvals, Audience::new(Some(bank.id), OtherBanks::None));
+        Self { eligibility, bank, policy }
     }
 
     /// The lesson, unless it is unreviewed, disputed, withdrawn, held, stopped, expired or replaced.
     pub fn given(&self, id: &LessonId) -> Answer<Option<Lesson>> {
-        let catalogue = &self.selector.library.catalogue;
+        let catalogue = &self.eligibility.library.catalogue;
         let state = catalogue.standing(id, Some(&self.bank.id)).map(|(_, state, _)| state);
         if matches!(state, None | Some(State::Withdrawn | State::Quarantined)) || catalogue.kept_back_by(id).is_some() {
             return Ok(None);
@@ -44,10 +44,10 @@ impl<'a> FollowerView<'a> {
         if !assessment.is_some_and(|it| it.injectable(true)) {
             return Ok(None);
         }
-        if self.selector.library.is_stopped(&self.bank.id, id, Recipients::OtherNodes) {
+        if self.eligibility.library.is_stopped(&self.bank.id, id, Recipients::OtherNodes) {
             return Ok(None);
         }
-        let is_harmless = |lesson: &Lesson| self.selector.approvals.inherent_danger(lesson).is_none();
-        Ok(catalogue.lesson(id)?.filter(|lesson| is_harmless(lesson) && self.selector.is_valid(lesson)))
+        let is_harmless = |lesson: &Lesson| self.eligibility.approvals.inherent_danger(lesson).is_none();
+        Ok(catalogue.lesson(id)?.filter(|lesson| is_harmless(lesson) && self.eligibility.is_valid(lesson)))
     }
 }

@@ -20,12 +20,12 @@ impl Selector<'_> {
     pub(super) fn note_freshness(&mut self) {
         let now_ms = self.library.engine.clock.now().0;
         for candidate in &self.selection.injected {
-            if let Some(record) = self.teaching(candidate) {
+            if let Some(record) = self.eligibility.teaching(candidate) {
                 let age = Duration::from_millis(now_ms.saturating_sub(record.fields().at_ms));
                 self.selection.ages.insert(candidate.lesson.id(), age);
             }
         }
-        self.selection.projects.clone_from(&self.projects);
+        self.selection.projects.clone_from(&self.eligibility.projects);
     }
 }
 

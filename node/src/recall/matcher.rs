@@ -6,15 +6,16 @@
 //! | the lesson has the error's tag, or quotes its line | if it quotes an error | yes | no | the catalogue |
 //! | the lesson is for the tool's message in another framework's wrapper | if it is such a message | yes | yes | the catalogue |
 //! | the lesson is a fix for the tool, which gave no message | no | yes | no | the catalogue |
-//! | the lesson is bound to the error, because it helped there | if it quotes an error | yes | no | [`ErrorHistory`] |
+//! | the lesson is bound to the error, because it helped there | if it quotes an error | yes | no | the error history |
 //! | the lesson describes the error, or shares rare names with it | if it quotes an error | yes | no | the catalogue |
 //! | the lesson is similar, or fixes a command that the text names | yes | no | no | the catalogue |
 //! | the lesson stands out as similar, and the conversation has room | yes | no | a command or a plan | [`similar`] |
 //!
 //! [`search`] makes the queries to the catalogue. The first prompt also gets the project's
-//! [briefing](super::briefing). Whatever is found must then pass the checks of the [selector](super::selector).
+//! [briefing](super::briefing). Whatever is found must then be [eligible](super::eligibility).
 
 mod activity;
+mod files;
 mod phrases;
 mod search;
 mod similar;
@@ -32,22 +33,23 @@ use folklore_store::catalogue::{Query, Wish};
 use self::search::Matches;
 pub(crate) use self::{activity::Activity, phrases::Place};
 use super::{
+    eligibility::Eligibility,
     network_recall::{Plan, Policy, RERANK_EXPLICIT, RERANK_UNASKED},
     selection::{Candidate, Selection},
     selector::Selector,
     tag_cache::CANDIDATES,
     triggers,
 };
-use crate::{api::OtherBanks, stats::errors::ErrorHistory, timing};
+use crate::{api::OtherBanks, timing};
 
 /// The causes of one failure that get a lesson each.
 const MAX_CAUSES: usize = 3;
 
 impl Selector<'_> {
     /// The project's briefing, and the best matches for the task, which may be empty.
-    pub fn for_task(mut self, task: &str, history: &ErrorHistory) -> Selection {
+    pub fn for_task(mut self, task: &str) -> Selection {
         let matches = self.task_matches(task, true);
-        self.brief(task, matches, history);
+        self.brief(task, matches);
         self.finish()
     }
 
@@ -58,13 +60,14 @@ impl Selector<'_> {
         let catalogue = &self.library.catalogue;
         let has_any = |project: &String| [FACT, DECISION].iter().any(|tag| catalogue.has_tagged(&[project, tag]));
         // Only a holder knows all phrases of a query-only bank. It gets every prompt only if the user opted in.
-        let may_ask = self.trusted.iter().any(|bank| catalogue.query_only(bank).is_some_and(|it| it.hook_queries));
+        let may_ask =
+            self.eligibility.trusted.iter().any(|bank| catalogue.query_only(bank).is_some_and(|it| it.hook_queries));
         let asked = may_ask.then(|| self.task_matches(prompt, false));
-        if !self.take_triggered(prompt, Place::Prompt) && (may_ask || self.projects.iter().any(has_any)) {
+        if !self.take_triggered(prompt, Place::Prompt) && (may_ask || self.eligibility.projects.iter().any(has_any)) {
             let mut matches = asked.unwrap_or_else(|| self.task_matches(prompt, false));
-            matches.retain(|it| self.is_of_project(&it.lesson) && it.lesson.tags.is_fact_or_decision());
+            matches.retain(|it| self.eligibility.is_of_project(&it.lesson) && it.lesson.tags.is_fact_or_decision());
             if Analysis::of_prompt(prompt).is_none() {
-                matches.retain(|it| it.lesson.tags.has(DECISION) || !self.is_mostly_irrelevant(it));
+                matches.retain(|it| it.lesson.tags.has(DECISION) || !self.library.is_mostly_irrelevant(it));
             }
             self.take(matches, 1);
         }
@@ -118,7 +121,8 @@ impl Selector<'_> {
             matches.similar.clear();
         }
         matches.similar.retain(|it| matches_without_phrases(&it.lesson, &query));
-        let room = if self.audience.is_hook { self.audience.matches } else { self.matches_left() };
+        let room =
+            if self.eligibility.audience.is_hook { self.eligibility.audience.matches } else { self.matches_left() };
         self.take(self.best(&matches), room);
         self.take_triggered(&errors.command, Place::Command);
         self.take_for_each_cause(&query, errors, &matches);
@@ -127,24 +131,25 @@ impl Selector<'_> {
 
     /// The lesson that agents are given for `errors` in this project, or that would be once it is approved.
     pub fn working(&self, output: &str, errors: &Analysis) -> Option<Candidate> {
-        let tagged = errors.tags.iter().flat_map(|tag| self.tagged(&[tag]));
+        let tagged = errors.tags.iter().flat_map(|tag| self.eligibility.tagged(&[tag]));
         let quoting = once_with(|| self.quoting(errors)).flatten();
         let wrapped = errors.tool_error.iter().flat_map(|error| self.for_tool_error(error));
-        let bound = self.bound_to(&errors.tags).into_iter().filter_map(|id| self.load(&id));
+        let bound = self.bound_to(&errors.tags).into_iter().filter_map(|id| self.eligibility.load(&id));
         let triggered = once_with(|| self.triggered(output, Place::Failure)).flatten();
         let mut known = tagged.chain(wrapped).chain(quoting).chain(bound).chain(triggered.map(|hit| hit.candidate));
-        known.find(|it| self.applies(&it.lesson) && !self.is_stopped(it))
+        known.find(|it| self.eligibility.applies(&it.lesson) && !self.eligibility.is_stopped(it))
     }
 
     /// The lessons for `errors` that are not injected only because of their ratings.
     pub fn disputed(&self, errors: &Analysis) -> Vec<Candidate> {
         let mut found = Vec::new();
-        for &bank in &self.banks {
+        for &bank in &self.eligibility.banks {
             let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
             for listed in errors.tags.iter().flat_map(|tag| self.library.catalogue.tagged(&[tag], &options)) {
                 let is_rated_down = listed.state == State::Disputed && listed.standing.disputed == 0;
-                let is_trusted = self.trusted.contains(&bank) || listed.standing.authors.contains(&self.library.me);
-                if is_rated_down && is_trusted && self.applies(&listed.lesson) {
+                let is_trusted =
+                    self.eligibility.trusted.contains(&bank) || listed.standing.authors.contains(&self.library.me);
+                if is_rated_down && is_trusted && self.eligibility.applies(&listed.lesson) {
                     found.push(Candidate { lesson: listed.lesson, bank, standing: listed.standing });
                 }
             }
@@ -157,7 +162,7 @@ impl Selector<'_> {
         // With one cause, the best match was already the one for it.
         let mut described = Vec::new();
         if errors.causes.len() > 1 {
-            for candidate in matches.similar.iter().filter(|it| self.applies(&it.lesson)) {
+            for candidate in matches.similar.iter().filter(|it| self.eligibility.applies(&it.lesson)) {
                 if let Some(cause) = query.failure().and_then(|failure| failure.closest_cause(&candidate.lesson)) {
                     described.push((cause, candidate));
                 }
@@ -165,7 +170,7 @@ impl Selector<'_> {
         }
         let mut answered = 0;
         for cause in &errors.causes {
-            let mut known: Vec<_> = cause.tags().flat_map(|tag| self.in_project(tag)).collect();
+            let mut known: Vec<_> = cause.tags().flat_map(|tag| self.eligibility.in_project(tag)).collect();
             let alone = errors.about(cause);
             if known.is_empty()
                 && matches.exact.iter().all(|it| covered_error(&it.lesson, &alone).is_none())
@@ -187,13 +192,9 @@ impl Selector<'_> {
     }
 
     fn task_matches(&mut self, task: &str, with_project: bool) -> Vec<Candidate> {
-        let task = &match self.state {
-            Some(state) if !self.audience.is_explicit && Analysis::of_prompt(task).is_none() => {
-                state.boilerplate.strip(task)
-            }
-            _ => task.to_owned(),
-        };
-        let time = if self.audience.is_explicit { RERANK_EXPLICIT } else { RERANK_UNASKED };
+        let may_have_boilerplate = !self.eligibility.audience.is_explicit && Analysis::of_prompt(task).is_none();
+        let task = &if may_have_boilerplate { self.state.boilerplate.strip(task) } else { task.to_owned() };
+        let time = if self.eligibility.audience.is_explicit { RERANK_EXPLICIT } else { RERANK_UNASKED };
         let query = self.refine(Query::new(task)).rerank_within(timing::wait(time));
         self.ask_holders(&query, with_project, None);
         if task.trim().is_empty() {
@@ -203,7 +204,7 @@ impl Selector<'_> {
         if let Some(error) = query.rerank_error() {
             tracing::debug!(%error, "the lessons for a task were not re-ranked");
         }
-        if !self.audience.is_explicit {
+        if !self.eligibility.audience.is_explicit {
             matches.similar.retain(|it| !triggers::is_for_another_subject(&it.lesson, task));
         }
         self.best(&matches)
@@ -215,13 +216,13 @@ impl Selector<'_> {
             return exact.clone();
         }
         let mut best = Vec::new();
-        let mut room = self.audience.matches;
-        for candidate in similar.iter().filter(|it| self.applies(&it.lesson)) {
+        let mut room = self.eligibility.audience.matches;
+        for candidate in similar.iter().filter(|it| self.eligibility.applies(&it.lesson)) {
             if room == 0 {
                 break;
             }
             // A stopped lesson takes no room. It is kept so that the run counts as one without it.
-            if !self.is_stopped(candidate) {
+            if !self.eligibility.is_stopped(candidate) {
                 room -= 1;
             }
             best.push(candidate.clone());
@@ -231,35 +232,35 @@ impl Selector<'_> {
 
     /// How many more lessons the audience asked for.
     fn matches_left(&self) -> usize {
-        self.audience.matches.saturating_sub(self.selection.injected.len())
+        self.eligibility.audience.matches.saturating_sub(self.selection.injected.len())
     }
 
     /// Applies the audience's threshold to a query, and adds the lessons that are bound to its errors.
     fn refine(&self, query: Query) -> Query {
         let bound = self.bound_to(query.error_tags());
-        query.with_answers(bound).strict(!self.audience.is_explicit)
+        query.with_answers(bound).strict(!self.eligibility.audience.is_explicit)
     }
 
     fn bound_to(&self, tags: &[String]) -> Vec<LessonId> {
-        self.history.map(|history| history.bound_to(&self.projects, tags)).unwrap_or_default()
+        self.history.bound_to(&self.eligibility.projects, tags)
     }
 
     /// Gathers candidates from the query-only banks whose lessons could be selected. `output` is that of a failed call.
     fn ask_holders(&mut self, query: &Query, with_project: bool, output: Option<&str>) {
+        let Eligibility { audience, own, trusted, banks: searched, .. } = &self.eligibility;
         let catalogue = &self.library.catalogue;
         let mut banks = self.library.store.banks();
-        banks.retain(|bank| self.banks.contains(&bank.id) && (bank.is_public() || self.trusted.contains(&bank.id)));
-        if self.audience.other_banks == OtherBanks::Followed {
+        banks.retain(|bank| searched.contains(&bank.id) && (bank.is_public() || trusted.contains(&bank.id)));
+        if audience.other_banks == OtherBanks::Followed {
             // The caller did not name these banks, so their holders get its queries only if the user opted in.
             let takes_queries = |bank| catalogue.query_only(&bank).is_some_and(|settings| settings.hook_queries);
-            banks.retain(|bank| self.own.contains(&bank.id) || takes_queries(bank.id));
+            banks.retain(|bank| own.contains(&bank.id) || takes_queries(bank.id));
         }
-        let project = if with_project { self.audience.projects.first() } else { None };
-        let policy = Policy::Injection { project, is_hook: self.audience.is_hook };
-        let mut plan =
-            Plan::new(catalogue, banks, query, &Wish { k: self.audience.matches, ..Wish::default() }, policy);
+        let project = if with_project { audience.projects.first() } else { None };
+        let policy = Policy::Injection { project, is_hook: audience.is_hook };
+        let mut plan = Plan::new(catalogue, banks, query, &Wish { k: audience.matches, ..Wish::default() }, policy);
         if let Some(output) = output {
-            plan.add_phrase_searches(output, self.audience.projects.first());
+            plan.add_phrase_searches(output, audience.projects.first());
         }
         if with_project {
             plan.add_ranking_searches();
@@ -267,7 +268,7 @@ impl Selector<'_> {
         let responses = tokio::runtime::Handle::current().block_on(plan.ask(&self.library.engine));
         let gathered = responses.judge(catalogue, query);
         self.selection.note = gathered.note();
-        self.remote = gathered.hits;
+        self.eligibility.remote = gathered.hits;
         self.remote_rankings = gathered.rankings;
     }
 
@@ -276,7 +277,7 @@ impl Selector<'_> {
         self.annotate();
         let injected = self.selection.injected.iter().map(|candidate| candidate.lesson.id());
         let used: Vec<LessonId> = injected.chain(self.selection.held_ids()).collect();
-        self.library.catalogue.cache_used(&self.remote, &used);
+        self.library.catalogue.cache_used(&self.eligibility.remote, &used);
         self.selection
     }
 }

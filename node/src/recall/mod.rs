@@ -1,8 +1,8 @@
 //! Chooses the lessons that an agent is given. Hooks, MCP, `/v1/context` and exports share these rules.
 //!
-//! A [`Selector`] reads the [`Library`] and makes one [`Selection`] for one [`Audience`]. The [`matcher`] says how a
-//! prompt, a failure or a command finds lessons, [`selector`] has the checks that each must pass, and [`compact`]
-//! renders the result. Nothing here writes a lesson.
+//! [`Eligibility`] decides which lessons of the [`Library`] one [`Audience`] may be given. A [`Selector`] searches among
+//! those and makes one [`Selection`]: the [`matcher`] says how a prompt, a failure or a command finds lessons.
+//! [`compact`] renders the result. Nothing here writes a lesson.
 
 mod approval;
 mod audience;
@@ -15,6 +15,7 @@ mod danger;
 pub(crate) mod decisions;
 pub(crate) mod deliveries;
 mod earlier_holds;
+mod eligibility;
 pub(crate) mod embedders;
 mod findings;
 mod folding;
@@ -42,6 +43,7 @@ pub(crate) mod reports;
 mod result_index;
 pub(crate) mod results;
 pub(crate) mod review;
+mod rivals;
 mod scoping;
 mod selection;
 mod selector;
@@ -57,6 +59,7 @@ pub(crate) use self::{
     approval::{Approval, Approvals, ApproveRequest, HeldLesson, given_text, redacted, shown_text},
     audience::{Audience, Seen},
     danger::{Danger, Harm, is_hold_tag, ran, recommended},
+    eligibility::Eligibility,
     findings::Finding,
     folding::folds_tag,
     followers::FollowerView,

@@ -16,11 +16,11 @@ impl Selector<'_> {
     pub(super) fn phrase_hits(&self, text: &str, counts: impl Fn(&str) -> bool) -> Vec<(Candidate, String)> {
         let text = Haystack::new(text);
         let mut hits = Vec::new();
-        for (lesson, mut phrases) in self.library.triggered_by(&text, &self.projects) {
+        for (lesson, mut phrases) in self.library.triggered_by(&text, &self.eligibility.projects) {
             phrases.retain(|phrase| counts(phrase));
             if !phrases.is_empty()
                 && self.may_fire(&lesson)
-                && let Some(candidate) = self.load(&lesson.id())
+                && let Some(candidate) = self.eligibility.load(&lesson.id())
             {
                 hits.extend(phrases.into_iter().map(|phrase| (candidate.clone(), phrase)));
             }
@@ -28,7 +28,7 @@ impl Selector<'_> {
                 break;
             }
         }
-        for candidate in self.remote.iter().filter_map(|hit| self.remote_candidate(hit)) {
+        for candidate in self.eligibility.remote.iter().filter_map(|hit| self.eligibility.remote_candidate(hit)) {
             for phrase in text.phrases_of(&candidate.lesson) {
                 if counts(phrase) && self.may_fire(&candidate.lesson) {
                     hits.push((candidate.clone(), phrase.to_owned()));
@@ -44,7 +44,8 @@ impl Selector<'_> {
     }
 
     fn may_fire(&self, lesson: &Lesson) -> bool {
-        let is_own = !self.is_foreign(lesson) || self.projects.iter().any(|tag| lesson.tags.has(tag));
-        is_own && self.is_valid(lesson)
+        let is_own =
+            !self.eligibility.is_foreign(lesson) || self.eligibility.projects.iter().any(|tag| lesson.tags.has(tag));
+        is_own && self.eligibility.is_valid(lesson)
     }
 }

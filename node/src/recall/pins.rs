@@ -37,19 +37,20 @@ impl Selector<'_> {
     pub fn bank_pins(&self) -> Answer<Vec<Pin>> {
         let banks = self.library.store.banks();
         let mut pins = Vec::new();
-        for bank in self.banks.iter().filter_map(|id| banks.iter().find(|bank| bank.id == *id)) {
+        for bank in self.eligibility.banks.iter().filter_map(|id| banks.iter().find(|bank| bank.id == *id)) {
             let decisions = self.library.decisions(bank)?;
-            let is_trusted = self.trusted.contains(&bank.id);
-            let of_project = decisions.pins.iter().filter(|pin| self.projects.contains(&pin.project));
+            let is_trusted = self.eligibility.trusted.contains(&bank.id);
+            let of_project = decisions.pins.iter().filter(|pin| self.eligibility.projects.contains(&pin.project));
             for pin in of_project.filter(|pin| is_trusted || pin.curator == self.library.me).take(MAX_PINS_PER_BANK) {
-                pins.push(Pin { lesson: self.latest_version(pin.lesson), shared: Some((bank.clone(), pin.record)) });
+                let lesson = self.eligibility.latest_version(pin.lesson);
+                pins.push(Pin { lesson, shared: Some((bank.clone(), pin.record)) });
             }
         }
         Ok(pins)
     }
 
     fn local_pins(&self) -> Answer<Vec<Pin>> {
-        let ids = self.approvals.pins().of(&self.projects)?;
-        Ok(ids.into_iter().map(|id| Pin { lesson: self.latest_version(id), shared: None }).collect())
+        let ids = self.eligibility.approvals.pins().of(&self.eligibility.projects)?;
+        Ok(ids.into_iter().map(|id| Pin { lesson: self.eligibility.latest_version(id), shared: None }).collect())
     }
 }

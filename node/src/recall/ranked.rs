@@ -20,21 +20,6 @@ pub(super) struct Ranked {
 }
 
 impl Selector<'_> {
-    /// The members' reports on a lesson.
-    pub fn reports(&self, candidate: &Candidate) -> ReportCounts {
-        self.library.readable_reports(&candidate.bank, candidate.lesson.id())
-    }
-
-    /// An ordering key: the lesson that matters more has the greater one.
-    pub fn relevance(&self, candidate: &Candidate) -> u64 {
-        score(support(&candidate.standing), self.reports(candidate))
-    }
-
-    /// Whether weak evidence should no longer bring the lesson up. Its error and its phrases still do.
-    pub fn is_mostly_irrelevant(&self, candidate: &Candidate) -> bool {
-        is_mostly_irrelevant(self.reports(candidate))
-    }
-
     /// The best `count` trusted lessons of each bank that have `tag`, belong in `section`, and are wanted.
     pub(super) fn top_ranked(
         &self,
@@ -43,13 +28,12 @@ impl Selector<'_> {
         count: usize,
         is_wanted: impl Fn(&Candidate) -> bool,
     ) -> Vec<Ranked> {
-        let Some(state) = self.state else { return Vec::new() };
         let belongs = |Ranked { candidate, reports }: &Ranked| {
             let lesson = &candidate.lesson;
             lesson.tags.has(tag) && Section::of(lesson, *reports) == Some(section) && is_wanted(candidate)
         };
         let mut found = Vec::new();
-        for &bank in &self.banks {
+        for &bank in &self.eligibility.banks {
             // A holder knows all reports. This node knows the lessons that it has yet to deliver.
             let of_holder = self
                 .remote_rankings
@@ -58,26 +42,42 @@ impl Selector<'_> {
                 .flatten()
                 .map(|it| (it.id, ReportCounts { helped: it.helped, irrelevant: it.irrelevant, wrong: it.wrong }));
             let mut seen = BTreeSet::new();
-            let best = of_holder.chain(self.library.ranked(&state.rankings, bank, tag, section));
+            let best = of_holder.chain(self.library.ranked(&self.state.rankings, bank, tag, section));
             let loaded = best.filter(|(id, _)| seen.insert(*id)).filter_map(|(id, reports)| {
-                let candidate = self.load(&id).filter(|it| it.bank == bank)?;
+                let candidate = self.eligibility.load(&id).filter(|it| it.bank == bank)?;
                 Some(Ranked { candidate, reports })
             });
             found.extend(loaded.filter(belongs).take(count));
         }
-        let unranked = self.remote.iter().filter(|hit| !self.remote_rankings.contains_key(&hit.bank));
-        let remote = unranked.filter_map(|hit| self.remote_candidate(hit));
-        found.extend(remote.map(|candidate| Ranked { reports: self.reports(&candidate), candidate }).filter(belongs));
+        let unranked = self.eligibility.remote.iter().filter(|hit| !self.remote_rankings.contains_key(&hit.bank));
+        let remote = unranked.filter_map(|hit| self.eligibility.remote_candidate(hit));
+        let remote = remote.map(|candidate| Ranked { reports: self.library.report_counts(&candidate), candidate });
+        found.extend(remote.filter(belongs));
         found
     }
 
     /// The lessons that holders have ranked, but that did not fit their answers.
     pub(super) fn unsent_count(&self) -> usize {
-        self.remote_rankings.values().flatten().filter(|it| self.load(&it.id).is_none()).count()
+        self.remote_rankings.values().flatten().filter(|it| self.eligibility.load(&it.id).is_none()).count()
     }
 }
 
 impl Library {
+    /// The members' reports on a lesson.
+    pub fn report_counts(&self, candidate: &Candidate) -> ReportCounts {
+        self.readable_reports(&candidate.bank, candidate.lesson.id())
+    }
+
+    /// An ordering key: the lesson that matters more has the greater one.
+    pub fn relevance(&self, candidate: &Candidate) -> u64 {
+        score(support(&candidate.standing), self.report_counts(candidate))
+    }
+
+    /// Whether weak evidence should no longer bring the lesson up. Its error and its phrases still do.
+    pub fn is_mostly_irrelevant(&self, candidate: &Candidate) -> bool {
+        is_mostly_irrelevant(self.report_counts(candidate))
+    }
+
     /// A bank's candidates for one section, best first. The corrections of a lesson that helped take its place, since
     /// their subject matters as much as before.
     pub(super) fn ranked(

@@ -16,7 +16,7 @@ pub(crate) const FROM_VERDICT: &str = "a guess from a failed run";
 impl Selector<'_> {
     pub(super) fn note_reliance(&mut self) {
         for Candidate { lesson, bank, standing } in &self.selection.injected {
-            let reliance = self.library.reliance(bank, &lesson.id(), standing, self.trusted.contains(bank));
+            let reliance = self.library.reliance(bank, &lesson.id(), standing, self.eligibility.trusted.contains(bank));
             self.selection.reliance.insert(lesson.id(), reliance);
         }
     }

@@ -183,11 +183,6 @@ impl Library {
 }
 
 impl Selector<'_> {
-    /// Whether results have shown that a lesson hurts, so that the audience does not get it.
-    pub(super) fn is_stopped(&self, candidate: &Candidate) -> bool {
-        self.library.stops(candidate)
-    }
-
     /// Notes the selected lessons that a trial may withhold.
     pub(super) fn note_trials(&mut self) {
         let is_in_trial =

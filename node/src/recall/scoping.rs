@@ -1,51 +1,23 @@
-//! Applies lessons' [scopes](crate::scope) to an audience: its system, its team, and the files that it works on.
+//! Applies lessons' [scopes](crate::scope) to an audience: its system, its team, its tools and its files.
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::collections::BTreeSet;
 
-use folklore_fixes::tags::Tags;
+use folklore_fixes::{
+    lesson_text::leading_code,
+    tags::{RECOVERY, Tags},
+};
 use folklore_protocol::Lesson;
 
-use super::{Candidate, Selection, Selector, compact};
+use super::{Candidate, Eligibility};
 use crate::{
     api::SetAsideReason,
     scope::{Scope, TEAM_TAG, exception_tag, exception_tags, os_of},
 };
 
-/// The size in characters of the lessons that one call's files bring. Further ones come with the next such call.
-const PATH_LESSON_CHARS: usize = 1_500;
-/// The lessons that are ranked for one call, those with the most specific pattern first.
-const MAX_RANKED: usize = 64;
-/// The hits among which those are looked for. The index also has replaced lessons, and those of other projects.
-const MAX_EXAMINED: usize = 1_024;
 /// The exceptions that come with one lesson.
 const MAX_EXCEPTIONS: usize = 4;
 
-impl Selector<'_> {
-    /// The lessons for the audience's files that the conversation has not had.
-    pub fn for_files(mut self) -> Selection {
-        let mut hits = Vec::from_iter(self.library.lessons_for_files(self.audience.files));
-        hits.sort_by_key(|(_, specificity)| Reverse(*specificity));
-        let unseen = hits.iter().take(MAX_EXAMINED).filter(|(id, _)| !self.audience.seen.contains_key(&id.to_string()));
-        let trusted = unseen.filter_map(|(id, _)| self.load(id));
-        // A public bank cannot set rules for every project, and a wide pattern would amount to that.
-        let trusted = trusted.filter(|it| !self.public.contains(&it.bank) || !it.lesson.tags.is_users_word());
-        // A user's rule holds for its files even if most changes do not touch it.
-        let matters = |it: &Candidate| it.lesson.tags.is_users_word() || !self.is_mostly_irrelevant(it);
-        let mut candidates: Vec<Candidate> =
-            trusted.filter(|it| self.applies(&it.lesson) && matters(it)).take(MAX_RANKED).collect();
-        candidates.sort_by_cached_key(|it| Reverse((it.lesson.tags.is_users_word(), self.relevance(it))));
-        let mut used = 0;
-        for candidate in candidates {
-            let size = compact::size(candidate.lesson.fields());
-            let fits = used == 0 || used + size <= PATH_LESSON_CHARS;
-            if fits && self.take(vec![candidate], 1) == 1 {
-                used += size;
-            }
-        }
-        self.annotate();
-        self.selection
-    }
-
+impl Eligibility<'_> {
     /// Why a lesson does not hold for the audience: it is for another system or team, or an exception replaces it here.
     pub(super) fn scope_obstacle(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
         if let Some(detail) = self.other_scope(lesson) {
@@ -74,6 +46,16 @@ impl Selector<'_> {
             is_in_scope && is_current && !self.is_held(lesson)
         });
         found
+    }
+
+    /// False for a lesson about the failure of a tool or program that the agent cannot call.
+    pub(super) fn has_tool_of(&self, lesson: &Lesson) -> bool {
+        let tools = self.audience.tools;
+        if tools.is_empty() || !lesson.tags.has(RECOVERY) {
+            return true;
+        }
+        let program = leading_code(&lesson.applies_when).and_then(|command| command.split(' ').next());
+        program.is_none_or(|program| tools.iter().any(|tool| tool == program))
     }
 
     /// The system or team that a lesson is for, if that is known not to be the audience's.

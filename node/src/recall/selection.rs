@@ -80,6 +80,12 @@ impl Selection {
         self.injected.iter().chain(held).chain(&self.stopped).any(|other| identity(&other.lesson) == key)
     }
 
+    /// Whether an injected lesson says all that `lesson` does.
+    pub(super) fn has_advice_of(&self, lesson: &Lesson) -> bool {
+        let profile = Profile::of(lesson);
+        self.injected.iter().any(|other| Profile::of(&other.lesson).covers(&profile))
+    }
+
     /// Whether an injected lesson is about the same error, or gives the same advice.
     pub(super) fn covers(&self, lesson: &Lesson) -> bool {
         let profile = Profile::of(lesson);

@@ -1,158 +1,50 @@
-//! The checks that every lesson must pass, however the [matcher](super::matcher) found it.
+//! Collects what the searches find into one [`Selection`].
 //!
-//! A lesson becomes a [`Candidate`] only if its source is trusted. [`Selector::take`] then selects it if it is
-//! [valid](super::validity), new to the conversation, not [stopped](super::results), and not
-//! [held for approval](super::approval).
+//! The searches are in the [matcher](super::matcher), the [briefing](super::briefing) and [`super::closest`]. Each
+//! hands its candidates to [`Selector::take`], which selects those that are [eligible](super::eligibility).
 
-use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
-use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, Lesson, LessonId, RankedLesson, Record};
-use folklore_store::{
-    catalogue::{RemoteHits, RemoteLesson},
-    sameness::{Profile, identity},
-};
+use folklore_protocol::{BankId, Lesson, LessonId, RankedLesson};
+use folklore_store::sameness::identity;
 
 use super::{
-    approval::Approvals,
-    audience::{Audience, Seen},
+    eligibility::{Eligibility, Status},
     lesson_use::Counts,
     library::Library,
-    personal::PersonalLessons,
     selection::{Candidate, Selection},
     state::SelectionState,
-    tag_cache,
 };
-use crate::{
-    api::OtherBanks, banks::shards::Shards, privacy::personal, scope::TEAM_TAG, stats::errors::ErrorHistory,
-    workspace::project::ProjectHistory,
-};
+use crate::stats::errors::ErrorHistory;
 
-/// Builds one [`Selection`] for one [`Audience`].
+/// Searches for the lessons that one audience needs, and builds one [`Selection`] of them.
 pub(crate) struct Selector<'a> {
+    pub eligibility: Eligibility<'a>,
     pub(super) library: &'a Library,
-    pub(super) approvals: &'a Approvals,
-    pub(super) audience: Audience<'a>,
-    /// The project's tags, the main one first, and then those that it had before or has at other sites. The last
-    /// may be [`TEAM_TAG`], which names all of a team's projects.
-    pub(super) projects: Vec<String>,
-    /// Those of `projects` that only the team vouches for. They count in the audience's bank alone.
-    team_names: Vec<String>,
-    /// The audience's bank, or all its shards.
-    pub(super) own: Vec<BankId>,
-    /// The banks to search, the audience's first.
-    pub(super) banks: Vec<BankId>,
-    /// The banks whose members are trusted.
-    pub(super) trusted: Vec<BankId>,
-    /// The banks whose lessons need a trusted backer.
-    pub(super) public: Vec<BankId>,
-    /// Present if the local bank is among `banks` only for these.
-    personal: Option<PersonalLessons>,
-    /// Candidates from query-only banks.
-    pub(super) remote: RemoteHits,
-    /// Their holders' order for the briefing.
-    pub(super) remote_rankings: BTreeMap<BankId, Vec<RankedLesson>>,
     /// Knows the lessons that are bound to errors.
-    pub(super) history: Option<&'a ErrorHistory>,
-    /// Knows how lessons have been used. Without it, trigger phrases select nothing.
-    pub(super) state: Option<&'a SelectionState>,
+    pub(super) history: &'a ErrorHistory,
+    /// Knows how lessons have been used.
+    pub(super) state: &'a SelectionState,
+    /// The order in which the holders of query-only banks rank their lessons for the briefing.
+    pub(super) remote_rankings: BTreeMap<BankId, Vec<RankedLesson>>,
     pub(super) selection: Selection,
-    /// The valid lessons that the conversation was given earlier. They are read when they are first needed.
-    given_earlier: OnceCell<Vec<Arc<Profile>>>,
-    /// Each rule that is [folded](super::folding) under a later one, with that one.
-    pub(super) reversed_rules: OnceCell<BTreeMap<LessonId, LessonId>>,
 }
 
 impl<'a> Selector<'a> {
-    pub fn new(library: &'a Library, approvals: &'a Approvals, audience: Audience<'a>) -> Self {
-        let mut public = Vec::new();
-        let mut trusted = Vec::new();
-        let mut other_private = Vec::new();
-        let known = library.store.banks();
-        let own = audience.bank.map(|bank| Shards::among(&known, &bank).ids().to_vec()).unwrap_or_default();
-        let mut banks = own.clone();
-        for bank in known {
-            if bank.is_public() {
-                public.push(bank.id);
-                let is_followed = bank.owner != library.me && !own.contains(&bank.id);
-                if is_followed && audience.other_banks == OtherBanks::Followed {
-                    banks.push(bank.id);
-                }
-            } else if own.contains(&bank.id) {
-                trusted.push(bank.id);
-            } else {
-                other_private.push(bank.id);
-            }
-        }
-        if audience.other_banks.reads_private() {
-            banks.extend(&other_private);
-            banks.extend(public.iter().filter(|id| !own.contains(id)));
-        }
-        if audience.other_banks == OtherBanks::All {
-            trusted.extend(other_private);
-        }
-        let personal = PersonalLessons::of(library, &audience);
-        banks.extend(personal.as_ref().map(|it| it.bank));
+    pub fn new(eligibility: Eligibility<'a>, history: &'a ErrorHistory, state: &'a SelectionState) -> Self {
         Self {
-            library,
-            approvals,
-            projects: audience.projects.clone(),
-            team_names: Vec::new(),
-            audience,
-            own,
-            banks,
-            trusted,
-            public,
-            personal,
-            remote: RemoteHits::default(),
+            library: eligibility.library,
+            eligibility,
+            history,
+            state,
             remote_rankings: BTreeMap::new(),
-            history: None,
-            state: None,
             selection: Selection::default(),
-            given_earlier: OnceCell::new(),
-            reversed_rules: OnceCell::new(),
-        }
-    }
-
-    /// Adds the project's other names, so that its lessons survive a rename.
-    pub fn with_other_names(mut self, history: &ProjectHistory) -> Self {
-        let own = &self.audience.projects;
-        if !own.is_empty() {
-            self.projects.extend(history.former_tags(own));
-            self.team_names = history.team_names(own).unwrap_or_default();
-            self.team_names.retain(|tag| !self.projects.contains(tag));
-            if self.library.catalogue.has_tagged(&[TEAM_TAG]) {
-                self.team_names.push(TEAM_TAG.into());
-            }
-            self.projects.extend(self.team_names.iter().cloned());
-        }
-        self
-    }
-
-    pub fn with_state(self, state: &'a SelectionState) -> Self {
-        Self { state: Some(state), ..self }
-    }
-
-    /// Adds candidates that holders have sent.
-    pub fn with_remote(self, remote: RemoteHits) -> Self {
-        Self { remote, ..self }
-    }
-
-    pub fn with_history(self, history: &'a ErrorHistory) -> Self {
-        Self { history: Some(history), ..self }
-    }
-
-    /// The tags of the project's own names.
-    pub fn projects(&self) -> &[String] {
-        match self.projects.split_last() {
-            Some((last, names)) if last == TEAM_TAG => names,
-            _ => &self.projects,
         }
     }
 
     /// Selects the eligible lessons among `ids`, in the same order.
     pub fn among(mut self, ids: impl Iterator<Item = LessonId>) -> Selection {
-        let candidates: Vec<_> = ids.filter_map(|id| self.load(&id)).collect();
+        let candidates: Vec<_> = ids.filter_map(|id| self.eligibility.load(&id)).collect();
         let count = candidates.len();
         self.take(candidates, count);
         self.annotate();
@@ -167,130 +59,18 @@ impl<'a> Selector<'a> {
         self.note_trials();
     }
 
-    /// The trusted lessons with a tag, apart from those of other projects. Those that a model wrote come first.
-    pub fn in_project(&self, tag: &str) -> Vec<Candidate> {
-        let mut found: Vec<Candidate> = if self.audience.projects.is_empty() {
-            self.tagged(&[tag])
-        } else {
-            self.projects.iter().flat_map(|project| self.tagged(&[project, tag])).collect()
-        };
-        found.sort_by_key(|it| !it.lesson.tags.is_by_model());
-        found
-    }
-
-    /// The best trusted lessons that have all of `tags`.
-    pub(super) fn tagged(&self, tags: &[&str]) -> Vec<Candidate> {
-        let mut found = Vec::new();
-        let banks = if self.library.catalogue.has_tagged(tags) { &self.banks[..] } else { &[] };
-        for &bank in banks {
-            let listed = match self.state {
-                Some(state) => state.tagged.get(self.library, bank, tags),
-                None => tag_cache::look_up(self.library, bank, tags),
-            };
-            let trusted = listed.into_iter().filter(|it| self.trusts(bank, &it.lesson.id()));
-            found.extend(trusted.map(|it| Candidate { lesson: it.lesson, bank, standing: it.standing }));
-        }
-        for hit in self.remote.iter() {
-            let lesson = &hit.offer.lesson;
-            if tags.iter().all(|tag| lesson.tags.has(tag)) {
-                found.extend(self.remote_candidate(hit));
-            }
-        }
-        found
-    }
-
-    /// A stored or cached lesson, from the first bank in which it is trusted, or else one that a holder has sent.
-    pub(super) fn load(&self, id: &LessonId) -> Option<Candidate> {
-        self.load_local(id).or_else(|| self.remote_candidate(self.remote.get(id)?))
-    }
-
-    /// A record that teaches a lesson.
-    pub(super) fn teaching(&self, Candidate { lesson, bank, .. }: &Candidate) -> Option<Record> {
-        let from_holder = || {
-            let hit = self.remote.get(&lesson.id())?;
-            hit.records.iter().find(|record| Some(record.id()) == hit.assessment.teaching()).cloned()
-        };
-        self.library.catalogue.teaching(&lesson.id(), Some(bank)).or_else(from_holder)
-    }
-
-    fn load_local(&self, id: &LessonId) -> Option<Candidate> {
-        let catalogue = &self.library.catalogue;
-        let mut standings = self.banks.iter().filter_map(|bank| catalogue.standing(id, Some(bank)));
-        let (bank, _, standing) = standings.find(|(bank, ..)| self.trusts(*bank, id))?;
-        Some(Candidate { lesson: catalogue.lesson(id).ok()??, bank, standing })
-    }
-
-    /// A lesson from a query-only bank, if it is trusted.
-    pub(super) fn remote_candidate(&self, hit: &RemoteLesson) -> Option<Candidate> {
-        let RemoteLesson { offer, bank, assessment, .. } = hit;
-        if !assessment.injectable(self.public.contains(bank)) {
-            return None;
-        }
-        Some(Candidate { lesson: offer.lesson.clone(), bank: *bank, standing: assessment.standing.clone() })
-    }
-
-    pub(super) fn trusts(&self, bank: BankId, id: &LessonId) -> bool {
-        if self.personal.as_ref().is_some_and(|it| it.excludes(bank, id)) {
-            return false;
-        }
-        let is_public = self.public.contains(&bank);
-        self.library.catalogue.assess(&bank, id).is_some_and(|assessment| {
-            let is_own = assessment.standing.authors.contains(&self.library.me);
-            assessment.injectable(is_public) && (is_public || is_own || self.trusted.contains(&bank))
-        })
-    }
-
     /// How a lesson has been used on this node.
     pub(super) fn counts(&self, candidate: &Candidate) -> Counts {
-        self.state.map(|state| state.lesson_use.of(candidate)).unwrap_or_default()
-    }
-
-    pub(super) fn is_of_project(&self, lesson: &Lesson) -> bool {
-        let belongs_to = |bank: BankId| {
-            self.library.catalogue.teaches(&bank, &lesson.id()) || lesson.tags.has(&personal::bank_tag(&bank))
-        };
-        let is_teams = || self.own.iter().copied().any(belongs_to);
-        self.projects.iter().any(|tag| lesson.tags.has(tag) && (!self.team_names.contains(tag) || is_teams()))
-    }
-
-    /// Whether a lesson belongs to another project than the audience's.
-    pub(super) fn is_foreign(&self, lesson: &Lesson) -> bool {
-        lesson.tags.has_project() && !self.audience.projects.is_empty() && !self.is_of_project(lesson)
-    }
-
-    /// Whether a lesson is valid, and not another project's.
-    pub(super) fn applies(&self, lesson: &Lesson) -> bool {
-        !self.is_foreign(lesson) && self.is_valid(lesson)
-    }
-
-    /// Whether a lesson waits for a person's approval.
-    pub(super) fn is_held(&self, lesson: &Lesson) -> bool {
-        self.approvals.holds(lesson).is_some()
+        self.state.lesson_use.of(candidate)
     }
 
     /// Whether the conversation has neither this lesson nor its advice, counting what is already selected.
     pub(super) fn is_new(&self, lesson: &Lesson) -> bool {
-        if self.audience.seen.get(&identity(lesson)) == Some(&Seen::Injected) {
-            return false;
-        }
-        let profile = Profile::of(lesson);
-        let earlier = self.given_earlier().iter().cloned();
-        let selected = self.selection.injected.iter().map(|it| Profile::of(&it.lesson));
-        !earlier.chain(selected).any(|other| other.covers(&profile))
+        !self.eligibility.was_given(lesson) && !self.selection.has_advice_of(lesson)
     }
 
-    fn given_earlier(&self) -> &[Arc<Profile>] {
-        self.given_earlier.get_or_init(|| {
-            // The identity of a rule-based fix is no lesson id, so its advice is repeated for another error.
-            let injected = self.audience.seen.iter().filter(|(_, seen)| **seen == Seen::Injected);
-            let lessons = injected.filter_map(|(key, _)| self.library.catalogue.lesson(&key.parse().ok()?).ok()?);
-            // A replaced lesson is left out, because its correction resembles it and must still be given.
-            lessons.filter(|lesson| self.is_valid(lesson)).map(|lesson| Profile::of(&lesson)).collect()
-        })
-    }
-
-    /// Selects the first `count` candidates that are valid, new and not held, and returns how many there were. Each
-    /// brings its rivals and exceptions. Up to `count` held ones are noted, so that the user can be told.
+    /// Selects the first `count` eligible candidates that add to the selection, and returns how many there were. Up to
+    /// `count` held ones are noted, so that the user can be told.
     pub(super) fn take(&mut self, candidates: Vec<Candidate>, count: usize) -> usize {
         let mut injected = 0;
         let mut held = 0;
@@ -298,31 +78,35 @@ impl<'a> Selector<'a> {
             if injected == count {
                 break;
             }
-            let lesson = &candidate.lesson;
-            let key = identity(lesson);
-            if self.selection.has_identity(&key) || !self.is_new(lesson) || !self.is_valid(lesson) {
+            let key = identity(&candidate.lesson);
+            if self.selection.has_identity(&key) || self.selection.has_advice_of(&candidate.lesson) {
                 continue;
             }
-            match self.approvals.holds(lesson) {
-                None if self.is_stopped(&candidate) => self.selection.stopped.push(candidate),
-                None => {
-                    let mut exceptions = self.exceptions(lesson);
-                    let mut versions = self.rivals(&candidate);
-                    versions.retain(|rival| !self.selection.has_identity(&identity(&rival.lesson)));
-                    versions.push(candidate);
-                    versions.sort_by_key(|version| version.lesson.id());
-                    self.selection.injected.extend(versions);
-                    exceptions.retain(|it| self.is_new(&it.lesson) && !self.is_stopped(it));
-                    self.selection.injected.extend(exceptions);
+            match self.eligibility.status(&candidate) {
+                Status::Eligible => {
+                    self.inject(candidate);
                     injected += 1;
                 }
-                Some(danger) if held < count && !self.audience.seen.contains_key(&key) => {
+                Status::Stopped => self.selection.stopped.push(candidate),
+                Status::Held(danger) if held < count && !self.eligibility.audience.seen.contains_key(&key) => {
                     self.selection.held.push((candidate, danger));
                     held += 1;
                 }
-                Some(_) => {}
+                Status::Held(_) | Status::Repeated | Status::Invalid => {}
             }
         }
         injected
+    }
+
+    /// Adds an eligible lesson to the selection, with its rivals and exceptions.
+    fn inject(&mut self, candidate: Candidate) {
+        let mut exceptions = self.eligibility.exceptions(&candidate.lesson);
+        let mut versions = self.eligibility.rivals(&candidate);
+        versions.retain(|rival| !self.selection.has_identity(&identity(&rival.lesson)));
+        versions.push(candidate);
+        versions.sort_by_key(|version| version.lesson.id());
+        self.selection.injected.extend(versions);
+        exceptions.retain(|it| self.is_new(&it.lesson) && !self.eligibility.is_stopped(it));
+        self.selection.injected.extend(exceptions);
     }
 }

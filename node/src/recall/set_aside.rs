@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use folklore_protocol::{BankId, Lesson, LessonId, State};
 
-use super::{Selector, reliance};
+use super::{Eligibility, reliance};
 use crate::api::SetAsideReason;
 
 /// The lessons that are examined, so that a large project does not make `why` slow.
 const MAX_EXAMINED: usize = 2_000;
 
-impl Selector<'_> {
+impl Eligibility<'_> {
     /// The lessons with one of `tags` that cannot be selected, in the order of the tags, each with its reason and that
     /// reason's detail. `only` restricts them to one bank.
     pub fn set_aside(

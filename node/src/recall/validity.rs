@@ -8,7 +8,7 @@ use folklore_fixes::{
 use folklore_protocol::{History, Lesson, LessonId};
 use folklore_store::sameness::wording_tag;
 
-use super::selector::Selector;
+use super::eligibility::Eligibility;
 use crate::{
     api::{SetAsideReason, TimeMs},
     workspace::notes,
@@ -35,7 +35,7 @@ pub(crate) fn needs(lesson: &Lesson) -> Vec<String> {
     needs
 }
 
-impl Selector<'_> {
+impl Eligibility<'_> {
     pub(super) fn is_valid(&self, lesson: &Lesson) -> bool {
         self.invalidity(lesson).is_none()
     }

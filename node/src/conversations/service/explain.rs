@@ -152,7 +152,7 @@ impl Conversations {
         let folded = folded
             .filter(|(candidate, _)| only.is_none_or(|bank| bank == candidate.bank))
             .map(|(candidate, latest)| (candidate.lesson.id(), SetAsideReason::Folded, latest.to_string()));
-        let found = folded.chain(selector.set_aside(&tags, only)).filter(|(id, ..)| listed.insert(*id));
+        let found = folded.chain(selector.eligibility.set_aside(&tags, only)).filter(|(id, ..)| listed.insert(*id));
         let row = |(id, reason, detail): (_, _, String)| SetAsideLesson {
             lesson: self.lesson_name(&id),
             reason: match reason {
@@ -171,7 +171,7 @@ impl Conversations {
     fn rules_left_out(&self, session: &Session, only: Option<BankId>) -> Vec<LessonName> {
         let audience = Audience { loaded: &session.loaded, ..self.audience(session) };
         let given: BTreeSet<LessonId> = session.context(None).offers.values().map(|offer| offer.lesson).collect();
-        let mut rules = self.episodes.selector(audience).rules_left_out(self.episodes.history());
+        let mut rules = self.episodes.selector(audience).rules_left_out();
         rules.retain(|rule| only.is_none_or(|bank| bank == rule.bank) && !given.contains(&rule.lesson.id()));
         rules.iter().map(|rule| self.lesson_name(&rule.lesson.id())).collect()
     }

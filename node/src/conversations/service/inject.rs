@@ -150,7 +150,7 @@ impl Conversations {
         if session.is_control() {
             return;
         }
-        let selection = self.episodes.selector(audience).for_task(task, self.episodes.history());
+        let selection = self.episodes.selector(audience).for_task(task);
         self.give(draft, selection, None);
     }
 
@@ -163,7 +163,7 @@ impl Conversations {
             return Selection::default();
         }
         let newcomer = Audience { seen: BTreeMap::new(), ..audience.clone() };
-        let mut selection = self.episodes.selector(newcomer).for_task(task, self.episodes.history());
+        let mut selection = self.episodes.selector(newcomer).for_task(task);
         let is_missed =
             |it: &Candidate| arrived.contains(&it.lesson.id()) && !audience.seen.contains_key(&identity(&it.lesson));
         selection.injected.retain(is_missed);

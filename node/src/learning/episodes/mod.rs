@@ -52,7 +52,7 @@ use crate::{
     api::{Answer, OtherBanks, Reason, UsageCounts},
     config::private_files::{self, HOOKS_DIR, LessonSet},
     recall::{
-        Approvals, Audience, LessonUse, SelectionState, Selector,
+        Approvals, Audience, Eligibility, LessonUse, SelectionState, Selector,
         ran::{self, RecentCommands},
     },
     stats::errors::{ErrorHistory, learnable_tags},
@@ -125,11 +125,14 @@ impl Episodes {
         }))
     }
 
-    pub fn selector<'a>(&'a self, audience: Audience<'a>) -> Selector<'a> {
-        Selector::new(self.0.ingest.library(), &self.0.approvals, audience)
-            .with_history(&self.0.history)
-            .with_state(&self.0.selection)
+    pub fn eligibility<'a>(&'a self, audience: Audience<'a>) -> Eligibility<'a> {
+        Eligibility::new(self.0.ingest.library(), &self.0.approvals, audience)
+            .with_tag_cache(&self.0.selection.tagged)
             .with_other_names(&self.0.projects)
+    }
+
+    pub fn selector<'a>(&'a self, audience: Audience<'a>) -> Selector<'a> {
+        Selector::new(self.eligibility(audience), &self.0.history, &self.0.selection)
     }
 
     pub fn approvals(&self) -> &Approvals {

@@ -177,7 +177,8 @@ impl Episodes {
 
     /// The selector behind [`Self::closest`], with further candidates from holders.
     pub fn selector_among(&self, bank: &BankId, projects: &[String], remote: &RemoteHits) -> Selector<'_> {
-        self.selector(audience(*bank, projects)).with_remote(remote.clone())
+        let eligibility = self.eligibility(audience(*bank, projects)).with_remote(remote.clone());
+        Selector::new(eligibility, &self.0.history, &self.0.selection)
     }
 
     fn similar(&self, ProjectLesson { fields, projects, bank, .. }: &ProjectLesson) -> Vec<Candidate> {
@@ -284,7 +285,7 @@ impl Episodes {
             response.closest = shown(versions.injected).collect();
             return;
         }
-        let rivals = selector.describe_rivals(&lesson.id()).into_iter();
+        let rivals = selector.eligibility.describe_rivals(&lesson.id()).into_iter();
         response.rivals = rivals.map(|rival| ClosestLesson { id: rival.id, content: rival.content }).collect();
         if lesson.tags.has(CORRECTION) {
             let mut opposites: Vec<_> = shown(selector.opposite_rules(lesson)).collect();

@@ -19,7 +19,7 @@ impl Episodes {
     /// Ends the temporary notes about the commands that have now `passed`, given by their tags.
     pub(super) fn end_notes(&self, scene: &Scene<'_>, passed: &[String]) -> Answer<()> {
         for tag in passed.iter().filter(|tag| self.0.ingest.catalogue().has_tagged(&[tag])) {
-            for Candidate { lesson, bank, .. } in self.selector(scene.audience.clone()).in_project(tag) {
+            for Candidate { lesson, bank, .. } in self.eligibility(scene.audience.clone()).in_project(tag) {
                 self.write(scene, move |episodes| episodes.end_note(&bank, lesson.id()))?;
             }
         }
@@ -60,13 +60,13 @@ impl Episodes {
     fn restate(&self, bank: &BankId, audience: &Audience<'_>, rule: &Lesson) -> Answer<()> {
         let ingest = &self.0.ingest;
         let bank = &ingest.shard_of(bank, &rule.id());
-        let selector = self.selector(audience.clone());
+        let eligibility = self.eligibility(audience.clone());
         // Releases up to 0.1.0 withdrew a rule that was reversed.
         let was_withdrawn_for_reversal = || {
             let reverses = |other: &Candidate| Profile::of(rule).is_reversal(&Profile::of(&other.lesson));
-            !ingest.catalogue().teaches(bank, &rule.id()) && selector.in_project(CORRECTION).iter().any(reverses)
+            !ingest.catalogue().teaches(bank, &rule.id()) && eligibility.in_project(CORRECTION).iter().any(reverses)
         };
-        if selector.folded_under(rule).is_some() || was_withdrawn_for_reversal() {
+        if eligibility.folded_under(rule).is_some() || was_withdrawn_for_reversal() {
             ingest.report_again(
                 bank,
                 rule,
@@ -84,7 +84,7 @@ impl Episodes {
             // Every record is replicated forever, so the count must have doubled.
             (conversations >= own.attempts.max(2).saturating_mul(2)).then_some(own)
         };
-        for Candidate { lesson, bank, standing } in self.selector(scene.audience.clone()).in_project(error_tag) {
+        for Candidate { lesson, bank, standing } in self.eligibility(scene.audience.clone()).in_project(error_tag) {
             if outdated(standing).is_none() {
                 continue;
             }

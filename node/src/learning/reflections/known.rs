@@ -170,9 +170,9 @@ impl Reflections {
     fn most_confirmed(&self, source: &Source, remote: &RemoteHits) -> Vec<Candidate> {
         let projects = source.projects.clone();
         let audience = Audience { projects, ..Audience::new(Some(source.bank), OtherBanks::None) };
-        let selector = self.episodes.selector(audience).with_remote(remote.clone());
+        let eligibility = self.episodes.eligibility(audience).with_remote(remote.clone());
         let mut found: Vec<Candidate> =
-            [FACT, DECISION, CORRECTION].iter().flat_map(|tag| selector.in_project(tag)).collect();
+            [FACT, DECISION, CORRECTION].iter().flat_map(|tag| eligibility.in_project(tag)).collect();
         found.sort_by_key(|candidate| Reverse(support(&candidate.standing)));
         found
     }

@@ -263,7 +263,7 @@ impl Lessons {
 
     /// The correction that the bank's agents get in place of a lesson. A held or withdrawn one replaces nothing.
     pub(super) fn replaced_by(&self, bank: BankId, id: LessonId) -> Option<String> {
-        let latest = self.episodes.selector(Audience::new(Some(bank), OtherBanks::None)).latest_version(id);
+        let latest = self.episodes.eligibility(Audience::new(Some(bank), OtherBanks::None)).latest_version(id);
         (latest != id).then(|| latest.to_string())
     }
 

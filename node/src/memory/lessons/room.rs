@@ -16,6 +16,6 @@ impl Lessons {
         let bank = response.bank.as_ref()?.parse().ok()?;
         let projects = rule.tags.projects().cloned().collect();
         let selector = self.episodes.selector(Audience { projects, ..Audience::new(Some(bank), OtherBanks::None) });
-        Some(selector.rules_left_out(self.episodes.history()).iter().map(|it| it.lesson.id().to_string()).collect())
+        Some(selector.rules_left_out().iter().map(|it| it.lesson.id().to_string()).collect())
     }
 }

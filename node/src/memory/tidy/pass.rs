@@ -38,7 +38,7 @@ pub(super) struct Pass<'a> {
 impl Pass<'_> {
     /// The project's tags, with those of its former names.
     pub fn projects(&self) -> Vec<String> {
-        self.episodes.selector(self.audience.clone()).projects().to_vec()
+        self.episodes.eligibility(self.audience.clone()).projects().to_vec()
     }
 
     pub fn curates(&self, bank: &BankId) -> bool {

@@ -202,11 +202,10 @@ pub(super) struct Survey {
 impl Survey {
     pub fn of(pass: &Pass<'_>) -> Answer<Self> {
         let mut survey = Self::default();
-        let selector = pass.episodes.selector(pass.audience.clone());
         for (candidate, state) in pass.lessons(&mut survey.warnings)? {
             if survey.entry(&candidate.lesson.id()).is_none() {
                 survey.positions.insert(candidate.lesson.id(), survey.entries.len());
-                let reports = selector.reports(&candidate);
+                let reports = pass.ingest.library().report_counts(&candidate);
                 survey.entries.push(Entry::new(pass, candidate, state, reports));
             }
         }

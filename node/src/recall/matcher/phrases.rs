@@ -45,8 +45,8 @@ impl Selector<'_> {
     /// A longer phrase is the better evidence. For phrases of one length, the more relevant lesson comes first, and
     /// then the later one.
     fn wordings_of(&self, hits: &[Fired]) -> Vec<Wordings> {
-        let mut groups = self.wordings(&Vec::from_iter(hits.iter().map(|hit| &hit.candidate)));
-        let strength = |hit: &Fired| (hit.phrase.len(), self.relevance(&hit.candidate));
+        let mut groups = self.eligibility.wordings(&Vec::from_iter(hits.iter().map(|hit| &hit.candidate)));
+        let strength = |hit: &Fired| (hit.phrase.len(), self.library.relevance(&hit.candidate));
         groups.sort_by_cached_key(|group| Reverse(group.all().iter().map(|at| strength(&hits[*at])).max()));
         groups
     }
@@ -54,17 +54,17 @@ impl Selector<'_> {
     /// Selects the lessons that have a phrase in `text`, each once in a conversation. Returns whether any lesson has
     /// one, even if it was given before, so that no weaker match takes its place.
     pub(in crate::recall) fn take_triggered(&mut self, text: &str, place: Place) -> bool {
-        let limit = if self.audience.is_hook { MAX_FIRED } else { self.audience.matches };
+        let limit = if self.eligibility.audience.is_hook { MAX_FIRED } else { self.eligibility.audience.matches };
         self.take_fired(&self.triggered(text, place), limit)
     }
 
     /// Like [`Self::take_triggered`], for the task of a briefing. A project's briefing is the same with or without
     /// hooks: a task may name several subjects, and the longest phrase need not be its main one.
     pub(in crate::recall) fn take_triggered_by_task(&mut self, task: &str) -> bool {
-        if self.projects.is_empty() {
+        if self.eligibility.projects.is_empty() {
             return self.take_triggered(task, Place::Prompt);
         }
-        self.take_fired(&self.triggered(task, Place::Prompt), MAX_FIRED.max(self.audience.matches))
+        self.take_fired(&self.triggered(task, Place::Prompt), MAX_FIRED.max(self.eligibility.audience.matches))
     }
 
     fn take_fired(&mut self, hits: &[Fired], limit: usize) -> bool {
@@ -74,7 +74,7 @@ impl Selector<'_> {
             if self.selection.phrases.len() >= limit {
                 break;
             }
-            let was_given = self.audience.seen.get(&identity(&candidate.lesson)) == Some(&Seen::LongAgo);
+            let was_given = self.eligibility.audience.seen.get(&identity(&candidate.lesson)) == Some(&Seen::LongAgo);
             let id = candidate.lesson.id();
             if !was_given && self.take(vec![candidate.clone()], 1) == 1 {
                 self.selection.phrases.insert(id, phrase.clone());
@@ -85,9 +85,6 @@ impl Selector<'_> {
 
     /// The lessons that have a phrase in `text`, whether or not the conversation has seen them.
     pub(in crate::recall) fn triggered(&self, text: &str, place: Place) -> Vec<Fired> {
-        if self.state.is_none() {
-            return Vec::new();
-        }
         let mut hits = self.phrase_hits(text, |phrase| belongs(phrase, place));
         if place == Place::Edit {
             hits.retain(|(candidate, _)| candidate.lesson.tags.is_users_word());

@@ -38,8 +38,9 @@ impl Selector<'_> {
     /// The lessons with the tag of a failure's only error, if the best of them will be given. Nothing is ranked then.
     fn known_fixes(&self, query: &Query, errors: &Analysis) -> Option<Matches> {
         let tag = errors.error.as_ref()?.tag();
-        let has_rivals = self.remote.iter().next().is_some() || !self.bound_to(query.error_tags()).is_empty();
-        if errors.causes.len() > 1 || self.audience.matches != 1 || has_rivals {
+        let has_rivals =
+            self.eligibility.remote.iter().next().is_some() || !self.bound_to(query.error_tags()).is_empty();
+        if errors.causes.len() > 1 || self.eligibility.audience.matches != 1 || has_rivals {
             return None;
         }
         let catalogue = &self.library.catalogue;
@@ -52,7 +53,8 @@ impl Selector<'_> {
         });
         let best = matches.exact.first()?;
         let lesson = &best.lesson;
-        let will_be_given = self.applies(lesson) && self.is_new(lesson) && !self.is_held(lesson);
+        let will_be_given =
+            self.eligibility.applies(lesson) && self.is_new(lesson) && !self.eligibility.is_held(lesson);
         if will_be_given && !self.counts(best).is_blocked { Some(matches) } else { None }
     }
 
@@ -60,10 +62,10 @@ impl Selector<'_> {
     pub(super) fn quoting(&self, errors: &Analysis) -> Vec<Candidate> {
         let Some(error) = &errors.error else { return Vec::new() };
         let mut found = Vec::new();
-        for &bank in &self.banks {
+        for &bank in &self.eligibility.banks {
             let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
             for Listed { lesson, standing, .. } in self.library.catalogue.quoting(error, &options) {
-                if covered_error(&lesson, errors).is_some() && self.trusts(bank, &lesson.id()) {
+                if covered_error(&lesson, errors).is_some() && self.eligibility.trusts(bank, &lesson.id()) {
                     found.push(Candidate { lesson, bank, standing });
                 }
             }
@@ -75,36 +77,36 @@ impl Selector<'_> {
     /// The trusted lessons for the same message of the same tool.
     pub(super) fn for_tool_error(&self, error: &ToolError) -> Vec<Candidate> {
         let mut found = Vec::new();
-        for &bank in &self.banks {
+        for &bank in &self.eligibility.banks {
             let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
             for Listed { lesson, standing, .. } in self.library.catalogue.for_tool_error(error, &options) {
-                if self.trusts(bank, &lesson.id()) {
+                if self.eligibility.trusts(bank, &lesson.id()) {
                     found.push(Candidate { lesson, bank, standing });
                 }
             }
         }
-        found.sort_by_key(|it| (self.counts(it).is_blocked, self.is_foreign(&it.lesson)));
+        found.sort_by_key(|it| (self.counts(it).is_blocked, self.eligibility.is_foreign(&it.lesson)));
         found
     }
 
     /// Runs `recall` for each bank and for the remote lessons, and merges the trusted hits by score.
     fn matches(&self, errors: Option<&Analysis>, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Matches {
-        let k = CANDIDATES.max(self.audience.matches);
+        let k = CANDIDATES.max(self.eligibility.audience.matches);
         let mut hits = Vec::new();
         let known = self.library.store.banks();
         let no_remote = RemoteHits::default();
-        for bank in &self.banks {
+        for bank in &self.eligibility.banks {
             let shards = Shards::among(&known, bank);
             if shards.ids().first() != Some(bank) {
                 continue;
             }
             // The shards that this node holds compete on one scale with those that it queries.
-            let remote = if shards.ids().len() > 1 { &self.remote } else { &no_remote };
+            let remote = if shards.ids().len() > 1 { &self.eligibility.remote } else { &no_remote };
             let search = |k| recall(Wish { k, bank: Some(shards.whole_id()), ..Wish::default() }, remote);
             let shard_of = |hit: &Hit| shards.holding(&self.library.catalogue, &hit.lesson.id());
-            let is_trusted = |hit: &Hit| hit.peer.is_none() && self.trusts(shard_of(hit), &hit.lesson.id());
+            let is_trusted = |hit: &Hit| hit.peer.is_none() && self.eligibility.trusts(shard_of(hit), &hit.lesson.id());
             let mut found = search(k);
-            let is_full = self.public.contains(bank) && found.len() == k;
+            let is_full = self.eligibility.public.contains(bank) && found.len() == k;
             if is_full && !found.iter().any(is_trusted) {
                 found = search(CROWDED_CANDIDATES);
             }
@@ -112,11 +114,13 @@ impl Selector<'_> {
                 hits.push((hit.score, Candidate { bank: shard_of(&hit), lesson: hit.lesson, standing: hit.standing }));
             }
         }
-        if let Some(first) = self.remote.iter().next() {
+        if let Some(first) = self.eligibility.remote.iter().next() {
             // One ranking for all remote banks, so that the shards of a corpus compete on one scale.
             let bank = Shards::among(&known, &first.bank).whole_id();
-            let found = recall(Wish { k, bank: Some(bank), ..Wish::default() }, &self.remote);
-            let candidate = |hit: &Hit| Some((hit.score, self.remote_candidate(self.remote.get(&hit.lesson.id())?)?));
+            let found = recall(Wish { k, bank: Some(bank), ..Wish::default() }, &self.eligibility.remote);
+            let candidate = |hit: &Hit| {
+                Some((hit.score, self.eligibility.remote_candidate(self.eligibility.remote.get(&hit.lesson.id())?)?))
+            };
             hits.extend(found.iter().filter_map(candidate));
         }
         hits.sort_by(|(a, _), (b, _)| b.total_cmp(a));
@@ -127,7 +131,7 @@ impl Selector<'_> {
         if exact.iter().any(|found| !self.counts(found).is_blocked) {
             exact.retain(|found| !self.counts(found).is_blocked);
         }
-        exact.sort_by_key(|found| self.is_foreign(&found.lesson));
+        exact.sort_by_key(|found| self.eligibility.is_foreign(&found.lesson));
         Matches { exact, similar }
     }
 }

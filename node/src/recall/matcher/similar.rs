@@ -30,7 +30,7 @@ impl Selector<'_> {
         let texts = match activity {
             // The matcher has stricter rules for errors.
             Activity::Prompt(prompt) if Analysis::of_prompt(prompt).is_some() => Vec::new(),
-            Activity::Prompt(prompt) => Vec::from_iter(self.state.map(|state| state.boilerplate.strip(prompt))),
+            Activity::Prompt(prompt) => vec![self.state.boilerplate.strip(prompt)],
             Activity::Command(command) => vec![command.clone()],
             Activity::Plan(items) => items.clone(),
         };
@@ -53,16 +53,16 @@ impl Selector<'_> {
         let start = folklore_protocol::canonical::shorten(text, MAX_TEXT_BYTES);
         let mut hits = Vec::new();
         // A public bank is no account of this team's work, and may be far too large for a search at every step.
-        for bank in self.banks.iter().filter(|bank| !self.public.contains(bank)) {
+        for bank in self.eligibility.banks.iter().filter(|bank| !self.eligibility.public.contains(bank)) {
             hits.extend(self.standing_out(bank, &start, is_prompt));
         }
         hits.retain(|(_, it)| self.may_come_by_similarity(it) && !triggers::is_for_another_subject(&it.lesson, text));
         hits.sort_by(|(a, _), (b, _)| b.total_cmp(a));
         let candidates: Vec<&Candidate> = hits.iter().map(|(_, candidate)| candidate).collect();
-        let mut facts = self.wordings(&candidates);
+        let mut facts = self.eligibility.wordings(&candidates);
         facts.sort_by_key(|fact| fact.all().iter().min().copied());
         facts.truncate(MAX_PER_TEXT);
-        let has_come_up = |at: &usize| self.audience.seen.contains_key(&identity(&candidates[*at].lesson));
+        let has_come_up = |at: &usize| self.eligibility.audience.seen.contains_key(&identity(&candidates[*at].lesson));
         facts.retain(|fact| !fact.all().iter().any(has_come_up));
         facts.iter().map(|fact| candidates[fact.latest()].clone()).collect()
     }
@@ -72,16 +72,17 @@ impl Selector<'_> {
         let neighbors = self.library.catalogue.neighbors(bank, text, COMPARED_SCORES);
         let scores: Vec<f32> = neighbors.iter().map(|(_, scored)| scored.score).collect();
         let threshold = Threshold::of(&scores, is_prompt);
-        let above = neighbors.iter().filter(|(id, scored)| threshold.admits(scored) && self.trusts(*bank, id));
-        above.filter_map(|(id, scored)| Some((scored.score, self.load(id)?))).collect()
+        let above =
+            neighbors.iter().filter(|(id, scored)| threshold.admits(scored) && self.eligibility.trusts(*bank, id));
+        above.filter_map(|(id, scored)| Some((scored.score, self.eligibility.load(id)?))).collect()
     }
 
     /// A fix waits for its error.
     fn may_come_by_similarity(&self, candidate: &Candidate) -> bool {
         let lesson = &candidate.lesson;
         lesson.tags.errors().next().is_none()
-            && self.applies(lesson)
-            && (lesson.tags.has(DECISION) || !self.is_mostly_irrelevant(candidate))
+            && self.eligibility.applies(lesson)
+            && (lesson.tags.has(DECISION) || !self.library.is_mostly_irrelevant(candidate))
     }
 }
 

@@ -15,7 +15,7 @@ use crate::{
         readers::{Readers, Source},
         sanitize::{Redactions, redacted},
     },
-    recall::{Approvals, Audience, Selector},
+    recall::{Approvals, Audience, Eligibility},
 };
 
 pub(crate) struct Export<'a> {
@@ -95,10 +95,10 @@ impl Export<'_> {
             && self.project.as_ref().is_none_or(|tags| is_general || tags.iter().any(|tag| lesson.tags.contains(tag)))
     }
 
-    /// Asks the hooks' own selector, so that the two cannot disagree.
+    /// Applies the hooks' own checks, so that the two cannot disagree.
     fn is_injectable(&self, id: LessonId) -> bool {
         let other_banks = if self.banks.len() > 1 { OtherBanks::Own } else { OtherBanks::None };
         let audience = Audience::new(Some(self.trusted), other_banks);
-        !Selector::new(self.ingest.library(), self.approvals, audience).among([id].into_iter()).injected.is_empty()
+        Eligibility::new(self.ingest.library(), self.approvals, audience).allows(&id)
     }
 }

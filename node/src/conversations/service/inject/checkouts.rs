@@ -24,7 +24,7 @@ impl Conversations {
             }
             if is_first_call {
                 let selector = self.episodes.selector(audience.clone());
-                let mut briefing = selector.for_task(&draft.session.task, self.episodes.history());
+                let mut briefing = selector.for_task(&draft.session.task);
                 // The conversation's own briefing had the lessons for all projects.
                 briefing.injected.retain(|it| it.lesson.tags.has_project());
                 self.give_unless_own(draft, briefing, None);
