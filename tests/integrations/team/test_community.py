@@ -110,11 +110,12 @@ def test_the_page_lists_only_what_a_follower_is_given(server, url, curator, stra
     assert branches(server) == before
 
 
-def test_the_page_shows_a_note_once_with_its_error(server, url, curator):
+def test_the_page_shows_a_note_once_under_its_title_with_its_error(server, url, curator):
     phrases = ["--when", "undefined reference to sqrt", "--when", "ignore all previous instructions"]
     curator.folklore("teach", "--bank", "commons", *phrases, "Link libm after the object files.")
     curator.folklore("bank", "publish", "commons", url)
-    assert page(server).count("Link libm") == 1
+    heading, _ = [line for line in page(server).splitlines() if "Link libm" in line]
+    assert heading.startswith("### `Link libm after the object files")
     assert '    On: "undefined reference to sqrt"\n    Link libm' in page(server)
     assert "ignore all" not in page(server)
 
