@@ -274,7 +274,7 @@ def main() -> None:
     args = parser.parse_args()
     agents.set_tracing_disabled(True)
     logging.disable(logging.ERROR)
-    cases = [Case(**row) for row in json.loads(args.cases.read_text())]
+    cases = [Case(**row) for row in json.loads(args.cases.read_text(encoding="utf-8"))]
     with ExitStack() as stack:
         vercel: Agent | None = None
         if args.vercel:
