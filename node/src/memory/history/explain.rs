@@ -28,7 +28,7 @@ const ID_PREFIX_CHARS: usize = 12;
 
 /// A run of an agent that has no user to ask.
 enum FleetRun {
-    Gateway(RunSummary),
+    Gateway(Box<RunSummary>),
     Recorded(Box<RunInfo>),
 }
 
@@ -70,11 +70,15 @@ impl History {
             Some(FleetRun::Recorded(info)) => self.report_recorded(conversations, *info).map(Some),
             None => Ok(None),
         });
-        let run = match report {
+        let mut run = match report {
             Ok(run) => run?,
             // Other checks judge the storage.
             Err(error) => return Some(Check::new(NAME, true, format!("warning: it cannot be read: {error}"))),
         };
+        // Users paste the output of `doctor` into bug reports, and a run's name may be personal data.
+        if redacted(&run.name) != run.name {
+            run.name.clone_from(&run.summary.id);
+        }
         let is_blocked = run.queue_error.is_some() && run.jobs.iter().any(|job| job.state == JobState::Waiting);
         let mut parts = vec![outcome_text(&run), job_text(&run), lesson_text(&run)];
         parts.extend(self.unshared_warning(&run));
@@ -105,7 +109,7 @@ impl History {
         let gateway_ms = gateway.as_ref().map_or(0, |run| run.touched.0);
         Ok(match self.recorded().max_by_key(|run| run.touched_ms) {
             Some(info) if info.touched_ms > gateway_ms => Some(FleetRun::Recorded(Box::new(info))),
-            _ => gateway.map(FleetRun::Gateway),
+            _ => gateway.map(Box::new).map(FleetRun::Gateway),
         })
     }
 
