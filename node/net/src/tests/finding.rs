@@ -111,15 +111,21 @@ async fn a_private_bank_is_found_only_through_a_trusted_rendezvous_point() {
         node.join(&mut point).await;
     }
     seeker.handle().discover(Discovery { lost_private: [PRIVATE].into(), ..trusting });
-    // Each lookup reports every registered holder, so the second would show another.
-    for _ in 0..2 {
-        let found = seeker.wait("a holder", |event| match event {
-            NetworkEvent::Found { peer, .. } => Some(peer),
-            _ => None,
-        });
-        assert_eq!(found.await, holder.key());
-    }
-    found(&mut seeker, holder.key()).await;
+    // A lookup reports all registered holders at once, so another would come before the session.
+    let handle = seeker.handle().clone();
+    let mut reported = Vec::new();
+    let session = seeker.wait("a session with the holder", |event| match event {
+        NetworkEvent::Found { peer, addresses } => {
+            reported.push(peer);
+            let _ = handle.dial(DialTarget { peer: Some(peer), addresses });
+            None
+        }
+        NetworkEvent::Connected { peer, .. } if peer == holder.key() => Some(()),
+        _ => None,
+    });
+    session.await;
+    reported.dedup();
+    assert_eq!(reported, [holder.key()]);
     assert!(point.handle().reach().dht.kept.is_empty());
     for node in [point, wary, holder, seeker] {
         node.stop().await;
