@@ -107,6 +107,7 @@ fn the_share_of_runs_that_are_denied_a_lesson_follows_the_evidence() {
 
 #[test]
 fn a_thousand_members_are_evaluated_in_linear_time() {
+    // Each sample covers 1,000 members in all, so that a busy machine interrupts both kinds alike.
     let time = |members: u32| {
         let mut bank = History::default();
         bank.report(1..members, &trial((3, 20), (18, 20))).report([members], &trial((9_000, 9_000), (0, 9_000)));
@@ -114,12 +115,14 @@ fn a_thousand_members_are_evaluated_in_linear_time() {
         let once = |_| {
             #[allow(clippy::disallowed_types, reason = "measures time")]
             let start = std::time::Instant::now();
-            assert!(results.evaluate(&lesson(1), &roster, false).is_stopped());
+            for _ in 0..1_000 / members {
+                assert!(results.evaluate(&lesson(1), &roster, false).is_stopped());
+            }
             start.elapsed()
         };
         (0..20).map(once).min().unwrap()
     };
     let (small, large) = (time(100), time(1_000));
-    println!("100 members: {small:?}, 1,000 members: {large:?}");
-    assert!(large < 50 * small, "{small:?} {large:?}");
+    println!("ten times 100 members: {small:?}, 1,000 members: {large:?}");
+    assert!(large < 5 * small, "{small:?} {large:?}");
 }
