@@ -85,6 +85,23 @@ def test_why_names_the_stopped_lesson_that_a_recorded_run_went_without(fleet):
     assert report["trails"][harmful]["stopped"]
 
 
+def test_recall_names_the_stopped_lesson_that_it_leaves_out(fleet):
+    harmful = fleet.learn("crate rate", CRATES)
+    site = fleet.owner
+    site.work_until("crate rate", fails_with(CRATES), lambda: CRATES not in site.offered("crate rate"))
+    task = "Quote the crate rate."
+
+    for options, hits in [([], 0), (["--explain"], 1)]:
+        answer = site.daemon.cli("recall", task, *options)
+        assert len(answer["hits"]) == hits
+        assert re.search(r"lesson (\w+) matches, but no agent gets it", answer["note"])[1] in harmful
+    assert "stopped" not in site.daemon.cli("recall", "Rotate the nginx logs.").get("note", "")
+
+    with site.memory.run(task, name="asks-itself", recall=False):
+        assert site.daemon.cli("recall", "--run", "asks-itself@1", task)["hits"] == []
+    assert [it["lesson"]["id"] for it in site.daemon.cli("why", "asks-itself")["run"]["withheld"]] == [harmful]
+
+
 def test_a_query_only_member_shows_the_results_and_stops_a_lesson_in_its_cache(fleet, caplog):
     fleet.learn("crate rate", CRATES)
     reader = fleet.join("--query-only")

@@ -1,6 +1,6 @@
 //! The recall service: searches local banks and the holders of query-only banks, or of all banks.
 
-use std::{panic::resume_unwind, sync::Arc, thread, time::Instant};
+use std::{panic::resume_unwind, slice, sync::Arc, thread, time::Instant};
 
 use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Standing, message::MAX_NEAR_BYTES};
 use folklore_store::{
@@ -159,12 +159,14 @@ impl Recall {
         let catalogue = &self.banks.catalogue;
         let query = query.rerank_within(timing::wait(RERANK_EXPLICIT));
         let gathered = responses.judge(catalogue, &query);
-        // A person who asks for explanations sees a stopped lesson too.
-        if !options.explain {
-            options.exclude.extend(self.stopped(options.bank, &gathered.hits)?);
-        }
+        let stopped = self.stopped(options.bank, &gathered.hits)?;
         let shards = options.bank.map(|bank| Shards::of(&self.banks.store, &bank));
         options.bank = shards.as_ref().map(Shards::whole_id);
+        let mut stopped_hits = self.stopped_hits(&query, &options, &gathered.hits, &stopped);
+        // A person who asks for explanations sees a stopped lesson too.
+        if !options.explain {
+            options.exclude.extend(stopped);
+        }
         let of_kinds = |kinds: &[LessonKind]| Wish { kinds: kinds.to_vec(), ..options.clone() };
         let rankings = if is_step {
             vec![of_kinds(&[LessonKind::Procedure]), of_kinds(TASK_KINDS)]
@@ -177,8 +179,11 @@ impl Recall {
             recalled.hits.splice(0..0, procedures.hits);
             recalled.reason = None;
         }
+        // An agent that gets other lessons is not distracted with this.
+        let stop_note = if options.explain || recalled.hits.is_empty() { stop_note(&stopped_hits) } else { None };
         if let Some(lease) = &lease {
-            self.withhold(lease, &mut recalled)?;
+            self.withhold(lease, &mut stopped_hits)?;
+            self.withhold(lease, &mut recalled.hits)?;
             self.deliveries.record(lease, &recalled)?;
         }
         let ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
@@ -187,10 +192,9 @@ impl Recall {
         let standings: Vec<Standing> = recalled.hits.iter().map(|hit| hit.standing.clone()).collect();
         let lessons: Vec<Lesson> = recalled.hits.iter().map(|hit| hit.lesson.clone()).collect();
         let mut response = self.to_response(recalled, &gathered, options.explain);
-        if let Some(error) = query.rerank_error() {
-            let note = format!("not re-ranked: {error}");
-            response.note = Some(response.note.map_or(note.clone(), |earlier| format!("{earlier}; {note}")));
-        }
+        let rerank_note = query.rerank_error().map(|error| format!("not re-ranked: {error}"));
+        response.note =
+            [response.note, rerank_note, stop_note].into_iter().flatten().reduce(|a, b| format!("{a}; {b}"));
         let banks = catalogue.banks();
         for (((hit, lesson), danger), standing) in response.hits.iter_mut().zip(lessons).zip(dangers).zip(standings) {
             let id = lesson.id();
@@ -230,16 +234,25 @@ impl Recall {
         Ok(stopped)
     }
 
-    /// Drops the hits that a trial denies to a run.
-    fn withhold(&self, lease: &Lease, recalled: &mut Recalled) -> Answer<()> {
+    /// The hits that the query would have if their lessons were not stopped.
+    fn stopped_hits(&self, query: &Query, options: &Wish, remote: &RemoteHits, stopped: &[LessonId]) -> Vec<Hit> {
+        if stopped.is_empty() {
+            return Vec::new();
+        }
+        let ranked = self.banks.catalogue.recall_query(query, slice::from_ref(options), remote);
+        ranked.into_iter().flat_map(|it| it.hits).filter(|hit| stopped.contains(&hit.lesson.id())).collect()
+    }
+
+    /// Enters a run in the trials of its hits, and drops those that it is denied.
+    fn withhold(&self, lease: &Lease, hits: &mut Vec<Hit>) -> Answer<()> {
         let run = self.deliveries.leased_run(lease)?;
         if self.library.runs_trials(&run.bank) {
             let shards = Shards::of(&self.banks.store, &run.bank);
-            let ids = recalled.hits.iter().map(|hit| hit.lesson.id());
+            let ids = hits.iter().map(|hit| hit.lesson.id());
             let mut lessons: Vec<_> = ids.map(|id| (shards.holding(&self.banks.catalogue, &id), id)).collect();
             lessons.retain(|(shard, id)| self.library.may_withhold(shard, id, Recipients::ThisNode));
             let withheld = self.library.withhold(&TrialRun::of(&run), lessons);
-            recalled.hits.retain(|hit| !withheld.contains(&hit.lesson.id()));
+            hits.retain(|hit| !withheld.contains(&hit.lesson.id()));
         }
         Ok(())
     }
@@ -309,6 +322,14 @@ impl Recall {
             unanswered: unanswered.collect(),
         }
     }
+}
+
+fn stop_note(stopped_hits: &[Hit]) -> Option<String> {
+    let id = stopped_hits.first()?.lesson.id().to_string();
+    let id = api::short_id(&id);
+    Some(format!(
+        "lesson {id} matches, but no agent gets it: its results have stopped it, as `folklore show {id}` explains"
+    ))
 }
 
 fn explain_query(recalled: &Recalled) -> api::RecallExplanation {
