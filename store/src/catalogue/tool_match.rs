@@ -29,7 +29,8 @@ pub(super) fn for_tool_error(index: &Index, inner: &Inner, error: &ToolError, op
     let read = |slot: u32| {
         let entry = inner.entries.get(slot as usize)?;
         let lesson = index.read_lesson(&entry.id)?;
-        if !error.may_be_answered_by(&lesson.applies_when, &lesson.tags) || matching_rule(index, inner, slot).is_some() {
+        if !error.may_be_answered_by(&lesson.applies_when, &lesson.tags) || matching_rule(index, inner, slot).is_some()
+        {
             return None;
         }
         let (state, standing) = inner.best_view(&index.store, &entry, inner.only(options))?;
