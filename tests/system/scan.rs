@@ -193,6 +193,22 @@ fn install_ends_with_a_scan_and_the_next_conversation_is_briefed() {
     assert_eq!(finish(elsewhere, None).ok().json()["cures"], json!([]));
 }
 
+#[test]
+fn outside_a_checkout_words_from_any_projects_error_find_its_lesson() {
+    let node = Node::started("data");
+    let reports = node.scratch().join("reports");
+    write(&node, "reports/.git/config", "");
+    converse(&node, "a", &reports, &FIXED);
+    converse(&node, "b", &reports, &FIXED);
+    run(&node, &["scan", "--learn", "rules"]).ok();
+    let line = run(&node, &["cure", "tabulate", "--agents-md"]).ok().stdout;
+    assert!(line.contains("pip install tabulate"), "{line}");
+    run(&node, &["cure", "quince", "--agents-md"]).code(4);
+
+    write(&node, "shop/.git/config", "");
+    run(&node, &["cure", "tabulate", "--agents-md"]).code(4);
+}
+
 const REJECTED: &str = "Exit code 2\nerror: unrecognized subcommand 'just'\n\nUsage: wrap [OPTIONS] <COMMAND>";
 const UNWRAPPED: [Call<'_>; 2] = [("wrap just test", REJECTED, true), ("just test", "12 pass", false)];
 

@@ -91,7 +91,7 @@ async fn find(mut request: CureRequest, in_checkout: bool, context: &Context) ->
         let client = context.client()?;
         let cures = ask(&client, &request).await?;
         // In a checkout, another project's error would send the agent to change the wrong repository.
-        if cures.is_empty() && !in_checkout && request.project.take().is_some() {
+        if cures.iter().all(is_unknown) && !in_checkout && request.project.take().is_some() {
             ask(&client, &request).await
         } else {
             Ok(cures)
@@ -104,6 +104,11 @@ async fn find(mut request: CureRequest, in_checkout: bool, context: &Context) ->
         }
         (found, _) => found,
     }
+}
+
+/// The daemon also answers for words that match no error, with a task that only quotes them.
+fn is_unknown(cure: &Cure) -> bool {
+    cure.count == 0 && cure.lesson.is_none() && cure.held.is_none()
 }
 
 fn line(cure: &Cure) -> Answer<&str> {
