@@ -27,7 +27,7 @@ use folklore_fixes::{
     Analysis, ErrorSignature, ToolError,
     tags::{DECISION, FACT, Tags},
 };
-use folklore_protocol::{Lesson, LessonDraft, LessonId, State};
+use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
 use folklore_store::catalogue::{Query, Wish};
 
 use self::search::Matches;
@@ -35,6 +35,7 @@ pub(crate) use self::{activity::Activity, phrases::Place};
 use super::{
     eligibility::Eligibility,
     network_recall::{Plan, Policy, RERANK_EXPLICIT, RERANK_UNASKED},
+    results::Recipients,
     selection::{Candidate, Selection},
     selector::Selector,
     tag_cache::CANDIDATES,
@@ -157,6 +158,21 @@ impl Selector<'_> {
         found
     }
 
+    /// The stopped lessons that match `task` or have a phrase in one of `texts`. No holder is asked.
+    pub fn stopped_matches(&self, task: &str, texts: &[(&str, Place)]) -> Vec<Candidate> {
+        let has_stopped =
+            |bank: &BankId| self.library.stopped(bank, Recipients::ThisNode).is_ok_and(|ids| !ids.is_empty());
+        if !self.eligibility.banks.iter().any(has_stopped) {
+            return Vec::new();
+        }
+        let fired = texts.iter().flat_map(|(text, place)| self.triggered(text, *place));
+        let mut found: Vec<Candidate> = fired.map(|hit| hit.candidate).collect();
+        let task = self.without_boilerplate(task);
+        found.extend(self.best_for_task(&task, &self.task_query(&task)));
+        found.retain(|it| self.eligibility.is_stopped(it));
+        found
+    }
+
     /// Selects one lesson for each of the first causes that have any: by the cause's tag, or else by its description.
     fn take_for_each_cause(&mut self, query: &Query, errors: &Analysis, matches: &Matches) {
         // With one cause, the best match was already the one for it.
@@ -192,15 +208,27 @@ impl Selector<'_> {
     }
 
     fn task_matches(&mut self, task: &str, with_project: bool) -> Vec<Candidate> {
-        let may_have_boilerplate = !self.eligibility.audience.is_explicit && Analysis::of_prompt(task).is_none();
-        let task = &if may_have_boilerplate { self.state.boilerplate.strip(task) } else { task.to_owned() };
-        let time = if self.eligibility.audience.is_explicit { RERANK_EXPLICIT } else { RERANK_UNASKED };
-        let query = self.refine(Query::new(task)).rerank_within(timing::wait(time));
+        let task = self.without_boilerplate(task);
+        let query = self.task_query(&task);
         self.ask_holders(&query, with_project, None);
+        self.best_for_task(&task, &query)
+    }
+
+    fn without_boilerplate(&self, task: &str) -> String {
+        let may_have_boilerplate = !self.eligibility.audience.is_explicit && Analysis::of_prompt(task).is_none();
+        if may_have_boilerplate { self.state.boilerplate.strip(task) } else { task.to_owned() }
+    }
+
+    fn task_query(&self, task: &str) -> Query {
+        let time = if self.eligibility.audience.is_explicit { RERANK_EXPLICIT } else { RERANK_UNASKED };
+        self.refine(Query::new(task)).rerank_within(timing::wait(time))
+    }
+
+    fn best_for_task(&self, task: &str, query: &Query) -> Vec<Candidate> {
         if task.trim().is_empty() {
             return Vec::new();
         }
-        let mut matches = self.search_for_task(&query, Analysis::of_prompt(task).as_ref());
+        let mut matches = self.search_for_task(query, Analysis::of_prompt(task).as_ref());
         if let Some(error) = query.rerank_error() {
             tracing::debug!(%error, "the lessons for a task were not re-ranked");
         }

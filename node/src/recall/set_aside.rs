@@ -29,7 +29,7 @@ impl Eligibility<'_> {
     }
 
     /// `None` if the lesson can be selected, or is in none of the audience's banks.
-    fn obstacle(&self, lesson: &Lesson, only: Option<BankId>) -> Option<(SetAsideReason, String)> {
+    pub fn obstacle(&self, lesson: &Lesson, only: Option<BankId>) -> Option<(SetAsideReason, String)> {
         let id = lesson.id();
         let catalogue = &self.library.catalogue;
         let mut banks = self.banks.iter().filter(|bank| only.is_none_or(|only| only == **bank));

@@ -30,11 +30,16 @@ fn begin(node: &Node, bank: &str, task: &str) -> Value {
 
 /// The model writes `advice` from a corrected run. Returns the lesson's id.
 fn learn(site: &Site, bank: &str, subject: &str, advice: &str) -> String {
+    let run = begin(&site.node, bank, &format!("Quote the {subject}."));
+    learn_from(site, bank, &run, subject, advice)
+}
+
+/// Like [`learn`], from a run that has begun.
+fn learn_from(site: &Site, bank: &str, run: &Value, subject: &str, advice: &str) -> String {
     let calls = site.model.asked();
     site.answer(&[
         json!({"quote": CORRECTION, "action": "add", "kind": "convention", "text": advice, "when": [subject]}),
     ]);
-    let run = begin(&site.node, bank, &format!("Quote the {subject}."));
     post(&site.node, "step", json!({"run": run, "n": 1, "action": "respond: 1"}));
     post(&site.node, "end", json!({"run": run, "outcome": "failure", "correction": CORRECTION}));
     site.reflected(calls + 1);
@@ -205,6 +210,24 @@ fn why_gives_the_outcome_and_the_lessons_that_were_withheld_with_their_record() 
     let report = node.json(["why", &session]);
     assert_eq!(report["conversation"]["withheld"][0]["lesson"]["id"], id);
     assert_eq!(report["trails"][&id]["sites"][0]["without"], json!({"passed": 0, "runs": 1}));
+}
+
+#[test]
+fn why_names_a_stopped_lesson_of_no_project_in_a_new_agents_first_conversation() {
+    let site = Site::new("a");
+    let node = &site.node;
+    let bank = node.default_bank();
+    let run = post(node, "begin", json!({"task": "Quote the storage fee.", "bank": bank}))["run"].take();
+    let id = learn_from(&site, &bank, &run, "storage fee", BAD);
+    node.run(["bank", "policy", &bank, "--trials", "on"]).ok();
+    work_until(node, &bank, "storage fee", &id, "hurts");
+
+    for (session, task) in [("storage", "Quote the storage fee."), ("button", "Rename a button.")] {
+        let origin = json!({"agent": "newcomer", "session": session, "project": "depot", "bank": bank});
+        post(node, "hook", json!({"id": "task", "origin": origin, "kind": {"type": "prompt", "text": task}}));
+    }
+    assert_prints(node, &["why", "storage"], &[&format!("Set aside {} {BAD} It is stopped", &id[..20])]);
+    assert_eq!(node.json(["why", "button"])["conversation"]["set_aside"], json!([]));
 }
 
 #[test]

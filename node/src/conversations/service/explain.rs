@@ -141,6 +141,9 @@ impl Conversations {
     }
 
     /// The lessons about the conversation's errors or project that it would not be given now, and was not offered.
+    ///
+    /// Stopped lessons are also found by its texts. The ledger lists them as withheld only for a run in a trial, and an
+    /// agent enters trials only once it has reported an outcome.
     fn set_aside(&self, session: &Session, errors: &[Occurrence<'_>], only: Option<BankId>) -> Vec<SetAsideLesson> {
         let audience = Audience { loaded: &session.loaded, ..self.audience(session) };
         let error_tags = errors.iter().filter_map(|it| it.errors.as_ref()).flat_map(|errors| errors.tags.clone());
@@ -148,11 +151,17 @@ impl Conversations {
         let offers = session.contexts().flat_map(|(_, context)| context.offers.values());
         let mut listed: BTreeSet<LessonId> = offers.map(|offer| offer.lesson).collect();
         let selector = self.episodes.selector(audience);
-        let folded = trigger_texts(session).into_iter().flat_map(|(text, place)| selector.folded_in(text, place));
+        let texts = trigger_texts(session);
+        let folded = texts.iter().flat_map(|(text, place)| selector.folded_in(text, *place));
         let folded = folded
             .filter(|(candidate, _)| only.is_none_or(|bank| bank == candidate.bank))
             .map(|(candidate, latest)| (candidate.lesson.id(), SetAsideReason::Folded, latest.to_string()));
-        let found = folded.chain(selector.eligibility.set_aside(&tags, only)).filter(|(id, ..)| listed.insert(*id));
+        let stopped = selector.stopped_matches(&session.task, &texts).into_iter().filter_map(|candidate| {
+            let (reason, detail) = selector.eligibility.obstacle(&candidate.lesson, only)?;
+            Some((candidate.lesson.id(), reason, detail))
+        });
+        let tagged = selector.eligibility.set_aside(&tags, only);
+        let found = folded.chain(stopped).chain(tagged).filter(|(id, ..)| listed.insert(*id));
         let row = |(id, reason, detail): (_, _, String)| SetAsideLesson {
             lesson: self.lesson_name(&id),
             reason: match reason {
