@@ -13,7 +13,10 @@ use super::{
     words::{author, count, fields},
 };
 use crate::{
-    api::{Answer, Author, DEFAULT_CLAIMS_LIMIT, DetailedShow, DetailedShowRequest, MAX_CLAIMS_LIMIT, ShowRequest},
+    api::{
+        Answer, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, DetailedShow, DetailedShowRequest, MAX_CLAIMS_LIMIT,
+        ShowRequest,
+    },
     interfaces::client::typed,
     timing,
     workspace::project::{Checkout, ProjectHistory, anchors, lack_notice},
@@ -104,9 +107,23 @@ fn member(node: &str, members: &[Author]) -> String {
     known.map_or_else(|| node.to_owned(), author)
 }
 
+/// Like [`member`], but this node is "you" only if one of `claims` shows that a person taught the lesson here.
+fn teacher(node: &str, members: &[Author], claims: &[ClaimView]) -> String {
+    let is_own = members.iter().any(|it| it.node == node && it.own);
+    let mut teachings = claims.iter().filter(|it| it.author == node).filter_map(|it| it.evidence.as_ref());
+    if is_own && teachings.all(claims::is_machine_written) { "this node".to_owned() } else { member(node, members) }
+}
+
+fn claimant(claim: &ClaimView, members: &[Author]) -> String {
+    match claim.evidence {
+        Some(_) => teacher(&claim.author, members, std::slice::from_ref(claim)),
+        None => member(&claim.author, members),
+    }
+}
+
 fn text(detailed: &DetailedShow, warning: &str) -> String {
     let DetailedShow { shown: response, members, reports, replaced_by, trail, .. } = detailed;
-    let authors: Vec<_> = response.authors.iter().map(|node| member(node, members)).collect();
+    let authors: Vec<_> = response.authors.iter().map(|node| teacher(node, members, &response.claims)).collect();
     let lesson = &response.lesson.fields;
     let about = fields(&[
         ("id", &response.lesson.id),
@@ -122,7 +139,7 @@ fn text(detailed: &DetailedShow, warning: &str) -> String {
         ("not when", &lesson.not_when),
         ("tags", &lesson.tags.join(", ")),
     ]);
-    let mut history: Vec<_> = response.claims.iter().map(|it| claims::text(it, &member(&it.author, members))).collect();
+    let mut history: Vec<_> = response.claims.iter().map(|it| claims::text(it, &claimant(it, members))).collect();
     if let Some(next) = response.next {
         let left = response.total.saturating_sub(next as u64);
         history.push(format!("  To see {}, use --offset {next}.", count(left, "more claim")));

@@ -31,13 +31,26 @@ fn evidence(evidence: &EvidenceView) -> Vec<String> {
     [authorship(evidence), judgement(evidence)].into_iter().flatten().collect()
 }
 
+/// Whether a model, an agent or the built-in rules wrote the lesson that this evidence teaches.
+pub(super) fn is_machine_written(evidence: &EvidenceView) -> bool {
+    match evidence.induced_by.as_str() {
+        "" => evidence.attempts > 0,
+        "person" => is_by_agent(evidence),
+        IMPORTED | EXPORTED => false,
+        _ => true,
+    }
+}
+
+fn is_by_agent(evidence: &EvidenceView) -> bool {
+    [MCP_AGENT, SHELL_AGENT].contains(&evidence.agent.as_str())
+}
+
 fn authorship(evidence: &EvidenceView) -> Option<String> {
-    let is_by_agent = [MCP_AGENT, SHELL_AGENT].contains(&evidence.agent.as_str());
     let writing = match evidence.induced_by.as_str() {
         "" if evidence.attempts == 0 => return None,
         "" => "It was learned".to_owned(),
         "extractive" => "Folklore's built-in rules extracted it".to_owned(),
-        "person" if !is_by_agent => "A person wrote it".to_owned(),
+        "person" if !is_by_agent(evidence) => "A person wrote it".to_owned(),
         "person" | "agent" => "An agent wrote it".to_owned(),
         IMPORTED | EXPORTED if evidence.attempts == 0 => "It was imported".to_owned(),
         IMPORTED | EXPORTED => "It was imported, and comes".to_owned(),
