@@ -157,6 +157,24 @@ fn batches_that_are_reordered_repeated_and_cut_by_a_crash_give_one_conversation(
 }
 
 #[test]
+fn a_retry_that_comes_after_its_failure_was_recorded_proves_the_fix() {
+    let mut node = Node::new("fleet");
+    node.env.push((SPEEDUP.into(), "100".into()));
+    node.up();
+    let refusal = "Error: the release is not approved, call request_approval first";
+    let calls = [("deploy", refusal), ("request_approval", "approved"), ("deploy", "deployed")];
+    let spans = tool_spans("a1", &calls.map(|(tool, result)| (tool, json!({"release": "12"}), result)));
+    // The second round repeats both requests.
+    for part in [&spans[..1], &spans[1..], &spans[..1], &spans[1..]] {
+        send_spans(node.door(), part);
+        wait_until_recorded(&node);
+    }
+    assert_eq!(steps(&node), [3]);
+    let learned = lessons(node.door()).concat();
+    assert!(learned.contains("request_approval"), "{learned}");
+}
+
+#[test]
 fn a_trace_without_its_root_is_recorded_later_and_a_gateways_agent_gets_the_lesson() {
     let mut node = Node::new("fleet");
     node.env.push((SPEEDUP.into(), "100".into()));

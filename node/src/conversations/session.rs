@@ -10,13 +10,14 @@ use folklore_protocol::{BankId, LessonId, Outcome, Verdict};
 use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
-use super::event::Origin;
+use super::{event::Origin, traces::MAX_TRACE_TURNS};
 use crate::{api::Reason, learning::episodes::trial::Trial, recall::Seen, stats::usage::ConversationCounts};
 
 /// The number of recent steps that lessons are extracted from.
 const WINDOW_STEPS: usize = 256;
-/// The number of recent event ids that are remembered. It exceeds what the spool can replay.
-const REMEMBERED_EVENTS: usize = 4_096;
+/// The number of recent event ids that are remembered. It exceeds what the spool can replay, and covers the task and
+/// the longest history that a trace can repeat.
+const REMEMBERED_EVENTS: usize = MAX_TRACE_TURNS + 1;
 /// The subagents whose context is remembered. One that is dropped is briefed again.
 const MAX_SUBAGENTS: usize = 64;
 /// After this many steps a lesson is given again for its error: some clients compact without saying so.
@@ -453,6 +454,11 @@ impl Session {
 
     pub fn has_recorded(&self, event: &str) -> bool {
         self.recorded.iter().any(|id| id == event)
+    }
+
+    /// The ids of the recent events that were recorded, oldest first.
+    pub(crate) fn recorded_ids(&self) -> impl Iterator<Item = &str> {
+        self.recorded.iter().map(String::as_str)
     }
 
     pub fn is_reply_lost(&self, event: &str) -> bool {

@@ -24,7 +24,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(15);
 /// The same for a trace whose root is missing, because it is still open or is exported elsewhere.
 const SETTLE_TIME_WITHOUT_ROOT: Duration = Duration::from_secs(300);
 const MAX_TRACE_BYTES: usize = 16 * 1024 * 1024;
-const MAX_TRACE_TURNS: usize = 8192;
+pub(super) const MAX_TRACE_TURNS: usize = 8192;
 /// Every file counts at least one disk block, so the size limit also bounds the number of traces.
 const MIN_FILE_BYTES: u64 = 4096;
 

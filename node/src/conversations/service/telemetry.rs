@@ -2,6 +2,7 @@
 
 use std::{
     collections::HashMap,
+    fmt,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -29,6 +30,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_SLEEP: Duration = Duration::from_secs(24 * 3600);
 /// The digits of a hash in the name of a trace's session.
 const SESSION_DIGITS: usize = 16;
+/// The digits of each of the two hashes in an event's id.
+const ID_DIGITS: usize = 12;
 
 impl Conversations {
     /// Durably stores the traces of a request, and counts in `export` the records that are refused.
@@ -76,18 +79,20 @@ impl Conversations {
             return Ok(());
         }
         let key = trace.conversation_key().map(|key| digest(&[&origin.project, &key.to_string()]));
+        let has_conversation_key = key.is_some();
         let key: String = key.as_ref().unwrap_or(&origin.session).chars().take(SESSION_DIGITS).collect();
         origin.session = format!("trace-{key}");
         self.route_to_team(&mut origin);
         let conversation = origin.run_id();
-        // No lesson can reach this agent, so it belongs to neither side of the control group.
-        self.journals.with(&conversation, |journal| {
+        let run = trace.into_run();
+        let events = self.journals.with(&conversation, |journal| {
             if !journal.exists() {
+                // No lesson can reach this agent, so it belongs to neither side of the control group.
                 journal.create(Session::new(origin.clone(), self.ingest.now_ms(), None))?;
             }
-            Ok(())
+            Ok(new_events(&origin, journal.session(), run, has_conversation_key))
         })?;
-        for mut event in events(&origin, trace.into_run()) {
+        for mut event in events {
             event.redact();
             let call = tool_call(&event);
             let follow_up = self.journals.with(&conversation, |journal| self.record(journal, &event, call.as_ref()))?;
@@ -114,10 +119,18 @@ impl Conversations {
     }
 }
 
-/// The events of a run. Their ids follow from its steps, so that a longer version of it adds only what is new.
-fn events(origin: &Origin, run: Run) -> Vec<Event> {
+/// The events of a run that `session` has not recorded, and one that ends the run.
+///
+/// A run that repeats the conversation from its start is compared by its actions, because frameworks truncate and
+/// reformat old results. Any other run may be only the latest spans of a trace, where an action that is already
+/// recorded can be a retry. Its results are compared too.
+fn new_events(origin: &Origin, session: &Session, run: Run, has_conversation_key: bool) -> Vec<Event> {
+    let recorded: Vec<EventId> = session.recorded_ids().filter_map(EventId::parse).collect();
+    // A task that is new does not show a history: an agent's own span has the task, and comes after its tools' spans.
+    let task = prompt_hash(&run.task);
+    let repeats_history = has_conversation_key || recorded.iter().any(|id| id.action == task);
+    let mut events = EventList::new(origin, &recorded, repeats_history);
     let has_answer = run.steps.last().is_some_and(Step::is_message);
-    let mut events = EventList { origin, events: Vec::new(), said: Vec::new(), occurrences: HashMap::new() };
     events.prompt(run.task);
     for step in run.steps {
         events.said.push(step.think.clone());
@@ -125,10 +138,7 @@ fn events(origin: &Origin, run: Run) -> Vec<Event> {
             events.said.push(words.to_owned());
             events.prompt(step.observation);
         } else if step.is_call() && step.status() != StepStatus::Running {
-            events.push(
-                digest(&["call", &step.action]),
-                Kind::Tool { action: step.action, observation: step.observation },
-            );
+            events.call(step);
         }
     }
     // Without an answer the conversation may go on in another trace. If it does not, the idle timeout ends it.
@@ -136,26 +146,188 @@ fn events(origin: &Origin, run: Run) -> Vec<Event> {
     events.events
 }
 
+/// The id of a prompt or a call. It holds what later traces are compared with, because a session keeps few texts.
+struct EventId {
+    /// The hash of the action or the prompt.
+    action: String,
+    /// The hash of the result.
+    result: String,
+    /// The event's sequence number in its conversation.
+    number: u64,
+}
+
+impl EventId {
+    fn parse(id: &str) -> Option<Self> {
+        let (action, rest) = id.split_once('-')?;
+        let (result, number) = rest.split_once('-')?;
+        Some(Self { action: action.to_owned(), result: result.to_owned(), number: number.parse().ok()? })
+    }
+
+    /// What two reports of one event share.
+    fn identity(&self, repeats_history: bool) -> String {
+        if repeats_history { self.action.clone() } else { format!("{}-{}", self.action, self.result) }
+    }
+}
+
+impl fmt::Display for EventId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{}-{}", self.action, self.result, self.number)
+    }
+}
+
+fn short_hash(parts: &[&str]) -> String {
+    digest(parts)[..ID_DIGITS].to_owned()
+}
+
+fn prompt_hash(text: &str) -> String {
+    short_hash(&["prompt", text])
+}
+
+/// Ignores spacing and punctuation, since a tool's span and a message often quote the same value differently.
+fn result_hash(observation: &str) -> String {
+    let letters: String = observation.chars().filter(|it| it.is_alphanumeric()).collect();
+    short_hash(&[&letters])
+}
+
 struct EventList<'a> {
     origin: &'a Origin,
     events: Vec<Event>,
-    /// What the model has said since the latest event.
+    /// What the model has said since the latest prompt or call.
     said: Vec<String>,
-    occurrences: HashMap<String, usize>,
+    repeats_history: bool,
+    /// By identity, the number of recorded events that the run has not repeated so far.
+    unmatched: HashMap<String, usize>,
+    last_number: u64,
 }
 
-impl EventList<'_> {
+impl<'a> EventList<'a> {
+    fn new(origin: &'a Origin, recorded: &[EventId], repeats_history: bool) -> Self {
+        let mut unmatched: HashMap<String, usize> = HashMap::new();
+        for id in recorded {
+            *unmatched.entry(id.identity(repeats_history)).or_default() += 1;
+        }
+        let last_number = recorded.last().map_or(0, |id| id.number);
+        Self { origin, events: Vec::new(), said: Vec::new(), repeats_history, unmatched, last_number }
+    }
+
     fn prompt(&mut self, text: String) {
         if !text.is_empty() {
-            self.push(digest(&["prompt", &text]), Kind::Prompt { text });
+            self.push_if_new(prompt_hash(&text), result_hash(""), Kind::Prompt { text });
         }
     }
 
-    fn push(&mut self, identity: String, kind: Kind) {
-        let count = self.occurrences.entry(identity.clone()).or_default();
-        *count += 1;
-        let mut event = Event::new(format!("{identity}-{count}"), self.origin.clone(), kind);
+    fn call(&mut self, step: Step) {
+        let action = short_hash(&["call", &step.action]);
+        let result = result_hash(&step.observation);
+        self.push_if_new(action, result, Kind::Tool { action: step.action, observation: step.observation });
+    }
+
+    fn push_if_new(&mut self, action: String, result: String, kind: Kind) {
+        let id = EventId { action, result, number: self.last_number.saturating_add(1) };
+        match self.unmatched.get_mut(&id.identity(self.repeats_history)) {
+            Some(count) if *count > 0 => {
+                *count -= 1;
+                self.said.clear();
+            }
+            _ => {
+                self.last_number = id.number;
+                self.push(id.to_string(), kind);
+            }
+        }
+    }
+
+    fn push(&mut self, id: String, kind: Kind) {
+        let mut event = Event::new(id, self.origin.clone(), kind);
         event.said = std::mem::take(&mut self.said);
         self.events.push(event);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::conversations::{session::Entry, traces::MAX_TRACE_TURNS};
+
+    const FAILURE: (&str, &str) = ("deploy", "Error: not approved");
+    const APPROVAL: (&str, &str) = ("request_approval", "approved");
+    const SUCCESS: (&str, &str) = ("deploy", "deployed");
+
+    fn run(task: &str, calls: &[(&str, &str)]) -> Run {
+        let mut run = Run { task: task.into(), ..Run::default() };
+        for &(action, observation) in calls {
+            run.steps.push(Step { action: action.into(), observation: observation.into(), ..Step::default() });
+        }
+        run
+    }
+
+    /// Records a run as a journal does, and returns the results of the calls that were new.
+    fn record(session: &mut Session, run: Run, has_conversation_key: bool) -> Vec<String> {
+        let mut results = Vec::new();
+        for Event { id, kind, .. } in new_events(&Origin::default(), session, run, has_conversation_key) {
+            assert!(!session.has_recorded(&id), "{id}");
+            match kind {
+                Kind::Prompt { text } => session.apply(Entry::Task { event: id, at_ms: 0, text }),
+                Kind::Tool { action, observation } => {
+                    results.push(observation.clone());
+                    let n = session.steps + 1;
+                    session.apply(Entry::Step { event: id, at_ms: 0, n, action, observation });
+                }
+                _ => {}
+            }
+        }
+        results
+    }
+
+    #[test]
+    fn a_retry_in_later_spans_is_recorded_and_repeated_requests_are_not() {
+        // The agent's own span, which has the task, may come with the later spans.
+        for task in ["", "Release it"] {
+            let mut session = Session::default();
+            record(&mut session, run("", &[FAILURE]), false);
+            assert_eq!(record(&mut session, run(task, &[APPROVAL, SUCCESS]), false), ["approved", "deployed"]);
+            for repeated in [run("", &[FAILURE]), run("", &[SUCCESS]), run(task, &[APPROVAL, SUCCESS])] {
+                assert!(record(&mut session, repeated, false).is_empty());
+            }
+        }
+    }
+
+    #[test]
+    fn a_history_with_truncated_results_adds_only_its_new_calls() {
+        // Calls with ids such as "call_0" give no conversation key.
+        for has_conversation_key in [true, false] {
+            let mut session = Session::default();
+            record(&mut session, run("Release it", &[FAILURE]), has_conversation_key);
+            let history = run("Release it", &[("deploy", "[truncated]"), APPROVAL, SUCCESS]);
+            assert_eq!(record(&mut session, history, has_conversation_key), ["approved", "deployed"]);
+        }
+    }
+
+    #[test]
+    fn a_call_is_recorded_once_whether_its_span_or_its_message_comes_first() {
+        let span = run("", &[("status", r#"{"ready":true}"#)]);
+        let messages = run("Check it", &[("status", "{'ready': true}")]);
+        for (first, second) in [(span.clone(), messages.clone()), (messages, span)] {
+            let mut session = Session::default();
+            assert_eq!(record(&mut session, first, false).len(), 1);
+            assert!(record(&mut session, second, false).is_empty());
+        }
+    }
+
+    #[test]
+    fn the_longest_history_is_not_recorded_again() {
+        let longest = run("Release it", &[FAILURE].repeat(MAX_TRACE_TURNS));
+        let mut session = Session::default();
+        assert_eq!(record(&mut session, longest.clone(), true).len(), MAX_TRACE_TURNS);
+        assert!(record(&mut session, longest, true).is_empty());
+    }
+
+    #[test]
+    fn redaction_keeps_the_ids() {
+        let run = run("Release it", &[FAILURE, APPROVAL, SUCCESS]);
+        for mut event in new_events(&Origin::default(), &Session::default(), run, false) {
+            let id = event.id.clone();
+            event.redact();
+            assert_eq!(event.id, id);
+        }
     }
 }
