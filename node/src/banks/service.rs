@@ -109,6 +109,39 @@ impl Banks {
         self.all().into_iter().filter(|bank| is_within(&self.store, only, &bank.id)).collect()
     }
 
+    /// The name of the whole bank, if a request that resolved to `bank` means all shards: it gave that name, or none. A
+    /// shard's own name or id means that shard. Blocks.
+    pub fn whole_name(&self, requested: Option<&str>, bank: &BankInfo) -> Answer<Option<String>> {
+        let Some(shard) = bank.shard() else { return Ok(None) };
+        let is_whole = match requested {
+            Some(name) => name == shard.bank,
+            None => self.has_other_held_shard(bank)?,
+        };
+        Ok(is_whole.then(|| shard.bank.to_owned()))
+    }
+
+    /// False for a bank of an earlier release whose name only looks like a shard's.
+    fn has_other_held_shard(&self, bank: &BankInfo) -> Answer<bool> {
+        for other in self.within(Some(bank.id)).iter().filter(|other| other.id != bank.id) {
+            if self.catalogue.query_only(&other.id).is_none()
+                || !wait(self.engine.bank_peers(other.id))?.sharing.is_empty()
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Refuses a request for [all shards](Self::whole_name) where a `container` has room for only one. Blocks.
+    pub fn check_one_shard(&self, requested: Option<&str>, bank: &BankInfo, container: &str) -> Answer<()> {
+        let Some(whole) = self.whole_name(requested, bank)? else { return Ok(()) };
+        let (whole, count) = (brief(&whole), bank.shards().len());
+        Err(ApiError::bad_request(format!(
+            "bank '{whole}' has {count} shards, and {container} holds only one: name a shard, from \
+             '{whole}@1/{count}' to '{whole}@{count}/{count}'"
+        )))
+    }
+
     /// Parses `NAME@LEASE` of a visible run.
     pub fn lease(&self, text: &str) -> Answer<Lease> {
         let lease: Lease = text.parse()?;

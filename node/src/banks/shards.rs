@@ -72,6 +72,11 @@ impl Shards {
     }
 }
 
+/// Whether `name` is that of the whole bank of which `bank` is a shard.
+pub(crate) fn is_whole_name(bank: &BankInfo, name: &str) -> bool {
+    bank.shard().is_some_and(|shard| shard.bank == name)
+}
+
 /// Whether `bank` passes a filter for the bank `only`.
 pub(crate) fn is_within(store: &Store, only: Option<BankId>, bank: &BankId) -> bool {
     only.is_none_or(|only| only == *bank || Shards::of(store, &only).contains(bank))

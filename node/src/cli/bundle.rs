@@ -87,10 +87,11 @@ fn open(path: &Path, stdin: &mut dyn Read) -> Answer<Input> {
 }
 
 async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> Answer<u8> {
+    let request = BundleRequest { bank };
+    let download = context.client()?.download("bundle/write", Some(json!(request))).await?;
     if !context.out.is_json() {
-        super::list::preview_bank(bank.clone(), "the bundle", context).await;
+        super::list::preview_bank(request.bank, "the bundle", context).await;
     }
-    let download = context.client()?.download("bundle/write", Some(json!(BundleRequest { bank }))).await?;
     if is_stdio(path) {
         return download.copy_to(&mut io::stdout()).await.map(|()| 0);
     }

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use folklore_protocol::lesson::LessonKind;
+use folklore_store::shard::ShardName;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -12,11 +13,11 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, DEFAULT_LIST_LIMIT, ErrorCode, LessonOrder, LessonPage, LessonQuery, LessonState, LessonSummary,
-        ListRequest, ListResponse, ListedLesson, MAX_LIST_LIMIT, TimeMs,
+        Answer, BankLabel, DEFAULT_LIST_LIMIT, DetailedBankList, ErrorCode, LessonOrder, LessonPage, LessonQuery,
+        LessonState, LessonSummary, ListRequest, ListResponse, ListedLesson, MAX_LIST_LIMIT, TimeMs,
     },
     banks::engine::local_bank,
-    interfaces::client::typed,
+    interfaces::client::{Client, typed},
 };
 
 const ORDERS: [(&str, LessonOrder); 8] = [
@@ -83,19 +84,38 @@ enum Listing {
 
 /// Says what a bank holds, before all of it goes to `destination`. If that fails, the command itself reports why.
 pub(super) async fn preview_bank(bank: Option<String>, destination: &str, context: &mut Context) {
-    let contents = async {
-        let client = context.client()?;
-        let bank = client.resolve_bank(bank).await?.bank;
-        let query = LessonQuery { bank: Some(bank.bank), limit: 1, ..LessonQuery::default() };
-        Answer::Ok((bank.bank_name, typed::<LessonPage>(&client.post("lessons", &query).await?)?))
-    };
-    let Some((name, page)) = contents.await.ok().filter(|(name, _)| name != local_bank::NAME) else { return };
-    let lessons = count(page.total + page.unsearched, "lesson");
+    let Ok(client) = context.client() else { return };
+    if let Ok(Some(preview)) = preview(&client, bank, destination).await {
+        context.out.note(&preview);
+    }
+}
+
+/// `None` for what cannot go anywhere: the local bank, and all shards of a bank at once.
+async fn preview(client: &Client, requested: Option<String>, destination: &str) -> Answer<Option<String>> {
+    let BankLabel { bank: id, bank_name: name } = client.resolve_bank(requested.clone()).await?.bank;
+    let shard = ShardName::parse(&name);
+    if name == local_bank::NAME || shard.is_some_and(|shard| requested.as_deref() == Some(shard.bank)) {
+        return Ok(None);
+    }
+    let query = LessonQuery { bank: Some(id.clone()), limit: 1, ..LessonQuery::default() };
+    let page: LessonPage = typed(&client.post("lessons", &query).await?)?;
+    let listed = page.total + page.unsearched;
+    let mut lessons = listed;
+    let mut part = "All";
+    if shard.is_some() {
+        // The page covers all shards.
+        let banks: DetailedBankList = typed(&client.get("banks").await?)?;
+        lessons = banks.list.banks.iter().find(|bank| bank.id == id).map_or(0, |bank| bank.lessons);
+        if banks.query_only.contains(&id) {
+            part = "This node's part";
+        }
+    }
+    let verb = if lessons < listed { "may name" } else { "name" };
     let projects = match &page.projects[..] {
         [] => String::new(),
-        names => format!(", which name the projects {}", names.join(", ")),
+        names => format!(", which {verb} the projects {}", names.join(", ")),
     };
-    context.out.note(&format!("All of bank {name} goes to {destination}: {lessons}{projects}."));
+    Ok(Some(format!("{part} of bank {name} goes to {destination}: {}{projects}.", count(lessons, "lesson"))))
 }
 
 pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {

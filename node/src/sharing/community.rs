@@ -1,9 +1,9 @@
 //! The community service: public banks in a git repository, and contributions to them.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX};
-use folklore_protocol::{BankId, Claim, Evidence, LessonDraft, LessonId, State};
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, State};
 use folklore_store::bank::BankInfo;
 
 use super::{
@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, CONTRIBUTION_TAG, CommunityRequest, ErrorCode, InBank},
-    banks::{service::Banks, views::to_view},
+    banks::{service::Banks, shards::Shards, views::to_view},
     learning::ingest::{Ingest, IngestError},
     privacy::{
         readers::{Readers, Source, public},
@@ -47,6 +47,7 @@ impl Community {
     /// Keeps a public bank in a repository from now on, and writes its page.
     pub fn publish(&self, request: &CommunityRequest) -> Answer<api::PublishedBank> {
         let (_changing, bank) = (self.mailboxes.changing.lock(), self.public_bank(request.bank.as_deref())?);
+        self.banks.check_one_shard(request.bank.as_deref(), &bank, "a repository")?;
         if !self.banks.roster(&bank).role(&self.banks.me).curator {
             return Err(ApiError::refused("only the bank's owner or a curator can publish it"));
         }
@@ -118,9 +119,10 @@ impl Community {
                 "the lesson stays private, because it comes from {reason}: {remedy}"
             )));
         }
-        self.ingest.check_may_write(&bank.id)?;
         let draft = public_copy(original.fields().clone(), request.project.as_deref());
         let copy = Redactions::default().lesson(draft).map_err(IngestError::from)?;
+        let bank = self.destination(request.bank.as_deref(), bank, &copy)?;
+        self.ingest.check_may_write(&bank.id)?;
         let (lesson, shared) = (to_view(&copy), request.confirm.is_some());
         if request.confirm.as_ref().is_some_and(|confirmed| *confirmed != lesson.id) {
             return Err(ApiError::new(
@@ -139,6 +141,15 @@ impl Community {
         }
         let remote = self.mailboxes.of_bank(&bank.id).map(|link| link.settings.location.url.clone());
         Ok(api::Contribution { bank: (&bank).into(), lesson, shared, text, remote })
+    }
+
+    /// The shard that gets a contribution. A follower of one shard's repository can deliver only to that shard.
+    fn destination(&self, requested: Option<&str>, bank: BankInfo, copy: &Lesson) -> Answer<BankInfo> {
+        if self.banks.whole_name(requested, &bank)?.is_none() || self.mailboxes.of_bank(&bank.id).is_some() {
+            return Ok(bank);
+        }
+        let id = Shards::of(&self.banks.store, &bank.id).destination(&self.banks.catalogue, copy);
+        Ok(bank.shards().into_iter().find(|shard| shard.id == id).unwrap_or(bank))
     }
 
     /// Adds to a follower's dispute the text with which it can reach a curator by hand.
@@ -172,7 +183,10 @@ impl Community {
     fn public_bank(&self, name: Option<&str>) -> Answer<BankInfo> {
         let mut banks =
             name.map_or_else(|| Ok(self.banks.all()), |name| self.banks.resolve(Some(name)).map(|it| vec![it]))?;
-        banks.retain(BankInfo::is_public);
+        // The shards of a bank count once, and one that this node holds stands for them.
+        banks.sort_by_key(|bank| self.banks.catalogue.query_only(&bank.id).is_some());
+        let mut seen = BTreeSet::new();
+        banks.retain(|bank| bank.is_public() && seen.insert(bank.whole_id()));
         match (banks.pop(), name) {
             (Some(only), _) if banks.is_empty() => Ok(only),
             (Some(_), _) => Err(ApiError::bad_request("this node has several public banks: give --bank")),

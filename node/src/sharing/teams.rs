@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, GitEnvironment, TeamRequest},
-    banks::service::Banks,
+    banks::{service::Banks, shards::is_whole_name},
     config::home::refuse_secret,
     learning::ingest::Ingest,
     privacy::sanitize::redacted,
@@ -123,7 +123,9 @@ impl Teams {
     fn create_bank(&self, name: &str) -> Answer<BankInfo> {
         let taken = self.banks.store.banks();
         let mut names = (1..).map(|n| if n == 1 { name.to_owned() } else { format!("{name}-{n}") });
-        let name = names.find(|name| taken.iter().all(|bank| bank.name != *name)).unwrap_or_default();
+        let name = names
+            .find(|name| taken.iter().all(|bank| bank.name != *name && !is_whole_name(bank, name)))
+            .unwrap_or_default();
         let bank = self.banks.resolve(Some(&self.banks.create(&api::BankCreateRequest { name, public: false })?.id))?;
         let mut claims = self.banks.roster(&bank).close(&[]).claims;
         claims.push(Statement::EnrolmentOpened.to_claim());
@@ -294,8 +296,10 @@ impl Teams {
     /// The mailbox of the named bank, or else those of all visible banks.
     fn links(&self, bank: Option<&str>) -> Answer<Vec<(Arc<Link>, BankInfo)>> {
         let only = self.banks.search_filter(bank)?;
-        let banks = self.banks.all().into_iter().filter(|bank| only.is_none_or(|only| only == bank.id));
-        Ok(banks.filter_map(|bank| Some((self.mailboxes.of_bank(&bank.id)?, bank))).collect())
+        let mut banks = self.banks.within(only);
+        // A caller that named one shard reads the first mailbox.
+        banks.sort_by_key(|bank| Some(bank.id) != only);
+        Ok(banks.into_iter().filter_map(|bank| Some((self.mailboxes.of_bank(&bank.id)?, bank))).collect())
     }
 }
 

@@ -63,7 +63,12 @@ async fn export(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
     let request: api::ExportRequest = parse_json(&body.read_all().await?)?;
     let write = move |s: &Authorized, out: &mut dyn Write| {
         let bank = s.banks.resolve(request.bank.as_deref())?;
-        let (trusted, banks) = (bank.id, if request.bank.is_some() { vec![bank] } else { s.banks.all() });
+        let trusted = bank.id;
+        let banks = match &request.bank {
+            None => s.banks.all(),
+            Some(name) if *name == bank.name => vec![bank],
+            Some(_) => s.banks.within(Some(bank.id)),
+        };
         let project = request.project_tag.as_ref().map(|tag| s.conversations.project_history().synonyms(tag));
         Export { ingest: &s.ingest, approvals: s.conversations.approvals(), request: &request, project, banks, trusted }
             .write(out)
@@ -73,7 +78,12 @@ async fn export(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
 
 async fn write_bundle(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
     let api::BundleRequest { bank } = parse_json(&body.read_all().await?)?;
-    send(s, calls, BUNDLE, false, move |s, out| bundle::write(&s.ingest, &s.banks.resolve(bank.as_deref())?, out)).await
+    let write = move |s: &Authorized, out: &mut dyn Write| {
+        let resolved = s.banks.resolve(bank.as_deref())?;
+        s.banks.check_one_shard(bank.as_deref(), &resolved, "a bundle")?;
+        bundle::write(&s.ingest, &resolved, out)
+    };
+    send(s, calls, BUNDLE, false, write).await
 }
 
 /// Streams what `write` writes on a blocking thread. A failure before the first chunk is an ordinary error response. A

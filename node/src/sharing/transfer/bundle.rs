@@ -21,6 +21,7 @@ use crate::{
     api::{Answer, ApiError, BundleReport, ErrorCode},
     banks::engine::local_bank,
     learning::ingest::Ingest,
+    privacy::sanitize::brief,
 };
 
 /// Records per read and per commit.
@@ -31,7 +32,12 @@ const READ: &str = "read the bundle";
 
 pub(crate) fn write(ingest: &Ingest, bank: &BankInfo, out: &mut dyn Write) -> Answer<()> {
     local_bank::check_shareable(bank)?;
-    write_records(ingest, &bank.id, &ingest.store().record_ids(&bank.id), out).map_err(cannot("write the bundle"))
+    let ids = ingest.store().record_ids(&bank.id);
+    if ids.is_empty() && bank.shard().is_some() && ingest.catalogue().query_only(&bank.id).is_some() {
+        let name = brief(&bank.name);
+        return Err(ApiError::refused(format!("this node only queries shard '{name}': write the bundle on a holder")));
+    }
+    write_records(ingest, &bank.id, &ids, out).map_err(cannot("write the bundle"))
 }
 
 /// Writes a bundle of some of a bank's records.

@@ -97,7 +97,8 @@ impl Export<'_> {
 
     /// Applies the hooks' own checks, so that the two cannot disagree.
     fn is_injectable(&self, id: LessonId) -> bool {
-        let other_banks = if self.banks.len() > 1 { OtherBanks::Own } else { OtherBanks::None };
+        let spans_banks = self.request.bank.is_none() && self.banks.len() > 1;
+        let other_banks = if spans_banks { OtherBanks::Own } else { OtherBanks::None };
         let audience = Audience::new(Some(self.trusted), other_banks);
         Eligibility::new(self.ingest.library(), self.approvals, audience).allows(&id)
     }
