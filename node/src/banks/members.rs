@@ -46,6 +46,20 @@ impl Members {
         Ok(Self { roster, authors: banks.catalogue.authors(&bank.id), peers, me: banks.me, bank })
     }
 
+    /// Adds the authors and peers of another shard of the bank. A holder of either shard is not query-only.
+    pub fn add_shard(&mut self, other: Self) {
+        let holds_a_shard = !self.is_query_only() || !other.is_query_only();
+        for (key, usage) in other.authors {
+            self.authors.entry(key).or_default().records += usage.records;
+        }
+        let (peers, me) = (&mut self.peers, self.me);
+        peers.sharing.extend(other.peers.sharing);
+        let outdated: BTreeSet<_> = peers.outdated.drain(..).chain(other.peers.outdated).collect();
+        peers.outdated.extend(outdated);
+        peers.query_only.extend(other.peers.query_only);
+        peers.query_only.retain(|key| if *key == me { !holds_a_shard } else { !peers.sharing.contains(key) });
+    }
+
     /// Whether this node is a query-only member.
     pub fn is_query_only(&self) -> bool {
         self.peers.query_only.contains(&self.me)

@@ -32,12 +32,20 @@ pub(crate) struct Governance {
 }
 
 impl Governance {
-    pub fn members(&self, request: &api::BankRequest) -> Answer<Members> {
-        Members::of(&self.banks, self.banks.resolve(request.bank.as_deref())?)
+    pub fn members(&self, request: &api::BankRequest) -> Answer<api::MemberList> {
+        let bank = self.banks.resolve(request.bank.as_deref())?;
+        let mut members = Members::of(&self.banks, bank.clone())?;
+        let Some(whole) = self.banks.whole_name(request.bank.as_deref(), &bank)? else { return Ok(members.list()) };
+        for shard in bank.shards().into_iter().filter(|shard| *shard != bank) {
+            members.add_shard(Members::of(&self.banks, shard)?);
+        }
+        let mut list = members.list();
+        list.bank.bank_name = whole;
+        Ok(list)
     }
 
     pub fn policy(&self, request: &api::BankRequest) -> Answer<api::BankPolicy> {
-        self.policy_of(&self.members(request)?)
+        self.policy_of(&Members::of(&self.banks, self.banks.resolve(request.bank.as_deref())?)?)
     }
 
     fn policy_of(&self, members: &Members) -> Answer<api::BankPolicy> {
@@ -53,7 +61,11 @@ impl Governance {
             self.check_knows_authors(&members.bank)?;
         }
         let (roster, policy) = (&members.roster, updated(members.roster.policy(), update)?);
-        let mut change = if update.closed == Some(true) { roster.close(&members.keys()) } else { Change::default() };
+        let mut change = if update.closed == Some(true) {
+            roster.close(&self.keys_in_all_shards(&members)?)
+        } else {
+            Change::default()
+        };
         if update.closed == Some(false) && roster.is_closed() {
             change.claims.push(Statement::Opened.to_claim());
         }
@@ -110,7 +122,7 @@ impl Governance {
             Some(usage) if !request.purge => usage.highest_seq,
             _ => 0,
         };
-        let known = (!members.bank.is_public()).then(|| members.keys());
+        let known = if members.bank.is_public() { None } else { Some(self.keys_in_all_shards(&members)?) };
         if request.keep_ticket {
             return self.commit(&members, members.roster.remove_keeping_tickets(&node, "", keep_through));
         }

@@ -102,6 +102,7 @@ impl Joining {
             if previous.is_none() {
                 return Ok(None);
             }
+            self.save_copy_sources(bank)?;
             catalogue.set_query_only(&bank.id, None)?;
             if self.banks.all().contains(bank) {
                 engine.event_blocking(Event::BankOpened { bank: bank.id, held: store.record_ids(&bank.id) })?;

@@ -2,8 +2,10 @@
 //!
 //! A member of one shard is a member of all: it holds some of them, or none, and queries the rest.
 
+use std::collections::BTreeSet;
+
 use folklore_protocol::{
-    AuthorId,
+    AuthorId, BankId,
     bank::MAX_BANK_NAME_BYTES,
     canonical::{Lines, normalise},
 };
@@ -12,7 +14,11 @@ use folklore_store::{bank::BankInfo, catalogue::QueryOnly, shard::ShardName};
 use super::{governance::Governance, invitations::Invitations, joining::Joining, rotation::generate_key};
 use crate::{
     api::{self, Answer, ApiError, BankChange, Tickets, ticket::Ticket},
-    banks::members::Members,
+    banks::{
+        blocking::wait,
+        members::{Members, ids},
+        shards::is_whole_name,
+    },
     privacy::sanitize::brief,
 };
 
@@ -22,10 +28,24 @@ impl Joining {
         let mut create = request.request.clone();
         if let Some(count) = request.shards {
             create.name = self.first_shard_name(&normalise(&create.name, Lines::One), count)?;
+        } else {
+            self.check_not_sharded(&normalise(&create.name, Lines::One))?;
         }
         let created = self.banks.create(&create)?;
         self.open_other_shards()?;
         Ok(created)
+    }
+
+    /// An ordinary bank beside a sharded one of the same name would make that name ambiguous.
+    fn check_not_sharded(&self, name: &str) -> Answer<()> {
+        let own: Vec<BankInfo> = self.banks.all().into_iter().filter(|bank| self.banks.owns(bank)).collect();
+        if own.iter().any(|bank| is_whole_name(bank, name)) && own.iter().all(|bank| bank.name != name) {
+            let name = brief(name);
+            return Err(ApiError::bad_request(format!(
+                "bank '{name}' already exists with shards: choose another name"
+            )));
+        }
+        Ok(())
     }
 
     fn first_shard_name(&self, name: &str, count: usize) -> Answer<String> {
@@ -80,6 +100,17 @@ impl Joining {
             joined.held_shards = Some(bank.shards().into_iter().filter(is_held).map(|shard| shard.name).collect());
         }
         Ok(joined)
+    }
+
+    /// Saves the holders of a shard that this node is about to copy. The engine forgets them when the node's role
+    /// changes, and an empty copy would then look complete.
+    pub(super) fn save_copy_sources(&self, bank: &BankInfo) -> Answer<()> {
+        if bank.shard().is_some() {
+            let holders = wait(self.banks.engine.bank_peers(bank.id))?.sharing;
+            let bytes: Vec<u8> = holders.iter().flat_map(|holder| holder.0).collect();
+            self.banks.store.set_setting(&copy_sources_setting(&bank.id), &bytes)?;
+        }
+        Ok(())
     }
 
     /// Makes this node a query-only member of every shard that it lacks of its banks, so that no search omits one.
@@ -174,7 +205,19 @@ impl Governance {
         Ok(false)
     }
 
-    /// Closing a bank and removing a member list the authors whose records stay. An owner that only queries a shard
+    /// The keys that stay when a shard is closed: its own members, and those that only its other shards have seen.
+    pub(super) fn keys_in_all_shards(&self, members: &Members) -> Answer<Vec<AuthorId>> {
+        let mut keys = BTreeSet::from_iter(members.keys());
+        for shard in members.bank.shards().into_iter().filter(|shard| *shard != members.bank) {
+            let other = Members::of(&self.banks, shard)?;
+            // An invited member joins each shard with its invitation, whose limits an admission would lift.
+            let is_kept = |key: &AuthorId| other.roster.may_read(key) && other.roster.role(key).invitation.is_none();
+            keys.extend(other.keys().into_iter().filter(is_kept));
+        }
+        Ok(keys.into_iter().collect())
+    }
+
+    /// Closing a bank and removing a member list the authors whose records stay. An owner that has not copied a shard
     /// does not know them, and would hide their lessons.
     pub(super) fn check_knows_authors(&self, bank: &BankInfo) -> Answer<()> {
         for shard in bank.shard().map(|_| bank.shards()).unwrap_or_default() {
@@ -186,9 +229,44 @@ impl Governance {
                     brief(&members.bank.name)
                 )));
             }
+            let awaited = self.awaited_holders(&members)?;
+            if !awaited.is_empty() {
+                return Err(ApiError::refused(format!(
+                    "this node's copy of shard '{}' may be incomplete, so it cannot tell whose lessons must stay: run \
+                     'folklore sync --wait' while a holder is online, or 'folklore peers drop ID' for each that is \
+                     gone for good. The holders were {}",
+                    brief(&members.bank.name),
+                    ids(&awaited).join(", ")
+                )));
+            }
         }
         Ok(())
     }
+
+    /// The [saved](Joining::save_copy_sources) holders of a shard, until a sync has completed or they are dropped.
+    fn awaited_holders(&self, shard: &Members) -> Answer<Vec<AuthorId>> {
+        let setting = copy_sources_setting(&shard.bank.id);
+        let saved = self.banks.store.setting(&setting).unwrap_or_default();
+        if saved.is_empty() {
+            return Ok(Vec::new());
+        }
+        let peers = wait(self.banks.engine.snapshot())?.peers;
+        if peers.iter().any(|peer| peer.complete_as_of.contains_key(&shard.bank.id)) {
+            self.banks.store.set_setting(&setting, &[])?;
+            return Ok(Vec::new());
+        }
+        let mut known = BTreeSet::<AuthorId>::new();
+        for bank in shard.bank.shards() {
+            let seen = wait(self.banks.engine.bank_peers(bank.id))?;
+            known.extend(seen.sharing.into_iter().chain(seen.query_only));
+        }
+        known.extend(peers.iter().map(|peer| peer.id));
+        Ok(known.into_iter().filter(|key| saved.chunks(key.0.len()).any(|holder| holder == key.0)).collect())
+    }
+}
+
+fn copy_sources_setting(bank: &BankId) -> String {
+    format!("copy-sources/{bank}")
 }
 
 fn add_new(list: &mut Vec<String>, items: impl IntoIterator<Item = String>) {

@@ -221,7 +221,7 @@ fn sharing() -> Vec<Route> {
 
 fn membership() -> Vec<Route> {
     vec![
-        post("/v1/bank/members", ReadBank, "List members and invitations", |s, q| Ok(s.governance.members(&q)?.list())),
+        post("/v1/bank/members", ReadBank, "List members and invitations", |s, q| s.governance.members(&q)),
         post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| s.governance.policy(&q)),
         post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q: api::PolicyUpdate| {
             let set = |bank| s.governance.set_policy(&api::PolicyUpdate { bank, ..q.clone() });
