@@ -14,7 +14,7 @@ pub(super) use self::{
 };
 use super::{
     Context, prompt, team,
-    words::{bank_label, count, fields, short_hash, table},
+    words::{bank_label, count, fields, short_hash, table, whole_bank},
 };
 use crate::{
     api::{
@@ -157,12 +157,12 @@ fn created(bank: &BankInfo) -> String {
 }
 
 fn left(left: &LeftBank) -> String {
-    format!("left {}; the default is {}", bank_label(&left.bank), bank_label(&left.default))
+    format!("left {}; the default is {}", bank_label(&whole_bank(&left.bank)), bank_label(&whole_bank(&left.default)))
 }
 
 fn default_bank(default: &ResolvedBank) -> String {
     let state = if default.pinned { "pinned" } else { "not pinned, so joining a private bank can move it" };
-    format!("the default is {}, {state}", bank_label(&default.bank))
+    format!("the default is {}, {state}", bank_label(&whole_bank(&default.bank)))
 }
 
 /// On a terminal, the default bank moves only if the user agrees.
@@ -183,7 +183,7 @@ pub(super) fn confirm_default(name: &str, context: &mut Context) -> Answer<bool>
 
 fn default_change(response: &Joined) -> Option<String> {
     let previous = response.previous_default.as_ref()?;
-    let (label, id) = (bank_label(previous), short_hash(&previous.bank));
+    let (label, id) = (bank_label(&whole_bank(previous)), short_hash(&previous.bank));
     Some(match response.default_change? {
         DefaultChange::Moved => format!(
             "\nThis is now the default bank: its members receive what you write without --bank.\n\

@@ -176,7 +176,7 @@ async fn join(ticket: &str, mut site: SiteArgs, context: &mut Context) -> Answer
     // The default moves only once no member has refused the ticket.
     let request = JoinRequest { ticket, keep_default: true, keep_mode: true, ..JoinRequest::default() };
     let bank = typed::<Joined>(&client.post("bank/join", &request).await?)?.joined.bank;
-    let state = await_first_sync(&client, &bank).await?;
+    let state = await_all_shards(&client, &tickets, context).await?;
     site::use_bank(&bank, context).await?;
     let mut report = Report::of_site(context).await?;
     let head = match state {
@@ -192,9 +192,30 @@ async fn join(ticket: &str, mut site: SiteArgs, context: &mut Context) -> Answer
     context.show_own(&report, |report| report.after_join(&head))
 }
 
-/// Returns the bank's state once it is in sync, or after [`SYNC_WAIT`]. Fails if the members refuse this node.
-async fn await_first_sync(client: &Client, bank: &str) -> Answer<BankState> {
+/// Returns the state of the least advanced shard that has a holder, and warns of those that have none.
+async fn await_all_shards(client: &Client, tickets: &Tickets, context: &mut Context) -> Answer<BankState> {
     let deadline = Instant::now() + timing::wait(SYNC_WAIT);
+    let mut reached = Vec::new();
+    let mut silent = Vec::new();
+    let shards: Vec<_> = tickets.in_joining_order().map(|ticket| ticket.bank()).collect();
+    for shard in shards {
+        match await_first_sync(client, &shard.id.to_string(), deadline).await? {
+            BankState::Alone | BankState::CutOff | BankState::Refused => silent.push(shard.name),
+            state => reached.push(state),
+        }
+    }
+    if !reached.is_empty() && !silent.is_empty() {
+        let shards = silent.join(", ");
+        context
+            .out
+            .note(&format!("folklore: warning: no other holder of {shards} has answered, so lessons may be missing"));
+    }
+    let least_advanced_first = [BankState::Behind, BankState::Syncing, BankState::QueryOnly, BankState::InSync];
+    Ok(least_advanced_first.into_iter().find(|state| reached.contains(state)).unwrap_or(BankState::Alone))
+}
+
+/// Returns the bank's state once it is in sync, or at the deadline. Fails if the members refuse this node.
+async fn await_first_sync(client: &Client, bank: &str, deadline: Instant) -> Answer<BankState> {
     let mut refused_since = None;
     loop {
         let health: NetworkHealth = typed(&client.get("health").await?)?;

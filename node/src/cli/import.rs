@@ -12,6 +12,7 @@ use std::{
 };
 
 use clap::Args;
+use folklore_store::shard::ShardName;
 use indicatif::ProgressBar;
 use tempfile::TempDir;
 
@@ -20,11 +21,11 @@ use super::{
     induce::{ModelArgs, prompt as prompt_text},
     output::clean,
     prompt, upload,
-    words::{bank_label, count, in_bank, len, replaced},
+    words::{bank_label, count, in_bank, len, replaced, whole_bank},
 };
 use crate::{
     api::{
-        Answer, ApiError, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes, ImportReport,
+        Answer, ApiError, BankLabel, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes, ImportReport,
         ImportRequest, ImportResponse, ImportedFile, InBank, KnownKinds, Labels, NoLesson, NoteKind, Overruled,
         Redacted, ResolvedBank, SentReport, Shard, ShardedImportRequest, Skipped, UndoRequest, Unlabelled,
     },
@@ -124,7 +125,7 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
         return Err(ApiError::bad_request("none of the paths is UTF-8 text: rename the files"));
     }
     // The import itself reports an unknown bank.
-    let mut target = client.resolve_bank(request.bank.clone()).await.ok();
+    let mut target = resolve_target(&client, request.bank.clone(), shard).await;
     let is_other = |team: &ResolvedBank| target.as_ref().is_some_and(|it| it.bank.bank != team.bank.bank);
     let mut team = team::of_paths(&client, &request, context).await.filter(is_other);
     let mut request = ShardedImportRequest { request, shard, personal };
@@ -140,14 +141,14 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
         has_agreed = true;
     }
     if let Some(target) = target.as_ref().filter(|_| is_watched) {
-        announce(target, dry_run, events_wanted, context);
+        announce(target, shard, dry_run, events_wanted, context);
         if target.shared && !has_agreed && !dry_run {
-            consent::ask(&client, &request, &target.bank, context).await?;
+            consent::ask(&client, &request, &target_label(&target.bank, shard), context).await?;
         }
     }
     let mut events = start(&client, request, context, &mut unsent, &mut notes).await?;
     if let Some(target) = target.as_ref().filter(|_| !is_watched) {
-        announce(target, dry_run, events_wanted, context);
+        announce(target, shard, dry_run, events_wanted, context);
     }
     let bar = context.progress_bar("{bar:30} {bytes}/{total_bytes} {wide_msg}").filter(|_| !events_wanted);
     let mut shown = Shown { context, bar, events: events_wanted, dry_run };
@@ -188,7 +189,7 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
                 [summary(&response.totals)]
                     .into_iter()
                     .chain(notes)
-                    .chain([in_bank(bank.as_ref())])
+                    .chain([in_bank(bank.as_ref().map(|bank| target_label(bank, shard)).as_ref())])
                     .chain(undo)
                     .chain(team.filter(|_| response.totals.lessons > 0 && !personal).map(|team| team::hint(&team.bank)))
                     .collect::<String>()
@@ -198,11 +199,31 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
     Ok(code)
 }
 
+/// The bank of an import, or the shard of it that `--shard` names.
+async fn resolve_target(client: &Client, bank: Option<String>, shard: Option<Shard>) -> Option<ResolvedBank> {
+    let target = client.resolve_bank(bank).await.ok()?;
+    let imported = match (ShardName::parse(&target.bank.bank_name), shard) {
+        (Some(name), Some(shard)) if name.count == shard.count() => format!("{}@{}", name.bank, String::from(shard)),
+        _ => return Some(target),
+    };
+    Some(client.resolve_bank(Some(imported)).await.unwrap_or(target))
+}
+
+/// Unless the import is of this very shard, its lessons go to all shards.
+fn target_label(bank: &BankLabel, shard: Option<Shard>) -> BankLabel {
+    let names = ShardName::parse(&bank.bank_name).zip(shard);
+    if names.is_some_and(|(name, shard)| name.index == shard.index() && name.count == shard.count()) {
+        bank.clone()
+    } else {
+        whole_bank(bank)
+    }
+}
+
 /// Names the bank. Where stdout is JSON, only a shared one is worth a line on stderr.
-fn announce(target: &ResolvedBank, dry_run: bool, is_streamed: bool, context: &mut Context) {
+fn announce(target: &ResolvedBank, shard: Option<Shard>, dry_run: bool, is_streamed: bool, context: &mut Context) {
     let verb = if dry_run { "would import" } else { "importing" };
     let audience = if target.shared { ", which other nodes share" } else { "" };
-    let line = format!("{verb} into {}{audience}", bank_label(&target.bank));
+    let line = format!("{verb} into {}{audience}", bank_label(&target_label(&target.bank, shard)));
     if !context.out.is_json() && !is_streamed {
         context.out.text(&line);
     } else if target.shared {

@@ -1,5 +1,7 @@
 //! Formatting helpers for text output.
 
+use folklore_store::shard::ShardName;
+
 use crate::api::{Author, BankLabel, Redacted, Replaced, Standing, TimeMs};
 
 /// Characters of a lesson id in a list: 7 are the same for all, 13 remain to tell a million apart.
@@ -74,6 +76,12 @@ pub(super) fn author(author: &Author) -> String {
 /// `bank team (0123456789ab)`. Names are not unique: every node starts with a bank called `home`.
 pub(super) fn bank_label(label: &BankLabel) -> String {
     format!("bank {} ({})", label.bank_name, short_hash(&label.bank))
+}
+
+/// The label for something that concerns all shards. The daemon names a sharded bank by one of them.
+pub(super) fn whole_bank(label: &BankLabel) -> BankLabel {
+    let name = ShardName::parse(&label.bank_name).map_or(label.bank_name.as_str(), |shard| shard.bank);
+    BankLabel { bank: label.bank.clone(), bank_name: name.to_owned() }
 }
 
 /// A line to append to the output of a write.

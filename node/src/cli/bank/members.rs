@@ -6,7 +6,7 @@ use crate::{
     api::{self, Answer, BankChange, InvitationInfo, MemberInfo, MemberList},
     cli::{
         Context,
-        words::{bank_label, count, indent, short_hash, table},
+        words::{bank_label, count, indent, short_hash, table, whole_bank},
     },
     interfaces::client::{Client, typed},
 };
@@ -84,7 +84,9 @@ pub(super) async fn run(command: MemberCommand, context: &mut Context) -> Answer
             ("revoked the invitation to".into(), client.post("bank/revoke", &request).await?)
         }
     };
-    let text = |change: &BankChange| format!("{done} {}{}", bank_label(&change.policy.bank), consequences(change));
+    let text = |change: &BankChange| {
+        format!("{done} {}{}", bank_label(&whole_bank(&change.policy.bank)), consequences(change))
+    };
     context.show_with_warnings(&answer, text)
 }
 
@@ -99,7 +101,7 @@ pub(in crate::cli) async fn refusals(client: &Client) -> Answer<Vec<String>> {
 }
 
 fn removal(node: &str, change: &BankChange) -> String {
-    let mut text = format!("removed {node} from {}", bank_label(&change.policy.bank));
+    let mut text = format!("removed {node} from {}", bank_label(&whole_bank(&change.policy.bank)));
     for name in &change.revoked_invitations {
         text += &format!(
             "\nIts invitation '{name}' is revoked: new nodes need another from 'folklore bank invite'. To retire a \

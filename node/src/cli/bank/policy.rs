@@ -7,7 +7,7 @@ use crate::{
     api::{Answer, BankChange, BankPolicy, BankRequest, PolicyUpdate},
     cli::{
         Context,
-        words::{bank_label, fields},
+        words::{bank_label, fields, whole_bank},
     },
 };
 
@@ -115,5 +115,5 @@ fn text(policy: &BankPolicy) -> String {
         ("unvouched quota", &policy.unvouched_quota.map_or(NONE.into(), quota)),
     ]);
     let description = if policy.description.is_empty() { String::new() } else { format!(": {}", policy.description) };
-    format!("{}{description}\n{rows}", bank_label(&policy.bank))
+    format!("{}{description}\n{rows}", bank_label(&whole_bank(&policy.bank)))
 }

@@ -1,14 +1,15 @@
 //! What the `fleet` subcommands print: a site's set-up as its daemon reports it, and the next steps.
 
+use folklore_store::shard::ShardName;
 use serde::Serialize;
 
 use super::TICKET_DAYS;
 use crate::{
-    api::{Answer, BankLabel, BankPolicy, BankRequest, Status},
+    api::{Answer, BankInfo, BankLabel, BankPolicy, BankRequest, Status},
     cli::{
         Context, bank, gateway,
         up::home_config,
-        words::{fields, indent, short_hash},
+        words::{fields, indent, short_hash, whole_bank},
     },
     interfaces::client::typed,
     network::{Address, Scope},
@@ -58,7 +59,7 @@ impl Report {
         }
         Ok(Self {
             is_default: held.is_some_and(|it| it.default),
-            lessons: held.map_or(0, |it| it.lessons),
+            lessons: held.map_or(0, |it| lessons_in_all_shards(it, &status.banks)),
             bank,
             addresses: status.network.announced,
             upstream,
@@ -85,7 +86,7 @@ impl Report {
         let bank = match &self.bank {
             Some(label) => {
                 let role = if self.is_default { ", the default" } else { "" };
-                format!("{} ({}){role}", label.bank_name, short_hash(&label.bank))
+                format!("{} ({}){role}", whole_bank(label).bank_name, short_hash(&label.bank))
             }
             None => {
                 "none, so the gateway's lessons stay here: run 'folklore fleet init' or 'folklore fleet join'".into()
@@ -146,6 +147,15 @@ impl Report {
         };
         format!("{}{limit}", addresses.join(", "))
     }
+}
+
+fn lessons_in_all_shards(bank: &BankInfo, all: &[BankInfo]) -> u64 {
+    let Some(shard) = ShardName::parse(&bank.name) else { return bank.lessons };
+    let is_shard = |other: &&BankInfo| {
+        let is_named = ShardName::parse(&other.name).is_some_and(|it| it.bank == shard.bank && it.count == shard.count);
+        is_named && other.owner == bank.owner && other.public == bank.public
+    };
+    all.iter().filter(is_shard).map(|it| it.lessons).sum()
 }
 
 /// A TCP multiaddress in the form that `--address` takes.
