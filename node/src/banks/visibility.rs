@@ -7,7 +7,7 @@ use folklore_store::{
     runs::log::{RunError, RunInfo},
 };
 
-use super::shards::Shards;
+use super::shards::{Shards, is_within};
 use crate::api::MIN_ID_PREFIX;
 
 const SHORT_ID_DIGITS: usize = 16;
@@ -29,8 +29,8 @@ pub(crate) struct View {
 }
 
 impl View {
-    pub(crate) fn shows(&self, bank: &BankId) -> bool {
-        self.bank.is_none_or(|only| only == *bank)
+    pub(crate) fn shows(&self, store: &Store, bank: &BankId) -> bool {
+        is_within(store, self.bank, bank)
     }
 
     /// Whether a query may have effects on the node as a whole.
@@ -52,12 +52,12 @@ impl View {
     }
 
     pub(crate) fn runs(&self, store: &Store) -> Vec<RunInfo> {
-        store.runs_here().into_iter().filter(|run| self.shows(&run.bank)).collect()
+        store.runs_here().into_iter().filter(|run| self.shows(store, &run.bank)).collect()
     }
 
     pub(crate) fn run(&self, store: &Store, name: &str) -> Result<RunInfo, RunError> {
         match store.run_info(name)? {
-            run if self.shows(&run.bank) => Ok(run),
+            run if self.shows(store, &run.bank) => Ok(run),
             _ => Err(RunError::Unknown(name.into())),
         }
     }

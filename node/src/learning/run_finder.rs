@@ -64,12 +64,9 @@ pub(crate) struct RunFinder {
 }
 
 impl RunFinder {
-    /// The named bank, or all visible banks.
+    /// The named bank with all its shards, or all visible banks.
     pub fn banks_in(&self, bank: Option<&str>) -> Answer<Vec<BankInfo>> {
-        match bank {
-            Some(name) => Ok(vec![self.banks.resolve(Some(name))?]),
-            None => Ok(self.banks.all()),
-        }
+        Ok(self.banks.within(self.banks.search_filter(bank)?))
     }
 
     /// Matches tasks by exact key, else by part of a key, else by task text.

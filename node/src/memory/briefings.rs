@@ -136,7 +136,7 @@ impl Briefings {
     fn may_share_pin(&self, audience: &Audience<'_>, bank: &BankInfo, id: &LessonId) -> bool {
         let is_this_project = |tags: &Vec<String>| tags.first() == audience.projects.first();
         let team = self.mailboxes.of_bank(&bank.id);
-        audience.bank == Some(bank.id)
+        audience.bank.is_some_and(|own| self.curation.ingest.is_same_bank(&own, &bank.id))
             && self.banks.catalogue.teaches(&bank.id, id)
             && team.is_none_or(|team| team.settings.projects.iter().any(is_this_project))
     }

@@ -14,6 +14,7 @@ use folklore_protocol::{BankId, LessonId};
 use super::{Services, stats::shown_banks};
 use crate::{
     api::{self, Answer, ApiError, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
+    banks::shards::is_within,
     conversations::Conversations,
     recall::{Audience, Candidate, Eligibility, Selector},
     stats::errors::{CountedError, Source},
@@ -209,7 +210,7 @@ impl Search<'_> {
         }
         let projects = &self.audience.projects;
         let open = self.services.episodes.unanswered(u64::MAX)?.into_iter().filter(|episode| {
-            self.only.is_none_or(|only| only == episode.bank)
+            is_within(&self.services.banks.store, self.only, &episode.bank)
                 && (projects.is_empty() || projects.iter().any(|project| project == episode.project()))
         });
         let mut problems = Vec::new();

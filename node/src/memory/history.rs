@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode, RunSummary},
-    banks::{archive, service::Banks},
+    banks::{archive, service::Banks, shards::is_within},
     conversations::Conversations,
     learning::{
         episodes::Episodes,
@@ -53,7 +53,7 @@ impl History {
         let (only, store) = (self.banks.search_filter(request.bank.as_deref())?, &self.banks.store);
         self.runs.failover.delete_ended_copies()?;
         let journalled = conversations.runs(request.finished, only)?.into_iter().map(|run| (None, run));
-        let stored = self.banks.view.runs(store).into_iter().filter(|run| only.is_none_or(|only| only == run.bank));
+        let stored = self.banks.view.runs(store).into_iter().filter(|run| is_within(store, only, &run.bank));
         let stored = stored.map(|run| (run.ended.map(|ended| ended.digest), to_summary(run)));
         let mut runs: Vec<_> = stored.chain(journalled).collect();
         runs.retain(|(_, run)| run.outcome.is_some() == request.finished);

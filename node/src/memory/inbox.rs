@@ -24,13 +24,13 @@ pub(crate) struct Inbox {
 impl Inbox {
     /// One episode for each error without a lesson, most frequent first, and then the user's statements.
     pub fn list(&self, conversations: &Conversations, request: &api::EpisodesRequest) -> Answer<api::EpisodeList> {
-        let (only, banks) = (self.banks.search_filter(request.bank.as_deref())?, self.banks.all());
+        let banks = self.banks.within(self.banks.search_filter(request.bank.as_deref())?);
         let mut statements = self.episodes.all()?;
         statements.retain(|it| it.error.is_none() && it.state == State::Open && !is_learned_by_rules(it));
         statements.sort_by_key(|it| Reverse(it.at_ms));
         let mut open = self.episodes.unanswered(u64::MAX)?;
         open.extend(statements);
-        open.retain(|it| only.is_none_or(|only| only == it.bank) && banks.iter().any(|bank| bank.id == it.bank));
+        open.retain(|it| banks.iter().any(|bank| bank.id == it.bank));
         open.retain(|it| !self.has_lesson(it));
         let runs = live_runs(&self.banks, conversations)?;
         let page = open.iter().skip(request.offset).take(api::RUN_PAGE);

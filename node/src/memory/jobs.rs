@@ -49,7 +49,11 @@ impl Jobs {
         let held = self.induction.held_imports();
         let only = self.banks.view.bank;
         let mut jobs = self.induction.jobs.list();
-        jobs.retain(|(job, _)| only.is_none_or(|bank| Work::from_bytes(&job.work).is_ok_and(|work| work.bank == bank)));
+        jobs.retain(|(job, _)| {
+            only.is_none_or(|bank| {
+                Work::from_bytes(&job.work).is_ok_and(|work| self.ingest.is_same_bank(&bank, &work.bank))
+            })
+        });
         let jobs: Vec<_> = jobs.iter().map(|(job, running)| to_job(job, *running, &held)).collect();
         if only.is_some() {
             // The queue's totals and last error cover all banks.

@@ -364,7 +364,7 @@ impl Runs {
         if open.len() < MAX_OPEN_RUNS {
             return Ok(());
         }
-        for info in open.into_iter().rev().filter(|run| self.banks.view.shows(&run.bank)) {
+        for info in open.into_iter().rev().filter(|run| self.banks.view.shows(&self.banks.store, &run.bank)) {
             if self.failover.successor(&info)?.is_some() {
                 let lease = Lease { name: info.name, number: info.lease };
                 let run = lease.to_string();

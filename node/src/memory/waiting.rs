@@ -7,7 +7,7 @@ use folklore_store::bank::BankInfo;
 
 use crate::{
     api::{self, Answer, ApiError, Check, MIN_ID_PREFIX, short_id},
-    banks::service::Banks,
+    banks::{service::Banks, shards::is_within},
     learning::{
         episodes::Episodes,
         ingest::{Ingest, WaitingLesson},
@@ -27,7 +27,7 @@ impl Waiting {
     /// The entries for `review`. They show words that may be a customer's, so only an approver may see them.
     pub fn review_items(&self, bank: Option<&str>) -> Answer<Vec<api::ReviewItem>> {
         let only = self.banks.search_filter(bank)?;
-        let visible = self.visible()?.into_iter().filter(|(bank, _)| only.is_none_or(|only| only == bank.id));
+        let visible = self.visible()?.into_iter().filter(|(bank, _)| is_within(&self.banks.store, only, &bank.id));
         Ok(visible.map(|(bank, lesson)| self.review_item(&bank, lesson)).collect())
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use folklore_protocol::{BankId, Lesson, LessonId, State};
 
 use super::{Eligibility, reliance};
-use crate::api::SetAsideReason;
+use crate::{api::SetAsideReason, banks::shards::is_within};
 
 /// The lessons that are examined, so that a large project does not make `why` slow.
 const MAX_EXAMINED: usize = 2_000;
@@ -32,7 +32,7 @@ impl Eligibility<'_> {
     pub fn obstacle(&self, lesson: &Lesson, only: Option<BankId>) -> Option<(SetAsideReason, String)> {
         let id = lesson.id();
         let catalogue = &self.library.catalogue;
-        let mut banks = self.banks.iter().filter(|bank| only.is_none_or(|only| only == **bank));
+        let mut banks = self.banks.iter().filter(|bank| is_within(&self.library.store, only, bank));
         let (bank, state, _) = banks.find_map(|bank| catalogue.standing(&id, Some(bank)))?;
         if let Some(invalidity) = self.invalidity(lesson) {
             return Some(invalidity);

@@ -90,7 +90,7 @@ impl Pass<'_> {
         let is_named = self.audience.other_banks == OtherBanks::None;
         let mut banks = Vec::new();
         for bank in self.banks.all() {
-            let is_main = Some(bank.id) == self.audience.bank;
+            let is_main = self.is_main(&bank);
             let is_wanted = if is_named { is_main } else { !bank.is_public() };
             match self.ingest.check_may_write(&bank.id) {
                 _ if !is_wanted => {}
@@ -127,7 +127,12 @@ impl Pass<'_> {
         let assessment = self.banks.catalogue.assess(&bank.id, &lesson.id());
         let is_given = assessment.is_some_and(|it| it.injectable(bank.is_public()));
         let was_given = *state == State::Disputed && !bank.is_public();
-        Some(bank.id) == self.audience.bank && (is_given || was_given)
+        self.is_main(bank) && (is_given || was_given)
+    }
+
+    /// Whether this is the audience's bank, or a shard of it.
+    fn is_main(&self, bank: &BankInfo) -> bool {
+        self.audience.bank.is_some_and(|main| self.ingest.is_same_bank(&main, &bank.id))
     }
 }
 

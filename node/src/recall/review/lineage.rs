@@ -12,7 +12,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::{
     api::{Answer, short_id},
-    banks::service::Banks,
+    banks::{service::Banks, shards::Shards},
     scope::exception_tag,
 };
 
@@ -96,7 +96,12 @@ impl Versions<'_> {
                 }
             }
         }
-        found.retain(|id| self.banks.catalogue.standing(id, self.banks.view.bank.as_ref()).is_some());
+        let Banks { view, store, catalogue, .. } = self.banks;
+        let shards = view.bank.map(|bank| Shards::of(store, &bank));
+        found.retain(|id| {
+            let shard = shards.as_ref().map(|shards| shards.holding(catalogue, id));
+            catalogue.standing(id, shard.as_ref()).is_some()
+        });
         Ok(found)
     }
 }
