@@ -7,6 +7,7 @@ mod member;
 mod phrases;
 mod refusals;
 mod sharded_bank;
+mod sharded_commands;
 mod shards;
 
 use folklore_tests::{Node, node::text};

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use super::{join, sync};
 use crate::hooks::conversation::{Conversation, lesson_for};
 
-const TOPICS: [&str; 8] = ["kafka", "postgres", "nginx", "redis", "docker", "terraform", "grafana", "webpack"];
+pub(super) const TOPICS: [&str; 8] =
+    ["kafka", "postgres", "nginx", "redis", "docker", "terraform", "grafana", "webpack"];
 
 fn question(topic: &str) -> String {
     format!("How do I upgrade {topic} safely?")
@@ -19,7 +20,7 @@ fn lesson(topic: &str) -> Value {
 }
 
 /// The holders of two shards with a lesson for each topic, and the ticket from before the second one joined.
-fn two_shards() -> ([Node; 2], String) {
+pub(super) fn two_shards() -> ([Node; 2], String) {
     let holders = ["first", "second"].map(Node::started);
     let corpus: String = TOPICS.iter().map(|topic| format!("{}\n", lesson(topic))).collect();
     let file = write(holders[0].scratch(), "corpus.jsonl", corpus.as_bytes()).display().to_string();
@@ -33,7 +34,7 @@ fn search(node: &Node, task: &str) -> Value {
     node.recall(&json!({"task": task, "bank": "corpus", "min_score": 0, "deadline_ms": 30_000}))
 }
 
-fn await_all_shards(node: &Node) {
+pub(super) fn await_all_shards(node: &Node) {
     until("an answer from each shard", PATIENCE, || search(node, "upgrade")["note"].is_null().then_some(()));
 }
 
