@@ -18,6 +18,7 @@ use crate::{
         Answer, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName, OutOfScopeLesson,
         Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest,
     },
+    banks::shards::is_within,
     conversations::session::{Context, Offer, PROMPT_ACTION, Session},
     learning::{
         episodes::{Episode, State, Watch, trial::Trial},
@@ -114,7 +115,7 @@ impl Conversations {
     }
 
     fn in_banks(&self, mut lessons: Vec<(BankId, LessonId)>, only: Option<BankId>) -> Vec<LessonInBank> {
-        lessons.retain(|(bank, _)| only.is_none_or(|only| only == *bank));
+        lessons.retain(|(bank, _)| is_within(self.ingest.store(), only, bank));
         lessons.iter().map(|(bank, id)| LessonInBank { lesson: self.lesson_name(id), bank: bank.to_string() }).collect()
     }
 
@@ -154,7 +155,7 @@ impl Conversations {
         let texts = trigger_texts(session);
         let folded = texts.iter().flat_map(|(text, place)| selector.folded_in(text, *place));
         let folded = folded
-            .filter(|(candidate, _)| only.is_none_or(|bank| bank == candidate.bank))
+            .filter(|(candidate, _)| is_within(self.ingest.store(), only, &candidate.bank))
             .map(|(candidate, latest)| (candidate.lesson.id(), SetAsideReason::Folded, latest.to_string()));
         let stopped = selector.stopped_matches(&session.task, &texts).into_iter().filter_map(|candidate| {
             let (reason, detail) = selector.eligibility.obstacle(&candidate.lesson, only)?;
@@ -181,7 +182,7 @@ impl Conversations {
         let audience = Audience { loaded: &session.loaded, ..self.audience(session) };
         let given: BTreeSet<LessonId> = session.context(None).offers.values().map(|offer| offer.lesson).collect();
         let mut rules = self.episodes.selector(audience).rules_left_out();
-        rules.retain(|rule| only.is_none_or(|bank| bank == rule.bank) && !given.contains(&rule.lesson.id()));
+        rules.retain(|rule| is_within(self.ingest.store(), only, &rule.bank) && !given.contains(&rule.lesson.id()));
         rules.iter().map(|rule| self.lesson_name(&rule.lesson.id())).collect()
     }
 

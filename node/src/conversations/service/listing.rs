@@ -8,7 +8,7 @@ use folklore_store::run::{Run, one_line};
 use super::{Conversations, logged};
 use crate::{
     api::{Answer, RunSummary, TimeMs},
-    banks::engine::local_bank,
+    banks::{engine::local_bank, shards::is_within},
     conversations::{event::Origin, journal::JournalFile, session::Session},
     privacy::sanitize::GATEWAY_AGENT,
     recall::Audience,
@@ -125,7 +125,7 @@ impl Conversations {
                     outcome: file.ended.then_some(run.outcome.unwrap_or(Outcome::Unknown)),
                     ..run.clone()
                 };
-                if only.is_none_or(|only| only == bank) {
+                if is_within(self.ingest.store(), only, &bank) {
                     runs.push((origin.clone(), run));
                 }
             }
