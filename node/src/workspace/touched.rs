@@ -6,7 +6,7 @@ use folklore_os::dirs::canonicalize;
 
 pub(crate) use super::project::shell::MAX_PATH_BYTES;
 use super::project::{
-    Moves, Project, native,
+    Moves, Project, common_git_dir, native,
     shell::{Mention, Reader, Role},
 };
 
@@ -35,9 +35,9 @@ impl Touched {
         Self(paths)
     }
 
-    /// Those in `project`, from its root, and then the paths that they had before their folders were renamed.
+    /// Those in any worktree of `project`, from its root, and then their paths before their folders were renamed.
     pub fn in_checkout(&self, project: &Project, moves: &Moves) -> Vec<String> {
-        let relative = self.0.iter().filter_map(|path| from_root(project, path));
+        let relative = self.0.iter().filter_map(|path| from_worktree(project, path));
         let current: Vec<String> = relative.filter(|path| !path.is_empty()).take(MAX_FILES).collect();
         let former: Vec<String> = current.iter().flat_map(|path| moves.former_paths(path)).collect();
         current.into_iter().chain(former).take(MAX_FILES).collect()
@@ -80,8 +80,27 @@ pub(crate) fn by_spelling(action: &str) -> Vec<String> {
 
 /// A path as the project spells it, or `None` if it is outside. It need not exist.
 pub(crate) fn from_root(project: &Project, path: &Path) -> Option<String> {
-    let (existing, real) = path.ancestors().find_map(|it| Some((it, canonicalize(it).ok()?)))?;
-    let names = real.strip_prefix(&project.root).ok()?.iter().chain(path.strip_prefix(existing).ok()?);
+    relative_to(&project.root, &resolve(path)?)
+}
+
+/// Like [`from_root`], but a path in another worktree of the same repository starts at the root of that worktree.
+fn from_worktree(project: &Project, path: &Path) -> Option<String> {
+    let real = resolve(path)?;
+    let nearest = real.ancestors().take_while(|dir| *dir != project.root).find(|dir| dir.join(".git").exists());
+    let repository = |root: &Path| canonicalize(common_git_dir(root)).ok();
+    let worktree = nearest.filter(|root| repository(root).is_some_and(|it| Some(it) == repository(&project.root)));
+    relative_to(worktree.unwrap_or(&project.root), &real)
+}
+
+/// Resolves the symbolic links in the part of `path` that exists.
+fn resolve(path: &Path) -> Option<PathBuf> {
+    let (existing, mut real) = path.ancestors().find_map(|it| Some((it, canonicalize(it).ok()?)))?;
+    real.extend(path.strip_prefix(existing).ok()?);
+    Some(real)
+}
+
+fn relative_to(root: &Path, path: &Path) -> Option<String> {
+    let names = path.strip_prefix(root).ok()?.iter();
     Some(names.map(|name| name.to_string_lossy()).collect::<Vec<_>>().join("/"))
 }
 
@@ -136,6 +155,36 @@ mod tests {
         }
         assert_eq!(by_spelling("cat /repo/web/a.ts ./b.md x"), ["a.ts", "web/a.ts", "repo/web/a.ts", "b.md"]);
         assert_eq!(by_spelling("(cd web && cat a.ts); cat b.md"), ["web", "web/a.ts", "b.md"]);
+    }
+
+    #[test]
+    fn a_file_in_another_worktree_starts_at_the_root_of_that_worktree() {
+        let folder = tempfile::tempdir().unwrap();
+        let write = |name: &str, text: &str| {
+            let path = folder.path().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        };
+        write("shop/.git/worktrees/w/commondir", "../..\n");
+        write("shop/.worktrees/w/.git", "gitdir: ../../.git/worktrees/w\n");
+        write("shop2/.git", "gitdir: ../shop/.git/worktrees/w\n");
+        write("shop/.git/modules/lib/HEAD", "");
+        write("shop/lib/.git", "gitdir: ../.git/modules/lib\n");
+        write("blog/.git/HEAD", "");
+        for tree in ["shop/.worktrees/w", "shop2", "shop/lib", "blog"] {
+            write(&format!("{tree}/api/models.py"), "");
+        }
+        let project = Project::of(&folder.path().join("shop"));
+        for (action, expected) in [
+            (r#"Write {"file_path":".worktrees/w/api/new.py"}"#, vec!["api/new.py"]),
+            ("cd .worktrees/w && cat api/models.py", vec!["api/models.py"]),
+            ("cd ../shop2 && cat api/models.py", vec!["api/models.py"]),
+            ("cat lib/api/models.py", vec!["lib/api/models.py"]),
+            ("cat ../blog/api/models.py", vec![]),
+        ] {
+            let files = Touched::by(action, &project.root).in_checkout(&project, &Moves::default());
+            assert_eq!(files, expected, "{action}");
+        }
     }
 
     #[test]
