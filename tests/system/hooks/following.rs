@@ -109,6 +109,25 @@ fn a_lesson_follows_its_renamed_folder() {
 }
 
 #[test]
+fn a_lesson_follows_its_folder_past_a_stub_until_the_rename_is_undone() {
+    let node = Node::started("a");
+    let (checkout, _) = with_web_lesson(&node);
+    git(&checkout, "branch before");
+    git(&checkout, "mv web shop");
+    checkout.commit();
+    checkout.write("web/README.md", "See the shop.\n");
+    checkout.commit();
+    reading(&node, "shop/src/cart.ts").gives(CENTS);
+    git(&checkout, "mv shop store");
+    checkout.commit();
+    reading(&node, "store/src/cart.ts").gives(CENTS);
+
+    git(&checkout, "checkout -q before");
+    checkout.write("shop/new.ts", "");
+    assert_eq!(reading(&node, "shop/new.ts").context(), "");
+}
+
+#[test]
 fn a_lesson_does_not_spread_to_a_folder_that_its_files_were_merged_into() {
     let node = Node::started("a");
     let (checkout, _) = with_web_lesson(&node);

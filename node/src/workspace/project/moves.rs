@@ -92,18 +92,16 @@ impl Moves {
         Some(Self { stamp, head: Some(head), renames })
     }
 
-    /// The candidates that are renames, and then the known renames. One whose old folder has come back is dropped.
+    /// The candidates that are renames, and then the known renames, apart from those that have been undone.
     fn confirmed(&self, root: &Path, candidates: Vec<Candidate<'_>>, deadline: Instant) -> Option<Vec<Move>> {
         let mut objects = Vec::new();
         for Candidate { commit, folders: Move { from, to } } in &candidates {
-            objects.extend([format!("{commit}:{from}"), format!("{commit}^:{to}"), format!("HEAD:{from}")]);
+            objects.extend([format!("{commit}:{from}"), format!("{commit}^:{to}")]);
         }
-        objects.extend(self.renames.iter().map(|it| format!("HEAD:{}", it.from)));
         let missing = are_missing(root, &objects, deadline)?;
-        let (of_candidates, of_known) = missing.split_at_checked(3 * candidates.len())?;
 
         let mut new: Vec<Candidate<'_>> = Vec::new();
-        for (candidate, missing) in candidates.into_iter().zip(of_candidates.chunks(3)) {
+        for (candidate, missing) in candidates.into_iter().zip(missing.chunks(2)) {
             let Move { from, to } = &candidate.folders;
             // The folder went where most of its files went, and its subfolders went with it.
             let is_settled = |Candidate { commit, folders }: &Candidate<'_>| {
@@ -115,14 +113,37 @@ impl Moves {
             }
         }
         let mut renames: Vec<Move> = new.into_iter().map(|it| it.folders).collect();
-        for (known, is_still_gone) in self.renames.iter().zip(of_known) {
-            if *is_still_gone && !renames.contains(known) {
+        for known in &self.renames {
+            if !renames.contains(known) {
                 renames.push(known.clone());
             }
         }
         renames.truncate(MAX_MOVES);
-        Some(renames)
+        without_undone(root, &renames, deadline)
     }
+}
+
+/// Drops each rename whose old folder is back while its new one is gone, as after a revert or on an older branch.
+/// The old folder alone proves nothing: it may hold only a note that points to the new one.
+fn without_undone(root: &Path, renames: &[Move], deadline: Instant) -> Option<Vec<Move>> {
+    let mut objects = Vec::new();
+    for (at, Move { from, to }) in renames.iter().enumerate() {
+        let later = renames[..at].iter().rev();
+        let latest = later.fold(to.clone(), |path, next| moved(&path, &next.from, &next.to).unwrap_or(path));
+        // A folder that was renamed back is no evidence for the rename.
+        let latest = if latest == *from { to } else { &latest };
+        objects.extend([from, to, latest].map(|folder| format!("HEAD:{folder}")));
+    }
+    let missing = are_missing(root, &objects, deadline)?;
+    let mut kept = Vec::new();
+    for (rename, missing) in renames.iter().zip(missing.chunks(3)) {
+        let is_back = !missing[0];
+        let is_destination_gone = missing[1] && missing[2];
+        if !(is_back && is_destination_gone) {
+            kept.push(rename.clone());
+        }
+    }
+    Some(kept)
 }
 
 /// `path` with the folder `to` in place of `from`, if it is at or below that.
