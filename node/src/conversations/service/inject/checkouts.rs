@@ -29,7 +29,8 @@ impl Conversations {
                 briefing.injected.retain(|it| it.lesson.tags.has_project());
                 self.give_unless_own(draft, briefing, None);
             }
-            self.answer_paths(draft, audience, Some(&checkout.files));
+            self.answer_paths(draft, audience.clone(), Some(&checkout.files));
+            self.answer_activity(draft, audience, call);
         }
     }
 
