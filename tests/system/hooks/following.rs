@@ -128,6 +128,21 @@ fn a_lesson_follows_its_folder_past_a_stub_until_the_rename_is_undone() {
 }
 
 #[test]
+fn a_rename_is_noticed_from_two_folders_above() {
+    let node = Node::started("a");
+    let (checkout, _) = with_web_lesson(&node);
+    git(&checkout, "mv web shop");
+    checkout.commit();
+    std::fs::create_dir(node.scratch().join("acme")).unwrap();
+    std::fs::rename(&checkout.root, node.scratch().join("acme/depot")).unwrap();
+    Conversation::new(&node, "acme/depot").teach(&["--path", "api/**", "Dates are in UTC."]).ok();
+
+    let above = Conversation::new(&node, ".");
+    above.prompt("Add a page");
+    above.tool("cat acme/depot/shop/src/cart.ts", 0, "").gives(CENTS);
+}
+
+#[test]
 fn a_lesson_does_not_spread_to_a_folder_that_its_files_were_merged_into() {
     let node = Node::started("a");
     let (checkout, _) = with_web_lesson(&node);

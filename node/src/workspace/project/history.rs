@@ -90,7 +90,7 @@ impl ProjectHistory {
     }
 
     /// Reads the renames in the commits that the checkout has gained, for at most `limit`. For a folder without git,
-    /// does so for the checkouts directly below it.
+    /// does so for the checkouts directly below it, and for the deeper ones that have been observed.
     pub fn note_moves(&self, project: &Project, limit: Duration) {
         if project.opted_out || !self.home.join("home.json").exists() {
             return;
@@ -100,6 +100,7 @@ impl ProjectHistory {
         if !project.is_checkout() {
             let entries = fs::read_dir(&project.root).into_iter().flatten().flatten().take(MAX_ENTRIES_BELOW);
             roots = entries.map(|entry| entry.path()).filter(|root| !root.join(OPT_OUT_FILE).exists()).collect();
+            roots.extend(self.observed_deep_below(&project.root));
         }
         for root in roots.iter().filter(|root| root.join(".git").exists()) {
             let file = moves_file(root);
@@ -110,6 +111,14 @@ impl ProjectHistory {
                 tracing::warn!(%error, "cannot note the renamed folders, so their lessons may not follow them");
             }
         }
+    }
+
+    /// The observed checkouts that are more than one level below `folder`. Searching for others would mean walking
+    /// through a user's whole home at every prompt.
+    fn observed_deep_below(&self, folder: &Path) -> Vec<PathBuf> {
+        let observed = self.all_local().flat_map(|local| local.folders);
+        let below = observed.filter(|root| root.strip_prefix(folder).is_ok_and(|rest| rest.iter().count() > 1));
+        below.filter(|root| !root.ancestors().any(|dir| dir.join(OPT_OUT_FILE).exists())).collect()
     }
 
     /// The working tree in which a project with one of these tags was last used, or else any checkout of it.
@@ -165,6 +174,13 @@ impl ProjectHistory {
         Local { tags: project.to_vec(), ..self.read(&file_of("project", project)).unwrap_or_default() }
     }
 
+    /// Reads every project's file.
+    fn all_local(&self) -> impl Iterator<Item = Local> {
+        let files = fs::read_dir(self.home.join(DIR)).into_iter().flatten().flatten();
+        let names = files.filter_map(|file| file.file_name().into_string().ok());
+        names.filter(|name| name.starts_with("project-")).filter_map(|name| self.read::<Local>(&name))
+    }
+
     fn save(&self, mut local: Local) -> io::Result<()> {
         local.former_tags = distinct(local.former_tags.into_iter().filter(|tag| !local.tags.contains(tag)));
         local.former_tags.truncate(MAX_OTHER_NAMES);
@@ -188,10 +204,7 @@ impl ProjectHistory {
 
     /// A checkout of a project that has all these tags, in any order. Reads every project's file.
     pub fn folder_of_all(&self, tags: &[String]) -> Option<PathBuf> {
-        let files = fs::read_dir(self.home.join(DIR)).into_iter().flatten().flatten();
-        let names = files.filter_map(|file| file.file_name().into_string().ok());
-        let projects = names.filter(|name| name.starts_with("project-")).filter_map(|name| self.read::<Local>(&name));
-        let matching = projects.filter(|local| tags.iter().all(|tag| local.tags.contains(tag)));
+        let matching = self.all_local().filter(|local| tags.iter().all(|tag| local.tags.contains(tag)));
         // A fork has more tags than the original, and words that the original's readers lack.
         self.folder(&matching.min_by_key(|local| local.tags.len())?.tags)
     }
@@ -207,10 +220,8 @@ impl ProjectHistory {
 
     /// A tag, and then all other tags of the projects that have it as any of their names. Reads every project's file.
     pub fn synonyms(&self, tag: &str) -> Vec<String> {
-        let files = fs::read_dir(self.home.join(DIR)).into_iter().flatten().flatten();
-        let names = files.filter_map(|file| file.file_name().into_string().ok());
         let mut all = vec![tag.to_owned()];
-        for local in names.filter(|name| name.starts_with("project-")).filter_map(|name| self.read::<Local>(&name)) {
+        for local in self.all_local() {
             let team_names = self.team_names(&local.tags).unwrap_or_default();
             let known: Vec<_> = local.tags.into_iter().take(1).chain(local.former_tags).chain(team_names).collect();
             if known.iter().any(|other| other == tag) {
