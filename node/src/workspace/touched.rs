@@ -1,13 +1,19 @@
 //! Finds the files that a tool call reads or edits. A listing or a search result that mentions a file is not work on it.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use folklore_os::dirs::canonicalize;
 
 pub(crate) use super::project::shell::MAX_PATH_BYTES;
-use super::project::{
-    Moves, Project, common_git_dir, native,
-    shell::{Mention, Reader, Role},
+use super::{
+    glob::{self, Expander},
+    project::{
+        Moves, Project, common_git_dir, native,
+        shell::{Mention, Reader, Role},
+    },
 };
 
 /// The files of one call that count.
@@ -22,16 +28,28 @@ impl Touched {
     /// `action` runs in `folder`, which is among them.
     pub fn by(action: &str, folder: &Path) -> Self {
         let mut paths = vec![folder.to_owned()];
-        for Mention { role, path, .. } in Reader::new(folder).read(action) {
+        let mut expander = Expander::default();
+        let mut matches = Vec::new();
+        for Mention { role, name, path } in Reader::new(folder).read(action) {
             let counts = match role {
                 Role::File => !path.is_dir(),
                 Role::Word => path.is_file(),
                 Role::Directory => path.is_dir(),
             };
-            if counts && !paths.contains(&path) {
+            if counts {
                 paths.push(path);
+            } else if role == Role::Word {
+                if let Some(file) = file_before_colon(&path) {
+                    paths.push(file);
+                } else if matches.len() < MAX_FILES && glob::is_expanded(&name.to_string_lossy(), action) {
+                    matches.extend(expander.files(&path));
+                }
             }
         }
+        // Only the first files count, so those that are named come before those that a pattern matches.
+        paths.extend(matches);
+        let mut seen = BTreeSet::new();
+        paths.retain(|path| seen.insert(path.clone()));
         Self(paths)
     }
 
@@ -58,6 +76,15 @@ impl Touched {
         found.retain(|it| !it.opted_out && !is_submodule(it) && it.name != above.name);
         found
     }
+}
+
+/// The existing file in a test's id or a position, such as `a.py::test_b` or `a.py:12`.
+fn file_before_colon(path: &Path) -> Option<PathBuf> {
+    // A test's parameters may contain slashes.
+    path.ancestors().find_map(|it| {
+        let (name, _) = it.file_name()?.to_str()?.split_once(':')?;
+        Some(it.with_file_name(name)).filter(|file| file.is_file())
+    })
 }
 
 /// What look like the files of `action`, for an agent whose checkout is out of reach. Any folder of an absolute path
@@ -146,6 +173,12 @@ mod tests {
             ("(cd web && cat src/a.ts ../README.md)", vec!["web", "web/src/a.ts", "README.md"]),
             ("cat <<E >README.md\nweb/src/a.ts\nE", vec!["README.md"]),
             ("ls web; cd ..", vec![]),
+            ("sed -i s/a/b/ web/src/*.ts README.md", vec!["README.md", "web/src/a.ts"]),
+            ("cat {api,web}/*/a.ts", vec!["web/src/a.ts"]),
+            ("cat api/*.py web/*.py", vec![]),
+            ("find . -name '*.md'; grep -r --include=R*.md a", vec![]),
+            ("pytest web/src/a.ts::test_a[b/c]", vec!["web/src/a.ts"]),
+            ("vim README.md:12:3 gone.md:1", vec!["README.md"]),
         ] {
             assert_eq!(
                 Touched::by(action, &project.root).in_checkout(&project, &Moves::default()),
