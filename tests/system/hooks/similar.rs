@@ -163,3 +163,13 @@ fn among_many_lessons_a_briefing_has_only_the_latest_that_are_unconfirmed() {
     let reply = in_shop(&node).prompt("Rename a button");
     assert!(reply.gives("the podcasts").context().matches(" owns the ").count() <= 4, "{}", reply.context());
 }
+
+#[test]
+fn a_command_from_a_folder_above_brings_a_similar_lesson_of_its_checkout() {
+    let node = Node::started("a");
+    decide(&node, MIGRATIONS, &[]);
+    let above = Conversation::new(&node, ".");
+    above.prompt("Add a page");
+    assert_eq!(above.tool(MIGRATE, 0, "").context(), "");
+    above.tool(&format!("cd shop && {MIGRATE}"), 0, "").gives(MIGRATIONS);
+}

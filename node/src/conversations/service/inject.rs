@@ -205,7 +205,13 @@ impl Conversations {
     fn answer_activity(&self, draft: &mut Draft<'_>, mut audience: Audience<'_>, call: Option<&ToolCall<'_>>) {
         let Draft { session, event, .. } = *draft;
         let budget = self.settings.search_tokens.saturating_mul(CHARS_PER_TOKEN);
-        let room = budget.saturating_sub(session.context(event.subagent.as_deref()).searched_chars());
+        let mut room = budget.saturating_sub(session.context(event.subagent.as_deref()).searched_chars());
+        // The searches for other checkouts may have added to this reply already.
+        for entry in &draft.entries {
+            if let Entry::Offer { offer, .. } = entry {
+                room = room.saturating_sub(offer.searched_chars.unwrap_or(0));
+            }
+        }
         if room == 0 {
             return;
         }
