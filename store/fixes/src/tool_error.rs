@@ -62,8 +62,8 @@ impl ToolError {
             });
         }
         let wrapped = Wrapped::parse(&output, tool);
-        let mut class = wrapped.class.map(str::to_owned);
-        let mut message = wrapped.message();
+        let mut message = wrapped.message().to_owned();
+        let mut class = wrapped.class;
         if message.contains('\n') {
             // Only in a tool's failure is this a traceback or a message with details, rather than a program's output.
             if tool.is_none() || !is_marked {
@@ -71,8 +71,8 @@ impl ToolError {
             }
             let main = Output::new(&message).likely().first()?.clone();
             let inner = Wrapped::parse(main.line(), tool);
-            class = inner.class.map(str::to_owned).or(class);
-            message = inner.message();
+            message = inner.message().to_owned();
+            class = inner.class.or(class);
         }
         let message = ErrorSignature::from_message(&message);
         message.is_specific().then(|| Self { tool: tool.map(str::to_owned), class, message, is_marked })
@@ -118,7 +118,7 @@ impl ToolError {
             return false;
         }
         let stored = Wrapped::parse(FixCondition::parse(condition).map_or("", |it| it.error), subject);
-        if stored.class.zip(self.class.as_deref()).is_some_and(|(theirs, ours)| theirs != ours) {
+        if stored.class.as_deref().zip(self.class.as_deref()).is_some_and(|(theirs, ours)| theirs != ours) {
             return false;
         }
         let restated = ErrorSignature::from_line(stored.around(self.message.line()));
@@ -134,7 +134,7 @@ mod tests {
 
     const CALL: &str = r#"start_mister {"zone":3}"#;
     const MESSAGE: &str = "Greenhouse vents are sealed";
-    const WRAPPERS: [&str; 17] = [
+    const WRAPPERS: [&str; 21] = [
         "@",
         "Error: @",
         "ValueError: @",
@@ -151,6 +151,10 @@ mod tests {
         "<error>Error: ValueError - @</error>",
         r#"{"error": "@"}"#,
         r#"{"error": {"type": "tool_error", "message": "ValueError: @"}}"#,
+        r#"{"type":"text","text":"Error executing tool start_mister: @","annotations":null}"#,
+        r#"[{"type":"text","text":"Error: @"}]"#,
+        "Error: ValueError('@', 409)\n Please fix your mistakes.",
+        "Error: ValueError(409, '@')",
         "Traceback (most recent call last):\n  File \"tools.py\", line 4, in mist\nValueError: @",
     ];
 
@@ -180,6 +184,39 @@ mod tests {
                 assert!(!lookup_tags(&met.replace('@', other)).contains(&fix.error_tag), "{learned} -> {met}");
             }
         }
+    }
+
+    #[test]
+    fn a_fix_crosses_the_escapes_of_json_in_both_directions() {
+        for (message, escaped) in [
+            ("Die Lüftung im Gewächshaus ist geschlossen", r"Die L\u00fcftung im Gew\u00e4chshaus ist geschlossen"),
+            ("Greenhouse vents are sealed 🌱", r"Greenhouse vents are sealed \ud83c\udf31"),
+            ("Greenhouse vents and/or doors are\tsealed", r"Greenhouse vents and\/or doors are\tsealed"),
+        ] {
+            let bare = format!("Error: {message}");
+            let json = format!(r#"{{"error": "{escaped}"}}"#);
+            for (learned, met) in [(&bare, &json), (&json, &bare), (&json, &json)] {
+                assert!(answers(&fix_for(learned), ToolError::of_failure(CALL, met)), "{learned} -> {met}");
+            }
+        }
+        let fix = fix_for(r#"{"error": "Die L\u00fcftung im Haus ist geschlossen"}"#);
+        assert!(!answers(&fix, ToolError::of_failure(CALL, "Error: Die Tür im Haus ist geschlossen")));
+    }
+
+    #[test]
+    fn a_fix_crosses_json_inside_a_text_block() {
+        let nested = r#"[{"type":"text","text":"{\"error\": \"@\"}"}]"#.replace('@', MESSAGE);
+        assert!(answers(&fix_for(&format!("Error: {MESSAGE}")), ToolError::of_failure(CALL, &nested)));
+        let fix = fix_for(&nested);
+        assert!(answers(&fix, ToolError::of_failure(CALL, MESSAGE)));
+        assert!(!answers(&fix, ToolError::of_failure(CALL, "Greenhouse vents are jammed")));
+    }
+
+    #[test]
+    fn a_successful_text_block_is_no_error() {
+        let result = r#"[{"type":"text","text":"42 rows"}]"#;
+        assert!(failure(CALL, result).is_none());
+        assert!(ToolError::of_unmarked(CALL, result).is_none());
     }
 
     #[test]

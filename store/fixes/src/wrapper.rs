@@ -5,11 +5,14 @@
 //! | wrapper | example |
 //! | --- | --- |
 //! | a label that says only that a tool failed | `Error executing tool 'mist' with arguments {"zone": 3}: MESSAGE` |
-//! | an exception's class | `ValueError: MESSAGE`, `ValueError('MESSAGE')` |
+//! | an exception's class | `ValueError: MESSAGE`, `ValueError('MESSAGE')`, `ValueError('MESSAGE', 409)` |
 //! | a JSON object | `{"error": "MESSAGE"}`, `{"error": {"code": 9, "message": "MESSAGE"}}` |
+//! | an MCP text block | `[{"type": "text", "text": "MESSAGE"}]` |
 //! | a closing request to try again | `MESSAGE. Please try again.` |
 
 use std::ops::Range;
+
+use regex::Captures;
 
 use crate::text::{among, subwords};
 
@@ -21,13 +24,19 @@ const FILLER_WORDS: &str = "a after again an args arguments attempt attempts cal
     execute executing execution from function i in invocation invoke invoking kwargs mcp occurred of parameters please \
     raised returned run running the this threw to tool try trying unexpected unhandled use was when while with";
 
-/// A text, and the place of the message in it.
-pub(crate) struct Wrapped<'a> {
-    text: &'a str,
-    span: Range<usize>,
+/// A message, and the wrappers that were around it.
+pub(crate) struct Wrapped {
+    /// The outermost one is first.
+    wrappers: Vec<Wrapper>,
+    message: String,
     /// The innermost exception class or error code, unless it is one that any error of a framework has.
-    pub class: Option<&'a str>,
-    /// Whether the message is in a string literal.
+    pub class: Option<String>,
+}
+
+/// A [`Layer`] that was removed, with the text that it was found in.
+struct Wrapper {
+    text: String,
+    inside: Range<usize>,
     is_quoted: bool,
 }
 
@@ -35,6 +44,7 @@ pub(crate) struct Wrapped<'a> {
 struct Layer<'a> {
     inside: Range<usize>,
     class: Option<&'a str>,
+    /// Whether `inside` is the content of a string literal.
     is_quoted: bool,
 }
 
@@ -44,42 +54,90 @@ struct Label<'a> {
     says_failure: bool,
 }
 
-impl<'a> Wrapped<'a> {
+impl Wrapped {
     /// Without a wrapper, all of `text` is the message. A label may name `tool`.
-    pub fn parse(text: &'a str, tool: Option<&str>) -> Self {
-        let text = text.trim();
-        let mut wrapped = Self { text, span: 0..text.len(), class: None, is_quoted: false };
+    pub fn parse(text: &str, tool: Option<&str>) -> Self {
+        let mut wrapped = Self { wrappers: Vec::new(), message: text.trim().to_owned(), class: None };
         for _ in 0..MAX_LAYERS {
-            let rest = &text[wrapped.span.clone()];
+            let rest = wrapped.message.as_str();
             let layer = before_request(rest)
                 .or_else(|| after_label(rest, tool))
                 .or_else(|| in_exception(rest))
-                .or_else(|| in_json(rest));
+                .or_else(|| in_json(rest))
+                .or_else(|| in_text_block(rest));
             let Some(Layer { inside, class, is_quoted }) = layer else { break };
-            wrapped.span = wrapped.span.start + inside.start..wrapped.span.start + inside.end;
-            wrapped.class = class.filter(|class| !is_generic(class)).or(wrapped.class);
-            wrapped.is_quoted |= is_quoted;
+            if let Some(class) = class.filter(|class| !is_generic(class)) {
+                wrapped.class = Some(class.to_owned());
+            }
+            let inner = &rest[inside.clone()];
+            let inner = if is_quoted { unescape(inner).trim().to_owned() } else { inner.to_owned() };
+            let text = std::mem::replace(&mut wrapped.message, inner);
+            wrapped.wrappers.push(Wrapper { text, inside, is_quoted });
         }
         wrapped
     }
 
     /// The message, without the escapes of a string literal.
-    pub fn message(&self) -> String {
-        let message = &self.text[self.span.clone()];
-        if self.is_quoted {
-            regex!(r#"\\(['"\\])"#).replace_all(&message.replace("\\n", "\n"), "$1").into_owned()
-        } else {
-            message.to_owned()
-        }
+    pub fn message(&self) -> &str {
+        &self.message
     }
 
     /// The same wrappers around another message.
     pub fn around(&self, message: &str) -> String {
-        let before = &self.text[..self.span.start];
-        let after = &self.text[self.span.end..];
-        let message = if before.ends_with('"') { message.replace('"', "\\\"") } else { message.to_owned() };
-        format!("{before}{message}{after}")
+        self.wrappers.iter().rev().fold(message.to_owned(), |inner, wrapper| wrapper.around(&inner, &self.message))
     }
+}
+
+impl Wrapper {
+    /// `original` is the message that this wrapper was found around.
+    fn around(&self, inner: &str, original: &str) -> String {
+        let before = &self.text[..self.inside.start];
+        let after = &self.text[self.inside.end..];
+        if !self.is_quoted {
+            return format!("{before}{inner}{after}");
+        }
+        let quote = if before.ends_with('"') { '"' } else { '\'' };
+        // Escaping the quotation marks of an inner wrapper would hide the message's last word from the tag.
+        let quote = original.contains(quote).then_some(quote);
+        format!("{before}{}{after}", escape_like(inner, &self.text[self.inside.clone()], quote))
+    }
+}
+
+/// The value of a string literal of JSON or Python. An unknown escape, or half a surrogate pair, stays as it is.
+fn unescape(literal: &str) -> String {
+    // A run of `\u` escapes is decoded at once, because it may have surrogate pairs.
+    let escapes = regex!(r"(?:\\u[[:xdigit:]]{4})+|\\x[[:xdigit:]]{2}|\\.");
+    let decode = |found: &Captures<'_>| match &found[0] {
+        r"\'" => "'".to_owned(),
+        escape => {
+            let json = format!("\"{}\"", escape.replace(r"\x", r"\u00"));
+            serde_json::from_str::<String>(&json).unwrap_or_else(|_| escape.to_owned())
+        }
+    };
+    escapes.replace_all(literal, decode).into_owned()
+}
+
+/// `text` as the content of a string literal, with each word spelled as `literal` spells it.
+///
+/// A stored tag was made from the escaped text, and leaves out every word with a backslash. Other words get no optional
+/// escapes, so that they still tell two messages apart.
+fn escape_like(text: &str, literal: &str, quote: Option<char>) -> String {
+    let words = regex!(r"[^ .,:;!?()]+");
+    let spellings: Vec<(String, &str)> =
+        words.find_iter(literal).map(|word| (unescape(word.as_str()), word.as_str())).collect();
+    let escapes_slashes = literal.contains(r"\/");
+    let spell = |found: &Captures<'_>| {
+        let word = &found[0];
+        if let Some((_, spelling)) = spellings.iter().find(|(value, _)| value == word) {
+            return (*spelling).to_owned();
+        }
+        let mut word = word.replace('\\', r"\\").replace('\n', r"\n");
+        if let Some(quote) = quote {
+            word = word.replace(quote, &format!("\\{quote}"));
+        }
+        if escapes_slashes { word.replace('/', r"\/") } else { word }
+    };
+    words.replace_all(text, spell).into_owned()
 }
 
 /// Whether `output` starts with a label that says that `tool` failed.
@@ -156,9 +214,13 @@ fn before_request(text: &str) -> Option<Layer<'_>> {
     Some(Layer { inside: 0..request.find(text)?.start(), class: None, is_quoted: false })
 }
 
-/// Python's `repr` of an exception.
+/// Python's `repr` of an exception. The message is its first string, which may follow a code.
 fn in_exception(text: &str) -> Option<Layer<'_>> {
-    let found = regex!(r#"^(?:[a-z_]\w*\.)*([A-Z]\w*)\((?:'(.*)'|"(.*)")\)$"#).captures(text)?;
+    let found = regex!(
+        r"^(?:[a-z_]\w*\.)*([A-Z]\w*)\((?:(?:\w+=)?-?[0-9]+, )*(?:(?:message|msg|detail)=)?",
+        r#"(?:'((?:[^\\\n]|\\.)*?)'|"((?:[^\\\n]|\\.)*?)")(?:,.*)?\)$"#,
+    )
+    .captures(text)?;
     let inside = found.get(2).or(found.get(3))?.range();
     Some(Layer { inside, class: Some(found.get(1)?.as_str()), is_quoted: true })
 }
@@ -173,6 +235,16 @@ fn in_json(text: &str) -> Option<Layer<'_>> {
     let codes = regex!(r#""(?:error|code|type)"\s*:\s*(?:"([\w.-]+)"|([0-9]+))"#).captures_iter(text);
     let code = codes.filter_map(|found| found.get(1).or(found.get(2))).find(|code| code.range() != inside);
     Some(Layer { inside, class: code.map(|code| code.as_str()), is_quoted: true })
+}
+
+/// One serialised text block of MCP, which may be in a list or a result. Its `type` is not the class of an error.
+fn in_text_block(text: &str) -> Option<Layer<'_>> {
+    if !regex!(r#"(?s)^(?:\[\s*)?\{.*"type"\s*:\s*"text".*\}(?:\s*\])?$"#).is_match(text) {
+        return None;
+    }
+    let mut texts = regex!(r#""text"\s*:\s*"((?:[^"\\]|\\.)+)""#).captures_iter(text);
+    let inside = texts.next()?.get(1)?.range();
+    texts.next().is_none().then_some(Layer { inside, class: None, is_quoted: true })
 }
 
 /// The name of an exception's class without its package, if `word` looks like one.
