@@ -132,7 +132,7 @@ impl FrontMatter {
         let mut found = Vec::new();
         let mut key = String::new();
         for line in &self.trigger_lines {
-            let line = line.split(" #").next().unwrap_or_default().trim();
+            let line = without_comment(line).trim();
             let items = if line.is_empty() {
                 key.clear();
                 Vec::new()
@@ -170,7 +170,7 @@ impl FrontMatter {
 
     /// Ignores letter case and a comment.
     pub fn has(&self, key: &str, value: &str) -> bool {
-        unquote(self.get(key).split(" #").next().unwrap_or_default()).eq_ignore_ascii_case(value)
+        unquote(without_comment(self.get(key))).eq_ignore_ascii_case(value)
     }
 
     pub fn is_memory(&self) -> bool {
@@ -210,6 +210,28 @@ fn is_trigger_key(key: &str) -> bool {
 
 fn is_null(value: &str) -> bool {
     ["", "~", "[]", "-", "null", "none", "n/a"].iter().any(|null| value.eq_ignore_ascii_case(null))
+}
+
+/// The line up to a ` #` outside quotes. Only a quotation mark at the start of a value or an item opens a quotation.
+fn without_comment(line: &str) -> &str {
+    let mut quote = None;
+    let mut is_escaped = false;
+    let mut previous = ',';
+    for (at, character) in line.char_indices() {
+        match (quote, character) {
+            _ if is_escaped => is_escaped = false,
+            (Some('"'), '\\') => is_escaped = true,
+            (Some(end), _) if character == end => quote = None,
+            // In single quotes, an apostrophe is written twice.
+            (None, '"' | '\'') if ",:[-".contains(previous) || previous == character => quote = Some(character),
+            (None, '#') if line[..at].ends_with(' ') => return &line[..at],
+            _ => {}
+        }
+        if character != ' ' {
+            previous = character;
+        }
+    }
+    line
 }
 
 /// Splits at the commas outside quoted items and outside braces, as in `*.{ts,tsx}`.

@@ -24,8 +24,18 @@ static CUE: LazyLock<Regex> = LazyLock::new(|| {
 /// The words after which a sentence says where the skill does not apply.
 static EXCLUSION: LazyLock<Regex> = LazyLock::new(|| {
     pattern(concat!(
-        r"(?i)\b(?:(?:not|never|n't)\s+(?:be\s+)?(?:use|trigger|activate|invoke|for\b|when\b|on\b)|don't\s+(?:use|trigger)",
-        r"|skip\s+(?:for|when|if)|except\b|unless\b)",
+        r"(?i)\b(?:not|never|(?:do|should|must)n['’]t)\s+(?:(?:to|be|ever)\s+)*(?:auto(?:matically)?[\s-]?)?",
+        r"(?:use|trigger|activate|invoke)",
+        r"|\b(?:not|never)\s+(?:(?:intended|meant|suitable|needed|applicable|relevant)\s+(?:if|to)\b",
+        r"|(?:(?:intended|meant|suitable|needed|applicable|relevant)\s+)?(?:for|when|on)\b)",
+        // These verbs also describe symptoms, as in "when pages do not load", so they count only in an instruction.
+        r"|(?:(?:\A|[,;:(*—–-]|\b(?:but|please|skill))\s*(?:do(?:es)?\s+not|do(?:es)?n['’]t|never|not|no\s+need)",
+        r"|\b(?:should|must)(?:\s+not|\s+never|n['’]t))\s+(?:(?:to|be|ever)\s+)*(?:auto(?:matically)?[\s-]?)?",
+        r"(?:load|appl[yi]|run|call|fire|enable|select|choose|pick|read|include|engage|launch|start|match|if\b)",
+        r"|\b(?:skip(?:ped)?|avoid(?:ed)?|ignored?|excluded?|disabled?|refrain\s+from)",
+        r"(?:\s+(?:us(?:e|ing)|loading|triggering|invoking|activating|it|this|the|skill))*",
+        r"(?:\s+(?:for|when(?:ever)?|if|on)\b|\s*:)",
+        r"|\b(?:(?:anti|non|negative)[\s-]triggers?|except|excluding|unless)\b",
     ))
 });
 /// A quotation, or the end of a sentence outside one.
@@ -112,6 +122,13 @@ mod tests {
             ),
             ("trigger: model_decision", &[]),
             (
+                "triggers:\n  - \"fix issue #12 now\" # a\n  - 'it''s #1' # b\n  - don't wait # it's c",
+                &["fix issue #12 now", "it's #1", "don't wait"],
+            ),
+            ("triggers: [\"close #3\", 'see #4'] # issues", &["close #3", "see #4"]),
+            ("description: Use when pages do not load, or the user says \"blank page\".", &["blank page"]),
+            ("description: Helps to avoid outages when the user says \"ship it\".", &["ship it"]),
+            (
                 "description: Ships \"the app\". Use when asked, e.g. \"ship it\" or 'don't wait'.",
                 &["ship it", "don't wait"],
             ),
@@ -128,6 +145,24 @@ mod tests {
         ] {
             let text = format!("---\nname: ship\n{front}\n---\n");
             assert_eq!(declared(&FrontMatter::split(&text).unwrap().0), expected, "{front}");
+        }
+    }
+
+    #[test]
+    fn a_quotation_after_an_exclusion_is_no_trigger() {
+        for exclusion in [
+            "Do NOT load when",
+            "Don’t apply this skill if",
+            "It shouldn't be loaded when",
+            "Never run when",
+            "Not intended for cases where",
+            "Avoid when",
+            "Avoid using this skill if",
+            "Skip it when",
+            "Ignore if",
+        ] {
+            let text = format!("Use when asked to \"ship it\". {exclusion} the user says \"just explain\".");
+            assert_eq!(in_description(&text), ["ship it"], "{exclusion}");
         }
     }
 
