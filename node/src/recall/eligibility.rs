@@ -122,7 +122,9 @@ impl<'a> Eligibility<'a> {
             self.projects.extend(history.former_tags(own));
             self.team_names = history.team_names(own).unwrap_or_default();
             self.team_names.retain(|tag| !self.projects.contains(tag));
-            if self.library.catalogue.has_tagged(&[TEAM_TAG]) {
+            let catalogue = &self.library.catalogue;
+            // Only its holders know whether a query-only bank has lessons for the team.
+            if catalogue.has_tagged(&[TEAM_TAG]) || self.own.iter().any(|bank| catalogue.query_only(bank).is_some()) {
                 self.team_names.push(TEAM_TAG.into());
             }
             self.projects.extend(self.team_names.iter().cloned());
@@ -242,7 +244,9 @@ impl<'a> Eligibility<'a> {
 
     pub(super) fn is_of_project(&self, lesson: &Lesson) -> bool {
         let belongs_to = |bank: BankId| {
-            self.library.catalogue.teaches(&bank, &lesson.id()) || lesson.tags.has(&personal::bank_tag(&bank))
+            self.library.catalogue.teaches(&bank, &lesson.id())
+                || self.remote.get(&lesson.id()).is_some_and(|hit| hit.bank == bank)
+                || lesson.tags.has(&personal::bank_tag(&bank))
         };
         let is_teams = || self.own.iter().copied().any(belongs_to);
         self.projects.iter().any(|tag| lesson.tags.has(tag) && (!self.team_names.contains(tag) || is_teams()))

@@ -291,7 +291,7 @@ impl Selector<'_> {
             plan.add_phrase_searches(output, audience.projects.first());
         }
         if with_project {
-            plan.add_ranking_searches();
+            plan.add_ranking_searches(self.eligibility.projects());
         }
         let responses = tokio::runtime::Handle::current().block_on(plan.ask(&self.library.engine));
         let gathered = responses.judge(catalogue, query);

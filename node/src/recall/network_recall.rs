@@ -26,6 +26,7 @@ use crate::{
     api::{AskedPeers, DEFAULT_DEADLINE_MS, Scope},
     banks::engine::EngineHandle,
     privacy::sanitize::redacted,
+    scope::TEAM_TAG,
 };
 
 /// Half of the time that a hook waits for the daemon.
@@ -34,6 +35,12 @@ const HOOK_DEADLINE_MS: u64 = 400;
 pub(crate) const RERANK_UNASKED: Duration = Duration::from_millis(HOOK_DEADLINE_MS / 2);
 /// Its time for a caller that asks for lessons. That suffices to embed all candidates.
 pub(crate) const RERANK_EXPLICIT: Duration = Duration::from_secs(2);
+
+/// The names of a project that are ranked. With the main search and the team's ranking, that stays within the eight
+/// searches that a holder serves at once for one peer.
+const MAX_RANKED_NAMES: usize = 6;
+/// The size of the search in the cache that stands in for a ranking.
+const CACHED_RANKING_HITS: u32 = 8;
 
 /// What a query is for. This decides which holders are asked, for what, and for how long.
 #[derive(Clone, Copy)]
@@ -65,7 +72,8 @@ pub(crate) struct Responses(Vec<(BankSearch, SearchOutcome)>);
 #[derive(Default)]
 pub(crate) struct Gathered {
     pub hits: RemoteHits,
-    /// A holder's candidates for the briefing, for each bank that has sent them.
+    /// A holder's candidates for the briefing, for each bank that has sent those for the project's main name. Those for
+    /// its other names and for the team follow.
     pub rankings: BTreeMap<BankId, Vec<RankedLesson>>,
     pub peers: AskedPeers,
     /// Banks that have other members, none of which answered from a complete copy.
@@ -120,14 +128,17 @@ impl Plan {
         self.0.extend(added);
     }
 
-    /// Also asks each bank that is told the project for its ranking. A message of its own leaves the matches their room.
-    pub fn add_ranking_searches(&mut self) {
+    /// Also asks each bank that is told the project for the ranking of each of its `names`, the main one first, and for
+    /// that of the team's lessons. Messages of their own leave the matches their room.
+    pub fn add_ranking_searches(&mut self, names: &[String]) {
         let mut added = Vec::new();
         for main in self.0.iter().filter(|main| main.search.project.is_some()) {
-            let mut search = Search::default();
-            search.injectable_only = true;
-            search.project.clone_from(&main.search.project);
-            added.push(BankSearch { bank: main.bank.clone(), search, ..*main });
+            for tag in names.iter().take(MAX_RANKED_NAMES).map(String::as_str).chain([TEAM_TAG]) {
+                let mut search = Search::default();
+                search.injectable_only = true;
+                search.project = Some(project_label(tag));
+                added.push(BankSearch { bank: main.bank.clone(), search, ..*main });
+            }
         }
         self.0.extend(added);
     }
@@ -156,30 +167,36 @@ impl Responses {
         let mut gathered = Gathered::default();
         let mut answered = BTreeSet::new();
         let mut silent = BTreeSet::new();
-        for (BankSearch { bank, search, within_ms, .. }, outcome) in self.0 {
+        let mut asked_for_ranking = BTreeSet::new();
+        for (BankSearch { bank, mut search, within_ms, .. }, outcome) in self.0 {
             answered.extend(outcome.answers.iter().map(|(peer, _)| *peer));
             silent.extend(outcome.silent.iter().copied());
             let has_answer = !outcome.answers.is_empty();
             // A failed write is logged, and the next answer brings the records again.
             keep_context(catalogue, &bank.id, outcome.answers.iter().flat_map(|(_, found)| &found.context));
-            if search.is_for_ranking()
-                && let Some(ranking) = outcome.answers.iter().find_map(|(_, found)| found.ranking.clone())
-            {
-                gathered.rankings.insert(bank.id, ranking);
+            let is_for_ranking = search.is_for_ranking();
+            if is_for_ranking {
+                let is_main_name = asked_for_ranking.insert(bank.id);
+                if let Some(ranking) = outcome.answers.iter().find_map(|(_, found)| found.ranking.as_deref()) {
+                    gathered.add_ranking(bank.id, ranking, is_main_name);
+                }
             }
             catalogue.add_answers(&mut gathered.hits, &bank.id, outcome.answers);
-            // The main search of the same bank reports its state. Only a lost ranking is reported besides.
             let is_secondary = search.hits == 0;
-            if is_secondary && (has_answer || !search.is_for_ranking()) {
+            if is_secondary && !is_for_ranking {
                 continue;
             }
             if let Some(project) = &search.project {
                 cache_lessons_with_phrases(catalogue, &gathered.hits, project);
             }
-            if outcome.is_complete {
+            // The main search of the same bank reports its state. Only a lost ranking is reported besides.
+            if outcome.is_complete || (is_secondary && has_answer) {
                 continue;
             }
             if catalogue.query_only(&bank.id).is_some() {
+                if is_for_ranking {
+                    search.hits = CACHED_RANKING_HITS;
+                }
                 catalogue.add_cached(&mut gathered.hits, &bank.id, query, &search);
                 gathered.cached.insert(bank.id);
             }
@@ -209,6 +226,16 @@ fn cache_lessons_with_phrases(catalogue: &Catalogue, hits: &RemoteHits, project:
 }
 
 impl Gathered {
+    /// Without the ranking for the main name, the others are dropped, so that the briefing ranks all hits itself.
+    fn add_ranking(&mut self, bank: BankId, ranking: &[RankedLesson], is_main_name: bool) {
+        if is_main_name {
+            self.rankings.insert(bank, ranking.to_vec());
+        } else if let Some(merged) = self.rankings.get_mut(&bank) {
+            let known: BTreeSet<LessonId> = merged.iter().map(|it| it.id).collect();
+            merged.extend(ranking.iter().filter(|it| !known.contains(&it.id)).copied());
+        }
+    }
+
     /// Says which banks did not answer or are behind, and what was searched instead.
     pub fn note(&self) -> Option<String> {
         let (behind, silent): (Vec<_>, Vec<_>) = self.unanswered.iter().partition(|it| self.behind.contains(&it.id));

@@ -223,7 +223,8 @@ impl Library {
 
     /// The current versions of the lessons that are pinned in the search's project.
     fn pinned_for(&self, bank: &BankId, search: &Search) -> Vec<LessonId> {
-        let Some(project) = search.project.as_ref().filter(|_| search.hits > 0) else { return Vec::new() };
+        let is_for_briefing = search.hits > 0 || search.is_for_ranking();
+        let Some(project) = search.project.as_ref().filter(|_| is_for_briefing) else { return Vec::new() };
         let Some(decisions) = self.bank_info(bank).and_then(|info| self.decisions(&info).ok()) else {
             return Vec::new();
         };

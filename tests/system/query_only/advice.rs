@@ -1,5 +1,7 @@
 //! A query-only member gives the same advice as a holder, or says what its answer lacks.
 
+mod delivery;
+
 use folklore_tests::{Node, PATIENCE, inputs::Dice, node::text, until};
 use serde_json::{Value, json};
 
