@@ -13,7 +13,7 @@ use folklore_store::{
 use super::{
     decisions::{DecisionIndex, Decisions},
     local_pins::Pins,
-    path_index::PathIndex,
+    path_index::{PathIndex, best_specificity},
     sightings::LessonSightings,
 };
 use crate::{
@@ -67,9 +67,28 @@ impl Library {
         }
     }
 
-    /// The lessons for any of `files`, each with the specificity of its pattern. The caller must check each.
-    pub(super) fn lessons_for_files(&self, files: &[String]) -> BTreeMap<LessonId, usize> {
-        self.paths.find(&self.catalogue, files)
+    /// Whether this node is a query-only member of any bank.
+    pub fn has_query_only_bank(&self) -> bool {
+        self.store.banks().iter().any(|bank| self.catalogue.query_only(&bank.id).is_some())
+    }
+
+    /// The lessons in a query-only bank's cache, which the catalogue's indexes of stored lessons lack.
+    pub(super) fn cached(&self, bank: &BankId) -> Vec<Lesson> {
+        self.catalogue.cached_ids(bank).iter().filter_map(|id| self.catalogue.lesson(id).ok()?).collect()
+    }
+
+    /// The lessons for any of `files` that are stored, or cached for one of `banks`, each with the specificity of its
+    /// pattern. The caller must check each.
+    pub(super) fn lessons_for_files(&self, banks: &[BankId], files: &[String]) -> BTreeMap<LessonId, usize> {
+        let mut found = self.paths.find(&self.catalogue, files);
+        if !files.is_empty() {
+            for lesson in banks.iter().flat_map(|bank| self.cached(bank)) {
+                if let Some(specificity) = best_specificity(&lesson, files) {
+                    found.insert(lesson.id(), specificity);
+                }
+            }
+        }
+        found
     }
 
     /// Indexes the path patterns of all lessons, so that the next hook does not have to.

@@ -10,7 +10,7 @@ use std::{
 
 use folklore_fixes::tags::{TRIGGERS, Tags};
 use folklore_protocol::{
-    BankId, LessonId, RankedLesson, Search, SearchOutcome, canonical::shorten, message::MAX_QUERY_BYTES,
+    BankId, Lesson, LessonId, RankedLesson, Search, SearchOutcome, canonical::shorten, message::MAX_QUERY_BYTES,
 };
 use folklore_store::{
     bank::BankInfo,
@@ -26,7 +26,7 @@ use crate::{
     api::{AskedPeers, DEFAULT_DEADLINE_MS, Scope},
     banks::engine::EngineHandle,
     privacy::sanitize::redacted,
-    scope::TEAM_TAG,
+    scope::{PATHS_TAG, TEAM_TAG},
 };
 
 /// Half of the time that a hook waits for the daemon.
@@ -187,7 +187,7 @@ impl Responses {
                 continue;
             }
             if let Some(project) = &search.project {
-                cache_lessons_with_phrases(catalogue, &gathered.hits, project);
+                cache_for_unsent_text(catalogue, &gathered.hits, &bank.id, project);
             }
             // The main search of the same bank reports its state. Only a lost ranking is reported besides.
             if outcome.is_complete || (is_secondary && has_answer) {
@@ -217,10 +217,15 @@ fn project_label(tag: &str) -> String {
     shorten(&redacted(tag), Search::MAX_LABEL_BYTES)
 }
 
-/// Commands and the output of successful calls are never sent to a holder, so only cached phrases can match them.
-fn cache_lessons_with_phrases(catalogue: &Catalogue, hits: &RemoteHits, project: &str) {
-    let lessons = hits.iter().map(|hit| &hit.offer.lesson);
-    let ids = lessons.filter(|lesson| lesson.tags.has(TRIGGERS) && lesson.tags.has(project)).map(|lesson| lesson.id());
+/// Commands, file names and the output of successful calls are never sent to a holder, so only cached lessons can match
+/// them.
+fn cache_for_unsent_text(catalogue: &Catalogue, hits: &RemoteHits, bank: &BankId, project: &str) {
+    let is_needed = |lesson: &Lesson| {
+        let tags = &lesson.tags;
+        tags.has(PATHS_TAG) || (tags.has(TRIGGERS) && tags.has(project))
+    };
+    let lessons = hits.iter().filter(|hit| hit.bank == *bank).map(|hit| &hit.offer.lesson);
+    let ids = lessons.filter(|lesson| is_needed(lesson)).map(|lesson| lesson.id());
     let new: Vec<LessonId> = ids.filter(|id| matches!(catalogue.lesson(id), Ok(None))).collect();
     catalogue.cache_used(hits, &new);
 }

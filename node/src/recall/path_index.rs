@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::LessonId;
+use folklore_protocol::{Lesson, LessonId};
 use folklore_store::{catalogue::Catalogue, error::ReadError};
 use parking_lot::Mutex;
 
@@ -56,6 +56,13 @@ impl PathIndex {
     pub fn prepare(&self, catalogue: &Catalogue) {
         while self.0.lock().read_batch(catalogue) {}
     }
+}
+
+/// The specificity of a lesson's best pattern for any of `files`. It serves lessons that are not indexed.
+pub(super) fn best_specificity(lesson: &Lesson, files: &[String]) -> Option<usize> {
+    let mut patterns = Scope::of(lesson).paths;
+    patterns.retain(|pattern| files.iter().any(|file| pattern.matches(&Vec::from_iter(file.split('/')))));
+    patterns.iter().map(PathPattern::specificity).max()
 }
 
 impl State {

@@ -5,9 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_fixes::tags::ALL_PROJECTS;
+use folklore_fixes::tags::{ALL_PROJECTS, TRIGGERS};
 use folklore_protocol::{BankId, LessonId, RankedLesson, Record, RecordId, Search, SearchHits, results::BankResults};
-use folklore_store::{catalogue::Catalogue, phrases::Haystack};
+use folklore_store::{
+    catalogue::{Catalogue, Wish},
+    phrases::Haystack,
+};
 
 use super::{
     Library, Recipients,
@@ -15,12 +18,18 @@ use super::{
     ranking::{Rankings, Section},
     tag_cache::CANDIDATES,
 };
-use crate::{api::ReportCounts, banks::engine::Adviser};
+use crate::{
+    api::ReportCounts,
+    banks::engine::Adviser,
+    scope::{PATHS_TAG, TEAM_TAG},
+};
 
 /// The pins of a project whose lessons lead an answer. No more would fit in a briefing.
 const MAX_PINS: usize = 16;
 /// The ranked lessons of each section, with a few to spare for those that the member may not give.
 const RANKED_PER_SECTION: usize = CANDIDATES + 8;
+/// The lessons of each kind that come with a ranking for the member's cache.
+const CACHED_PER_KIND: usize = 32;
 /// A record's length prefix in a message.
 const FRAMING_BYTES: usize = 2;
 
@@ -105,6 +114,19 @@ impl Holder {
         };
         ranking.into_iter().take(Search::MAX_ITEMS).map(to_wire).collect()
     }
+
+    /// The lessons that wait for a file, a command or a result, none of which a member sends. Those of all projects
+    /// come with the team's ranking, which a member asks for once in each briefing.
+    fn to_cache(&self, bank: &BankId, project: &str) -> Vec<LessonId> {
+        let options = Wish { k: CACHED_PER_KIND, bank: Some(*bank), ..Wish::default() };
+        let best = |tags: &[&str]| self.library.catalogue.tagged(tags, &options);
+        let mut found = best(&[project, PATHS_TAG]);
+        if project == TEAM_TAG {
+            found.extend(best(&[ALL_PROJECTS, PATHS_TAG]));
+            found.extend(best(&[TEAM_TAG, TRIGGERS]));
+        }
+        found.iter().map(|listed| listed.lesson.id()).collect()
+    }
 }
 
 impl Adviser for Holder {
@@ -121,7 +143,13 @@ impl Adviser for Holder {
             {
                 let mut ranked = self.ranking(bank, project);
                 ranked.retain(|it| !stopped.contains(&it.id));
-                leading.extend(ranked.iter().map(|it| it.id));
+                // The two lists take turns, so that neither crowds the other out of the message.
+                let mut to_cache = self.to_cache(bank, project).into_iter();
+                for candidate in &ranked {
+                    leading.push(candidate.id);
+                    leading.extend(to_cache.next());
+                }
+                leading.extend(to_cache);
                 ranking = Some(ranked);
             }
         }

@@ -192,7 +192,7 @@ impl Conversations {
     /// Gives the lessons for the files that the agent works on, apart from those that the reply has already.
     /// `files` are those in another checkout than the event's own.
     fn answer_paths(&self, draft: &mut Draft<'_>, mut audience: Audience<'_>, files: Option<&[String]>) {
-        if !self.ingest.catalogue().has_tagged(&[PATHS_TAG]) {
+        if !self.ingest.catalogue().has_tagged(&[PATHS_TAG]) && !self.ingest.library().has_query_only_bank() {
             return;
         }
         let files = files.map_or_else(|| draft.event.touched_paths(), <[String]>::to_vec);

@@ -17,7 +17,7 @@ impl Selector<'_> {
     /// The lessons for the audience's files that the conversation has not had.
     pub fn for_files(mut self) -> Selection {
         let eligibility = &self.eligibility;
-        let mut hits = Vec::from_iter(self.library.lessons_for_files(eligibility.audience.files));
+        let mut hits = Vec::from_iter(self.library.lessons_for_files(&eligibility.banks, eligibility.audience.files));
         hits.sort_by_key(|(_, specificity)| Reverse(*specificity));
         let unseen =
             hits.iter().take(MAX_EXAMINED).filter(|(id, _)| !eligibility.audience.seen.contains_key(&id.to_string()));

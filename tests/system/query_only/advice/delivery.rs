@@ -1,10 +1,31 @@
 //! Lessons for a team, a path or a tool reach a query-only member's agents as they reach a holder's.
 
 use folklore_tests::{PATIENCE, node::text, until};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{owner, reader_of};
-use crate::history::member::PROJECT;
+use crate::{
+    history::member::{Member, PROJECT},
+    hooks::conversation::Conversation,
+};
+
+/// A conversation in [`PROJECT`] whose briefing was answered in time, and so has filled the cache.
+fn briefed(member: &Member) -> Conversation<'_> {
+    until("a complete briefing", PATIENCE, || {
+        let mut agent = Conversation::new(&member.node, "depot").bank(&member.bank);
+        if !agent.folder.join(".git").exists() {
+            agent = agent.remote("git@example.com:acme/depot");
+        }
+        let is_complete = !agent.prompt("Add a page").notices().contains("Folklore got");
+        is_complete.then_some(agent)
+    })
+}
+
+/// What an agent is given after a call of `tool` that is not marked as failed.
+fn after_call(agent: &Conversation<'_>, tool: &str, input: &Value, result: &str) -> String {
+    let call = json!({"tool_name": tool, "tool_input": input, "tool_response": result});
+    agent.send(&agent.event(["PostToolUse", "", ""], call)).context().to_owned()
+}
 
 #[test]
 fn a_briefing_has_the_teams_lessons_and_those_under_other_names() {
@@ -24,4 +45,18 @@ fn a_briefing_has_the_teams_lessons_and_those_under_other_names() {
     let reply =
         until("an answer", PATIENCE, || Some(reader.call("context", &request)).filter(|it| it["note"].is_null()));
     assert_eq!(text(&reply["text"]), expected);
+}
+
+#[test]
+fn a_path_rule_comes_with_the_first_of_its_files() {
+    let owner = owner();
+    let rule = "Declare variables with var.";
+    owner.call("teach", &json!({"bank": owner.bank, "project": PROJECT, "paths": "legacy/**", "content": rule}));
+    let reader = reader_of(&owner, &[]);
+    for member in [&owner, &reader] {
+        let agent = briefed(member);
+        let opens = |file: &str| after_call(&agent, "Read", &json!({"file_path": agent.folder.join(file)}), "…");
+        assert!(!opens("web/cart.js").contains(rule));
+        assert!(opens("legacy/cart.js").contains(rule));
+    }
 }
