@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use folklore_fixes::tags::{TRIGGERS, Tags};
+use folklore_fixes::tags::{RECOVERY, TRIGGERS, Tags};
 use folklore_protocol::{
     BankId, Lesson, LessonId, RankedLesson, Search, SearchOutcome, canonical::shorten, message::MAX_QUERY_BYTES,
 };
@@ -222,7 +222,7 @@ fn project_label(tag: &str) -> String {
 fn cache_for_unsent_text(catalogue: &Catalogue, hits: &RemoteHits, bank: &BankId, project: &str) {
     let is_needed = |lesson: &Lesson| {
         let tags = &lesson.tags;
-        tags.has(PATHS_TAG) || (tags.has(TRIGGERS) && tags.has(project))
+        tags.has(PATHS_TAG) || tags.has(RECOVERY) || (tags.has(TRIGGERS) && tags.has(project))
     };
     let lessons = hits.iter().filter(|hit| hit.bank == *bank).map(|hit| &hit.offer.lesson);
     let ids = lessons.filter(|lesson| is_needed(lesson)).map(|lesson| lesson.id());

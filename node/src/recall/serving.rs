@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_fixes::tags::{ALL_PROJECTS, TRIGGERS};
+use folklore_fixes::tags::{ALL_PROJECTS, RECOVERY, TRIGGERS};
 use folklore_protocol::{BankId, LessonId, RankedLesson, Record, RecordId, Search, SearchHits, results::BankResults};
 use folklore_store::{
     catalogue::{Catalogue, Wish},
@@ -16,7 +16,7 @@ use super::{
     Library, Recipients,
     decisions::{has_decisions, is_pin_or_undo},
     ranking::{Rankings, Section},
-    tag_cache::CANDIDATES,
+    tag_cache::{CANDIDATES, TagCache},
 };
 use crate::{
     api::ReportCounts,
@@ -82,11 +82,13 @@ impl Context {
 pub(crate) struct Holder {
     library: Library,
     rankings: Rankings,
+    /// A bank may have too many fixes to order them for every briefing.
+    fixes: TagCache,
 }
 
 impl Holder {
     pub fn new(library: Library) -> Self {
-        Self { library, rankings: Rankings::default() }
+        Self { library, rankings: Rankings::default(), fixes: TagCache::default() }
     }
 
     /// The candidates for a project's briefing. The end may not fit a message, so the sections take turns, and the
@@ -124,6 +126,10 @@ impl Holder {
         if project == TEAM_TAG {
             found.extend(best(&[ALL_PROJECTS, PATHS_TAG]));
             found.extend(best(&[TEAM_TAG, TRIGGERS]));
+            // A tool's fix is given in any project, and a run may have taught it without one.
+            found.extend(self.fixes.get(&self.library, *bank, &[RECOVERY]));
+        } else {
+            found.extend(self.fixes.get(&self.library, *bank, &[project, RECOVERY]));
         }
         found.iter().map(|listed| listed.lesson.id()).collect()
     }

@@ -1,12 +1,18 @@
 //! Asks the catalogue for the candidates of a selection, with no more ranking than the answer needs.
 
-use folklore_fixes::{Analysis, ToolError};
+use std::cmp::Reverse;
+
+use folklore_fixes::{
+    Analysis, ToolError,
+    tags::{RECOVERY, Tags},
+};
+use folklore_protocol::BankId;
 use folklore_store::catalogue::{Hit, Listed, Query, RemoteHits, Wish};
 
 use super::covered_error;
 use crate::{
     banks::shards::Shards,
-    recall::{Candidate, Selector, tag_cache::CANDIDATES},
+    recall::{Candidate, Selector, support, tag_cache::CANDIDATES},
 };
 
 /// The lessons with an error's tag that the catalogue returns without a ranking.
@@ -84,8 +90,22 @@ impl Selector<'_> {
                     found.push(Candidate { lesson, bank, standing });
                 }
             }
+            found.extend(self.cached_for_tool_error(&bank, error));
         }
         found.sort_by_key(|it| (self.counts(it).is_blocked, self.eligibility.is_foreign(&it.lesson)));
+        found
+    }
+
+    /// Those in a query-only bank's cache, best supported first. No holder is asked, because it would need the tool's
+    /// name or a result that may be no error at all.
+    fn cached_for_tool_error(&self, bank: &BankId, error: &ToolError) -> Vec<Candidate> {
+        let mut lessons = self.library.cached(bank);
+        lessons.retain(|lesson| {
+            let is_fix = lesson.tags.has(RECOVERY) || lesson.tags.errors().next().is_some();
+            is_fix && error.may_be_answered_by(&lesson.applies_when, &lesson.tags)
+        });
+        let mut found: Vec<Candidate> = lessons.iter().filter_map(|it| self.eligibility.load(&it.id())).collect();
+        found.sort_by_key(|it| (Reverse(support(&it.standing)), it.lesson.id()));
         found
     }
 

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use super::{owner, reader_of};
 use crate::{
     history::member::{Member, PROJECT},
-    hooks::conversation::Conversation,
+    hooks::{conversation::Conversation, unattended::Unattended},
+    query_only::searches_seen,
 };
 
 /// A conversation in [`PROJECT`] whose briefing was answered in time, and so has filled the cache.
@@ -58,5 +59,27 @@ fn a_path_rule_comes_with_the_first_of_its_files() {
         let opens = |file: &str| after_call(&agent, "Read", &json!({"file_path": agent.folder.join(file)}), "…");
         assert!(!opens("web/cart.js").contains(rule));
         assert!(opens("legacy/cart.js").contains(rule));
+    }
+}
+
+#[test]
+fn a_tools_fix_answers_an_unmarked_or_hidden_error_that_is_never_sent() {
+    const MIST: &str = r#"start_mister {"zone":3}"#;
+    const SEALED: &str = "Greenhouse vents are sealed";
+    let owner = owner();
+    let mut teacher = Unattended::new(&owner.node, "first", "Mist the seedlings");
+    teacher.call(MIST, &format!("Error: ValueError('{SEALED}')"));
+    teacher.call(r#"unseal_vents {"zone":3}"#, "ok");
+    teacher.call(MIST, "started");
+    teacher.end(None);
+    let reader = reader_of(&owner, &[]);
+    for member in [&owner, &reader] {
+        for result in [SEALED, "<returncode>1</returncode>\n"] {
+            let agent = briefed(member);
+            let searches = searches_seen(&owner.node);
+            let given = after_call(&agent, "start_mister", &json!({"zone": 8}), result);
+            assert!(given.contains("unseal_vents"), "{result}: {given}");
+            assert_eq!(searches_seen(&owner.node), searches);
+        }
     }
 }
