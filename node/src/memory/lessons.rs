@@ -70,7 +70,7 @@ impl Lessons {
             (Err(FindError::Several(..)), Some(_)) => return self.resolve_in_view(text),
             (found, _) => found,
         };
-        found.map_err(api::unresolved)
+        found.map_err(|error| self.ingest.library().unresolved(error))
     }
 
     /// Resolves a prefix that is ambiguous among all banks within the caller's.

@@ -32,7 +32,7 @@ use super::{
     triggers,
 };
 use crate::{
-    api::{Answer, ApiError, BankLabel, MIN_ID_PREFIX, unresolved},
+    api::{Answer, ApiError, BankLabel, MIN_ID_PREFIX},
     config::{
         home,
         private_files::{HOOKS_DIR, LessonSet},
@@ -273,7 +273,7 @@ impl Approvals {
         if prefix.len() < MIN_ID_PREFIX {
             return Err(ApiError::bad_request(format!("give at least {MIN_ID_PREFIX} characters of the lesson id")));
         }
-        let id = self.library.catalogue.find(prefix).map_err(unresolved)?;
+        let id = self.library.catalogue.find(prefix).map_err(|error| self.library.unresolved(error))?;
         self.library.catalogue.lesson(&id)?.ok_or_else(|| needs_no_approval(&id))
     }
 

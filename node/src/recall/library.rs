@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Roster};
 use folklore_store::{
     bank::{BankInfo, Store},
-    catalogue::Catalogue,
+    catalogue::{Catalogue, FindError},
     memo::Memo,
     phrases::Haystack,
 };
@@ -17,7 +17,7 @@ use super::{
     sightings::LessonSightings,
 };
 use crate::{
-    api::Answer,
+    api::{self, Answer, ApiError},
     banks::engine::local_bank,
     banks::{engine::EngineHandle, handovers::Lineage},
     config::home::Home,
@@ -70,6 +70,17 @@ impl Library {
     /// Whether this node is a query-only member of any bank.
     pub fn has_query_only_bank(&self) -> bool {
         self.store.banks().iter().any(|bank| self.catalogue.query_only(&bank.id).is_some())
+    }
+
+    /// The error for an id prefix that names no single lesson. `list` never shows a query-only bank's lessons.
+    pub fn unresolved(&self, error: FindError) -> ApiError {
+        match error {
+            FindError::None(prefix) if self.has_query_only_bank() => ApiError::not_found(format!(
+                "no lesson id starts with {prefix} on this node: if the lesson is in a query-only bank, first find it \
+                 by its text with 'folklore recall'; otherwise see 'folklore list'"
+            )),
+            error => api::unresolved(error),
+        }
     }
 
     /// The lessons in a query-only bank's cache, which the catalogue's indexes of stored lessons lack.

@@ -7,7 +7,7 @@ use super::{owner, reader_of};
 use crate::{
     history::member::{Member, PROJECT},
     hooks::{conversation::Conversation, unattended::Unattended},
-    query_only::searches_seen,
+    query_only::{recall, searches_seen},
 };
 
 /// A conversation in [`PROJECT`] whose briefing was answered in time, and so has filled the cache.
@@ -82,4 +82,16 @@ fn a_tools_fix_answers_an_unmarked_or_hidden_error_that_is_never_sent() {
             assert_eq!(searches_seen(&owner.node), searches);
         }
     }
+}
+
+#[test]
+fn the_error_for_an_uncached_id_names_a_remedy_that_works() {
+    let owner = owner();
+    let content = "Squash commits before merging.";
+    let id = owner.note("history is cluttered", content, &[]);
+    let reader = reader_of(&owner, &[]);
+    let refusal = reader.node.run(["show", &id]).stderr;
+    assert!(refusal.contains("'folklore recall'"), "{refusal}");
+    recall(&reader.node, content);
+    assert!(reader.node.run(["show", &id]).ok().stdout.contains(content));
 }
