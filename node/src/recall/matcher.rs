@@ -65,7 +65,7 @@ impl Selector<'_> {
             self.eligibility.trusted.iter().any(|bank| catalogue.query_only(bank).is_some_and(|it| it.hook_queries));
         let asked = may_ask.then(|| self.task_matches(prompt, false));
         if !self.take_triggered(prompt, Place::Prompt) && (may_ask || self.eligibility.projects.iter().any(has_any)) {
-            let mut matches = asked.unwrap_or_else(|| self.task_matches(prompt, false));
+            let mut matches = asked.unwrap_or_else(|| self.stored_matches(prompt));
             matches.retain(|it| self.eligibility.is_of_project(&it.lesson) && it.lesson.tags.is_fact_or_decision());
             if Analysis::of_prompt(prompt).is_none() {
                 matches.retain(|it| it.lesson.tags.has(DECISION) || !self.library.is_mostly_irrelevant(it));
@@ -167,8 +167,7 @@ impl Selector<'_> {
         }
         let fired = texts.iter().flat_map(|(text, place)| self.triggered(text, *place));
         let mut found: Vec<Candidate> = fired.map(|hit| hit.candidate).collect();
-        let task = self.without_boilerplate(task);
-        found.extend(self.best_for_task(&task, &self.task_query(&task)));
+        found.extend(self.stored_matches(task));
         found.retain(|it| self.eligibility.is_stopped(it));
         found
     }
@@ -212,6 +211,12 @@ impl Selector<'_> {
         let query = self.task_query(&task);
         self.ask_holders(&query, with_project, None);
         self.best_for_task(&task, &query)
+    }
+
+    /// Like [`Self::task_matches`], but no holder is asked.
+    fn stored_matches(&self, task: &str) -> Vec<Candidate> {
+        let task = self.without_boilerplate(task);
+        self.best_for_task(&task, &self.task_query(&task))
     }
 
     fn without_boilerplate(&self, task: &str) -> String {

@@ -95,3 +95,14 @@ fn the_error_for_an_uncached_id_names_a_remedy_that_works() {
     recall(&reader.node, content);
     assert!(reader.node.run(["show", &id]).ok().stdout.contains(content));
 }
+
+#[test]
+fn a_later_prompt_is_not_sent_even_if_the_member_has_a_fact_of_its_own() {
+    let owner = owner();
+    let reader = reader_of(&owner, &[]);
+    reader.note("amount has decimals", "Money is stored in cents.", &[]);
+    let agent = briefed(&reader);
+    let searches = searches_seen(&owner.node);
+    agent.prompt("Now make the invoice export retry");
+    assert_eq!(searches_seen(&owner.node), searches);
+}
