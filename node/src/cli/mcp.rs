@@ -1,6 +1,9 @@
 //! `folklore mcp`: serves MCP on stdin and stdout, and forwards the tools' requests to the daemon.
 
-use std::path::{Path, PathBuf};
+use std::{
+    io::{self, Write},
+    path::{Path, PathBuf},
+};
 
 use clap::Args;
 use parking_lot::Mutex;
@@ -10,11 +13,12 @@ use rmcp::{
     transport::io::stdio_pipes,
 };
 
-use super::{Context, background::await_ready};
+use super::{Context, background::await_ready, up::home_config};
 use crate::{
     api::{Answer, ApiError, ErrorCode},
     banks::engine::local_bank,
-    config::environment::STARTED_BY_MCP,
+    config::{environment::STARTED_BY_MCP, home::Home},
+    embedding::reranker::download_notice,
     interfaces::{
         client::{Client, detach::Invocation, outdated, remote::Remote, typed},
         mcp::{Backend, Operation, Server, Workspace},
@@ -108,7 +112,16 @@ async fn connect_local(home: &Path) -> Answer<Client> {
     }
     let mut invocation = Invocation::new(&[]);
     invocation.variables.insert(STARTED_BY_MCP.into(), "1".into());
-    await_ready(home, None, || invocation.spawn(home, None)).await?;
+    let is_new = Home::open(home).is_err();
+    let (_, has_started) = await_ready(home, None, || invocation.spawn(home, None)).await?;
+    if is_new
+        && has_started
+        && let Ok(config) = home_config(home)
+        && let Some(notice) = download_notice(config.reranking(true))
+    {
+        // Stdout carries the protocol. A client may have closed stderr.
+        let _ = writeln!(io::stderr(), "folklore: {notice}");
+    }
     Client::find(home)
 }
 

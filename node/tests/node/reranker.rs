@@ -11,7 +11,12 @@ use axum::{
     http::{Response, StatusCode},
 };
 use folklore_node::home::Home;
-use folklore_tests::{Node, PATIENCE, command::SPEEDUP, node::text, until};
+use folklore_tests::{
+    Node, PATIENCE,
+    command::{SPEEDUP, finish, folklore},
+    node::text,
+    until,
+};
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
 
@@ -95,6 +100,23 @@ async fn a_new_home_announces_its_download_and_retries_a_bad_one_while_recall_wo
     until("a second attempt", PATIENCE, || (hub.requests().len() > 1).then_some(()));
     assert!(hub.requests().iter().all(|request| request.0.ends_with(&format!("/resolve/{COMMIT}/config.json"))));
     assert_eq!(hits(&node)[0]["lesson"]["title"], "Book a meeting room");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hook_that_creates_the_home_announces_the_download_once() {
+    let hub = Fake::serve([], (), async |(), _, _| refuses(503, None, "")).await;
+    let node = online(&hub.url);
+    let event = json!({"hook_event_name": "SessionStart", "session_id": "s", "cwd": node.scratch()}).to_string();
+    let hook = || {
+        let mut command = folklore(["--data"]);
+        command.arg(node.data()).args(["hook", "claude-code"]).envs(node.env.iter().cloned());
+        finish(command, Some(&event)).ok().stdout
+    };
+    let first = hook();
+    until("the daemon", PATIENCE, || node.notice());
+    let second = hook();
+    assert!(first.contains("systemMessage") && first.contains("recall.rerank = false prevents that"), "{first}");
+    assert!(!second.contains("downloads"), "{second}");
 }
 
 /// Sends `bytes`, and breaks off once they are in the file `partial`.

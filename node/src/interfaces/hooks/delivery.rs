@@ -6,6 +6,8 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use clap::{Arg, Command};
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout_at};
 
 use super::{
@@ -19,8 +21,9 @@ use super::{
 };
 use crate::{
     api::ApiError,
-    config::environment::STARTED_BY_HOOK,
+    config::{Config, environment::STARTED_BY_HOOK, home::Home},
     conversations::{DropCause, Event, Losses, Reply, Spooled},
+    embedding::reranker::download_notice,
     interfaces::client::{
         CallError, Client, detach,
         remote::{Remote, RemoteError},
@@ -48,6 +51,14 @@ pub(super) struct Delivery {
     home: PathBuf,
     target: Target,
     progress: Progress,
+    download: Mutex<DownloadNotice>,
+}
+
+/// The notice that a home which this hook has created downloads the re-ranking model.
+enum DownloadNotice {
+    Unneeded,
+    Due(String),
+    Given,
 }
 
 impl Delivery {
@@ -62,7 +73,7 @@ impl Delivery {
             Sender::Hook(progress) => progress,
             Sender::Relay => Progress::default(),
         };
-        Ok(Self { home: home.to_owned(), target, progress })
+        Ok(Self { home: home.to_owned(), target, progress, download: Mutex::new(DownloadNotice::Unneeded) })
     }
 
     pub fn drops(&self) -> Drops {
@@ -97,7 +108,38 @@ impl Delivery {
         if matches!(self.target, Target::Local) {
             older_daemon::handle_outdated(&self.home, &event.kind, reply.as_mut().ok());
         }
-        reply
+        self.with_download_notice(reply)
+    }
+
+    /// The notice needs no daemon, so from then on a queued event does not fail the hook, which would discard it.
+    fn with_download_notice(&self, reply: Result<Reply, ClientError>) -> Result<Reply, ClientError> {
+        let mut download = self.download.lock();
+        if matches!(*download, DownloadNotice::Unneeded) {
+            return reply;
+        }
+        let mut reply = match reply {
+            Err(ClientError::Queued(_)) => Reply::default(),
+            reply => reply?,
+        };
+        if let DownloadNotice::Due(notice) = std::mem::replace(&mut *download, DownloadNotice::Given) {
+            reply.notices.push(format!("Folklore: {notice}"));
+        }
+        Ok(reply)
+    }
+
+    /// Returns whether this process has started the daemon. Of concurrent hooks, only one does.
+    fn start_daemon(&self) -> Result<bool, ClientError> {
+        let is_new = Home::open(&self.home).is_err();
+        let mut invocation = detach::Invocation::new(&[]);
+        invocation.variables.insert(STARTED_BY_HOOK.into(), "1".into());
+        let has_started = invocation.spawn(&self.home, None)?.is_some();
+        if is_new
+            && has_started
+            && let Some(notice) = notice_for_new_home(&self.home)
+        {
+            *self.download.lock() = DownloadNotice::Due(notice);
+        }
+        Ok(has_started)
     }
 
     async fn post_or_queue(
@@ -123,9 +165,7 @@ impl Delivery {
             }
             // Another daemon may be stopping, so keep trying until this process has started one.
             if !has_started {
-                let mut invocation = detach::Invocation::new(&[]);
-                invocation.variables.insert(STARTED_BY_HOOK.into(), "1".into());
-                has_started = invocation.spawn(&self.home, None)?.is_some();
+                has_started = self.start_daemon()?;
             }
             if Instant::now() + START_POLL >= deadline.usual {
                 let log = detach::log_path(&self.home);
@@ -210,4 +250,12 @@ impl Delivery {
         }
         client.explain(error)
     }
+}
+
+/// `None` also for invalid settings, which the daemon reports.
+fn notice_for_new_home(home: &Path) -> Option<String> {
+    // A hook gives its daemon no flags, but clap must know the ids that `Config::load` asks for.
+    let ids = ["config", "network.psk", "induction.key_file"];
+    let no_flags = Command::new("up").args(ids.map(Arg::new)).try_get_matches_from(["up"]).ok()?;
+    download_notice(Config::load(home, &no_flags).ok()?.reranking(true))
 }
