@@ -162,10 +162,10 @@ impl Recall {
         let stopped = self.stopped(options.bank, &gathered.hits)?;
         let shards = options.bank.map(|bank| Shards::of(&self.banks.store, &bank));
         options.bank = shards.as_ref().map(Shards::whole_id);
-        let mut stopped_hits = self.stopped_hits(&query, &options, &gathered.hits, &stopped);
+        let with_stopped = options.clone();
         // A person who asks for explanations sees a stopped lesson too.
         if !options.explain {
-            options.exclude.extend(stopped);
+            options.exclude.extend(stopped.iter().copied());
         }
         let of_kinds = |kinds: &[LessonKind]| Wish { kinds: kinds.to_vec(), ..options.clone() };
         let rankings = if is_step {
@@ -180,7 +180,12 @@ impl Recall {
             recalled.reason = None;
         }
         // An agent that gets other lessons is not distracted with this.
-        let stop_note = if options.explain || recalled.hits.is_empty() { stop_note(&stopped_hits) } else { None };
+        let names_stopped = options.explain || recalled.hits.is_empty();
+        let mut stopped_hits = Vec::new();
+        if names_stopped || lease.is_some() {
+            stopped_hits = self.stopped_hits(&query, &with_stopped, &gathered.hits, &stopped);
+        }
+        let stop_note = stop_note(&stopped_hits).filter(|_| names_stopped);
         if let Some(lease) = &lease {
             self.withhold(lease, &mut stopped_hits)?;
             self.withhold(lease, &mut recalled.hits)?;
@@ -234,7 +239,7 @@ impl Recall {
         Ok(stopped)
     }
 
-    /// The hits that the query would have if their lessons were not stopped.
+    /// The hits that the query would have if their lessons were not stopped. This is a second search.
     fn stopped_hits(&self, query: &Query, options: &Wish, remote: &RemoteHits, stopped: &[LessonId]) -> Vec<Hit> {
         if stopped.is_empty() {
             return Vec::new();
