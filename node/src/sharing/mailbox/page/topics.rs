@@ -10,13 +10,18 @@ use std::{
 use folklore_protocol::LessonDraft;
 use folklore_store::index::lexical::specificity;
 
-use crate::recall::Danger;
+use crate::{
+    privacy::sanitize::words::{among, is_function_word},
+    recall::Danger,
+};
 
 /// Fewer lessons are one list.
 const MIN_LESSONS: usize = 12;
 const MIN_TOPIC_LESSONS: usize = 3;
 const MAX_TOPICS: usize = 32;
 const MIN_WORD_CHARS: usize = 3;
+/// Splitting at hyphens makes words of these, as in "non-empty".
+const PREFIXES: &str = "anti auto multi non post pre semi sub";
 
 /// What one lesson is about.
 pub(super) struct Subject {
@@ -41,6 +46,8 @@ fn may_name_topic(word: &str) -> bool {
     let mut forms = ["", "s", "es", "d", "ed", "ing"].into_iter().filter_map(|ending| word.strip_suffix(ending));
     word.chars().count() >= MIN_WORD_CHARS
         && word.starts_with(char::is_alphabetic)
+        && !is_function_word(word)
+        && !among(word, PREFIXES)
         && forms.all(|form| specificity(form) >= 1.0)
 }
 
@@ -82,4 +89,19 @@ fn postings<'a>(names: impl ExactSizeIterator<Item = &'a BTreeSet<String>>) -> B
     }
     postings.retain(|_, members| (MIN_TOPIC_LESSONS..=max_lessons).contains(&members.len()));
     postings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn function_words_and_prefixes_name_no_topic() {
+        for word in ["already", "only", "nicht", "non", "multi"] {
+            assert!(!may_name_topic(word), "{word}");
+        }
+        for word in ["fuse", "ipns", "gradle"] {
+            assert!(may_name_topic(word), "{word}");
+        }
+    }
 }
