@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::scope::PathPattern;
+use super::wildcards::{expand_braces, matches_name};
 
 /// The files that one word stands for. A long list would crowd out those of the call's other words.
 const MAX_MATCHES: usize = 8;
@@ -60,7 +60,7 @@ impl Expander {
         if self.listings == MAX_LISTINGS || self.entries == MAX_ENTRIES {
             return Vec::new();
         }
-        let Ok(pattern) = PathPattern::parse(&format!("./{name}")) else { return Vec::new() };
+        let Some(alternatives) = expand_braces(name) else { return Vec::new() };
         let Ok(entries) = fs::read_dir(folder) else { return Vec::new() };
         self.listings += 1;
         let mut matches = Vec::new();
@@ -68,7 +68,7 @@ impl Expander {
             self.entries += 1;
             let found = entry.file_name().to_string_lossy().into_owned();
             let is_hidden = found.starts_with('.') && name.starts_with(['*', '?', '[']);
-            if !is_hidden && pattern.matches(&[found.as_str()]) {
+            if !is_hidden && alternatives.iter().any(|it| matches_name(it, &found)) {
                 matches.push(entry.path());
             }
         }

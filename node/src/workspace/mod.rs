@@ -6,3 +6,4 @@ mod glob;
 pub(crate) mod notes;
 pub(crate) mod project;
 pub(crate) mod touched;
+pub(crate) mod wildcards;
