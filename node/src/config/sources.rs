@@ -89,7 +89,7 @@ impl Sources {
             sources.entries.retain(|key, _| section_of(key) != "serve");
             sources.overridden.push("serve");
         }
-        sources.overlay(toml_file::read(dir, matches.get_one("config"))?);
+        sources.overlay(toml_file::read(dir, matches.try_get_one("config").ok().flatten())?);
         let text = |text: OsString| text.to_string_lossy().into_owned();
         let (variables, ignored) = layer::from_variables(std::env::vars_os().map(|(k, v)| (text(k), text(v))))?;
         sources.ignored_variables = ignored;

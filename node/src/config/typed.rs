@@ -59,7 +59,7 @@ impl Config {
         let mut config = Self::parse(sources)?;
         config.sources.check_requirements()?;
         // Merged values are text, but a path on the command line need not be UTF-8.
-        let path = |key| std::path::absolute(flags.get_one::<PathBuf>(key)?).ok();
+        let path = |key| std::path::absolute(flags.try_get_one::<PathBuf>(key).ok()??).ok();
         if let Ok(network) = &mut config.network {
             network.psk = path("network.psk").or(network.psk.take());
         }

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use clap::{Arg, Command};
+use clap::ArgMatches;
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout_at};
 
@@ -254,8 +254,6 @@ impl Delivery {
 
 /// `None` also for invalid settings, which the daemon reports.
 fn notice_for_new_home(home: &Path) -> Option<String> {
-    // A hook gives its daemon no flags, but clap must know the ids that `Config::load` asks for.
-    let ids = ["config", "network.psk", "induction.key_file"];
-    let no_flags = Command::new("up").args(ids.map(Arg::new)).try_get_matches_from(["up"]).ok()?;
-    download_notice(Config::load(home, &no_flags).ok()?.reranking(true))
+    // A hook gives its daemon no flags.
+    download_notice(Config::load(home, &ArgMatches::default()).ok()?.reranking(true))
 }
