@@ -128,7 +128,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     left_out(&["mailboxes"], "copies of the git mailboxes").erased_by("`forget --everywhere`, `bank leave`"),
     left_out(&["members"], "the names, versions and last contacts of each bank's members")
         .erased_by("`bank leave`")
-        .expires("a member, 30 days after its last contact"),
+        .expires("a member, 30 days after its last contact, or 7 if it is intermittent"),
     left_out(&["lesson-cache"], "lessons of query-only banks").erased_by("`forget`").expires("the oldest, when full"),
     left_out(&["daemon.json", "door.token", "listening.notice"], "the running daemon's address, token and warning")
         .expires("at the next start"),
