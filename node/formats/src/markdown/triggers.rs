@@ -29,10 +29,12 @@ static EXCLUSION: LazyLock<Regex> = LazyLock::new(|| {
         r"|\b(?:not|never)\s+(?:(?:intended|meant|suitable|needed|applicable|relevant)\s+(?:if|to)\b",
         r"|(?:(?:intended|meant|suitable|needed|applicable|relevant)\s+)?(?:for|when|on)\b)",
         // These verbs also describe symptoms, as in "when pages do not load", so they count only in an instruction.
-        r"|(?:(?:\A|[,;:(*—–-]|\b(?:but|please|skill))\s*(?:do(?:es)?\s+not|do(?:es)?n['’]t|never|not|no\s+need)",
+        r"|(?:(?:\A|[,;:(*—–-]|\b(?:but|please))\s*(?:do\s+not|don['’]t|never|not|no\s+need)",
+        r"|(?:\A|\bskill)\s*(?:does\s+not|doesn['’]t|never)",
         r"|\b(?:should|must)(?:\s+not|\s+never|n['’]t))\s+(?:(?:to|be|ever)\s+)*(?:auto(?:matically)?[\s-]?)?",
         r"(?:load|appl[yi]|run|call|fire|enable|select|choose|pick|read|include|engage|launch|start|match|if\b)",
-        r"|\b(?:skip(?:ped)?|avoid(?:ed)?|ignored?|excluded?|disabled?|refrain\s+from)",
+        r"|(?:(?:\A|[,;:(*—–-]|\b(?:but|please))\s*(?:skip|avoid|ignore|exclude|disable|refrain\s+from)",
+        r"|\b(?:should|must)\s+be\s+(?:skipped|avoided|ignored|excluded|disabled))",
         r"(?:\s+(?:us(?:e|ing)|loading|triggering|invoking|activating|it|this|the|skill))*",
         r"(?:\s+(?:for|when(?:ever)?|if|on)\b|\s*:)",
         r"|\b(?:(?:anti|non|negative)[\s-]triggers?|except|excluding|unless)\b",
@@ -160,9 +162,23 @@ mod tests {
             "Avoid using this skill if",
             "Skip it when",
             "Ignore if",
+            "It should be skipped when",
         ] {
             let text = format!("Use when asked to \"ship it\". {exclusion} the user says \"just explain\".");
             assert_eq!(in_description(&text), ["ship it"], "{exclusion}");
+        }
+    }
+
+    #[test]
+    fn a_symptom_is_no_exclusion() {
+        for symptom in [
+            "tests are skipped on CI",
+            "the button is disabled when loading",
+            "the build fails, does not start",
+            "linters ignore this for no reason",
+        ] {
+            let text = format!("Use when {symptom}, or the user says \"fix it\".");
+            assert_eq!(in_description(&text), ["fix it"], "{symptom}");
         }
     }
 
