@@ -20,6 +20,7 @@ use super::{
 };
 use crate::{
     api::{self, Answer},
+    banks::shards::is_whole_name,
     interfaces::access::{
         Action::{BackUp, ReadBank, UseBundles},
         Authorized,
@@ -66,8 +67,8 @@ async fn export(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
         let trusted = bank.id;
         let banks = match &request.bank {
             None => s.banks.all(),
-            Some(name) if *name == bank.name => vec![bank],
-            Some(_) => s.banks.within(Some(bank.id)),
+            Some(name) if is_whole_name(&bank, name) => s.banks.within(Some(bank.id)),
+            Some(_) => vec![bank],
         };
         let project = request.project_tag.as_ref().map(|tag| s.conversations.project_history().synonyms(tag));
         Export { ingest: &s.ingest, approvals: s.conversations.approvals(), request: &request, project, banks, trusted }
