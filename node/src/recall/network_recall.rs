@@ -132,8 +132,9 @@ impl Plan {
     /// that of the team's lessons. Messages of their own leave the matches their room.
     pub fn add_ranking_searches(&mut self, names: &[String]) {
         let mut added = Vec::new();
-        for main in self.0.iter().filter(|main| main.search.project.is_some()) {
-            for tag in names.iter().take(MAX_RANKED_NAMES).map(String::as_str).chain([TEAM_TAG]) {
+        // A holder of several shards may be too busy for the last ones, so each shard's main name goes first.
+        for tag in names.iter().take(MAX_RANKED_NAMES).map(String::as_str).chain([TEAM_TAG]) {
+            for main in self.0.iter().filter(|main| main.search.project.is_some()) {
                 let mut search = Search::default();
                 search.injectable_only = true;
                 search.project = Some(project_label(tag));
@@ -168,6 +169,7 @@ impl Responses {
         let mut answered = BTreeSet::new();
         let mut silent = BTreeSet::new();
         let mut asked_for_ranking = BTreeSet::new();
+        let mut projects = BTreeMap::<BankId, Vec<String>>::new();
         for (BankSearch { bank, mut search, within_ms, .. }, outcome) in self.0 {
             answered.extend(outcome.answers.iter().map(|(peer, _)| *peer));
             silent.extend(outcome.silent.iter().copied());
@@ -187,7 +189,7 @@ impl Responses {
                 continue;
             }
             if let Some(project) = &search.project {
-                cache_for_unsent_text(catalogue, &gathered.hits, &bank.id, project);
+                projects.entry(bank.id).or_default().push(project.clone());
             }
             // The main search of the same bank reports its state. Only a lost ranking is reported besides.
             if outcome.is_complete || (is_secondary && has_answer) {
@@ -208,6 +210,9 @@ impl Responses {
                 gathered.unanswered.push(bank);
             }
         }
+        for (bank, projects) in &projects {
+            cache_for_unsent_text(catalogue, &gathered.hits, bank, projects);
+        }
         gathered.peers = AskedPeers::of(&answered, &silent);
         gathered
     }
@@ -218,14 +223,15 @@ fn project_label(tag: &str) -> String {
 }
 
 /// Commands, file names and the output of successful calls are never sent to a holder, so only cached lessons can match
-/// them.
-fn cache_for_unsent_text(catalogue: &Catalogue, hits: &RemoteHits, bank: &BankId, project: &str) {
+/// them. They take at most half of the cache, which also keeps the lessons that agents were given and may still rate.
+fn cache_for_unsent_text(catalogue: &Catalogue, hits: &RemoteHits, bank: &BankId, projects: &[String]) {
+    let room = catalogue.query_only(bank).map_or(0, |settings| settings.cache_lessons.div_ceil(2));
     let is_needed = |lesson: &Lesson| {
         let tags = &lesson.tags;
-        tags.has(PATHS_TAG) || tags.has(RECOVERY) || (tags.has(TRIGGERS) && tags.has(project))
+        tags.has(PATHS_TAG) || tags.has(RECOVERY) || (tags.has(TRIGGERS) && projects.iter().any(|it| tags.has(it)))
     };
     let lessons = hits.iter().filter(|hit| hit.bank == *bank).map(|hit| &hit.offer.lesson);
-    let ids = lessons.filter(|lesson| is_needed(lesson)).map(|lesson| lesson.id());
+    let ids = lessons.filter(|lesson| is_needed(lesson)).take(room).map(|lesson| lesson.id());
     let new: Vec<LessonId> = ids.filter(|id| matches!(catalogue.lesson(id), Ok(None))).collect();
     catalogue.cache_used(hits, &new);
 }
