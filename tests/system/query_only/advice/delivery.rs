@@ -67,14 +67,14 @@ fn a_tools_fix_answers_an_unmarked_or_hidden_error_that_is_never_sent() {
     const MIST: &str = r#"start_mister {"zone":3}"#;
     const SEALED: &str = "Greenhouse vents are sealed";
     let owner = owner();
-    let run = owner.node.run(["begin", "--bank", &owner.bank, "Mist the seedlings"]).ok().stdout;
+    let run = text(&owner.node.json(["begin", "--bank", &owner.bank, "Mist the seedlings"])["run"]);
     let failure = format!("<returncode>1</returncode>\n{SEALED}");
     let steps = [(MIST, failure.as_str()), (r#"unseal_vents {"zone":3}"#, "ok"), (MIST, "started")];
     for (n, (action, observation)) in (1..).zip(steps) {
         let step = json!({"n": n, "action": action, "observation": observation});
-        owner.node.run_with(["step", run.trim()], &step.to_string()).ok();
+        owner.node.run_with(["step", &run], &step.to_string()).ok();
     }
-    owner.node.run(["end", run.trim(), "--outcome", "unknown"]).ok();
+    owner.node.run(["end", &run, "--outcome", "unknown"]).ok();
     until("the fix", PATIENCE, || owner.node.run(["export"]).stdout.contains("unseal_vents").then_some(()));
     let reader = reader_of(&owner, &[]);
     for member in [&owner, &reader] {
