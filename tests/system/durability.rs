@@ -35,12 +35,22 @@ fn import_all(node: &Node, files: &[PathBuf]) -> Value {
 
 #[test]
 fn what_an_import_reported_survives_a_kill_and_the_rest_comes_once() {
+    kill_imports(&[1, 2]);
+}
+
+#[test]
+#[ignore = "takes a minute"]
+fn manual_what_an_import_reported_survives_a_kill_with_four_seeds() {
+    kill_imports(&[1, 2, 3, 5]);
+}
+
+fn kill_imports(seeds: &[u64]) {
     let control = Node::started("control");
     import_all(&control, &run_files(&control));
     let whole: BTreeSet<String> = control.lesson_ids().into_iter().collect();
     assert!(whole.len() as u64 >= FILES * RUNS_A_FILE / 2, "the made-up runs teach only {} lessons", whole.len());
 
-    for seed in [1, 2, 3, 5] {
+    for &seed in seeds {
         let mut dice = Dice(seed);
         let mut node = Node::started("killed");
         let files = run_files(&node);

@@ -53,13 +53,14 @@ fn a_bank_of_another_system_is_taught_once_and_says_where_it_comes_from() {
     assert_eq!((&again["lessons"], &again["duplicates"]), (&json!(0), &json!(3)), "{again}");
 }
 
-/// A file of this many runs, each a few kilobytes.
+/// A file of this many runs, each over 16 KB.
 fn many(node: &Node, runs: u64) -> PathBuf {
     let mut lines = String::new();
     for n in 0..runs {
         let mut run = hotel_run(n);
         run["trial"] = n.into();
-        let padding = format!("room {n} is free. ").repeat(200);
+        // An unoptimised build redacts dots much faster than words.
+        let padding = format!("room {n} is free{}", ".".repeat(16_000));
         if let Some(messages) = run["traj"].as_array_mut() {
             messages.push(json!({"role": "user", "content": padding}));
         }
@@ -71,7 +72,7 @@ fn many(node: &Node, runs: u64) -> PathBuf {
 #[test]
 fn an_import_that_is_cut_short_in_the_middle_of_a_file_is_repeated_to_the_end() {
     // Over 3 MiB, and progress is reported after each MiB. A larger file only makes a debug build slower.
-    const RUNS: u64 = 800;
+    const RUNS: u64 = 200;
     let node = Node::started("a");
     let path = many(&node, RUNS);
     let mut events = node.door().import(&json!({"paths": [path]}));

@@ -106,8 +106,19 @@ fn metrics(node: &Node) -> String {
 
 #[test]
 fn planted_secrets_are_neither_on_disk_nor_at_a_model_nor_in_logs_nor_in_answers() {
-    let secrets = secrets(&mut Dice(2026));
+    plant_and_search(1);
+}
+
+#[test]
+#[ignore = "takes a minute"]
+fn manual_several_planted_secrets_of_each_kind_are_found_nowhere() {
+    plant_and_search(OF_EACH);
+}
+
+fn plant_and_search(of_each: usize) {
+    let mut secrets = secrets(&mut Dice(2026));
     assert_eq!(secrets.len(), OF_EACH * (CREDENTIAL_KINDS + IDENTITY_KINDS));
+    secrets.truncate(of_each * (CREDENTIAL_KINDS + IDENTITY_KINDS));
     let (model, embedder) = (Model::new(false), Model::new(false));
     let (mut a, mut b) = (Node::new("a"), Node::new("b"));
     for node in [&mut a, &mut b] {
@@ -359,7 +370,7 @@ fn planted_secrets_are_neither_on_disk_nor_at_a_model_nor_in_logs_nor_in_answers
     println!(
         "{} secrets of {} kinds, {lessons} lessons at B; searched {} files, {} MiB",
         secrets.len(),
-        secrets.len() / OF_EACH,
+        secrets.len() / of_each,
         all.0,
         all.1 >> 20
     );

@@ -12,10 +12,10 @@ use std::{
 use common::Running;
 use fake_model::{Act, Fake, good_answer};
 use folklore_node::{home::Home, induction::InductionOptions, service::ChatProvider, settings::UpOptions};
-use folklore_protocol::{Access, Keypair, Policy, Record, claim::Claim};
+use folklore_protocol::{Access, Keypair, Policy, Record, canonical, claim::Claim};
 use folklore_store::{
-    bank::{BankInfo, Incoming, OpenOptions, Store},
-    jobs::MAX_JOBS,
+    bank::{BankInfo, Batch, Incoming, OpenOptions, Store},
+    jobs::{Job, Jobs, MAX_JOBS},
 };
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
@@ -159,29 +159,57 @@ async fn runs_wait_while_the_model_is_away_and_are_drawn_from_when_it_is_back() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_stops_where_the_queue_is_full_and_the_rest_follows_later() {
+    import_more_than_fits(512).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes a minute"]
+async fn manual_one_import_fills_the_whole_queue() {
+    import_more_than_fits(MAX_JOBS).await;
+}
+
+/// Creates a home whose queue has only `room` free slots. Failed jobs take the others.
+fn create_home_with_room(dir: &Path, room: usize) {
+    let (home, _) = Home::create(dir, "home").unwrap();
+    let store = Store::open(&home.store_dir(), OpenOptions::default()).unwrap().store;
+    let bank = home.bank().unwrap();
+    store.add_bank(bank.clone()).unwrap();
+    let works = (room..MAX_JOBS).map(|n| n.to_le_bytes().to_vec()).collect();
+    let mut settings = Jobs::open(store.clone()).0.queue(works, 0).unwrap().settings();
+    for (_, value) in &mut settings {
+        let job = canonical::decode::<Job, 1024>(value).unwrap();
+        *value = canonical::encode(&Job { failure: "no answer".into(), ..job });
+    }
+    for some in settings.chunks(1024) {
+        store.write_with(bank.id, &Keypair::from_seed(&[7; 32]), 0, Batch::default(), some).unwrap();
+    }
+}
+
+async fn import_more_than_fits(room: usize) {
     let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
+    create_home_with_room(&dir.path().join("home"), room);
     fake.plan([], Some(Act::Status(503, None)));
     let node = Running::start(&dir.path().join("home"), options(&fake)).await;
     let short = |n: usize| {
         json!({"task_id": n, "trial": 0, "reward": 0.0, "info": {"task": {"instruction": format!("Move booking {n}."), "actions": []}},
             "traj": [{"role": "user", "content": "Hello."}, {"role": "assistant", "content": format!("{n} is moved.")}]})
     };
-    let runs: Vec<Value> = (0..MAX_JOBS + 40).map(short).collect();
+    let runs: Vec<Value> = (0..room + 40).map(short).collect();
     let path = file(dir.path(), "many.json", &runs);
     let text = node.post_text("import", &json!({"paths": [path], "induce": "openai"})).await;
     let last: Value = serde_json::from_str(text.lines().last().expect("an event")).expect("JSON");
     let said = last.to_string();
     assert!(said.contains("jobs wait already") && said.contains("import the same again later"), "{said}");
-    assert!(said.contains(&format!("{MAX_JOBS} runs are in the bank")), "{said}");
+    assert!(said.contains(&format!("{room} runs are in the bank")), "{said}");
     // Room for the rest is made by dropping some; without that it would come by itself when the model is back.
     let jobs = node.get("jobs").await;
-    assert_eq!(jobs["waiting"], MAX_JOBS, "a job for every run that is in the bank");
-    for job in jobs["jobs"].as_array().expect("a list").iter().take(40) {
+    assert_eq!(jobs["waiting"], room, "a job for every run that is in the bank");
+    for job in jobs["jobs"].as_array().expect("a list").iter().rev().take(40) {
         node.post("jobs/drop", &json!({"id": job["id"]})).await;
     }
     let done = import(&node, &path, "openai").await;
-    assert_eq!((&done["runs"], &done["duplicates"]), (&json!(40), &json!(MAX_JOBS)), "{done}");
-    assert_eq!(node.get("jobs").await["waiting"], MAX_JOBS);
+    assert_eq!((&done["runs"], &done["duplicates"]), (&json!(40), &json!(room)), "{done}");
+    assert_eq!(node.get("jobs").await["waiting"], room);
     node.stop().await;
 }
 

@@ -8,8 +8,18 @@ use folklore_sim::{World, WorldConfig};
 
 #[test]
 fn a_mesh_of_thirty_passes_a_record_on_with_few_copies() {
+    assert_few_copies(1);
+}
+
+#[test]
+#[ignore = "takes half a minute"]
+fn manual_a_mesh_of_thirty_makes_few_copies_with_three_seeds() {
+    assert_few_copies(3);
+}
+
+fn assert_few_copies(seeds: u64) {
     for (loss_ppm, most) in [(0, 1.1), (100_000, 1.3)] {
-        let copies = figures::copies(loss_ppm);
+        let copies = figures::copies(loss_ppm, seeds);
         println!("  body copies received per node and record: {copies:.3}, target {most}");
         assert!(copies <= most, "{copies} copies at {loss_ppm} ppm");
     }

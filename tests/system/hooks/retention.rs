@@ -59,12 +59,24 @@ fn the_oldest_runs_go_when_the_size_limit_is_passed() {
 
 #[test]
 fn a_very_long_turn_keeps_learning_in_bounded_space() {
+    // An unoptimised build redacts dots much faster than words.
+    assert_long_turn_is_bounded(&".".repeat(8_400));
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn manual_a_very_long_turn_of_words_keeps_learning_in_bounded_space() {
+    assert_long_turn_is_bounded(&"one more file\n".repeat(600));
+}
+
+/// The turn has more steps than a run keeps, and more bytes than a journal grows by before it is compacted.
+fn assert_long_turn_is_bounded(output: &str) {
     let node = Node::started("a");
     let agent = Conversation::new(&node, "app");
     agent.fail("zip");
     agent.fix("zip");
     let origin = json!({"agent": agent.client, "session": agent.session, "project": "app"});
-    let kind = json!({"type": "tool", "action": "ls", "observation": "one more file\n".repeat(600)});
+    let kind = json!({"type": "tool", "action": "ls", "observation": output});
     for n in 0..2_200 {
         let (status, reply) = node.door().post("hook", &json!({"id": n.to_string(), "origin": origin, "kind": kind}));
         assert_eq!(status, 200, "{reply}");

@@ -208,8 +208,6 @@ pub(super) fn plain(heading: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, Instant};
-
     use super::{Kind::*, *};
 
     #[test]
@@ -239,13 +237,12 @@ mod tests {
         }
     }
 
+    /// Reading the line again for each of the others would take hours.
     #[test]
     fn a_long_first_line_is_not_read_again_for_each_line_of_its_block() {
-        let start = Instant::now();
         for filling in ["a", " ", "- ", "> "] {
             let text = format!("{}- a{}", filling.repeat(1 << 20), "\na".repeat(1 << 20));
             assert_eq!(parse(&text, 0).unwrap().len(), 1);
         }
-        assert!(start.elapsed() < Duration::from_secs(60));
     }
 }

@@ -274,8 +274,17 @@ fn peak_memory() -> Option<u64> {
 }
 
 #[test]
-fn two_hundred_megabytes_of_garbage_end_in_one_line_without_being_held() {
-    const MEGABYTES: usize = 200;
+fn garbage_past_the_limit_of_a_value_ends_in_one_line_without_being_held() {
+    read_garbage(66);
+}
+
+#[test]
+#[ignore = "takes a minute"]
+fn manual_two_hundred_megabytes_of_garbage_end_in_one_line_without_being_held() {
+    read_garbage(200);
+}
+
+fn read_garbage(megabytes: usize) {
     let dir = tempfile::tempdir().unwrap();
     for (name, start, fill) in [
         ("text.json", &b"lorem "[..], b'x'),
@@ -288,7 +297,7 @@ fn two_hundred_megabytes_of_garbage_end_in_one_line_without_being_held() {
         let mut file = fs::File::create(&path).unwrap();
         file.write_all(start).unwrap();
         let block = vec![fill; 1024 * 1024];
-        for _ in 0..MEGABYTES {
+        for _ in 0..megabytes {
             file.write_all(&block).unwrap();
         }
         drop(file);

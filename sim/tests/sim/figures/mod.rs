@@ -129,17 +129,15 @@ fn copies_of(seed: u64, link: Link) -> f64 {
     copies
 }
 
-/// Copies of a body that a node of the mesh receives where so many messages in a million are lost; the mean of three seeds.
-pub fn copies(loss_ppm: u32) -> f64 {
+/// Copies of a body that a node of the mesh receives where so many messages in a million are lost; the mean over the seeds.
+pub fn copies(loss_ppm: u32, seeds: u64) -> f64 {
     println!("30 nodes, all connected, 20 to 30 ms, {} % of messages lost:", loss_ppm / 10_000);
     let link = Link { latency_ms: 20, jitter_ms: 10, loss_ppm, ..Link::default() };
-    (1..=3).map(|seed| copies_of(seed, link)).sum::<f64>() / 3.0
+    (1..=seeds).map(|seed| copies_of(seed, link)).sum::<f64>() / seeds as f64
 }
 
 /// Nodes of [`quiet`].
 pub const FLEET: usize = 20;
-/// Seeds of [`quiet`].
-pub const SEEDS: u64 = 50;
 
 /// Each node knows five others, as in a fleet where nobody lists all.
 fn fleet(seed: u64, rng: &mut ChaCha8Rng) -> (World, BankId) {
@@ -202,8 +200,8 @@ fn quiet_of(seed: u64) -> u64 {
 }
 
 /// How long the fleet took after quiet with each of the seeds, milliseconds, ascending.
-pub fn quiet() -> Vec<u64> {
-    let every_other = |first: u64| (first..SEEDS).step_by(2).map(quiet_of).collect::<Vec<u64>>();
+pub fn quiet(seeds: u64) -> Vec<u64> {
+    let every_other = |first: u64| (first..seeds).step_by(2).map(quiet_of).collect::<Vec<u64>>();
     let mut took = std::thread::scope(|threads| {
         let odd = threads.spawn(|| every_other(1));
         let even = every_other(0);
@@ -212,7 +210,7 @@ pub fn quiet() -> Vec<u64> {
     took.sort_unstable();
     let at = |percent: usize| took[(took.len() - 1) * percent / 100];
     println!(
-        "{FLEET} nodes, ten minutes of restarts and cuts, then quiet; {SEEDS} seeds: equal after {} ms at best, {} in half, {} in \
+        "{FLEET} nodes, ten minutes of restarts and cuts, then quiet; {seeds} seeds: equal after {} ms at best, {} in half, {} in \
          nine of ten, {} at worst",
         at(0),
         at(50),

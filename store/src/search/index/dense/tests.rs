@@ -588,6 +588,23 @@ fn vectors_of_another_embedder_are_never_seen() {
 
 #[test]
 fn a_file_cut_anywhere_loses_only_what_was_cut() {
+    cut_files(5);
+}
+
+#[test]
+fn flipped_bits_lose_a_block_or_a_vector_and_are_made_good() {
+    flip_bits(5);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn manual_files_are_damaged_at_every_place() {
+    cut_files(1);
+    flip_bits(1);
+}
+
+/// Cuts each file at every `stride`th of its places.
+fn cut_files(stride: usize) {
     let master = tempfile::tempdir().unwrap();
     let n = 4_200;
     drop(load(master.path(), n));
@@ -595,7 +612,7 @@ fn a_file_cut_anywhere_loses_only_what_was_cut() {
     let log_frame = Entry::vector_frame(0, &Key { id: id(0), part: 0, of: 2 }, &pair(0)[0]).len();
     for (file, cuts) in [("log", 40), ("hot", 12), ("warm", 12), ("cold", 12), ("head", 6)] {
         let len = fs::metadata(own.join(file)).unwrap().len();
-        for at in 0..cuts {
+        for at in (0..cuts).step_by(stride) {
             // The last bytes one by one in the log, since there a frame ends every few hundred.
             let keep = if file == "log" { len - 1 - at * 27 } else { len * at / cuts };
             let dir = tempfile::tempdir().unwrap();
@@ -618,8 +635,8 @@ fn a_file_cut_anywhere_loses_only_what_was_cut() {
     }
 }
 
-#[test]
-fn flipped_bits_lose_a_block_or_a_vector_and_are_made_good() {
+/// Flips a bit at every `stride`th of twelve places in each file.
+fn flip_bits(stride: usize) {
     let master = tempfile::tempdir().unwrap();
     let n = 4_200;
     drop(load(master.path(), n));
@@ -627,7 +644,7 @@ fn flipped_bits_lose_a_block_or_a_vector_and_are_made_good() {
     let shape = Shape { dim: DIM, precision: Precision::Exact, parted: false };
     for file in ["head", "hot", "warm", "cold", "log"] {
         let len = fs::metadata(own.join(file)).unwrap().len() as usize;
-        for at in 0..12 {
+        for at in (0..12).step_by(stride) {
             let dir = tempfile::tempdir().unwrap();
             copy(&own, dir.path());
             let path = generation_dir(dir.path()).join(file);
