@@ -47,7 +47,7 @@ class AsyncRun:
         return self.sync.outcome
 
     @outcome.setter
-    def outcome(self, outcome: Outcome) -> None:
+    def outcome(self, outcome: Outcome | bool | None) -> None:
         self.sync.outcome = outcome
 
     @property
@@ -55,7 +55,7 @@ class AsyncRun:
         return self.sync.correction
 
     @correction.setter
-    def correction(self, correction: str) -> None:
+    def correction(self, correction: object) -> None:
         self.sync.correction = correction
 
     @property

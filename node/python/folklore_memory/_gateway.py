@@ -5,15 +5,23 @@ import os
 import re
 from contextlib import closing
 from typing import Literal
+from uuid import UUID
 
 import httpx
 
 from ._errors import FolkloreError
+from ._grades import grader_text, outcome_name
 from ._proxy import proxy_for
 from ._transport import Connections, decode_response, encode_body
 from ._types import Json
 
-BASE_URL_VARIABLES = ("FOLKLORE_GATEWAY", "OPENAI_BASE_URL", "ANTHROPIC_BASE_URL", "GOOGLE_GEMINI_BASE_URL")
+BASE_URL_VARIABLES = (
+    "FOLKLORE_GATEWAY",
+    "OPENAI_BASE_URL",
+    "ANTHROPIC_BASE_URL",
+    "GOOGLE_GEMINI_BASE_URL",
+    "AZURE_OPENAI_ENDPOINT",
+)
 # What every model client can send in a header, within the gateway's limit.
 _RUN_NAME = re.compile(r"[!-~]([ -~]{0,198}[!-~])?")
 _TOKEN = re.compile(r"[!-~]+")
@@ -22,11 +30,11 @@ logger = logging.getLogger("folklore_memory")
 
 
 def report_outcome(
-    run: str,
-    outcome: Literal["success", "failure"],
+    run: str | int | UUID,
+    outcome: Literal["success", "failure"] | bool,
+    correction: object = "",
     *,
-    correction: str = "",
-    gateway: str | None = None,
+    gateway: str | httpx.URL | None = None,
     token: str | None = None,
     timeout: float = 10,
 ) -> bool:
@@ -37,24 +45,28 @@ def report_outcome(
 
     Args:
         run: The name that the run's model calls had in the header `Folklore-Run`.
-        correction: What would have been right, in at most 16 KiB.
+        outcome: `True` stands for "success", and `False` for "failure".
+        correction: What would have been right, in at most 16 KiB, or `None`. Other values are converted to text.
         gateway: The agent's base URL. Defaults to the first that is set of $FOLKLORE_GATEWAY, $OPENAI_BASE_URL,
-            $ANTHROPIC_BASE_URL and $GOOGLE_GEMINI_BASE_URL.
+            $ANTHROPIC_BASE_URL, $GOOGLE_GEMINI_BASE_URL and $AZURE_OPENAI_ENDPOINT.
         token: The token, if the model calls had it in the header `Folklore-Token` and not in their base URL.
         timeout: Seconds to wait for each answer of the gateway.
     """
-    if not _RUN_NAME.fullmatch(run):
+    if isinstance(run, int | UUID):
+        run = str(run)
+    if not isinstance(run, str) or not _RUN_NAME.fullmatch(run):
         raise ValueError("a run's name has 1 to 200 printable ASCII characters, and no space at either end")
-    if outcome not in ("success", "failure"):
-        raise ValueError(f'the outcome must be "success" or "failure", not {outcome!r}')
-    headers = {"Folklore-Run": run, "Folklore-Outcome": outcome}
+    grade = outcome_name(outcome)
+    if grade not in ("success", "failure"):
+        raise ValueError(f'the outcome must be "success" or "failure", or a Boolean, not {outcome!r}')
+    headers = {"Folklore-Run": run, "Folklore-Outcome": grade}
     if token:
         # httpx would quote a malformed token in its error.
         if not _TOKEN.fullmatch(token.strip()):
             raise ValueError("a token from `folklore token create` has printable ASCII characters only")
         headers["Folklore-Token"] = token.strip()
-    root = _root_url(gateway)
-    correction = correction.strip()
+    root = _root_url(str(gateway) if gateway else None)
+    correction = grader_text(correction)
     try:
         ended = _end(root, headers, correction, timeout)
     except (FolkloreError, httpx.HTTPError, OSError) as error:

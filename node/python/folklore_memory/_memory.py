@@ -13,6 +13,7 @@ from typing import Literal
 
 from ._daemon import Endpoint, LocalDaemon, default_home
 from ._errors import ConflictError, NotFoundError, RefusedError
+from ._grades import grader_text, outcome_name
 from ._prompt import begin, fill
 from ._proxy import proxy_for
 from ._run import Run, end_run
@@ -136,11 +137,12 @@ class Memory:
             on_error.pop_all()
         return run
 
-    def correct(self, run: str, correction: str, *, outcome: Outcome = "failure") -> RunResult:
+    def correct(self, run: str, correction: object, *, outcome: Outcome | bool = "failure") -> RunResult:
         """Say what would have been right in an ended run, given by its name or by `RunResult.digest`."""
-        if not correction.strip():
+        text = grader_text(correction)
+        if not text:
             raise ValueError("the correction is empty: say what would have been right")
-        return end_run(self._transport, {"run": run, "outcome": outcome}, correction)
+        return end_run(self._transport, {"run": run, "outcome": outcome_name(outcome)}, text)
 
     def context(self, query: str, *, error: bool = False, exclude: Sequence[str] = ()) -> Context:
         """The block to put into a prompt for a task or, with `error`, for a failed command's output."""

@@ -57,7 +57,7 @@ class Recorder:
         """See `Run.review_prompt`."""
         return self._guard.call(self.run.review_prompt, round) if self.run else None
 
-    def end(self, outcome: Outcome, *, reason: str = "") -> None:
+    def end(self, outcome: Outcome | bool, *, reason: str = "") -> None:
         """See `Run.end`."""
         if self.run:
             # If this call fails, leaving the `with` block tries again with the same outcome.

@@ -7,6 +7,7 @@ from dataclasses import asdict, replace
 from types import TracebackType
 
 from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError
+from ._grades import grader_text, outcome_name
 from ._prompt import fill
 from ._run_lock import RunLock
 from ._selection import select
@@ -54,11 +55,10 @@ class Run:
         """The lessons recalled for the task."""
         self.lessons: list[str] = []
         """Ids of all lessons given since the run began or resumed."""
-        self.outcome: Outcome = "unknown"
-        self.correction = ""
-        """What would have been right, in at most 16 KiB. It is sent when the run ends."""
         self.result: RunResult | None = None
         """Set once the run has ended."""
+        self._outcome: Outcome = "unknown"
+        self._correction = ""
         self._sent_correction = ""
         self._transport = transport
         self._handle: str = opened["run"]
@@ -68,6 +68,24 @@ class Run:
         self._reads_followed = reads_followed
         self._system_prompt = system_prompt
         self._mutex = threading.RLock()
+
+    @property
+    def outcome(self) -> Outcome:
+        """How the run went. It can also be set to a Boolean."""
+        return self._outcome
+
+    @outcome.setter
+    def outcome(self, outcome: Outcome | bool | None) -> None:
+        self._outcome = outcome_name(outcome)
+
+    @property
+    def correction(self) -> str:
+        """What would have been right, in at most 16 KiB. It is sent when the run ends."""
+        return self._correction
+
+    @correction.setter
+    def correction(self, correction: object) -> None:
+        self._correction = grader_text(correction)
 
     def recall(self, query: str, *, error: bool = False) -> Context:
         """Lessons that this run has not had yet, for a subtask or, with `error`, for a failed command's output."""
@@ -132,7 +150,12 @@ class Run:
             return str(self._post("refine", round=round, lessons=0)["prompt"])
 
     def end(
-        self, outcome: Outcome | None = None, *, reason: str = "", judged_by: str | None = None, correction: str = ""
+        self,
+        outcome: Outcome | bool | None = None,
+        *,
+        reason: object = "",
+        judged_by: str | None = None,
+        correction: object = "",
     ) -> RunResult:
         """Finish the run and learn from it. Repeating the call with the same outcome changes nothing.
 
@@ -141,13 +164,15 @@ class Run:
         """
         with self._mutex:
             self._flush()
-            if correction.strip() and self.correction.strip() not in ("", self._sent_correction, correction.strip()):
+            outcome = self.outcome if outcome in (None, "") else outcome_name(outcome)
+            correction = grader_text(correction)
+            if correction and self.correction not in ("", self._sent_correction, correction):
                 self.end(outcome, reason=reason, judged_by=judged_by)
-            explanation = clip(reason, MAX_TASK_BYTES) or None
-            correction = correction.strip() or self.correction.strip()
+            explanation = clip(grader_text(reason), MAX_TASK_BYTES) or None
+            correction = correction or self.correction
             # The daemon forgets the names of old runs.
             run = self.result.digest if self.result and correction else self._handle
-            request = {"run": run, "outcome": outcome or self.outcome, "reason": explanation, "judged_by": judged_by}
+            request = {"run": run, "outcome": outcome, "reason": explanation, "judged_by": judged_by}
             ended = end_run(self._transport, request, correction)
             self.result = replace(self.result or ended, outcome=ended.outcome)
             self.correction = self._sent_correction = correction

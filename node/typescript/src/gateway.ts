@@ -1,22 +1,29 @@
 // Reports the outcome of a run whose model calls went through the gateway.
 
 import { FolkloreError, isUnavailable, warn } from "./errors.js";
+import { gradeOptions, graderText, outcomeName } from "./grades.js";
 import { checkedToken, checkUrl, requestJson } from "./http.js";
 
-const BASE_URL_VARIABLES = ["FOLKLORE_GATEWAY", "OPENAI_BASE_URL", "ANTHROPIC_BASE_URL", "GOOGLE_GEMINI_BASE_URL"];
+const BASE_URL_VARIABLES = [
+  "FOLKLORE_GATEWAY",
+  "OPENAI_BASE_URL",
+  "ANTHROPIC_BASE_URL",
+  "GOOGLE_GEMINI_BASE_URL",
+  "AZURE_OPENAI_ENDPOINT",
+];
 /** What every model client can send in a header, within the gateway's limit. */
 const RUN_NAME = /^[!-~]([ -~]{0,198}[!-~])?$/;
 
 export interface ReportOptions {
-  /** What would have been right, in at most 16 KiB. */
-  correction?: string;
+  /** What would have been right, in at most 16 KiB, or `null`. Other values are converted to text. */
+  correction?: unknown;
   /**
    * The agent's base URL. Defaults to the first that is set of `FOLKLORE_GATEWAY`, `OPENAI_BASE_URL`,
-   * `ANTHROPIC_BASE_URL` and `GOOGLE_GEMINI_BASE_URL`.
+   * `ANTHROPIC_BASE_URL`, `GOOGLE_GEMINI_BASE_URL` and `AZURE_OPENAI_ENDPOINT`.
    */
-  gateway?: string;
+  gateway?: string | URL | null;
   /** The token, if the model calls had it in the header `Folklore-Token` and not in their base URL. */
-  token?: string;
+  token?: string | null;
   /** Defaults to 10 seconds. */
   timeoutMs?: number;
 }
@@ -34,24 +41,31 @@ interface Ended {
  * Only a malformed argument or a missing base URL throws a `TypeError`.
  *
  * @param run The name that the run's model calls had in the header `Folklore-Run`.
+ * @param outcome `true` stands for "success", and `false` for "failure".
+ * @param details The options, or only the correction.
  */
 export async function reportOutcome(
-  run: string,
-  outcome: "success" | "failure",
-  options: ReportOptions = {},
+  run: string | number | bigint,
+  outcome: "success" | "failure" | boolean,
+  details?: ReportOptions | string | null,
 ): Promise<boolean> {
+  const options = gradeOptions<ReportOptions>(details);
+  const grade = outcomeName(outcome);
+  if (typeof run === "number" || typeof run === "bigint") {
+    run = String(run);
+  }
   if (typeof run !== "string" || !RUN_NAME.test(run)) {
     throw new TypeError("a run's name has 1 to 200 printable ASCII characters, and no space at either end");
   }
-  if (!["success", "failure"].includes(outcome)) {
-    throw new TypeError(`the outcome must be "success" or "failure", not ${JSON.stringify(outcome)}`);
+  if (!["success", "failure"].includes(grade)) {
+    throw new TypeError(`the outcome must be "success" or "failure", or a Boolean, not ${JSON.stringify(outcome)}`);
   }
-  const root = rootUrl(options.gateway);
-  const headers: Record<string, string> = { "Folklore-Run": run, "Folklore-Outcome": outcome };
+  const root = rootUrl(options.gateway?.toString());
+  const headers: Record<string, string> = { "Folklore-Run": run, "Folklore-Outcome": grade };
   if (options.token) {
     headers["Folklore-Token"] = checkedToken(options.token);
   }
-  const correction = options.correction?.trim() || undefined;
+  const correction = graderText(options.correction);
   const signal = AbortSignal.timeout(options.timeoutMs ?? 10_000);
   let ended: Ended;
   try {

@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 
 import { endRun, selectLessons } from "./calls.js";
 import { defaultHome, type Endpoint, findDaemon } from "./daemon.js";
+import { graderText, outcomeName } from "./grades.js";
 import { checkedToken, checkUrl } from "./http.js";
 import { Run } from "./run.js";
 import { clip, MAX_PROMPT_BYTES, MAX_TASK_BYTES } from "./text.js";
@@ -76,11 +77,12 @@ export class Memory {
   }
 
   /** Says what would have been right in an ended run, given by its name or its digest. */
-  async correct(run: string, correction: string, outcome: Outcome = "failure"): Promise<RunResult> {
-    if (!correction.trim()) {
+  async correct(run: string, correction: unknown, outcome: Outcome | boolean = "failure"): Promise<RunResult> {
+    const text = graderText(correction);
+    if (!text) {
       throw new TypeError("the correction is empty: say what would have been right");
     }
-    return endRun(this.#transport, { run, outcome, correction });
+    return endRun(this.#transport, { run, outcome: outcomeName(outcome), correction: text });
   }
 }
 

@@ -1,5 +1,6 @@
 import { endRun, selectLessons } from "./calls.js";
 import { isUnavailable, messageOf, warn } from "./errors.js";
+import { gradeOptions, graderText, outcomeName } from "./grades.js";
 import { asText, clip, MAX_TASK_BYTES, reportsFailure, toolAction, withReturncode } from "./text.js";
 import type { Transport } from "./transport.js";
 import type { Context, Outcome, RequestOf, RunResult } from "./types.js";
@@ -14,10 +15,10 @@ export interface StepOptions {
 }
 
 export interface EndOptions {
-  /** What would have been right, in at most 16 KiB. */
-  correction?: string;
+  /** What would have been right, in at most 16 KiB, or `null`. Other values are converted to text. */
+  correction?: unknown;
   /** The grader's explanation. Unlike a correction, it is stored with the run, which peers may fetch. */
-  reason?: string;
+  reason?: unknown;
 }
 
 /** What `Run.record` reads of a step of the Vercel AI SDK. */
@@ -105,14 +106,16 @@ export class Run {
   }
 
   /** Finishes the run and learns from it. With a correction, it also works on a run that has ended. */
-  end(outcome: Outcome = "unknown", options: EndOptions = {}): Promise<RunResult> {
+  end(outcome?: Outcome | boolean | null, details?: EndOptions | string | null): Promise<RunResult> {
+    const options = gradeOptions<EndOptions>(details);
     return this.#inTurn(async () => {
       await this.#flush();
-      const correction = options.correction?.trim() || undefined;
-      const reason = options.reason ? clip(options.reason, MAX_TASK_BYTES) : undefined;
+      const correction = graderText(options.correction);
+      const explanation = graderText(options.reason);
+      const reason = explanation ? clip(explanation, MAX_TASK_BYTES) : undefined;
       // The daemon forgets the names of old runs.
       const run = correction && this.#digest ? this.#digest : this.#scope.run;
-      const result = await endRun(this.#transport, { run, outcome, correction, reason });
+      const result = await endRun(this.#transport, { run, outcome: outcomeName(outcome), correction, reason });
       this.#digest = result.digest;
       return result;
     });

@@ -35,6 +35,14 @@ test("the outcome reaches the run, wherever its model calls had the token", asyn
   assert.match(JSON.stringify(await daemon.cli("why", "in-header")), /"outcome":"failure"/);
 });
 
+test("a Boolean is an outcome, a number is a name, and null is no correction", async () => {
+  await callModel(options.gateway, { "Folklore-Run": "1207" });
+  const details = { ...options, gateway: new URL(options.gateway), correction: null, token: null };
+  assert.equal(await reportOutcome(1207, false, details), true);
+  assert.match(JSON.stringify(await daemon.cli("why", "1207")), /"outcome":"failure"/);
+  await assert.rejects(reportOutcome("job", true, null), /no gateway/);
+});
+
 test("an unknown run and a correction that no model reads are warned of", async (t) => {
   const warnings = collectWarnings(t);
   assert.equal(await reportOutcome("unknown", "success", { ...options, gateway: `${url}/token/secret/v1` }), false);

@@ -103,6 +103,20 @@ test("corrections reach the model, at the end of a run and after it", async () =
   await until(() => model.requests.some((it) => /It is 0\.07.*Use a fraction.*Give three places/.test(it)));
 });
 
+test("a grader's Booleans, errors and objects are converted", async () => {
+  const memory = new Memory({ home: reflecting.home });
+  const run = await memory.run("Which account pays for a lost parcel?");
+  await run.step("respond: returns");
+  assert.equal((await run.end(true, { correction: null, reason: null })).outcome, "success");
+  assert.equal((await run.end(false, "Ask the carrier.")).outcome, "failure");
+  await run.end(false, { correction: new RangeError("wrong account") });
+  await memory.correct(run.name, { account: "claims" }, false);
+  await until(() => model.requests.some((it) => /Ask the carrier.*wrong account.*account: 'claims'/.test(it)));
+  for (const absent of [null, undefined, false, NaN, [], {}]) {
+    await assert.rejects(memory.correct(run.name, absent), /the correction is empty/);
+  }
+});
+
 test("a correction that no model reads is warned of, and one that is too long is refused", async (t) => {
   const warnings = collectWarnings(t);
   const run = await memory.run("What is the dividend yield?");

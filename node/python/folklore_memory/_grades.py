@@ -1,0 +1,45 @@
+"""Converts the values that graders return to the outcomes and texts of the API."""
+
+import json
+import math
+from enum import Enum
+from typing import cast
+
+from ._text import describe
+from ._types import Outcome
+
+
+def outcome_name(outcome: object) -> Outcome:
+    """Convert a Boolean, `None` or an enum to an outcome's name. The result is not validated."""
+    if isinstance(outcome, Enum) and isinstance(outcome.value, str | bool):
+        outcome = outcome.value
+    if outcome is None:
+        return "unknown"
+    # Equality also covers 0, 1 and NumPy's Booleans.
+    if outcome in (True, False):
+        return "success" if outcome else "failure"
+    return cast(Outcome, str(outcome).lower())
+
+
+def grader_text(value: object) -> str:
+    """Convert a correction or a reason to text, which is empty if the value stands for none."""
+    # `failed and "…"` gives False, and an empty cell of a data frame is NaN.
+    if value is None or value is False or (isinstance(value, float) and math.isnan(value)):
+        return ""
+    if isinstance(value, str):
+        return value.strip()
+    if isinstance(value, bytes):
+        return value.decode(errors="replace").strip()
+    if isinstance(value, BaseException):
+        return describe(value)
+    if isinstance(value, dict | list | tuple):
+        return _as_json(value) if value else ""
+    return str(value).strip()
+
+
+def _as_json(value: object) -> str:
+    try:
+        return json.dumps(value, ensure_ascii=False, default=str)
+    except (TypeError, ValueError):
+        # JSON has no cycles, and few types of keys.
+        return str(value)

@@ -1,0 +1,35 @@
+// Converts the values that graders return to the outcomes and texts of the API.
+
+import { inspect } from "node:util";
+
+import type { Outcome } from "./types.js";
+
+/** Converts a Boolean or a missing value to an outcome's name. The result is not validated. */
+export function outcomeName(outcome: unknown): Outcome {
+  if (outcome === true || outcome === 1) {
+    return "success";
+  }
+  if (outcome === false || outcome === 0) {
+    return "failure";
+  }
+  return (typeof outcome === "string" ? outcome.toLowerCase() : (outcome ?? "unknown")) as Outcome;
+}
+
+/** Converts a correction or a reason to text, unless the value stands for none. */
+export function graderText(value: unknown): string | undefined {
+  // `failed && "…"` gives false.
+  if (value === undefined || value === null || value === false || Number.isNaN(value)) {
+    return undefined;
+  }
+  if (typeof value === "string" || typeof value === "bigint" || value instanceof Error || Buffer.isBuffer(value)) {
+    return String(value).trim() || undefined;
+  }
+  // Unlike JSON, this also shows maps, sets, big integers and cycles.
+  const text = inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null, breakLength: Infinity });
+  return ["[]", "{}"].includes(text) ? undefined : text;
+}
+
+/** Lets a correction stand in place of the options, where it would otherwise be ignored. */
+export function gradeOptions<T extends { correction?: unknown }>(options: T | string | null | undefined): Partial<T> {
+  return typeof options === "string" ? ({ correction: options } as Partial<T>) : (options ?? {});
+}
