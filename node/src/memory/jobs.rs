@@ -30,7 +30,7 @@ use crate::{
         ingest::{Backend, Ingest},
         reflections::Reflections,
     },
-    privacy::sanitize::{Supplied, brief},
+    privacy::sanitize::brief,
 };
 
 pub(crate) struct Jobs {
@@ -227,7 +227,7 @@ impl JobHost for Arc<Jobs> {
 
     async fn damaged_drafts(&self, bank: BankId, runs: Vec<Run>, drafts: Vec<Draft>) -> Answer<Vec<String>> {
         let find = move |this: &Jobs| {
-            let supplied = Supplied::of_runs(&runs);
+            let supplied = this.ingest.supplied(&bank, &runs);
             Ok(drafts.iter().filter_map(|draft| Some(this.ingest.damage(&bank, draft, &supplied)?.text)).collect())
         };
         self.pool.run(self, find).await

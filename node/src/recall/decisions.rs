@@ -128,6 +128,11 @@ impl Default for CustomerData {
 }
 
 impl CustomerData {
+    /// Whether an owner has said so, and it is not merely the default.
+    pub fn is_declared(self) -> bool {
+        self.round > 0
+    }
+
     /// The decision that overrides this one.
     pub fn set(self, possible: bool) -> Decision {
         Decision::CustomerData { round: self.round.saturating_add(1), possible }

@@ -21,7 +21,7 @@ use crate::{
     banks::engine::local_bank,
     banks::{engine::EngineHandle, handovers::Lineage},
     config::home::Home,
-    privacy::sanitize::Strictness,
+    privacy::{run_policy::BankUse, sanitize::Strictness},
     stats::run_ledger::RunLedger,
 };
 
@@ -119,6 +119,15 @@ impl Library {
             Some(decisions) if !decisions.customer_data.is_possible => Strictness::SecretsOnly,
             _ => Strictness::CustomerData,
         }
+    }
+
+    /// What a bank's policy says about its runs. A policy that cannot be read counts as the stricter one.
+    pub fn bank_use(&self, bank: &BankId) -> BankUse {
+        let Some(info) = self.bank_info(bank) else { return BankUse::General };
+        let is_closed = self.catalogue.roster(bank).is_some_and(|roster| roster.is_closed());
+        let declaration = self.decisions(&info).ok().map(|decisions| decisions.customer_data);
+        let has_customers = declaration.is_none_or(|it| it.is_declared() && it.is_possible);
+        if is_closed || has_customers { BankUse::Fleet } else { BankUse::General }
     }
 
     /// Whether a bank's declaration about customers' data counts here. A public bank's owner speaks only for itself.

@@ -81,7 +81,9 @@ impl Governance {
         if let Some(on) = update.trials.filter(|on| *on != trials.is_on) {
             change.claims.push(trials.set(on).to_claim());
         }
-        if let Some(possible) = update.customer_data.filter(|possible| *possible != customer_data.is_possible) {
+        if let Some(possible) = update.customer_data
+            && (possible != customer_data.is_possible || !customer_data.is_declared())
+        {
             change.claims.push(customer_data.set(possible).to_claim());
         }
         let mut result = self.commit(&members, change)?;

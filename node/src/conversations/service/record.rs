@@ -22,6 +22,7 @@ use crate::{
         session::{Entry, Offer, PROMPT_ACTION, Session},
     },
     learning::episodes::{Deferred, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
+    privacy::run_policy::RunPolicy,
     recall::Audience,
     stats::usage::Row,
 };
@@ -311,7 +312,7 @@ pub(super) fn append(journal: &mut Journal, event: &Event, entries: Vec<Entry>) 
 /// An unattended agent's prompts come from programs or customers, so like a subagent's they state no standing rule.
 pub(super) fn without_user(origin: &Origin, mut run: Run) -> Run {
     if origin.unattended {
-        run.tags.push("subagent".into());
+        RunPolicy::mark_unattended(&mut run);
     }
     run
 }

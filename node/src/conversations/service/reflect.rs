@@ -19,6 +19,7 @@ use crate::{
         },
         reflections::Conversation,
     },
+    privacy::run_policy::RunPolicy,
 };
 
 /// A conversation is queued whenever it has grown by this many steps, which is half of what its journal keeps.
@@ -103,27 +104,18 @@ impl Conversations {
         let reported = end.and_then(|event| event.outcome).or(session.outcome);
         // The prompts may be about any of its projects.
         let is_private = self.has_left_its_project(&session.origin)?;
+        let bank = if is_private { self.local_bank() } else { self.target_bank(&session.origin)? };
+        let policy = RunPolicy::of_conversation(session.projects(), is_private, session.origin.unattended);
         let source = Source {
-            conversation: id.to_owned(),
             session: session.origin.session.clone(),
-            agent: session.origin.agent.clone(),
-            bank: if is_private { self.local_bank() } else { self.target_bank(&session.origin)? },
-            is_private,
             drops_personal: session.origin.confined,
-            projects: session.projects(),
-            is_unattended: session.origin.unattended,
-            serves_callers: session.origin.unattended,
             is_control: session.is_control(),
-            began_ms: session.began_ms,
             // The rules learn after an unattended conversation's last step, and its author may replace what they wrote.
             ended_ms: if session.origin.unattended { self.ingest.now_ms() } else { session.touched_ms },
             outcome: reported.unwrap_or(Outcome::Unknown),
             instructions: session.instructions.clone(),
-            import_stamp_ms: None,
             unreported: unreported(session),
-            inquiry: None,
-            correction: None,
-            run: None,
+            ..Source::new(id.to_owned(), session.origin.agent.clone(), bank, policy, session.began_ms)
         };
         let transcript = session.transcript(end.map_or(&[], |event| &event.said));
         // A session that is resumed after its journal was deleted counts its steps from the start.

@@ -1,12 +1,18 @@
 //! Commits the lesson that a model wrote for an episode.
 
 use folklore_protocol::{BankId, Evidence, LessonId, State as LessonState, Verdict};
-use folklore_store::{learn::Draft, run::Step};
+use folklore_store::{
+    learn::Draft,
+    run::{Run, Step},
+};
 
 use super::{Episode, Episodes, Replaced, Role, State, Stated, draft::draft, links};
 use crate::{
     api::{Answer, ApiError, SupersedeResponse, UsageCounts},
-    privacy::sanitize::{Supplied, brief},
+    privacy::{
+        run_policy::CODING,
+        sanitize::{Supplied, brief},
+    },
     recall::triggers,
     scope::StatedScope,
 };
@@ -29,6 +35,19 @@ pub(crate) struct Authored<'a> {
 }
 
 impl Episodes {
+    /// An episode has the policy of its run. Of the conversations, only those of coding agents are asked for lessons.
+    fn supplied_in(&self, episode: &Episode) -> Supplied {
+        let info = self.0.ingest.store().run_info(&episode.conversation);
+        let run = Run {
+            agent: episode.agent.clone(),
+            domain: info.map_or_else(|_| CODING.to_owned(), |info| info.domain),
+            source: Run::recorded(&episode.conversation, false),
+            steps: episode.steps.clone(),
+            ..Run::default()
+        };
+        self.0.ingest.supplied(&episode.bank, [&run])
+    }
+
     /// The episode with this id. Models also pass the `episode=` of the request.
     pub fn find(&self, id: &str) -> Answer<Episode> {
         let found = self.0.archive.get(id.trim().trim_start_matches("episode="))?;
@@ -76,8 +95,7 @@ impl Episodes {
         let stated = Stated { scope: authored.scope, role, ..Stated::default() };
         let lesson = Draft { fields, evidence: self.evidence(&episode, authored.author) };
         let response = self.replace(self.successor(episode.bank, lesson, &stated, &replaced)?, |lesson| {
-            let taught =
-                ingest.teach_from(&episode.bank, lesson, Supplied::of_agent(&episode.agent, "", &episode.steps))?;
+            let taught = ingest.teach_from(&episode.bank, lesson, self.supplied_in(&episode))?;
             if let (None, Some(statement)) = (&episode.error, episode.steps.last())
                 && let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse()
             {

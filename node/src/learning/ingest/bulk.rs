@@ -370,7 +370,7 @@ impl<'a> Bulk<'a> {
             archive::retain_within(&mut digests, MAX_COMPARED_BYTES, |run| store.run_bytes(run).unwrap_or_default());
             for run in self.pipeline.load_runs(&digests)? {
                 let mut drafts = learn::from_run(&run, &|id| ingest.injected_lesson(id)).lessons;
-                let supplied = Supplied::of_runs([&run]);
+                let supplied = ingest.supplied(&self.bank, [&run]);
                 drafts.retain(|draft| {
                     let lesson = Redactions::default().automatic(draft.clone(), &supplied);
                     lesson.is_ok_and(|(lesson, _)| !is_label_free(&lesson) && wanted.remove(&key(&lesson)))

@@ -17,7 +17,6 @@ use crate::{
         Ask, Plan, Work,
         worker::{Completion, JobOutput},
     },
-    privacy::sanitize::Supplied,
 };
 
 /// Commits nothing if the job was dropped while the model was answering.
@@ -69,7 +68,7 @@ pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result
 
 /// Takes out the lessons that would lose more than credentials.
 fn without_ruined(ingest: &Ingest, work: &Work, drafts: Vec<Draft>, runs: &[Run]) -> (Vec<Draft>, Vec<WaitingLesson>) {
-    let supplied = LazyCell::new(|| Supplied::of_runs(runs));
+    let supplied = LazyCell::new(|| ingest.supplied(&work.bank, runs));
     let mut whole = Vec::new();
     let mut waiting = Vec::new();
     for draft in drafts {

@@ -63,6 +63,7 @@ use crate::{
     banks::{archive, shards::Shards},
     privacy::{
         readers::public,
+        run_policy::RunPolicy,
         sanitize::{OperatorText, Redactions, Supplied, is_automatic, restore_proposed},
     },
 };
@@ -88,6 +89,20 @@ impl Ingest {
     /// The lessons that wait for a person, because redaction would ruin them.
     pub fn waiting(&self) -> WaitingLessons {
         WaitingLessons::new(&self.home)
+    }
+
+    /// The policy of a run whose lessons go to `bank`.
+    pub fn policy(&self, bank: &BankId, run: &Run) -> RunPolicy {
+        RunPolicy::of(run, self.library.bank_use(bank))
+    }
+
+    /// The values of `runs` that their policies keep out of the lessons of `bank`.
+    pub fn supplied<'r>(&self, bank: &BankId, runs: impl IntoIterator<Item = &'r Run>) -> Supplied {
+        let mut supplied = Supplied::default();
+        for run in runs {
+            supplied.read(self.policy(bank, run).caller, &run.task, &run.steps);
+        }
+        supplied
     }
 
     /// Starts a pipeline for runs that are already stored.

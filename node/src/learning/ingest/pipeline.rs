@@ -35,7 +35,7 @@ use crate::{
     learning::induction::{Ask, Plan, Work, prompt, trace},
     privacy::{
         personal, readers,
-        sanitize::{GATEWAY_AGENT, Redactions, Supplied},
+        sanitize::{Caller, Redactions, Supplied},
     },
     recall::sightings,
     workspace::notes,
@@ -197,6 +197,7 @@ impl<'a> Pipeline<'a> {
                 lessons.push((draft, sources));
             }
         }
+        runs.iter().for_each(|run| self.extract_unmarked(run, None));
         self.add_induced(Induced { lessons: Vec::new(), no_lesson }, runs);
         // A draft that several runs yield quotes only the first.
         for (draft, sources) in lessons {
@@ -206,14 +207,26 @@ impl<'a> Pipeline<'a> {
 
     /// Stages only a run's recoveries and corrections. `session` identifies a run that is still growing.
     pub fn extract_label_free(&mut self, run: &Run, session: Option<&str>) {
-        let given = |id: &str| self.ingest.injected_lesson(id);
-        let mut drafts = learn::from_run(run, &given).lessons;
-        if run.agent == GATEWAY_AGENT {
-            drafts.extend(unattended::unmarked_fixes(run, &given));
-        }
+        let drafts = learn::from_run(run, &|id| self.ingest.injected_lesson(id)).lessons;
         for draft in drafts.into_iter().filter(|draft| is_label_free(&draft.fields)) {
             self.add_label_free(draft, &[run], session);
         }
+        self.extract_unmarked(run, session);
+    }
+
+    /// Stages a fleet agent's fixes for the calls that were refused without a sign of failure.
+    fn extract_unmarked(&mut self, run: &Run, session: Option<&str>) {
+        if !self.has_fleet_agent(&[run]) {
+            return;
+        }
+        let drafts = unattended::unmarked_fixes(run, &|id| self.ingest.injected_lesson(id));
+        for draft in drafts.into_iter().filter(|draft| is_label_free(&draft.fields)) {
+            self.add_label_free(draft, &[run], session);
+        }
+    }
+
+    fn has_fleet_agent(&self, runs: &[&Run]) -> bool {
+        runs.iter().any(|run| self.ingest.policy(&self.bank, run).is_fleet_agent)
     }
 
     /// Stages only the lessons that rest on a run's outcome.
@@ -225,10 +238,10 @@ impl<'a> Pipeline<'a> {
 
     /// Stages a recovery or correction unless the bank has it or it awaits confirmation, and counts its runs.
     fn add_label_free(&mut self, mut draft: Draft, runs: &[&Run], session: Option<&str>) {
-        if self.dedup.is_explained(&draft.fields, runs) {
+        let is_rule = draft.fields.tags.has(CORRECTION);
+        if self.dedup.is_explained(&draft.fields, runs) || (is_rule && self.has_fleet_agent(runs)) {
             return;
         }
-        let is_rule = draft.fields.tags.has(CORRECTION);
         if is_rule {
             if !self.ingest.keeps_personal() {
                 runs.iter().for_each(|run| self.report.explain(describe(run), NO_PERSONAL_BANK));
@@ -242,11 +255,16 @@ impl<'a> Pipeline<'a> {
             draft.fields.tags.sort();
             draft.fields.tags.dedup();
         }
-        // A gateway's agent cannot be asked for a lesson, so its uncertain fix is offered at once, with a caveat.
-        let is_observation = is_unconfirmed(&draft.fields) && runs.iter().any(|run| run.agent == GATEWAY_AGENT);
+        // A fleet's agent cannot be asked for a lesson, so its uncertain fix is offered at once, with a caveat.
+        let is_observation = is_unconfirmed(&draft.fields) && self.has_fleet_agent(runs);
         let needs_confirmation = is_unconfirmed(&draft.fields) && !is_observation;
         draft.fields.tags.retain(|tag| tag != UNCONFIRMED);
-        let Some((lesson, evidence)) = self.validate(draft, &Supplied::of_runs(runs.first().copied())) else { return };
+        let supplied = match runs.first() {
+            // A rule stays with the user who stated it.
+            Some(run) if is_rule => Supplied::of_work(Caller::Team, &run.task, &run.steps),
+            first => self.ingest.supplied(&self.bank, first.copied()),
+        };
+        let Some((lesson, evidence)) = self.validate(draft, &supplied) else { return };
         let worded = if is_observation { unattended::as_observation(&lesson) } else { Some(lesson) };
         let Some(lesson) = worded else { return };
         let mut uncommitted = || self.dry.as_mut().map(|dry| take(&mut dry.sightings)).unwrap_or_default();
@@ -363,9 +381,11 @@ impl<'a> Pipeline<'a> {
 
     /// Stages outcome-based lessons that rules or a model made of `runs`, merging near-duplicates.
     pub fn add_drafts<'r>(&mut self, drafts: Vec<Draft>, runs: impl IntoIterator<Item = &'r Run>) {
-        let supplied = LazyCell::new(|| Supplied::of_runs(runs));
+        let Self { ingest, bank, .. } = *self;
+        let runs = Vec::from_iter(runs);
+        let supplied = LazyCell::new(|| ingest.supplied(&bank, runs.iter().copied()));
         for mut draft in drafts {
-            if draft.evidence.agent == GATEWAY_AGENT && draft.evidence.induced_by == learn::INDUCED_BY {
+            if draft.evidence.induced_by == learn::INDUCED_BY && self.has_fleet_agent(&runs) {
                 unattended::drop_quotations(&mut draft.fields);
             }
             if let Some((lesson, evidence)) = self.validate(draft, &supplied)

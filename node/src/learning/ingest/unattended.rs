@@ -1,4 +1,4 @@
-//! What the rules do differently for the gateway's agents, which cannot be asked to explain a failure.
+//! What the rules do differently for a fleet's agents, which cannot be asked to explain a failure.
 
 use folklore_fixes::{ToolKind, failure, lesson_text, step::exited_observation, tags::UNCONFIRMED};
 use folklore_protocol::{Lesson, LessonDraft};

@@ -8,7 +8,7 @@ use folklore_fixes::{
     Analysis,
     tags::{DECISION, TEMPORARY},
 };
-use folklore_protocol::{Evidence, LessonId, LessonKind, Outcome};
+use folklore_protocol::{Evidence, LessonId, LessonKind};
 use folklore_store::jobs::{JobId, Settings};
 
 use super::{
@@ -31,7 +31,8 @@ use crate::{
     privacy::{
         personal,
         readers::PRIVATE_TAG,
-        sanitize::{GATEWAY_AGENT, Supplied},
+        run_policy::RunPolicy,
+        sanitize::{Caller, Supplied},
     },
     recall::{
         compact::GUESS_TAG,
@@ -267,21 +268,18 @@ pub(super) fn project_lesson(Digest { source, transcript }: &Digest, note: &Note
     if source.is_private {
         lesson.fields.tags.push(PRIVATE_TAG.into());
     }
+    let caller = RunPolicy::caller(source.serves_callers, &source.agent, &transcript.steps);
     // An error that is hashed with a caller's data could be guessed, and would not occur again.
-    if note.kind == NoteKind::Pitfall && !note.temporary && !source.serves_callers {
+    if note.kind == NoteKind::Pitfall && !note.temporary && caller == Caller::Team {
         lesson.fields.tags.extend(error_tags(transcript, &note.when));
     }
     lesson.when = note.when.clone();
     lesson.stated.scope = note.scope.clone();
-    lesson.supplied = if source.serves_callers {
-        Supplied::of_agent(GATEWAY_AGENT, &transcript.task, &transcript.steps)
-    } else {
-        Supplied::of(&transcript.task, &transcript.steps)
-    };
+    lesson.supplied = Supplied::of_work(caller, &transcript.task, &transcript.steps);
     // A verdict is a correction without words. The lesson of either is of no use without its subject.
     if source.is_graders_case() {
         let correction = source.correction.as_ref().map(|it| it.texts().join("\n")).unwrap_or_default();
-        lesson.supplied.read_correction(&source.agent, &transcript.steps, &correction);
+        lesson.supplied.read_correction(caller, &correction);
     }
     lesson
 }
@@ -306,27 +304,13 @@ fn error_tags(transcript: &Transcript, phrases: &[String]) -> Vec<String> {
 
 /// Earlier releases queued a job for each episode. Such a job reflects on the episode's steps.
 fn digest_of_episode(episode: Episode) -> Digest {
+    let has_caller = RunPolicy::caller(false, &episode.agent, &episode.steps) != Caller::Team;
+    let policy = RunPolicy::of_conversation(episode.projects, false, has_caller);
     let source = Source {
-        session: episode.conversation.clone(),
-        conversation: episode.conversation,
-        serves_callers: episode.agent == GATEWAY_AGENT,
-        agent: episode.agent,
-        bank: episode.bank,
-        projects: episode.projects,
         // An episode does not say who its user was.
         is_unattended: true,
-        is_control: false,
-        is_private: false,
         drops_personal: true,
-        began_ms: episode.at_ms,
-        ended_ms: episode.at_ms,
-        outcome: Outcome::Unknown,
-        instructions: String::new(),
-        import_stamp_ms: None,
-        unreported: Vec::new(),
-        inquiry: None,
-        correction: None,
-        run: None,
+        ..Source::new(episode.conversation, episode.agent, episode.bank, policy, episode.at_ms)
     };
     Digest { source, transcript: Transcript { steps: episode.steps, ..Transcript::default() } }
 }

@@ -18,7 +18,7 @@ use crate::{
         Plan,
         reflection::{Inquiry, Transcript},
     },
-    privacy::sanitize::GATEWAY_AGENT,
+    privacy::sanitize::Caller,
     stats::run_ledger::RunKey,
 };
 
@@ -84,9 +84,12 @@ impl Reflections {
         // The runs may be of several users, so none of their words is a rule, and none of their data is kept.
         source.is_unattended = true;
         source.drops_personal = true;
-        source.serves_callers |= further.iter().any(super::runs::serves_callers);
-        if runs.iter().any(|run| run.agent == GATEWAY_AGENT) {
-            source.agent = GATEWAY_AGENT.into();
+        for run in further {
+            let policy = self.ingest.policy(&bank, run);
+            source.serves_callers |= policy.may_serve_callers;
+            if policy.caller == Caller::Customer {
+                source.agent.clone_from(&run.agent);
+            }
         }
         source.inquiry = Some(Inquiry::Revision { lesson: lesson.id() });
         self.queue_inquiry(plan, conversation, ledger::revised(&bank, &lesson.id()))

@@ -25,7 +25,7 @@ use folklore_protocol::BankId;
 use folklore_store::jobs::{JobId, Jobs, Settings};
 use parking_lot::Mutex;
 
-pub(crate) use self::runs::{imported_conversation, is_unattended, transcript_of};
+pub(crate) use self::runs::{imported_conversation, transcript_of};
 use self::{kept_corrections::KeptCorrections, ledger::Ledger};
 use super::{
     episodes::Episodes,

@@ -22,26 +22,15 @@ use crate::{
     },
     privacy::{
         readers::PRIVATE_TAG,
+        run_policy::{BankUse, RunPolicy},
         sanitize::{Strictness, mask_message, mask_step},
     },
     recall::results::TrialRun,
 };
 
-/// The domain of a coding agent's runs.
-const CODING: &str = "coding";
-
 /// The conversation that an imported run belongs to. `digest` is the run's, in hex.
 pub(crate) fn imported_conversation(run: &Run, digest: &str) -> String {
     format!("import:{}", session_id(run).unwrap_or(digest))
-}
-
-/// Only the prompts of a coding agent are known to come from a member of the team.
-pub(crate) fn is_unattended(run: &Run) -> bool {
-    run.domain != CODING || run.tags.has("subagent")
-}
-
-pub(super) fn serves_callers(run: &Run) -> bool {
-    run.domain != CODING
 }
 
 pub(crate) fn transcript_of(run: &Run) -> Transcript {
@@ -66,26 +55,13 @@ impl Conversation {
     pub fn of_any_run(bank: BankId, run: &Run, ended_ms: u64) -> Self {
         let run_digest = run.digest();
         let digest = digest_hex(&run_digest);
+        // A reflection is as strict in any bank as in a fleet's.
+        let policy = RunPolicy::of(run, BankUse::Fleet);
         let source = Source {
-            conversation: imported_conversation(run, &digest),
             session: session_id(run).unwrap_or(&digest).to_owned(),
-            agent: run.agent.clone(),
-            bank,
-            projects: run.tags.projects().cloned().collect(),
-            is_unattended: is_unattended(run),
-            serves_callers: serves_callers(run),
-            is_control: false,
-            is_private: run.tags.has(PRIVATE_TAG),
-            drops_personal: false,
-            began_ms: ended_ms,
-            ended_ms,
             outcome: run.outcome.status.into(),
-            instructions: String::new(),
-            import_stamp_ms: None,
-            unreported: Vec::new(),
-            inquiry: None,
-            correction: None,
             run: Some(run_in_bank(&bank, &run_digest)),
+            ..Source::new(imported_conversation(run, &digest), run.agent.clone(), bank, policy, ended_ms)
         };
         // A session's subagents have its id, and so have the pieces of an overlong one. Their first steps differ.
         let identity = match (session_id(run), run.steps.first()) {

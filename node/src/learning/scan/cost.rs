@@ -5,7 +5,8 @@ use serde::Serialize;
 
 use crate::{
     config::induction::DEFAULT_PROMPT_BYTES,
-    learning::reflections::{is_unattended, transcript_of},
+    learning::reflections::transcript_of,
+    privacy::run_policy::{BankUse, RunPolicy},
 };
 
 /// What reflection is estimated to use.
@@ -19,7 +20,7 @@ pub(crate) struct Cost {
 impl Cost {
     pub(super) fn of(run: &Run) -> Self {
         let transcript = transcript_of(run);
-        if transcript.is_trivial(is_unattended(run)) {
+        if transcript.is_trivial(RunPolicy::of(run, BankUse::General).is_unattended) {
             return Self::default();
         }
         let parts = transcript.parts(DEFAULT_PROMPT_BYTES);

@@ -13,7 +13,7 @@ use crate::{
     privacy::{
         personal::{PERSONAL_TAG, scope_tags},
         readers::PRIVATE_TAG,
-        sanitize::{Supplied, redacted_passages},
+        sanitize::redacted_passages,
     },
     recall::triggers,
 };
@@ -183,7 +183,7 @@ impl Lessons {
             projects,
             bank: bank.id,
             supersedes,
-            supplied: Supplied::of_runs(conversation.as_ref().map(|it| &it.run)),
+            supplied: self.ingest.supplied(&bank.id, conversation.as_ref().map(|it| &it.run)),
         })?;
         Ok(destination.explain(self.conclude(taught, bank)?, named))
     }

@@ -1,4 +1,4 @@
-//! Keeps the data of one of the gateway's callers out of lessons, which every other caller gets.
+//! Keeps the data of one of an agent's callers out of lessons, which every other caller gets.
 //!
 //! No pattern recognises a name or a diagnosis, so the test is reversed. A word of a prompt, of an argument or of a
 //! result is private unless it is in the vocabulary, or is the application's own: the name of a tool or of a field, or
@@ -37,6 +37,16 @@ const MAX_SETTING_DIGITS: usize = 5;
 const CHOICES: [&str; 4] = ["one of", "valid values", "allowed values", "supported values"];
 /// Words in the names of the fields in which a service says why a call failed.
 const MESSAGE_FIELDS: [&str; 5] = ["error", "errors", "message", "msg", "detail"];
+
+/// Whom an agent works for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Caller {
+    /// The people who share its lessons.
+    Team,
+    /// A program, whose task may hold a customer's data.
+    Program,
+    Customer,
+}
 
 #[derive(Debug, Default, Clone)]
 pub(super) struct CallerData {
@@ -263,7 +273,7 @@ impl CallerData {
 }
 
 /// Whether a call is a shell command or work on a file, and not a call of the application's own tools.
-pub(super) fn is_local_work(action: &str) -> bool {
+pub(crate) fn is_local_work(action: &str) -> bool {
     !action.lines().all(|line| service_call(line).is_some()) && service_call(action).is_none() && !is_code(action)
 }
 

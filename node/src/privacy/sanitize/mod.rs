@@ -44,7 +44,7 @@ pub(crate) use folklore_formats::brief;
 
 pub(crate) use self::{
     audit::{is_automatic, private_values_of},
-    caller::GATEWAY_AGENT,
+    caller::{Caller, GATEWAY_AGENT, is_local_work},
     conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
     injected::{INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
     operator::{Operator, OperatorText},

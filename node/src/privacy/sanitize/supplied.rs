@@ -8,12 +8,12 @@ mod withhold;
 use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_fixes::failure;
-use folklore_store::run::{Run, Step};
+use folklore_store::run::Step;
 
 pub(crate) use self::recent::RecentValues;
 use self::values::{MIN_REPEATED_BYTES, Values, is_vocabulary};
 use super::{
-    caller::{self, CallerData},
+    caller::{self, Caller, CallerData},
     marker::{self, Fingerprint},
     names::mentions_credential,
     operator::Operator,
@@ -55,23 +55,10 @@ struct Context {
 }
 
 impl Supplied {
-    /// Reads a first prompt and the steps after it, in order. A later prompt is a step whose action is `respond:`.
-    pub fn of<'s>(task: &str, steps: impl IntoIterator<Item = &'s Step>) -> Self {
-        Self::of_agent("", task, steps)
-    }
-
-    /// Like [`Self::of`]. If `agent` is the gateway, all the data of its caller is private too.
-    pub fn of_agent<'s>(agent: &str, task: &str, steps: impl IntoIterator<Item = &'s Step>) -> Self {
+    /// The values of one piece of work: see [`Self::read`].
+    pub fn of_work<'s>(caller: Caller, task: &str, steps: impl IntoIterator<Item = &'s Step>) -> Self {
         let mut supplied = Self::default();
-        supplied.read(agent, task, steps);
-        supplied
-    }
-
-    pub fn of_runs<'r>(runs: impl IntoIterator<Item = &'r Run>) -> Self {
-        let mut supplied = Self::default();
-        for run in runs {
-            supplied.read(&run.agent, &run.task, &run.steps);
-        }
+        supplied.read(caller, task, steps);
         supplied
     }
 
@@ -103,15 +90,14 @@ impl Supplied {
     }
 
     /// Reads the correction of the work that was read before.
-    pub fn read_correction(&mut self, agent: &str, steps: &[Step], correction: &str) {
+    pub fn read_correction(&mut self, caller: Caller, correction: &str) {
         for value in self.note(correction, Syntax::Prose, false, Reason::Unfamiliar) {
             self.context_mut().commanded.remove(&value);
         }
         if !self.context.caller.has_caller {
             return;
         }
-        let has_customer = agent == caller::GATEWAY_AGENT
-            || steps.iter().any(|step| step.is_message() && !step.observation.is_empty());
+        let has_customer = caller == Caller::Customer;
         let context = self.context_mut();
         context.caller.read_correction(correction);
         let sources = Arc::make_mut(&mut context.vocabulary_sources);
@@ -166,9 +152,11 @@ impl Supplied {
         self.values.texts.remove(value);
     }
 
-    fn read<'s>(&mut self, agent: &str, task: &str, steps: impl IntoIterator<Item = &'s Step>) {
+    /// Reads a first prompt and the steps after it, in order. A later prompt is a step whose action is `respond:`.
+    /// All data of a `caller` outside the team is private too.
+    pub fn read<'s>(&mut self, caller: Caller, task: &str, steps: impl IntoIterator<Item = &'s Step>) {
         let steps: Vec<&Step> = steps.into_iter().collect();
-        if agent == caller::GATEWAY_AGENT {
+        if caller != Caller::Team {
             self.context_mut().caller.read(task, &steps);
             let sources = Arc::make_mut(&mut self.context_mut().vocabulary_sources);
             sources.tasks.push(task.to_owned());

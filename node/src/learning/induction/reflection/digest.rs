@@ -5,7 +5,7 @@ use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
-use crate::learning::induction::render;
+use crate::{learning::induction::render, privacy::run_policy::RunPolicy};
 
 /// A conversation with fewer calls is trivial, unless one failed or the user said something of substance.
 const MIN_CALLS: usize = 3;
@@ -68,6 +68,31 @@ pub(crate) struct Source {
 }
 
 impl Source {
+    /// An ungraded conversation that took place at `at_ms`.
+    pub fn new(conversation: String, agent: String, bank: BankId, policy: RunPolicy, at_ms: u64) -> Self {
+        Self {
+            session: conversation.clone(),
+            conversation,
+            agent,
+            bank,
+            projects: policy.projects,
+            is_unattended: policy.is_unattended,
+            serves_callers: policy.may_serve_callers,
+            is_control: false,
+            is_private: policy.is_private,
+            drops_personal: false,
+            began_ms: at_ms,
+            ended_ms: at_ms,
+            outcome: Outcome::Unknown,
+            instructions: String::new(),
+            import_stamp_ms: None,
+            unreported: Vec::new(),
+            inquiry: None,
+            correction: None,
+            run: None,
+        }
+    }
+
     /// Whether the model is asked what a grader wanted, with or without the grader's correction.
     pub fn is_graders_case(&self) -> bool {
         self.correction.is_some() || self.inquiry.is_some()

@@ -1,0 +1,112 @@
+//! Decides a run's project and privacy. Every route and every author of lessons asks [`RunPolicy`].
+
+#[cfg(test)]
+mod tests;
+
+use folklore_fixes::tags::Tags;
+use folklore_formats::REASONING_TRACE;
+use folklore_store::run::{Run, Step};
+
+use super::{
+    readers::PRIVATE_TAG,
+    sanitize::{Caller, GATEWAY_AGENT, is_local_work},
+};
+
+/// The domain of a coding agent's runs.
+pub(crate) const CODING: &str = "coding";
+/// The extractor takes no rule from the prompts of a run with this tag.
+const SUBAGENT_TAG: &str = "subagent";
+/// Marks an unattended conversation that did not come through the gateway.
+const UNATTENDED_TAG: &str = "unattended";
+
+/// What a bank's policy says about its runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BankUse {
+    /// It is closed, as every fleet's bank is, or its owner has declared customers' data.
+    Fleet,
+    /// Any other bank. It may hold a team's own work, or a data set.
+    General,
+}
+
+/// Where a run's lessons belong, and what they may say about it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct RunPolicy {
+    /// The project's tags, the main one first.
+    pub projects: Vec<String>,
+    /// It has worked in several projects, so its lessons stay on this node.
+    pub is_private: bool,
+    /// Its prompts are not known to come from a member of the team, so a model takes no rule from them.
+    pub is_unattended: bool,
+    /// It is not known to be a coding agent's. That is enough for a reflection's lessons to lose a caller's data.
+    pub may_serve_callers: bool,
+    /// Whose data the lessons of all other authors lose.
+    pub caller: Caller,
+    /// Its agent serves strangers and cannot be asked. The extractor then quotes no request and takes no rule from a
+    /// prompt, and it offers an uncertain fix at once.
+    pub is_fleet_agent: bool,
+}
+
+impl RunPolicy {
+    pub fn of(run: &Run, bank: BankUse) -> Self {
+        let is_marked = run.agent == GATEWAY_AGENT || run.tags.has(UNATTENDED_TAG);
+        let is_coding = run.domain == CODING && !is_marked;
+        let (serves_callers, is_fleet_agent) = match bank {
+            _ if is_marked => (true, true),
+            _ if is_coding || run.tags.has(REASONING_TRACE) => (false, false),
+            BankUse::Fleet => (true, !works_in_shell(run)),
+            BankUse::General => (is_own_work(run) && !works_in_shell(run), false),
+        };
+        Self {
+            projects: run.tags.projects().cloned().collect(),
+            is_private: run.tags.has(PRIVATE_TAG),
+            is_unattended: !is_coding || run.tags.has(SUBAGENT_TAG),
+            may_serve_callers: !is_coding,
+            caller: Self::caller(serves_callers, &run.agent, &run.steps),
+            is_fleet_agent,
+        }
+    }
+
+    /// The policy of a conversation, whose client says whether it is unattended.
+    pub fn of_conversation(projects: Vec<String>, is_private: bool, is_unattended: bool) -> Self {
+        Self {
+            projects,
+            is_private,
+            is_unattended,
+            may_serve_callers: is_unattended,
+            caller: if is_unattended { Caller::Customer } else { Caller::Team },
+            is_fleet_agent: is_unattended,
+        }
+    }
+
+    /// Makes the run of an unattended conversation keep that conversation's policy.
+    pub fn mark_unattended(run: &mut Run) {
+        run.tags.push(SUBAGENT_TAG.into());
+        if run.agent != GATEWAY_AGENT {
+            run.tags.push(UNATTENDED_TAG.into());
+        }
+    }
+
+    /// The caller of some work, from the fields that a queued reflection stores.
+    pub fn caller(serves_callers: bool, agent: &str, steps: &[Step]) -> Caller {
+        let has_reply = steps.iter().any(|step| step.is_message() && !step.observation.is_empty());
+        if agent == GATEWAY_AGENT || (serves_callers && has_reply) {
+            Caller::Customer
+        } else if serves_callers {
+            Caller::Program
+        } else {
+            Caller::Team
+        }
+    }
+}
+
+/// Whether a run was recorded or privately imported. Any member can fetch the other imports whole.
+fn is_own_work(run: &Run) -> bool {
+    run.is_private() || run.source.starts_with(&Run::recorded("", true))
+}
+
+/// Whether most calls are shell commands or work on files, as those of a coding agent that names no domain are.
+fn works_in_shell(run: &Run) -> bool {
+    let calls = run.steps.iter().filter(|step| step.is_call());
+    let local_calls = calls.clone().filter(|step| is_local_work(&step.action));
+    2 * local_calls.count() > calls.count()
+}
