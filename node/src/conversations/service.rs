@@ -496,8 +496,7 @@ impl Conversations {
         // After an error the conversation stays open, and the idle timeout tries again.
         let learned = learned.and(self.count_results(id, expiry));
         // A conversation that expires has had its guess, or ended while its bank had no trials.
-        let guessed = if expiry == Expiry::End { self.guess(id, None, None).map(drop) } else { Ok(()) };
-        let learned = learned.and(guessed).and(self.reflect(id));
+        let learned = learned.and(self.reflect_at(id, expiry == Expiry::End));
         match expiry {
             Expiry::End => {
                 learned.and(self.save_final_counts(id))?;

@@ -8,6 +8,7 @@ pub(crate) mod episodes;
 pub(crate) mod induce;
 pub mod induction;
 pub(crate) mod ingest;
+pub(crate) mod job_plan;
 pub(crate) mod reflections;
 pub(crate) mod run_finder;
 pub(crate) mod scan;

@@ -12,8 +12,7 @@ mod states;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use folklore_fixes::tags::Tags;
-use folklore_protocol::{AuthorId, BankId, Lesson, Outcome, State};
+use folklore_protocol::{AuthorId, BankId, Lesson, Outcome, RunDigest, State};
 use folklore_store::{
     catalogue::Wish,
     run::{self, Run, Step, digest_hex},
@@ -38,11 +37,12 @@ use crate::{
     api::{self, Answer, ApiError, TimeMs},
     banks::{archive::run_in_bank, service::Banks, views::to_view},
     config::home::refuse_secret,
-    learning::{ingest::Ingest, reflections::Reflections},
-    privacy::{
-        readers::PRIVATE_TAG,
-        sanitize::{OperatorText, Redactions, brief, redacted},
+    learning::{
+        ingest::{Ingest, Report},
+        job_plan::{JobPlan, RunFacts, plan_jobs},
+        reflections::{Conversation, Reflections},
     },
+    privacy::sanitize::{OperatorText, Redactions, brief, redacted},
     recall::{Recipients, deliveries::Deliveries, results::TrialRun},
     stats::errors::Source,
 };
@@ -228,12 +228,9 @@ impl Runs {
         if let Ok(ended) = self.banks.store.run_info(&lease.name) {
             self.failover.publish_end(&ended)?;
         }
-        if request.outcome != Outcome::Unknown && self.ingest.check_may_write(&bank).is_ok() {
-            let report = self.ingest.contrast_task(&bank, &task_key)?;
-            response.lessons.extend(report.lesson_ids());
-            response.replaced.extend(report.replaced);
-            response.no_lesson.extend(report.no_lesson);
-            response.queued += report.jobs.len() as u64;
+        let facts = RunFacts { outcome: Some(request.outcome), is_corrected, ..RunFacts::default() };
+        if self.plan(&bank, facts).contrasts && self.ingest.check_may_write(&bank).is_ok() {
+            add_report(&mut response, self.ingest.contrast_task(&bank, &task_key)?);
         }
         Ok(api::InBank { response, bank: label })
     }
@@ -254,16 +251,10 @@ impl Runs {
             let given = self.ingest.with_banks(&bank, &info.given);
             self.ingest.count_run(&TrialRun::of(&info).key, &given, request.outcome, Some(ending.digest))?;
         }
-        let is_private = run.tags.has(PRIVATE_TAG);
-        let guessing = self.reflections.guessing_plan(&bank, request.outcome, None).filter(|_| !is_private);
-        let mut report = self.ingest.end_run(&bank, &run, &ending, is_corrected || guessing.is_some())?;
+        let plan = self.plan(&bank, RunFacts { is_corrected, ..RunFacts::of(&run) });
+        let mut report = self.ingest.end_run(&bank, &run, &ending, &plan)?;
         // The run has ended, so a full queue is reported and is no error.
-        let queued = match guessing {
-            _ if is_corrected => Ok(0),
-            Some(plan) => self.reflections.queue_failed_run(&plan, &self.ingest, &info, &run),
-            None => self.reflections.queue_ended_run(&self.ingest, &info, &run),
-        };
-        let reflections = queued.unwrap_or_else(|error| {
+        let reflections = self.queue_reading(&plan, &info, &run).unwrap_or_else(|error| {
             report.no_lesson.push(api::NoLesson { run: run.source.clone(), reason: error.message });
             0
         });
@@ -282,6 +273,45 @@ impl Runs {
             no_lesson: report.no_lesson,
             redacted: redactions.report(),
         })
+    }
+
+    /// Stores the new grade of an ended run, with its jobs. `response` has the grade before.
+    fn regrade(
+        &self,
+        bank: &BankId,
+        digest: RunDigest,
+        run: &Run,
+        is_corrected: bool,
+        response: &mut api::EndResponse,
+    ) -> Answer<()> {
+        let is_regraded = response.outcome != Outcome::Unknown;
+        let plan = self.plan(bank, RunFacts { is_corrected, is_regraded, is_late: true, ..RunFacts::of(run) });
+        add_report(response, self.ingest.relabel(bank, digest, run, &plan)?);
+        if plan.contrasts {
+            add_report(response, self.ingest.contrast_task(bank, &run.task_key)?);
+        }
+        let info = self.banks.store.run_info(&response.name).ok();
+        if let Some(mut info) = info.filter(|info| info.ended.is_some_and(|ended| ended.digest == digest)) {
+            info.given = run.injected.iter().filter_map(|id| id.parse().ok()).collect();
+            response.queued += self.queue_reading(&plan, &info, run)?;
+        }
+        response.outcome = run.outcome.status.into();
+        response.known = false;
+        Ok(())
+    }
+
+    fn plan(&self, bank: &BankId, facts: RunFacts) -> JobPlan {
+        let is_under_trials = self.ingest.library().runs_trials(bank);
+        plan_jobs(&RunFacts { is_under_trials, ..facts }, &self.reflections.models())
+    }
+
+    fn queue_reading(&self, plan: &JobPlan, info: &RunInfo, run: &Run) -> Answer<u64> {
+        if plan.reading.is_none() || self.ingest.check_may_write(&info.bank).is_err() {
+            return Ok(0);
+        }
+        let mut conversation = Conversation::of_recorded(info.bank, run, Some(&info.name), &self.ingest);
+        conversation.digest.source.began_ms = info.began_ms;
+        self.reflections.queue_reading(plan, conversation, &TrialRun::of(info))
     }
 
     pub fn resume(&self, request: &api::ResumeRequest) -> Answer<api::ResumeResponse> {
@@ -414,6 +444,13 @@ impl Runs {
         let runs = self.banks.view.runs(&self.banks.store).into_iter().filter(|run| request.all || run.ended.is_none());
         api::RunsResponse { runs: runs.map(to_summary).collect() }
     }
+}
+
+fn add_report(response: &mut api::EndResponse, report: Report) {
+    response.lessons.extend(report.lesson_ids());
+    response.replaced.extend(report.replaced);
+    response.no_lesson.extend(report.no_lesson);
+    response.queued += report.jobs.len() as u64;
 }
 
 fn derived_run_id(node: AuthorId, bank: BankId, key: &str, request: &api::BeginRequest) -> RunId {

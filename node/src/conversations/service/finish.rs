@@ -10,7 +10,10 @@ use crate::{
         event::{Event, Kind, Origin},
         session::Session,
     },
-    learning::{induction::Plan, reflections::Conversation},
+    learning::{
+        job_plan::{Models, Reading, RunFacts, plan_jobs},
+        reflections::Conversation,
+    },
     stats::run_ledger::RunKey,
 };
 
@@ -24,21 +27,16 @@ pub(crate) struct Finished {
     pub run: Run,
     /// What the model reads with the correction, if there is one.
     pub corrected: Option<Conversation>,
-    /// Whether the model guesses why it has failed, so that its run needs no further job.
-    pub is_guessed: bool,
+    pub facts: RunFacts,
+    /// Whether it had an outcome before this end.
+    pub had_outcome: bool,
 }
 
 impl Conversations {
     /// Handles a `session-end` event. `None` if nothing of the conversation was recorded.
     ///
-    /// A `judge` reflects on the conversation in place of the configured model. If it `is_corrected`, the caller
-    /// queues the reflection.
-    pub(crate) fn finish(
-        &self,
-        mut event: Event,
-        judge: Option<&Plan>,
-        is_corrected: bool,
-    ) -> Answer<Option<Finished>> {
+    /// The caller queues the correction of a conversation that `is_corrected`, and the induction of any other.
+    pub(crate) fn finish(&self, mut event: Event, models: &Models, is_corrected: bool) -> Answer<Option<Finished>> {
         if event.kind != Kind::SessionEnd {
             return Err(ApiError::bad_request("the event must be a session-end"));
         }
@@ -46,17 +44,16 @@ impl Conversations {
         event.redact();
         event.urgent = false;
         let conversation = event.origin.run_id();
+        self.replay(Some(&event))?;
+        let had_outcome = self.facts(&conversation, None)?.is_graded();
+        let facts = RunFacts { is_corrected, ..self.facts(&conversation, Some(&event))? };
+        let plan = plan_jobs(&facts, models);
         let mut corrected = None;
-        let mut is_guessed = false;
-        if is_corrected {
-            self.replay(Some(&event))?;
-            corrected = self.take_for_correction(&conversation, &event)?;
-        } else {
-            self.replay(Some(&event))?;
-            is_guessed = logged("queue a guess", self.guess(&conversation, Some(&event), judge));
-            if let Some(plan) = judge {
-                logged("queue a reflection", self.reflect_with(plan, &conversation, Some(&event)));
-            }
+        match plan.reading {
+            Some((Reading::Correction, _)) => corrected = self.take_for_correction(&conversation, &event)?,
+            // The end itself queues it, after the extractor has learned.
+            Some((Reading::Reflection, _)) if !models.is_requested => {}
+            _ => logged("queue a model job", self.queue_reading(&plan, &conversation, Some(&event))),
         }
         self.handle(event)?;
         self.journals.with(&conversation, |journal| {
@@ -65,7 +62,7 @@ impl Conversations {
             }
             let bank = self.target_bank(&journal.session().origin)?;
             let run = to_run(&conversation, journal.session());
-            Ok(Some(Finished { bank, key: self.run_key(journal.session()), run, corrected, is_guessed }))
+            Ok(Some(Finished { bank, key: self.run_key(journal.session()), run, corrected, facts, had_outcome }))
         })
     }
 

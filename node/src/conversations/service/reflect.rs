@@ -13,13 +13,12 @@ use crate::{
         session::{Entry, Session},
     },
     learning::{
-        induction::{
-            Plan,
-            reflection::{Digest, Source},
-        },
+        induction::reflection::{Digest, Source},
+        job_plan::{JobPlan, RunFacts, plan_jobs},
         reflections::Conversation,
     },
     privacy::run_policy::RunPolicy,
+    recall::results::TrialRun,
 };
 
 /// A conversation is queued whenever it has grown by this many steps, which is half of what its journal keeps.
@@ -45,43 +44,51 @@ impl Conversations {
         Ok(journal.append(entries)?)
     }
 
-    /// Queues the steps that no reflection has covered, if reflection is on.
+    /// Queues the steps of an open conversation that no reflection has covered, if reflection is on.
     pub(super) fn reflect(&self, id: &str) -> Answer<()> {
-        self.reflections.plan().map_or(Ok(()), |plan| self.reflect_with(plan, id, None))
+        self.reflect_at(id, false)
     }
 
-    /// Queues a guess at why a conversation has failed, if it gets one. Returns whether it does.
-    ///
-    /// `end` is its last event, which is not recorded yet. A `judge` takes the place of the configured model.
-    pub(super) fn guess(&self, id: &str, end: Option<&Event>, judge: Option<&Plan>) -> Answer<bool> {
+    /// Like [`Self::reflect`]. A conversation that `is_ending` may get a guess instead.
+    pub(super) fn reflect_at(&self, id: &str, is_ending: bool) -> Answer<()> {
+        let mut facts = self.facts(id, None)?;
+        facts.is_under_trials &= is_ending;
+        self.queue_reading(&plan_jobs(&facts, &self.reflections.models()), id, None)
+    }
+
+    /// What a conversation's jobs depend on. `end` is its last event, which is not recorded yet.
+    pub(super) fn facts(&self, id: &str, end: Option<&Event>) -> Answer<RunFacts> {
+        self.journals.with(id, |journal| {
+            let session = journal.session();
+            let outcome = end.and_then(|event| event.outcome).filter(|it| *it != Outcome::Unknown).or(session.outcome);
+            let is_counted = journal.exists() && outcome.is_some() && !session.is_control();
+            Ok(RunFacts {
+                outcome,
+                is_conversation: true,
+                is_under_trials: is_counted
+                    && self.ingest.library().runs_trials(&self.bank_of(&session.origin))
+                    && !self.has_left_its_project(&session.origin)?,
+                has_project: true,
+                has_steps: session.steps > 0,
+                ..RunFacts::default()
+            })
+        })
+    }
+
+    /// Queues the guess or the reflection of a plan.
+    pub(super) fn queue_reading(&self, plan: &JobPlan, id: &str, end: Option<&Event>) -> Answer<()> {
         let found = self.journals.with(id, |journal| {
-            let outcome = end.and_then(|event| event.outcome).or(journal.session().outcome);
-            if !journal.exists() || outcome != Some(Outcome::Failure) || journal.session().is_control() {
+            // A conversation that ended while reflection was off gets no model call when it expires.
+            if plan.reading.is_none() || !journal.exists() || (journal.is_ended() && !plan.replaces_routine()) {
                 return Ok(None);
             }
             let session = journal.session();
             Ok(Some((self.to_reflect_on(id, session, end)?, self.run_key(session), session.given())))
         })?;
-        let Some((conversation, run, given)) = found else { return Ok(false) };
-        let source = &conversation.digest.source;
-        let Some(plan) = self.reflections.guessing_plan(&source.bank, source.outcome, judge) else { return Ok(false) };
-        let given = given.into_iter().map(|(_, lesson)| lesson).collect();
-        self.reflections.queue_guess(&plan, conversation, &run, given).map(|_| true)
-    }
-
-    /// `end` is the last event, which is not recorded yet.
-    pub(super) fn reflect_with(&self, plan: &Plan, id: &str, end: Option<&Event>) -> Answer<()> {
-        let found = self.journals.with(id, |journal| {
-            // A conversation that ended while reflection was off gets no model call when it expires.
-            if !journal.exists() || journal.is_ended() {
-                return Ok(None);
-            }
-            self.to_reflect_on(id, journal.session(), end).map(Some)
-        })?;
-        let Some(conversation) = found else { return Ok(()) };
-        let bank = conversation.digest.source.bank;
-        self.creation_of(bank).map_or(Ok(()), |create| create())?;
-        self.reflections.queue(plan, bank, vec![conversation]).map(drop)
+        let Some((conversation, key, given)) = found else { return Ok(()) };
+        self.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
+        let given: Vec<LessonId> = given.into_iter().map(|(_, lesson)| lesson).collect();
+        self.reflections.queue_reading(plan, conversation, &TrialRun { key, given: &given }).map(drop)
     }
 
     /// The whole conversation, even if it has ended. It gets no ordinary reflection after this call.

@@ -21,7 +21,7 @@ use folklore_store::{
 use super::{
     dry_run::DryRun,
     error::Result,
-    extract::{Backend, is_label_free, jobs_for_run},
+    extract::{Backend, is_label_free},
     import_history::ImportLog,
     pipeline::{Pipeline, Report},
     prepare::{Preparation, PreparedBatch, Preparer, RawLesson, Rejected},
@@ -32,7 +32,10 @@ use super::{
 use crate::{
     api,
     banks::archive::{self, MAX_COMPARED_BYTES, run_in_bank, task_in_bank},
-    learning::induction::{check, trace},
+    learning::{
+        induction::{check, trace},
+        job_plan::{JobPlan, Models, RunFacts, plan_jobs},
+    },
     privacy::sanitize::{Redactions, Supplied},
 };
 
@@ -72,6 +75,8 @@ pub(crate) struct Bulk<'a> {
     overruled: Vec<api::Overruled>,
     /// Whether a label table repeated a known label, which suggests that an earlier import was interrupted.
     repeats_labels: bool,
+    /// The storage keys of the runs that have a correction.
+    corrected: BTreeSet<RunDigest>,
     /// Runs that already have a job. Loaded on demand.
     queued_runs: Option<BTreeSet<RunDigest>>,
 }
@@ -106,6 +111,7 @@ impl<'a> Bulk<'a> {
             relabels: Vec::new(),
             overruled: Vec::new(),
             repeats_labels: false,
+            corrected: BTreeSet::new(),
             queued_runs: None,
         }
     }
@@ -178,7 +184,7 @@ impl<'a> Bulk<'a> {
 
     /// Says that the model reads the run with this digest together with its correction, and in no other job.
     pub fn note_corrected(&mut self, run: &RunDigest) {
-        self.pipeline.corrected.insert(run_in_bank(&self.bank, run));
+        self.corrected.insert(run_in_bank(&self.bank, run));
     }
 
     /// Adds a tidy run. A label `from_table` replaces any earlier one; other labels replace only a model's verdict.
@@ -276,20 +282,27 @@ impl<'a> Bulk<'a> {
 
     /// Queues what an earlier import left undone: the verdict of an unlabelled run, or the procedures of a trace.
     fn queue_stored(&mut self, digest: RunDigest, run: &Run) -> Result<(), ReadError> {
-        let Backend::Model(plan) = &self.backend else { return Ok(()) };
-        if !self.queued_runs.get_or_insert_with(|| self.ingest.induction.waiting_runs()).insert(digest) {
+        let plan = self.plan(&digest, run);
+        if plan.inductions.is_empty()
+            || !self.queued_runs.get_or_insert_with(|| self.ingest.induction.waiting_runs()).insert(digest)
+        {
             return Ok(());
         }
         // A corpus has more traces than `was_done` remembers. The queue is read first, so no finishing job is missed.
         if trace::is_trace(run) && !self.ingest.provenance(self.bank).lessons_of_stored(&run.digest())?.is_empty() {
             return Ok(());
         }
-        for work in jobs_for_run(plan, self.bank, digest, run) {
+        for work in plan.works(self.bank, digest) {
             if !self.pipeline.was_done(&work) {
                 self.pipeline.add_job(work, &[run]);
             }
         }
         Ok(())
+    }
+
+    fn plan(&self, digest: &RunDigest, run: &Run) -> JobPlan {
+        let facts = RunFacts { is_corrected: self.corrected.contains(digest), ..RunFacts::of(run) };
+        plan_jobs(&facts, &self.backend.plan().map(Models::requested).unwrap_or_default())
     }
 
     pub fn is_full(&self) -> bool {
@@ -312,7 +325,8 @@ impl<'a> Bulk<'a> {
         if self.pipeline.dry.is_none() {
             self.ingest.claim(&self.bank, retractions)?;
         }
-        self.pipeline.add_runs(rows, &runs, &self.backend);
+        let plans: Vec<JobPlan> = rows.iter().zip(&runs).map(|(row, run)| self.plan(&row.digest, run)).collect();
+        self.pipeline.add_runs(rows, &runs, &plans, &self.backend);
         let report = self.pipeline.finish();
         self.room = LessonRoom::of_new_batch(self.ingest, &self.bank);
         report

@@ -1,13 +1,12 @@
 //! The extraction stage's backends.
 
 use folklore_fixes::tags::{CORRECTION, RECOVERY, Tags, UNCONFIRMED};
-use folklore_protocol::{BankId, LessonDraft, Outcome, RunDigest};
-use folklore_store::run::Run;
+use folklore_protocol::LessonDraft;
 
 use crate::{
     api::{self, Answer, ApiError},
     config::induction::{DEFAULT_ENDED, InductionOptions, PROVIDERS},
-    learning::induction::{AGENT, Ask, EXTRACTIVE, Induction, Plan, Work, trace},
+    learning::induction::{AGENT, EXTRACTIVE, Induction, Plan},
     privacy::sanitize::brief,
 };
 
@@ -65,6 +64,11 @@ impl Backend {
         Plan::of(&options).map(Self::Model).map_err(ApiError::bad_request)
     }
 
+    /// The model service, if this is one.
+    pub fn plan(&self) -> Option<&Plan> {
+        if let Self::Model(plan) = self { Some(plan) } else { None }
+    }
+
     /// The configured backend for runs that end on this node.
     pub fn for_ended_runs(induction: &Induction) -> Self {
         let options = &induction.configured;
@@ -81,23 +85,4 @@ pub(crate) fn is_label_free(lesson: &LessonDraft) -> bool {
 /// Whether a draft is a recovery that its own run does not establish.
 pub(super) fn is_unconfirmed(lesson: &LessonDraft) -> bool {
     lesson.tags.has(UNCONFIRMED)
-}
-
-/// The jobs that `plan` requires for one run.
-pub(super) fn jobs_for_run(plan: &Plan, bank: BankId, digest: RunDigest, run: &Run) -> Vec<Work> {
-    let mut asks = Vec::new();
-    if trace::is_trace(run) {
-        if trace::has_procedures(run) {
-            asks.push(Ask::Procedures);
-        }
-    } else {
-        let outcome = Outcome::from(run.outcome.status);
-        if outcome != Outcome::Unknown || plan.judge {
-            asks.push(Ask::Lessons);
-        }
-        if outcome == Outcome::Success && plan.procedures {
-            asks.push(Ask::Procedures);
-        }
-    }
-    asks.into_iter().map(|ask| plan.work(bank, ask, vec![digest])).collect()
 }

@@ -30,6 +30,8 @@ pub(crate) mod upload;
 mod waiting;
 mod writer;
 
+use std::slice;
+
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, Outcome, RunDigest};
 use folklore_store::{
     bank::Batch,
@@ -57,7 +59,10 @@ pub(crate) use self::{
     waiting::{Placement, WaitingLesson, WaitingLessons},
     writer::Ingest,
 };
-use super::induction::worker::{Completion, JobOutput};
+use super::{
+    induction::worker::{Completion, JobOutput},
+    job_plan::JobPlan,
+};
 use crate::{
     api,
     banks::{archive, shards::Shards},
@@ -250,18 +255,16 @@ impl Ingest {
     }
 
     /// Closes a run's log and commits the sanitized run with its lessons. Neither a changed policy nor a full job
-    /// queue prevents the run from ending. A run that `has_own_job`, for a correction or a guess, gets no other.
-    pub fn end_run(&self, bank: &BankId, run: &Run, ending: &Ending, has_own_job: bool) -> Result<Report> {
+    /// queue prevents the run from ending.
+    pub fn end_run(&self, bank: &BankId, run: &Run, ending: &Ending, plan: &JobPlan) -> Result<Report> {
         let mut pipeline = self.pipeline(*bank);
-        if has_own_job {
-            pipeline.corrected.insert(ending.digest);
-        }
         let row = archive::row(bank, ending.digest, run);
         if let Err(error) = self.check_may_write(bank) {
             pipeline.add_row(row);
             pipeline.report.explain(&run.source, error);
         } else {
-            pipeline.add_runs(vec![row], std::slice::from_ref(run), &Backend::for_ended_runs(&self.induction));
+            let backend = Backend::for_ended_runs(&self.induction);
+            pipeline.add_runs(vec![row], slice::from_ref(run), slice::from_ref(plan), &backend);
         }
         if let Err(error) = pipeline.reserve_jobs() {
             pipeline.report.explain(&run.source, error);
@@ -270,8 +273,9 @@ impl Ingest {
         Ok(pipeline.report)
     }
 
-    /// Gives the run that is stored under `digest` the label of `run`, and retracts what rested on the old one.
-    pub fn relabel(&self, bank: &BankId, digest: RunDigest, run: &Run) -> Result<()> {
+    /// Stores a run under `digest` with its present label, and with the induction that `plan` calls for. Retracts
+    /// what rested on an earlier label.
+    pub fn relabel(&self, bank: &BankId, digest: RunDigest, run: &Run, plan: &JobPlan) -> Result<Report> {
         let old = self.store.run_outcome(&digest).unwrap_or(Outcome::Unknown);
         let row = RunRow { over: old, ..archive::row(bank, digest, run) };
         if old != Outcome::Unknown && old != row.outcome {
@@ -280,7 +284,11 @@ impl Ingest {
         }
         let mut pipeline = self.pipeline(*bank);
         pipeline.add_row(row);
-        pipeline.finish().map(drop)
+        plan.works(*bank, digest).for_each(|work| pipeline.add_job(work, &[]));
+        if plan.extracts {
+            pipeline.extract_labelled(run);
+        }
+        pipeline.finish()
     }
 
     /// Contrasts a task's stored runs after one of them ended, or queues that for the model. Idempotent.

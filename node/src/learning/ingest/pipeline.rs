@@ -22,7 +22,7 @@ use super::{
     dedup::{Deduplicator, Repeat},
     dry_run::DryRun,
     error::Result,
-    extract::{Backend, is_label_free, is_unconfirmed, jobs_for_run},
+    extract::{Backend, is_label_free, is_unconfirmed},
     import_history::ImportLog,
     personal::PersonalRules,
     prepare::PreparedLesson,
@@ -32,7 +32,10 @@ use super::{
 use crate::{
     api,
     banks::{archive, shards::Shards},
-    learning::induction::{Ask, Plan, Work, prompt, trace},
+    learning::{
+        induction::{Ask, Plan, Work, prompt, trace},
+        job_plan::JobPlan,
+    },
     privacy::{
         personal, readers,
         sanitize::{Caller, Redactions, Supplied},
@@ -108,8 +111,6 @@ pub(crate) struct Pipeline<'a> {
     reserved: Option<Queued>,
     /// Locked from deduplication to commit, so concurrent runs cannot each create the same recovery lesson.
     sightings: Option<sightings::Update<'a>>,
-    /// The runs that need no model job here, because their corrections or guesses get one.
-    pub(super) corrected: BTreeSet<RunDigest>,
     pub(super) dry: Option<DryRun>,
     /// Present in an import.
     pub(super) log: Option<&'a ImportLog<'a>>,
@@ -131,15 +132,14 @@ impl<'a> Pipeline<'a> {
             jobs: Vec::new(),
             reserved: None,
             sightings: None,
-            corrected: BTreeSet::new(),
             dry: None,
             log: None,
             report: Report::default(),
         }
     }
 
-    /// Stages runs with the lessons or jobs that each yields by itself. `rows` and `runs` are parallel.
-    pub(super) fn add_runs(&mut self, rows: Vec<RunRow>, runs: &[Run], backend: &Backend) {
+    /// Stages runs with the lessons or jobs that each yields by itself. `rows`, `runs` and `plans` are parallel.
+    pub(super) fn add_runs(&mut self, rows: Vec<RunRow>, runs: &[Run], plans: &[JobPlan], backend: &Backend) {
         if self.dry.is_none() {
             for (row, run) in rows.iter().zip(runs) {
                 self.ingest.link_transcript(row.digest, run);
@@ -153,7 +153,7 @@ impl<'a> Pipeline<'a> {
                 self.extract(runs);
             }
         }
-        for (row, run) in rows.iter().zip(runs) {
+        for ((row, run), plan) in rows.iter().zip(runs).zip(plans) {
             let reason = match backend {
                 Backend::Extractive => break,
                 Backend::None => "no backend was chosen: 'folklore induce RUN' extracts lessons later",
@@ -161,14 +161,10 @@ impl<'a> Pipeline<'a> {
                     self.extract_label_free(run, None);
                     "it waits for the agent's own model: 'folklore induce RUN --backend agent'"
                 }
-                Backend::Model(plan) => {
+                Backend::Model(_) => {
                     self.extract_label_free(run, None);
-                    if self.corrected.contains(&row.digest) {
-                        continue;
-                    }
-                    let jobs = jobs_for_run(plan, self.bank, row.digest, run);
-                    if !jobs.is_empty() {
-                        jobs.into_iter().for_each(|work| self.add_job(work, &[run]));
+                    plan.works(self.bank, row.digest).for_each(|work| self.add_job(work, &[run]));
+                    if plan.replaces_routine() || !plan.inductions.is_empty() {
                         continue;
                     }
                     if trace::is_trace(run) { WRONG_TRACE } else { UNJUDGED }

@@ -19,7 +19,7 @@ use crate::{
             Ask, CORRECTION_SUFFIX, Plan, Work,
             reflection::{Correction, Digest, Remark},
         },
-        ingest::{Backend, Reflected},
+        ingest::Reflected,
     },
     privacy::sanitize::{Strictness, mask_message, redacted},
 };
@@ -65,10 +65,7 @@ impl Conversation {
 impl Reflections {
     /// The model that reads the corrections of this node's runs.
     pub fn correction_plan(&self) -> Option<Plan> {
-        match Backend::for_ended_runs(&self.induction) {
-            Backend::Model(plan) => Some(plan),
-            _ => self.plan.clone(),
-        }
+        self.models().author().cloned()
     }
 
     /// Prevents the ordinary reflection on a conversation whose correction is about to be queued.

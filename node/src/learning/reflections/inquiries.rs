@@ -19,39 +19,29 @@ use crate::{
         reflection::{Inquiry, Transcript},
     },
     privacy::sanitize::Caller,
-    stats::run_ledger::RunKey,
+    recall::results::TrialRun,
 };
 
 impl Reflections {
-    /// The model that guesses why a run with this outcome has failed. `None` if the run gets no guess.
-    ///
-    /// `judge` takes the place of the configured model.
-    pub fn guessing_plan(&self, bank: &BankId, outcome: Outcome, judge: Option<&Plan>) -> Option<Plan> {
-        if outcome != Outcome::Failure || !self.ingest.library().runs_trials(bank) {
-            return None;
-        }
-        judge.cloned().or_else(|| self.correction_plan())
-    }
-
     /// Durably queues a guess in place of the ordinary reflection on a failed run. Returns the number of jobs.
     ///
-    /// `given` has the lessons that the run got. If it got none because a trial denied it one, its failure is no news.
-    pub fn queue_guess(
-        &self,
-        plan: &Plan,
-        mut conversation: Conversation,
-        run: &RunKey,
-        given: Vec<LessonId>,
-    ) -> Answer<u64> {
+    /// If the run got no lesson because a trial denied it one, its failure is no news.
+    pub(super) fn queue_guess(&self, plan: &Plan, mut conversation: Conversation, run: &TrialRun<'_>) -> Answer<u64> {
         let library = self.ingest.library();
-        let is_explained = given.is_empty()
-            && (library.ledger.arms(run).into_iter())
+        let is_explained = run.given.is_empty()
+            && (library.ledger.arms(&run.key).into_iter())
                 .any(|((bank, id), arm)| arm == Arm::Withheld && !library.evaluation(&bank, &id).finding.is_bad());
         if is_explained {
             return self.skip(&conversation).map(|()| 0);
         }
         let key = ledger::guessed(&conversation.digest.source.bank, &conversation.identity);
-        conversation.digest.source.inquiry = Some(Inquiry::Guess { given });
+        // A conversation that goes on after its one guess is read like any other.
+        if let Some(model) = self.plan()
+            && Ledger::new(self.ingest.store()).get(&key) != 0
+        {
+            return self.queue(model, conversation.digest.source.bank, vec![conversation]);
+        }
+        conversation.digest.source.inquiry = Some(Inquiry::Guess { given: run.given.to_vec() });
         self.queue_inquiry(plan, conversation, key)
     }
 

@@ -33,12 +33,13 @@ use super::{
         Ask, Induction, Plan, Subject, Work,
         reflection::{Digest, Source},
     },
-    ingest::{ImportHistory, Ingest, IngestError, Reflected, SourceId},
+    ingest::{Backend, ImportHistory, Ingest, IngestError, Reflected, SourceId},
+    job_plan::{JobPlan, Models, Reading, is_worth_reflection},
 };
 use crate::{
     api::{Answer, ApiError},
     config::private_files as files,
-    privacy::sanitize::GATEWAY_AGENT,
+    recall::results::TrialRun,
 };
 
 /// The directory in a home.
@@ -76,6 +77,23 @@ impl Reflections {
     /// The model for the conversations and runs of this node. `None` unless the user has turned reflection on.
     pub fn plan(&self) -> Option<&Plan> {
         self.plan.as_ref()
+    }
+
+    /// The configured models for the runs that end on this node.
+    pub fn models(&self) -> Models {
+        let induction = Backend::for_ended_runs(&self.induction).plan().cloned();
+        Models { induction, reflection: self.plan.clone(), is_requested: false }
+    }
+
+    /// Durably queues the guess or the reflection of a plan. A correction is left to the caller, who has its text.
+    pub fn queue_reading(&self, plan: &JobPlan, conversation: Conversation, run: &TrialRun<'_>) -> Answer<u64> {
+        match &plan.reading {
+            Some((Reading::Guess, model)) => self.queue_guess(model, conversation, run),
+            Some((Reading::Reflection, model)) => {
+                self.queue(model, conversation.digest.source.bank, vec![conversation])
+            }
+            Some((Reading::Correction, _)) | None => Ok(0),
+        }
     }
 
     /// How long an unanswered episode is left to its agent. `None` if reflection is off.
@@ -255,7 +273,7 @@ fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &Conversation) -> V
         return Vec::new();
     }
     let mut new = transcript.clone().after(covered);
-    if new.is_trivial(source.is_unattended) && !(source.agent == GATEWAY_AGENT && new.may_have_unmarked_failure()) {
+    if !is_worth_reflection(source, &new) {
         return Vec::new();
     }
     // All of a caller's data is needed to keep it out of the lessons.

@@ -11,6 +11,7 @@ use crate::{
     learning::{
         induction::{Ask, Plan},
         ingest::{ImportLog, Ingest, upload},
+        job_plan::{Models, RunFacts, plan_jobs},
         reflections::Conversation,
     },
     memory::jobs::Jobs,
@@ -101,9 +102,10 @@ impl<'a> ImportedConversations<'a> {
         let mut run = run.clone();
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         // The file's project is no part of the stored run, whose digest names the conversation.
-        let induction = if self.file.project.is_none() { Some(&self.plan) } else { None };
-        if let Some(conversation) = Conversation::of_run(self.bank, &run, induction, self.file.modified_ms) {
-            self.push(conversation);
+        let mut facts = RunFacts::of(&run);
+        facts.has_project |= self.file.project.is_some();
+        if plan_jobs(&facts, &Models::requested(&self.plan)).reading.is_some() {
+            self.push(Conversation::of_any_run(self.bank, &run, self.file.modified_ms));
         }
     }
 

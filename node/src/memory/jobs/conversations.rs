@@ -9,8 +9,8 @@ use crate::{
     banks::archive,
     conversations::{Conversations, Ended, Ending, Finished, Judge},
     learning::{
-        induction::{Ask, Plan},
         ingest::{Backend, unattended},
+        job_plan::{Models, RunFacts, plan_jobs},
     },
     privacy::sanitize::Redactions,
     service::{ChatProvider, Endpoint},
@@ -27,88 +27,57 @@ impl Jobs {
         Ending { mut event, answer, judge, correction }: Ending,
     ) -> Answer<Ended> {
         let correction = checked_correction(correction)?;
-        let has_judge = judge.is_some();
-        let backend = match judge {
-            Some(judge) => self.backend_of(judge)?,
-            None => Backend::for_ended_runs(&self.induction),
-        };
-        let judging = match &backend {
-            Backend::Model(plan) if has_judge => Some(plan),
-            _ => None,
+        let models = match judge {
+            Some(judge) => self.backend_of(judge)?.plan().map(Models::requested).unwrap_or_default(),
+            None => self.reflections.models(),
         };
         event.said.extend(answer.clone());
         let mut ended = Ended::default();
-        if let Some(correction) = correction {
-            if let Some(plan) = judging.cloned().or_else(|| self.reflections.correction_plan()) {
-                return self.end_corrected(conversations.finish(event, None, true)?, answer, &correction, &plan);
-            }
-            ended.warning = Some(NO_AUTHOR.into());
+        if correction.is_some() {
+            // Replaced once the correction is queued.
+            ended.warning = Some(if models.author().is_some() { EXPIRED } else { NO_AUTHOR }.into());
         }
-        let finished = conversations.finish(event, judging, false)?;
-        let outcome = finished.as_ref().map_or(Outcome::Unknown, |it| it.run.outcome.status.into());
-        let is_labelled = outcome != Outcome::Unknown;
-        // An unlabelled conversation that has only an answer is not worth two more model calls.
-        let is_wanted = |it: &Finished| is_labelled || (has_judge && !it.run.steps.is_empty());
-        let Some(Finished { bank, key, mut run, is_guessed, .. }) = finished.filter(is_wanted) else {
+        let Some(finished) = conversations.finish(event, &models, correction.is_some())? else { return Ok(ended) };
+        let Finished { bank, key, mut run, corrected, facts, had_outcome } = finished;
+        let is_stored = facts.is_graded() || (models.is_requested && facts.has_steps && corrected.is_none());
+        if !is_stored && corrected.is_none() {
             return Ok(ended);
-        };
-        complete(&mut run, answer);
-        let digest = archive::run_in_bank(&bank, &run.digest());
-        self.ingest.library().ledger.link(&key, digest)?;
-        let stored = self.banks.store.run_outcome(&digest);
-        let gains_label = stored == Some(Outcome::Unknown) && is_labelled;
-        if stored.is_none() || gains_label {
-            let mut pipeline = self.ingest.pipeline(bank);
-            pipeline.add_row(archive::row(&bank, digest, &run));
-            if let Backend::Model(plan) = &backend
-                && (plan.judge || is_labelled)
-                && !is_guessed
-            {
-                pipeline.add_job(plan.work(bank, Ask::Lessons, vec![digest]), &[]);
-            }
-            let is_by_rules = backend == Backend::Extractive;
-            if is_by_rules {
-                pipeline.extract_labelled(&run);
-            }
-            pipeline.finish()?;
-            if is_by_rules {
-                self.ingest.contrast_task(&bank, &run.task_key)?;
-            }
         }
-        Ok(Ended { run: Some(digest_hex(&digest)), ..ended })
-    }
-
-    /// Stores or relabels the conversation's run, and queues the correction.
-    fn end_corrected(
-        &self,
-        finished: Option<Finished>,
-        answer: Option<String>,
-        correction: &str,
-        plan: &Plan,
-    ) -> Answer<Ended> {
-        let Some(Finished { bank, key, mut run, corrected: Some(mut conversation), .. }) = finished else {
-            return Ok(Ended { warning: Some(EXPIRED.into()), ..Ended::default() });
-        };
+        let may_have_other_digest = corrected.is_some() || (had_outcome && answer.is_none());
         complete(&mut run, answer);
         let outcome = run.outcome.clone();
-        let mut versions = self.stored_versions(&bank, &run);
+        let mut versions = if may_have_other_digest { self.stored_versions(&bank, &run) } else { Vec::new() };
         if versions.iter().all(|(_, stored)| stored.steps.len() < run.steps.len()) {
             versions.push((archive::run_in_bank(&bank, &run.digest()), run));
         }
         let runs = versions.iter().map(|(_, run)| run.digest()).collect();
-        conversation.correct(&[correction], None, runs, self.ingest.library().strictness(&bank));
-        let mut ended = Ended::default();
-        if Outcome::from(outcome.status) != Outcome::Unknown
-            && let Some((digest, run)) = versions.pop()
-        {
+        if is_stored && let Some((digest, run)) = versions.pop() {
             self.ingest.library().ledger.link(&key, digest)?;
-            self.ingest.relabel(&bank, digest, &Run { outcome, ..run })?;
+            self.store_run(&bank, digest, &Run { outcome, ..run }, facts, &models)?;
             ended.run = Some(digest_hex(&digest));
         }
-        let queued = self.reflections.queue_corrected(plan, conversation)?;
-        ended.queued = Some(queued.jobs);
-        ended.warning = queued.warning;
+        if let (Some(mut conversation), Some(correction), Some(model)) = (corrected, correction, models.author()) {
+            conversation.correct(&[correction], None, runs, self.ingest.library().strictness(&bank));
+            let queued = self.reflections.queue_corrected(model, conversation)?;
+            ended.queued = Some(queued.jobs);
+            ended.warning = queued.warning;
+        }
         Ok(ended)
+    }
+
+    /// Stores a conversation's run with its jobs, unless it is stored and has no new grade.
+    fn store_run(&self, bank: &BankId, digest: RunDigest, run: &Run, facts: RunFacts, models: &Models) -> Answer<()> {
+        let stored = self.banks.store.run_outcome(&digest);
+        if stored.is_some() && (stored == facts.outcome || !facts.is_graded()) {
+            return Ok(());
+        }
+        let is_regraded = stored.is_some_and(|outcome| outcome != Outcome::Unknown);
+        let plan = plan_jobs(&RunFacts { is_regraded, ..facts }, models);
+        self.ingest.relabel(bank, digest, run, &plan)?;
+        if plan.contrasts {
+            self.ingest.contrast_task(bank, &run.task_key)?;
+        }
+        Ok(())
     }
 
     /// The finished runs that stand for a conversation, which `run` has as [`Conversations::as_run`] gives it.

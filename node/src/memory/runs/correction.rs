@@ -34,23 +34,15 @@ impl Runs {
             run.outcome = to_outcome(&request);
             run.tidy_to(MAX_STEP_BYTES);
             Redactions::default().sanitize_run(&mut run, MAX_STEP_BYTES);
-            self.ingest.relabel(&bank.id, digest, &run)?;
-            response.outcome = request.outcome;
-            response.known = false;
+            self.regrade(&bank.id, digest, &run, true, &mut response)?;
         }
         if let Some(plan) = self.reflections.correction_plan() {
-            let mut conversation = Conversation::of_any_run(bank.id, &run, self.ingest.now_ms());
+            let mut conversation = Conversation::of_recorded(bank.id, &run, recorded_name(&run), &self.ingest);
             let strictness = self.ingest.library().strictness(&bank.id);
-            conversation.mask(strictness);
             let reason = request.reason.as_deref().map(|reason| elide(reason, MAX_REASON_BYTES));
             conversation.correct(&[correction], reason.as_deref(), vec![run.digest()], strictness);
-            let source = &mut conversation.digest.source;
-            if let Some(name) = recorded_name(&run) {
-                name.clone_into(&mut source.conversation);
-            }
             // A model's verdict must not contradict the correction.
-            source.outcome = request.outcome;
-            source.drops_personal = !self.ingest.keeps_personal();
+            conversation.digest.source.outcome = request.outcome;
             let queued = self.reflections.queue_corrected(&plan, conversation)?;
             response.queued += queued.jobs;
             response.no_lesson.extend(queued.warning.map(|reason| api::NoLesson { run: run.source, reason }));

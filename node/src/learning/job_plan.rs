@@ -1,0 +1,153 @@
+//! Decides which model jobs a run gets. Every route asks [`plan_jobs`], and only queues what it returns.
+
+#[cfg(test)]
+mod tests;
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{BankId, Outcome, RunDigest};
+use folklore_store::run::Run;
+
+use super::induction::{
+    Ask, Plan, Work,
+    reflection::{Source, Transcript},
+    trace,
+};
+use crate::privacy::{readers::PRIVATE_TAG, sanitize::GATEWAY_AGENT};
+
+/// The models that may read a run.
+#[derive(Debug, Default)]
+pub(crate) struct Models {
+    pub induction: Option<Plan>,
+    pub reflection: Option<Plan>,
+    /// The request has named the model, in place of the configured ones.
+    pub is_requested: bool,
+}
+
+impl Models {
+    pub fn requested(model: &Plan) -> Self {
+        Self { induction: Some(model.clone()), reflection: Some(model.clone()), is_requested: true }
+    }
+
+    /// The model that writes from corrections and verdicts.
+    pub fn author(&self) -> Option<&Plan> {
+        self.induction.as_ref().or(self.reflection.as_ref())
+    }
+}
+
+/// What a run's jobs depend on.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct RunFacts {
+    /// `None` and `Unknown` both mean that it has no grade.
+    pub outcome: Option<Outcome>,
+    /// It came from hooks, the gateway or OTLP. Any other run was recorded or imported.
+    pub is_conversation: bool,
+    pub is_corrected: bool,
+    /// Its grade has come after its end.
+    pub is_late: bool,
+    /// It was stored with another grade before.
+    pub is_regraded: bool,
+    /// It has ended here, outside the control group, in a bank whose trials would judge a guess.
+    pub is_under_trials: bool,
+    pub has_project: bool,
+    pub has_steps: bool,
+    /// It is a stored run that has worked in several projects.
+    pub is_private: bool,
+    pub is_reasoning_trace: bool,
+}
+
+impl RunFacts {
+    /// What a recorded or imported run shows by itself.
+    pub fn of(run: &Run) -> Self {
+        Self {
+            outcome: Some(run.outcome.status.into()),
+            has_project: run.tags.has_project(),
+            has_steps: !run.steps.is_empty(),
+            is_private: run.tags.has(PRIVATE_TAG),
+            is_reasoning_trace: trace::is_trace(run),
+            ..Self::default()
+        }
+    }
+
+    pub fn is_graded(&self) -> bool {
+        self.outcome.is_some_and(|outcome| outcome != Outcome::Unknown)
+    }
+}
+
+/// Why a model reads a run beside its project's lessons.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reading {
+    Correction,
+    Guess,
+    Reflection,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct JobPlan {
+    pub reading: Option<(Reading, Plan)>,
+    /// The induction jobs about the stored run.
+    pub inductions: Vec<(Ask, Plan)>,
+    /// No model induces lessons, so the extractor learns from the grade.
+    pub extracts: bool,
+    /// The run is contrasted with the other runs of its task.
+    pub contrasts: bool,
+}
+
+impl JobPlan {
+    /// The induction jobs for the run that is stored under `digest`.
+    pub fn works(&self, bank: BankId, digest: RunDigest) -> impl Iterator<Item = Work> {
+        self.inductions.iter().map(move |(ask, model)| model.work(bank, *ask, vec![digest]))
+    }
+
+    /// Whether a correction or a guess takes the place of the routine jobs.
+    pub fn replaces_routine(&self) -> bool {
+        matches!(self.reading, Some((Reading::Correction | Reading::Guess, _)))
+    }
+}
+
+/// Plans the jobs of a run. The queues drop those that were done before.
+pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
+    let is_corrected = run.is_corrected && models.author().is_some();
+    let extracts = run.is_graded() && models.induction.is_none() && !is_corrected;
+    let contrasts = extracts || (run.is_graded() && !run.is_conversation && !run.is_late);
+    let mut plan = JobPlan { extracts, contrasts, ..JobPlan::default() };
+
+    if is_corrected || (run.outcome == Some(Outcome::Failure) && run.is_under_trials && !run.is_private) {
+        let reading = if is_corrected { Reading::Correction } else { Reading::Guess };
+        plan.reading = models.author().map(|model| (reading, model.clone()));
+        return plan;
+    }
+    if run.is_regraded {
+        return plan;
+    }
+    if let Some(model) = &models.induction {
+        plan.inductions = asks(run, model, models.is_requested).into_iter().map(|ask| (ask, model.clone())).collect();
+    }
+    // Induction reads the whole run too, so a further call pays only if there is a project to keep lessons for.
+    if !run.is_reasoning_trace && !run.is_private && (run.has_project || plan.inductions.is_empty()) {
+        plan.reading = models.reflection.clone().map(|model| (Reading::Reflection, model));
+    }
+    plan
+}
+
+fn asks(run: &RunFacts, model: &Plan, is_requested: bool) -> Vec<Ask> {
+    let has_passed = run.outcome == Some(Outcome::Success);
+    if run.is_reasoning_trace {
+        return if has_passed || !run.is_graded() { vec![Ask::Procedures] } else { Vec::new() };
+    }
+    // A conversation is judged only on request, and one that has only an answer is not worth the two calls.
+    let is_judged = model.judge && (!run.is_conversation || (is_requested && run.has_steps));
+    let mut asks = Vec::new();
+    if run.is_graded() || is_judged {
+        asks.push(Ask::Lessons);
+    }
+    if has_passed && model.procedures && !run.is_conversation {
+        asks.push(Ask::Procedures);
+    }
+    asks
+}
+
+/// Whether a planned reflection is worth its call, given the steps that no earlier one has read.
+pub(crate) fn is_worth_reflection(source: &Source, unread: &Transcript) -> bool {
+    // Behind the gateway, a tool's result may have lost its error flag.
+    !unread.is_trivial(source.is_unattended) || (source.agent == GATEWAY_AGENT && unread.may_have_unmarked_failure())
+}

@@ -1,0 +1,57 @@
+use super::*;
+use crate::config::induction::InductionOptions;
+
+fn configured() -> Models {
+    let options = InductionOptions { model: Some("writer".into()), ..InductionOptions::default() };
+    let model = Plan::of(&options.with_provider("openai").unwrap()).unwrap();
+    Models { is_requested: false, ..Models::requested(&Plan { judge: true, procedures: true, ..model }) }
+}
+
+fn jobs(run: RunFacts, models: &Models) -> (Option<Reading>, Vec<Ask>) {
+    let plan = plan_jobs(&run, models);
+    (plan.reading.map(|(reading, _)| reading), plan.inductions.into_iter().map(|(ask, _)| ask).collect())
+}
+
+fn recorded(outcome: Outcome) -> RunFacts {
+    RunFacts { outcome: Some(outcome), has_steps: true, ..RunFacts::default() }
+}
+
+fn conversation(outcome: Outcome) -> RunFacts {
+    RunFacts { is_conversation: true, has_project: true, ..recorded(outcome) }
+}
+
+#[test]
+fn a_correction_or_a_guess_replaces_the_routine_jobs_on_every_route() {
+    for run in [recorded(Outcome::Failure), conversation(Outcome::Failure)] {
+        let run = RunFacts { is_under_trials: true, ..run };
+        assert_eq!(jobs(run, &configured()), (Some(Reading::Guess), vec![]));
+        assert_eq!(jobs(RunFacts { is_corrected: true, ..run }, &configured()), (Some(Reading::Correction), vec![]));
+    }
+}
+
+#[test]
+fn routine_jobs_are_those_that_earlier_releases_paid_for() {
+    let reflection = Some(Reading::Reflection);
+    for (run, expected) in [
+        (recorded(Outcome::Success), (None, vec![Ask::Lessons, Ask::Procedures])),
+        (recorded(Outcome::Unknown), (None, vec![Ask::Lessons])),
+        (RunFacts { has_project: true, ..recorded(Outcome::Failure) }, (reflection, vec![Ask::Lessons])),
+        (RunFacts { is_reasoning_trace: true, ..recorded(Outcome::Unknown) }, (None, vec![Ask::Procedures])),
+        (RunFacts { is_reasoning_trace: true, ..recorded(Outcome::Failure) }, (None, vec![])),
+        (conversation(Outcome::Success), (reflection, vec![Ask::Lessons])),
+        (conversation(Outcome::Unknown), (reflection, vec![])),
+        (RunFacts { is_regraded: true, ..conversation(Outcome::Success) }, (None, vec![])),
+    ] {
+        assert_eq!(jobs(run, &configured()), expected, "{run:?}");
+    }
+    assert!(plan_jobs(&recorded(Outcome::Success), &configured()).contrasts);
+    assert!(!plan_jobs(&conversation(Outcome::Success), &configured()).contrasts);
+}
+
+#[test]
+fn without_a_model_the_extractor_learns_from_every_grade() {
+    for run in [recorded(Outcome::Failure), conversation(Outcome::Failure)] {
+        let plan = plan_jobs(&RunFacts { is_corrected: true, is_under_trials: true, ..run }, &Models::default());
+        assert!(plan.extracts && plan.contrasts && plan.reading.is_none() && plan.inductions.is_empty());
+    }
+}
