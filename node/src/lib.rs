@@ -18,6 +18,7 @@
 //! `timing`.
 
 mod activity;
+mod advisor;
 pub mod api;
 mod banks;
 pub mod cli;

@@ -44,6 +44,11 @@ class FailOpen:
         found = self.call(self.memory.context, query, error=error, exclude=exclude) if query.strip() else None
         return Context() if found is None else found
 
+    def select(self, request: Json, exclude: Sequence[str] = ()) -> Context:
+        """Like `context`, for any request of that route."""
+        found = self.call(self.memory._context, **request, exclude=list(exclude))
+        return Context() if found is None else found
+
     def retrieve(self, query: str, k: int, *, diverse: bool = False) -> Found[tuple[Hit, Context]]:
         found = self.call(self.memory.retrieve, query, k, diverse=diverse) if query.strip() else None
         return Found() if found is None else found

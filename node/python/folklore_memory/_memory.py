@@ -103,6 +103,7 @@ class Memory:
         tags: Sequence[str] = (),
         system_prompt: str = "",
         tools: Sequence[Json] = (),
+        idempotency_key: str | None = None,
     ) -> Run:
         """Begin a run, or resume one of the same task and agent that crashed on this machine.
 
@@ -114,6 +115,7 @@ class Memory:
             task_key: Groups attempts whose task texts differ.
             system_prompt: The agent's, so that lessons keep the labels and codes in it. The daemon does not store it.
             tools: The definitions of the agent's tools as a model API takes them, for the same purpose.
+            idempotency_key: Calls with this key and equal arguments begin one run. Defaults to a random one.
         """
         locks = RunLocks(task_key or task, agent, self.bank, self.project)
         task = clip(task, MAX_TASK_BYTES)
@@ -122,11 +124,10 @@ class Memory:
             with suppress(NotFoundError, ConflictError):
                 opened = self.request("resume", {"run": name, "task": None if name else task_key or task, "k": 0})
         if not opened:
-            tags = [*tags, f"project:{self.project.lower()}"] if self.project else list(tags)
-            fields = {"task": task, "task_key": task_key, "agent": agent, "domain": domain, "tags": tags}
             # With a name, the daemon can recognise a retry of this request.
-            request = {"name": name or uuid.uuid4().hex[:16], "bank": self.bank, **fields}
-            opened = begin(self._transport, request, system_prompt, tools)
+            request = begin_request(self, task, name or uuid.uuid4().hex[:16], agent, tags)
+            request |= {"task_key": task_key, "domain": domain}
+            opened = begin(self._transport, request, system_prompt, tools, idempotency_key)
         lock = lock or locks.create(opened["name"])
         run = Run(
             self._transport, opened, self.project, lock, reads_followed=not self.bank, system_prompt=system_prompt
@@ -391,6 +392,11 @@ class Memory:
             for hit in answer["hits"]
         ]
         return Found(hits, answer.get("note"))
+
+
+def begin_request(memory: Memory, task: str, name: str, agent: str, tags: Sequence[str] = ()) -> Json:
+    tags = [*tags, f"project:{memory.project.lower()}"] if memory.project else list(tags)
+    return {"name": name, "bank": memory.bank, "task": task, "agent": agent, "tags": tags}
 
 
 def _scope(personal: bool, paths: str | Sequence[str], os: str | None, team: bool) -> Json:

@@ -12,16 +12,16 @@ MAX_PROMPT_BYTES = 256 * 1024
 REFERENCE = "[REDACTED:prompt-"
 
 
-def begin(transport: Transport, request: Json, system_prompt: str, tools: Sequence[Json]) -> Json:
+def begin(transport: Transport, request: Json, system_prompt: str, tools: Sequence[Json], key: str | None) -> Json:
     """Begin a run. A daemon that is too old to read the prompt and the tools gets the request without them."""
     fields: Json = {"system_prompt": clip(system_prompt, MAX_PROMPT_BYTES), "tools": _within_limit(tools)}
     fields = {name: value for name, value in fields.items() if value}
     try:
-        return transport.call("begin", request | fields)
+        return transport.call("begin", request | fields, key=key)
     except BadRequestError as error:
         if not any(f"unknown field `{name}`" in str(error) for name in fields):
             raise
-    return transport.call("begin", request)
+    return transport.call("begin", request, key=key)
 
 
 def fill(transport: Transport, text: str, system_prompt: str) -> str:

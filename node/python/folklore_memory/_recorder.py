@@ -7,7 +7,8 @@ from typing import Any
 from ._fail_open import fail_open
 from ._memory import Memory
 from ._run import Run
-from ._text import reports_failure, with_returncode
+from ._selection import step_query
+from ._text import with_returncode
 from ._types import Context, Outcome, Step
 
 
@@ -43,8 +44,7 @@ class Recorder:
         """See `Run.step`."""
         self.steps.append(Step(action, with_returncode(observation, returncode), think))
         if not self.run:
-            failed = returncode != 0 or reports_failure(observation)
-            return self._unrecorded_fix(observation) if recall and failed else Context()
+            return self._unrecorded_lessons(self.steps[-1]) if recall else Context()
         fix = self._guard.call(self.run.step, action, observation, returncode=returncode, think=think, recall=recall)
         return Context() if fix is None else fix
 
@@ -73,7 +73,7 @@ class Recorder:
         if self.run:
             self._guard.call(self.run.__exit__, kind, error, traceback)
 
-    def _unrecorded_fix(self, output: str) -> Context:
-        fix = self._guard.context(output, error=True, exclude=self._given)
-        self._given += fix.lessons
-        return fix
+    def _unrecorded_lessons(self, step: Step) -> Context:
+        found = self._guard.select(step_query(step.action, step.observation), self._given)
+        self._given += found.lessons
+        return found

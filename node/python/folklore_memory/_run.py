@@ -10,8 +10,8 @@ from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundErro
 from ._grades import grader_text, outcome_name
 from ._prompt import fill
 from ._run_lock import RunLock
-from ._selection import select
-from ._text import MAX_TASK_BYTES, clip, describe, reports_failure, with_returncode
+from ._selection import select, step_query
+from ._text import MAX_TASK_BYTES, clip, describe, with_returncode
 from ._transport import Transport
 from ._types import Context, Json, LessonRequest, Outcome, RunResult, Step, Verdict, decode
 
@@ -104,18 +104,18 @@ class Run:
     def step(
         self, action: str, observation: str = "", *, returncode: int = 0, think: str = "", recall: bool = True
     ) -> Context:
-        """Checkpoint a step. If the step failed and `recall` is set, return the known fix for its error.
+        """Checkpoint a step. With `recall`, return its lessons, which the agent must then be shown.
 
         After `UnavailableError` the step stays queued for the next write. Repeating the call does not duplicate it.
         """
         step = Step(clip(action), with_returncode(clip(observation), returncode), clip(think))
         self._record(step)
-        if recall and observation.strip() and reports_failure(step.observation):
+        if recall:
             # The step is durable. Raising now would make a caller's retry record it twice.
             try:
-                return self.recall(step.observation, error=True)
+                return self._deliver(step_query(step.action, step.observation))
             except FolkloreError as error:
-                logger.info("cannot look up a fix: %s", error)
+                logger.info("cannot look up a step's lessons: %s", error)
         return Context()
 
     def user_turn(self, text: str, *, after: str = "") -> None:

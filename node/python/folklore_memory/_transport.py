@@ -55,14 +55,14 @@ class Transport:
     """Circuit breaker: for this many seconds after the daemon was unavailable, calls fail at once."""
     blocked_until: float = 0
 
-    def call(self, route: str, body: Json | None = None) -> Json:
+    def call(self, route: str, body: Json | None = None, *, key: str | None = None) -> Json:
         """POST `body` without its `None` values, or GET if there is no body."""
         if self.connections.is_closed:
             raise FolkloreError("the client is closed")
         if time.monotonic() < self.blocked_until:
             raise UnavailableError("the daemon was unavailable a moment ago")
         content = None if body is None else encode_body(body)
-        key, deadline = uuid.uuid4().hex, time.monotonic() + self.timeout
+        key, deadline = key or uuid.uuid4().hex, time.monotonic() + self.timeout
         attempt = 0
         while True:
             try:

@@ -23,8 +23,10 @@ from ._fail_open import fail_open
 from ._memory import Memory
 from ._prompt import REFERENCE
 from ._recorder import Recorder
-from ._text import describe, reports_failure, tool_action
-from ._types import Json, Outcome
+from ._selection import step_query
+from ._text import clip, describe, reports_failure, tool_action, with_returncode
+from ._types import Context, Json, Outcome
+from ._upcoming import UpcomingRun
 
 __all__ = ["FolkloreMiddleware", "FolkloreRetriever"]
 
@@ -33,6 +35,9 @@ ToolResult = ToolMessage | Command[Any]
 
 # The key in a tool message's `response_metadata` that lists the lessons appended to it.
 LESSONS_KEY = "folklore_lessons"
+# Beside it, whether the result was a failure before they were appended.
+FAILED_KEY = "folklore_failed"
+AGENT = "langchain"
 
 
 class FolkloreRetriever(BaseRetriever):
@@ -59,6 +64,8 @@ class FolkloreRetriever(BaseRetriever):
 class Invocation(TypedDict):
     """What the middleware keeps between hooks. Plain data, so that a checkpointer can store it."""
 
+    run: NotRequired[str]
+    """The name of its run. A checkpoint of an earlier release has none."""
     task: str
     reply: str
     """The user's latest message, if it is not the first."""
@@ -86,7 +93,7 @@ def _is_failure(message: ToolMessage) -> bool:
 
 
 class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
-    """Adds lessons to the system message and fixes to failed tool results, and learns from each invocation.
+    """Adds lessons to the system message and to tool results, and learns from each invocation.
 
     List it first, so that it sees results after other middleware has retried or converted errors.
 
@@ -102,7 +109,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self,
         memory: Memory | None = None,
         *,
-        judge: Callable[[Sequence[BaseMessage]], Outcome] | None = None,
+        judge: Callable[[Sequence[BaseMessage]], Outcome | bool] | None = None,
         is_failure: Callable[[ToolMessage], bool] = _is_failure,
         learn_corrections: bool = True,
     ) -> None:
@@ -121,14 +128,16 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         if not prompts:
             return None
         first, latest = prompts[0], prompts[-1]
-        context = self._guard.context(latest.text)
-        if not context and latest is not first:
-            context = self._guard.context(first.text)
+        run = UpcomingRun(self.memory, str(first.text), agent=AGENT)
+        context = Context()
+        for prompt in [latest] if latest is first else [latest, first]:
+            if not context and prompt.text.strip():
+                context = run.select({"query": clip(prompt.text)})
         # By convention, a name marks another agent's output and `lc_source` a middleware's.
         is_users_own = not latest.name and "lc_source" not in latest.additional_kwargs
         reply = str(latest.text) if is_users_own and latest is messages[-1] and latest is not first else ""
         invocation = Invocation(
-            task=str(first.text), reply=reply, last_input=messages[-1].id, context=context.text, lessons=context.lessons
+            run=run.name, task=str(first.text), reply=reply, last_input=messages[-1].id, context=context.text, lessons=context.lessons
         )
         return {"folklore": invocation}
 
@@ -159,7 +168,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         except Exception as error:
             self._record_exception(request, error)
             raise
-        return self._with_fix(request, result)
+        return self._with_lessons(request, result)
 
     async def awrap_tool_call(
         self, request: ToolCallRequest, handler: Callable[[ToolCallRequest], Awaitable[ToolResult]]
@@ -169,7 +178,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         except Exception as error:
             await asyncio.to_thread(self._record_exception, request, error)
             raise
-        return await asyncio.to_thread(self._with_fix, request, result)
+        return await asyncio.to_thread(self._with_lessons, request, result)
 
     def after_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> None:
         self._record(state, self._judge(state["messages"]) if self._judge else "unknown")
@@ -190,13 +199,21 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
             text = self._guard.call(self._guard.memory.fill, text, prompt) or text
         return request.override(system_message=_append(system, text) if system else SystemMessage(text))
 
-    def _with_fix(self, request: ToolCallRequest, result: ToolResult) -> ToolResult:
-        if not (isinstance(result, ToolMessage) and self._is_failure(result)):
+    def _with_lessons(self, request: ToolCallRequest, result: ToolResult) -> ToolResult:
+        if not isinstance(result, ToolMessage):
             return result
-        if fix := self._guard.context(result.text, error=True, exclude=_given(request.state)):
-            result = _append(result, fix.text)
-            result.response_metadata = result.response_metadata | {LESSONS_KEY: fix.lessons}
+        failed = self._is_failure(result)
+        action = tool_action(request.tool_call["name"], request.tool_call["args"])
+        query = step_query(action, with_returncode(result.text, int(failed)))
+        invocation: Invocation | None = request.state.get("folklore")
+        select = self._run_of(invocation).select if invocation else self._guard.select
+        if found := select(query, _given(request.state)):
+            result = _append(result, found.text)
+            result.response_metadata = result.response_metadata | {LESSONS_KEY: found.lessons, FAILED_KEY: failed}
         return result
+
+    def _run_of(self, invocation: Invocation) -> UpcomingRun:
+        return UpcomingRun(self.memory, invocation["task"], agent=AGENT, name=invocation.get("run"))
 
     def _record_exception(self, request: ModelRequest[Any] | ToolCallRequest, error: Exception) -> None:
         """LangChain skips `after_agent` after an exception."""
@@ -205,17 +222,17 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         messages = list(request.state["messages"])
         if isinstance(request, ToolCallRequest):
             messages.append(ToolMessage(describe(error), tool_call_id=request.tool_call["id"] or "", status="error"))
-        self._record({**request.state, "messages": messages}, "failure", describe(error))
+        # A model that did not answer says nothing about the lessons.
+        outcome: Outcome = "failure" if isinstance(request, ToolCallRequest) else "unknown"
+        self._record({**request.state, "messages": messages}, outcome, describe(error))
 
-    def _record(self, state: Mapping[str, Any], outcome: Outcome, reason: str = "") -> None:
+    def _record(self, state: Mapping[str, Any], outcome: Outcome | bool, reason: str = "") -> None:
         """Write the whole run at once. No hook sees an abandoned invocation, so a run begun earlier could leak."""
         invocation: Invocation | None = state.get("folklore")
         if not invocation or not invocation["task"].strip():
             return
         options: Json = {"system_prompt": self._latest_prompt, "tools": _definitions(self._latest_tools)}
-        task = invocation["task"]
-        with Recorder(self.memory, task, resume=False, recall=False, agent="langchain", **options) as recorder:
-            recorder.use(_given(state))
+        with self._run_of(invocation).record(_given(state), **options) as recorder:
             if self._learn_corrections and invocation["reply"]:
                 recorder.user_turn(invocation["reply"])
             self._record_steps(recorder, _after(state["messages"], invocation["last_input"]))
@@ -229,9 +246,10 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
                 actions = {call["id"]: tool_action(call["name"], call["args"]) for call in message.tool_calls}
                 think = message.text
                 if think and not actions:
-                    recorder.step(f"respond: {think}")
+                    recorder.step(f"respond: {think}", recall=False)
             elif isinstance(message, ToolMessage) and (action := actions.get(message.tool_call_id)):
-                failed = LESSONS_KEY in message.response_metadata or self._is_failure(message)
+                metadata = message.response_metadata
+                failed = metadata.get(FAILED_KEY, True) if LESSONS_KEY in metadata else self._is_failure(message)
                 recorder.step(action, message.text, returncode=int(failed), think=think, recall=False)
                 think = ""
 

@@ -15,7 +15,9 @@ from pydantic import Field
 
 from ._fail_open import fail_open
 from ._memory import Memory
+from ._selection import step_query
 from ._text import clip, describe, reports_failure
+from ._types import Context
 
 __all__ = ["FolkloreMemoryBlock", "FolkloreRetriever"]
 
@@ -53,7 +55,7 @@ class FolkloreRetriever(BaseRetriever):
 
 
 class FolkloreMemoryBlock(BaseMemoryBlock[str]):
-    """Supplies the lessons for the latest user message, and the fix if the latest tool result is an error."""
+    """Supplies the lessons for the latest user message and for the latest tool result."""
 
     name: str = "folklore"
     memory: Memory = Field(default_factory=Memory, exclude=True)
@@ -69,9 +71,12 @@ class FolkloreMemoryBlock(BaseMemoryBlock[str]):
         guard = fail_open(self.memory)
         latest = {message.role: message.content or "" for message in messages}
         context = guard.context(latest.get(MessageRole.USER, ""))
-        error = _error_in(latest.get(MessageRole.TOOL, ""))
-        fix = guard.context(error, error=True, exclude=context.lessons) if error else None
-        return "\n".join(block.text for block in (context, fix) if block)
+        output = latest.get(MessageRole.TOOL, "")
+        if error := _error_in(output):
+            found = guard.context(error, error=True, exclude=context.lessons)
+        else:
+            found = guard.select(step_query("", output), context.lessons) if output else Context()
+        return "\n".join(block.text for block in (context, found) if block)
 
 
 def _error_in(output: str) -> str | None:

@@ -43,7 +43,7 @@ class FolkloreAgent(DefaultAgent):
         env: Environment,
         *,
         memory: Memory | None = None,
-        judge: Callable[[Json], Outcome] | None = None,
+        judge: Callable[[Json], Outcome | bool] | None = None,
         config_class: type = FolkloreAgentConfig,
         **kwargs: Any,
     ) -> None:
@@ -93,11 +93,11 @@ class FolkloreAgent(DefaultAgent):
         try:
             output = self.env.execute(action)
         except Submitted as submitted:
-            record(submitted.messages[0].get("content", ""))
+            record(submitted.messages[0].get("content", ""), recall=False)
             raise
         text = "\n".join(filter(None, [output.get("output"), output.get("exception_info")]))
         returncode = output.get("returncode") or 0
-        return output, record(text, returncode=returncode, recall=returncode != 0)
+        return output, record(text, returncode=returncode)
 
 
 def _history(run: Run) -> str:

@@ -17,6 +17,7 @@ from ._memory import Memory
 from ._recorder import Recorder
 from ._threads import map_in_threads
 from ._types import Context, Json, Outcome, RunResult
+from ._upcoming import UpcomingRun
 
 __all__ = ["Attempt", "ReasoningBank", "ScalingResult", "scale", "select_memory"]
 
@@ -116,8 +117,12 @@ def scale(
     contexts += [Context()] * (attempts - len(contexts))
 
     def attempt(context: Context) -> tuple[Attempt[T], RunResult | None]:
+        upcoming = UpcomingRun(client, task)
+        if context:
+            # A trial may deny this attempt its lesson.
+            context = upcoming.select({"candidates": context.lessons})
         prompt = f"{task}\n\n{context}" if context else task
-        result, recorder = _attempt(client, task, prompt, context.lessons, solve, refinements)
+        result, recorder = _attempt(upcoming, prompt, context.lessons, solve, refinements)
         run = recorder.run.result if recorder.run else None
         if model and run and result.outcome == "unknown":
             result = replace(result, outcome=_induce(guard, model, "judge", [run.digest])[1])
@@ -203,7 +208,7 @@ class ReasoningBank:
         _check_counts(attempts, refinements)
         prompt = self.prompt(task)
         finished = map_in_threads(
-            lambda _: _attempt(self._memory, task, prompt, [], solve, refinements), range(attempts), workers
+            lambda _: _attempt(UpcomingRun(self._memory, task), prompt, [], solve, refinements), range(attempts), workers
         )
         results = [result for result, _ in finished]
         trajectories = [prompts.trajectory(recorder.steps) for _, recorder in finished]
@@ -244,16 +249,14 @@ def _check_counts(attempts: int, refinements: int) -> None:
 
 
 def _attempt(
-    memory: Memory,
-    task: str,
+    run: UpcomingRun,
     prompt: str,
     given: Sequence[str],
     solve: Callable[[str, Recorder], Attempt[T]],
     refinements: int,
 ) -> tuple[Attempt[T], Recorder]:
     """Record one attempt with its refinements as one run. `given` has the ids of the lessons in `prompt`."""
-    with Recorder(memory, task, resume=False, recall=False) as recorder:
-        recorder.use(given)
+    with run.record(given) as recorder:
         result = solve(prompt, recorder)
         for number in range(1, refinements + 1):
             recorder.step(f"respond: {result.answer}")

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::{BeginRequest, StepRequest};
+
 /// Which lessons of the other private banks are eligible. Unless `none`, so are the backed lessons of public banks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
@@ -36,6 +38,10 @@ pub struct ContextRequest {
     pub query: String,
     /// Whether `query` is the output of a failed command.
     pub error: bool,
+    /// The action of the step whose observation `query` is. The answer then has the lessons for that step, whether or
+    /// not it failed, and none that `run` had before it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub action: Option<String>,
     /// Up to 100 lesson ids or prefixes to use instead of a search. Unknown and ineligible ones are skipped.
     pub candidates: Option<Vec<String>>,
     /// Bank name or id; the default bank if omitted. A public bank's lesson needs a trusted backer.
@@ -61,10 +67,31 @@ pub struct ContextRequest {
     /// The requesting run, as `NAME@LEASE`. The lessons are recorded so that they are not relearned from it.
     /// The run's bank takes the place of `bank`, and of `other_banks` unless that is `followed`.
     pub run: Option<String>,
-    /// Maximum number of matches for the query, 1 to 100. Defaults to 1.
+    /// In place of `run`, a run that is recorded only when it is over. It takes part in trials from now on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) upcoming_run: Option<UpcomingRun>,
+    /// Maximum number of matches for the query, 1 to 100. Defaults to 1, but a run gets what a conversation would.
     pub k: Option<usize>,
     /// Maximum length of the block in characters, at least 200. Defaults to 4,000.
     pub budget: Option<usize>,
+}
+
+impl ContextRequest {
+    /// Asks for the lessons of a step that has just been recorded.
+    pub(crate) fn for_step(StepRequest { run, action, observation, .. }: &StepRequest) -> Self {
+        Self { run: Some(run.clone()), action: Some(action.clone()), query: observation.clone(), ..Self::default() }
+    }
+}
+
+/// The `begin` that will record a run. Its caller then declares the run's lessons as `candidates`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct UpcomingRun {
+    /// Its `Idempotency-Key` header.
+    pub key: String,
+    /// Its body, without `system_prompt` and `tools`.
+    #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
+    pub begin: BeginRequest,
 }
 
 /// Response of `context`.

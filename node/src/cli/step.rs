@@ -9,8 +9,8 @@ use super::{
     words::{removed, short_hash, with_lines},
 };
 use crate::{
-    api::{Answer, ApiError, StepResponse, json},
-    interfaces::http::MAX_STEP_BODY_BYTES,
+    api::{Answer, ApiError, ContextRequest, StepRequest, StepResponse, json},
+    interfaces::{client::typed, http::MAX_STEP_BODY_BYTES},
 };
 
 /// Reads a step from stdin: {"n":1,"think":…,"action":…,"observation":…}. "started":true marks an action with side
@@ -19,6 +19,9 @@ use crate::{
 pub(super) struct StepArgs {
     /// Run handle from 'begin' or 'resume', as RUN@LEASE
     run: String,
+    /// Also print the lessons for this step, and count them as given to the run
+    #[arg(long)]
+    recall: bool,
 }
 
 pub(super) async fn run(args: StepArgs, context: &mut Context) -> Answer<u8> {
@@ -32,7 +35,16 @@ pub(super) async fn run(args: StepArgs, context: &mut Context) -> Answer<u8> {
     let mut step: Map<String, Value> = json::read(text.as_bytes()).map_err(|error| wrong(error.to_string()))?;
     step.insert("run".into(), Value::String(args.run));
     let answer = client.post("step", &step).await?;
-    context.show(&answer, shown)
+    let done: StepResponse = typed(&answer)?;
+    if !args.recall || done.started {
+        return context.show(&answer, shown);
+    }
+    let step: StepRequest = serde_json::from_value(step.into()).map_err(|error| wrong(error.to_string()))?;
+    let found: Value = typed(&client.post("context", &ContextRequest::for_step(&step)).await?)?;
+    let text = format!("{}\n{}", shown(&done), found["text"].as_str().unwrap_or_default());
+    let mut report: Map<String, Value> = typed(&answer)?;
+    report.insert("context".into(), found);
+    context.show_own(&report, |_| text.trim_end().to_owned())
 }
 
 fn shown(done: &StepResponse) -> String {

@@ -12,7 +12,6 @@ mod reflect;
 mod shared_rules;
 mod telemetry;
 mod upkeep;
-mod uses;
 mod visits;
 
 use std::{

@@ -1,20 +1,25 @@
-//! The context service: applies the hooks' selection rules for callers that keep their own conversation state.
+//! The context service: translates the requests of SDKs, MCP and the command line for the advisor.
 
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
-use folklore_fixes::Analysis;
+use folklore_fixes::{Analysis, step::StepKind, tags::Tags};
 use folklore_protocol::LessonId;
-use folklore_store::{bank::BankInfo, sameness::identity};
+use folklore_store::{bank::BankInfo, runs::log::RunInfo, sameness::identity};
 
+use super::runs::upcoming_key;
 use crate::{
+    advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion},
     api::{self, Answer, ApiError, ContextRequest, ContextResponse},
     banks::{engine::local_bank, service::Banks},
     learning::{episodes::Episodes, ingest::Ingest},
-    privacy::{personal, sanitize::brief},
+    privacy::{
+        personal,
+        sanitize::{brief, is_local_work},
+    },
     recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun},
     sharing::mailbox::Mailboxes,
     stats::metrics::Metrics,
-    workspace::project,
+    workspace::{project, touched},
 };
 
 const MAX_EXCLUDED: usize = 4_096;
@@ -33,8 +38,81 @@ impl Contexts {
         let began = Instant::now();
         validate(request)?;
         let lease = request.run.as_deref().map(|run| self.banks.lease(run)).transpose()?;
-        let projects =
-            request.project.as_ref().map(|name| project::tags(name, &request.project_aliases)).unwrap_or_default();
+        let info = lease.as_ref().map(|lease| self.deliveries.leased_run(lease)).transpose()?;
+        let excluded = parse_excluded(&request.exclude)?;
+        let run = match (&info, &request.upcoming_run) {
+            (Some(info), _) => Some(TrialRun::of(info)),
+            (None, Some(run)) => {
+                Some(TrialRun { key: upcoming_key(&self.banks, &run.key, &run.begin)?, given: &excluded })
+            }
+            (None, None) => None,
+        };
+        let progress = run.as_ref().map(|run| self.deliveries.progress(&run.key)).unwrap_or_default();
+        let mut progress = progress.lock();
+        let mut audience = self.audience(request, info.as_ref())?;
+        audience.seen = self.seen(&excluded)?;
+        if let (Some(lease), Some(info), Some(_)) = (&lease, &info, &request.action) {
+            if progress.step != Some((lease.number, info.steps)) {
+                progress.step = Some((lease.number, info.steps));
+                progress.earlier_lessons = self.deliveries.delivered(lease)?;
+            }
+            audience.seen.extend(self.seen(&progress.earlier_lessons)?);
+        }
+        if let (None, Some(bank)) = (&lease, audience.bank)
+            && (request.action.is_none() || request.error)
+        {
+            self.ingest.usage().asked(bank, &request.query);
+        }
+
+        let search_tokens = self.banks.home.config().hooks.as_ref().map_or(0, |hooks| hooks.search_tokens);
+        let search_chars = search_tokens.saturating_mul(CHARS_PER_TOKEN);
+        let may_search = run.is_some() && !audience.is_limited;
+        let search_room = if may_search { search_chars.saturating_sub(progress.searched_chars) } else { 0 };
+        // With an open run, the candidates are lessons that the agent has already, even if they are stopped.
+        let is_declaration = lease.is_some() && request.candidates.is_some();
+        let mut advisor = Advisor::new(&self.episodes, &self.ingest, audience);
+        advisor.budget = request.budget.unwrap_or(recall::BUDGET);
+        advisor.search_room = search_room;
+        advisor.counts_usage = run.is_none() || request.candidates.is_none();
+        advisor.run = if is_declaration { None } else { run };
+        let advice = self.consult(&mut advisor, request);
+        progress.searched_chars += search_room - advisor.search_room;
+
+        if let Some(lease) = &lease {
+            let mut given: Vec<_> = advice.iter().flat_map(|it| &it.selection.injected).collect();
+            if is_declaration {
+                given.extend(advice.iter().flat_map(|it| &it.selection.stopped));
+            }
+            self.deliveries.record_ids(lease, &given.iter().map(|it| it.lesson.id()).collect::<Vec<_>>())?;
+        }
+        self.metrics.recalled(false, began.elapsed());
+        Ok(to_response(advice))
+    }
+
+    fn consult(&self, advisor: &mut Advisor<'_>, request: &ContextRequest) -> Vec<Advice> {
+        let query = request.query.as_str();
+        if let Some(ids) = &request.candidates {
+            return vec![advisor.give(advisor.selector().among(ids.iter().filter_map(|id| self.find(id))))];
+        }
+        match request.action.as_deref() {
+            action if request.error => advise_on_call(advisor, action.unwrap_or_default(), query, true),
+            Some(action) if StepKind::of(action) != StepKind::Message => advise_on_call(advisor, action, query, false),
+            // No user has replied to the agent's last words, so it would never read a lesson.
+            Some(_) if query.trim().is_empty() => Vec::new(),
+            Some(_) => advisor.advise(&Occasion { prompt: Some(query), ..Occasion::default() }),
+            None if request.matches_only => vec![advisor.give(advisor.selector().for_query(query))],
+            None => {
+                let briefing = Some((Briefing::Whole, query));
+                advisor.advise(&Occasion { briefing, prompt: Some(query), ..Occasion::default() })
+            }
+        }
+    }
+
+    fn audience<'a>(&self, request: &'a ContextRequest, run: Option<&RunInfo>) -> Answer<Audience<'a>> {
+        let projects = match &request.project {
+            Some(name) => project::tags(name, &request.project_aliases),
+            None => run.iter().flat_map(|run| run.tags.projects()).cloned().collect(),
+        };
         let team = if self.banks.view.bank.is_none() { self.mailboxes.of_project(&projects) } else { None };
         if let Some(team) = &team {
             team.note_activity();
@@ -46,62 +124,17 @@ impl Contexts {
             }
         };
         // What a run is given may end up in its steps and lessons, which is harmless only if its bank is never shared.
-        let may_leak = lease.is_some() && !local_bank::is_local(&bank) && request.other_banks.reads_private();
+        let may_leak = run.is_some() && !local_bank::is_local(&bank) && request.other_banks.reads_private();
         let is_confined = self.banks.view.bank.is_some() || may_leak;
-        let audience = Audience {
-            bank: Some(bank.id),
-            other_banks: if is_confined { api::OtherBanks::None } else { request.other_banks },
-            gets_personal: self.gets_personal(&bank, lease.is_some())?,
+        let is_runs_task = (run.is_some() || request.upcoming_run.is_some()) && request.budget.is_none();
+        Ok(Audience {
+            gets_personal: self.gets_personal(&bank, run.is_some())?,
             projects,
             missing: &request.missing,
-            os: None,
-            files: &[],
-            tools: &[],
-            loaded: &[],
-            seen: self.seen(&request.exclude)?,
             matches: request.k.unwrap_or(api::DEFAULT_K),
-            is_hook: false,
+            is_limited: request.k.is_some() || request.explicit || !(is_runs_task || request.action.is_some()),
             is_explicit: request.explicit,
-        };
-        let selector = self.episodes.selector(audience);
-        let mut selection = match &request.candidates {
-            Some(ids) => selector.among(ids.iter().filter_map(|id| self.find(id))),
-            None if request.error => selector.for_failure(&request.query, &Analysis::of_output(&request.query)),
-            None if request.matches_only => selector.for_query(&request.query),
-            None => selector.for_task(&request.query),
-        };
-        let budget = request.budget.unwrap_or(recall::BUDGET);
-        let mut selected = selection.injected.len();
-        // With a run, the candidates are lessons that the agent got earlier.
-        let is_counted_already = lease.is_some() && request.candidates.is_some();
-        if let Some(lease) = &lease
-            && !is_counted_already
-        {
-            let run = self.deliveries.leased_run(lease)?;
-            selected -= selection.withhold(self.ingest.library(), &TrialRun::of(&run), budget);
-        }
-        let text = selection.render(budget).unwrap_or_default();
-        let shown: Vec<LessonId> = selection.injected.iter().map(|candidate| candidate.lesson.id()).collect();
-        if let Some(lease) = &lease {
-            // The agent has a stopped lesson that its caller declares.
-            let declared = selection.stopped.iter().map(|it| it.lesson.id()).filter(|_| is_counted_already);
-            self.deliveries.record_ids(lease, &shown.iter().copied().chain(declared).collect::<Vec<_>>())?;
-        }
-        if !is_counted_already {
-            self.ingest.usage().gave_block(&selection.ids(), &text);
-        }
-        if lease.is_none() {
-            self.ingest.usage().asked(bank.id, &request.query);
-        }
-        self.metrics.recalled(false, began.elapsed());
-        Ok(ContextResponse {
-            text,
-            lessons: shown.iter().map(ToString::to_string).collect(),
-            held: selection.held_ids().map(|id| id.to_string()).collect(),
-            omitted: selected - shown.len(),
-            needs: selection.injected.iter().flat_map(|candidate| recall::needs(&candidate.lesson)).collect(),
-            anchors: selection.anchors(),
-            note: selection.note,
+            ..Audience::new(Some(bank.id), if is_confined { api::OtherBanks::None } else { request.other_banks })
         })
     }
 
@@ -120,21 +153,50 @@ impl Contexts {
         self.ingest.catalogue().find(prefix).ok()
     }
 
-    fn seen(&self, ids: &[String]) -> Answer<BTreeMap<String, Seen>> {
+    fn seen(&self, ids: &[LessonId]) -> Answer<BTreeMap<String, Seen>> {
         let mut seen = BTreeMap::new();
-        for text in ids {
-            let invalid = |_| ApiError::bad_request(format!("'{}' in exclude is not a full lesson id", brief(text)));
-            let lesson = self.ingest.catalogue().lesson(&text.parse::<LessonId>().map_err(invalid)?)?;
-            seen.extend(lesson.map(|lesson| (identity(&lesson), Seen::Injected)));
+        for id in ids {
+            seen.extend(self.ingest.catalogue().lesson(id)?.map(|lesson| (identity(&lesson), Seen::Injected)));
         }
         Ok(seen)
     }
 }
 
+/// If the caller says that the call `has_failed`, it need not look like a failure, and its action may be empty.
+fn advise_on_call(advisor: &mut Advisor<'_>, action: &str, observation: &str, has_failed: bool) -> Vec<Advice> {
+    let analysis = (!action.is_empty()).then(|| Analysis::of(action, observation));
+    let mut failure = analysis.filter(|analysis| analysis.as_failure().is_some());
+    if has_failed && failure.is_none() {
+        failure = Some(Analysis::of_output(observation));
+    }
+    let call = Call { action, observation, failure: failure.as_ref(), has_shell: is_local_work(action) };
+    advisor.advise(&Occasion { call: Some(call), files: Some(&|| touched::by_spelling(action)), ..Occasion::default() })
+}
+
+fn to_response(advice: Vec<Advice>) -> ContextResponse {
+    let blocks: Vec<&str> = advice.iter().filter_map(|it| it.text.as_deref()).collect();
+    let mut response = ContextResponse { text: blocks.join("\n"), ..ContextResponse::default() };
+    for Advice { selection, omitted, .. } in advice {
+        response.lessons.extend(selection.injected.iter().map(|it| it.lesson.id().to_string()));
+        response.held.extend(selection.held_ids().map(|id| id.to_string()));
+        response.omitted += omitted;
+        response.needs.extend(selection.injected.iter().flat_map(|it| recall::needs(&it.lesson)));
+        response.anchors.extend(selection.anchors());
+        response.note = response.note.or(selection.note);
+    }
+    response
+}
+
+fn parse_excluded(ids: &[String]) -> Answer<Vec<LessonId>> {
+    let invalid = |text: &str| ApiError::bad_request(format!("'{}' in exclude is not a full lesson id", brief(text)));
+    ids.iter().map(|text| text.parse().map_err(|_| invalid(text))).collect()
+}
+
 fn validate(request: &ContextRequest) -> Answer<()> {
-    let problem = if request.candidates.is_none() && !request.error && request.query.trim().is_empty() {
+    let is_task = request.candidates.is_none() && request.action.is_none() && !request.error;
+    let problem = if is_task && request.query.trim().is_empty() {
         "the query is empty: give a task or an error".to_owned()
-    } else if request.query.len() > api::MAX_RECALL_QUERY_BYTES {
+    } else if request.query.len() + request.action.as_ref().map_or(0, String::len) > api::MAX_RECALL_QUERY_BYTES {
         format!("the query exceeds {} bytes: send only its end", api::MAX_RECALL_QUERY_BYTES)
     } else if request.k.is_some_and(|k| !(1..=api::MAX_K).contains(&k)) {
         format!("k is 1 to {}", api::MAX_K)

@@ -44,7 +44,7 @@ use crate::{
     },
     privacy::sanitize::{OperatorText, Redactions, brief, redacted},
     recall::{Recipients, deliveries::Deliveries, results::TrialRun},
-    stats::errors::Source,
+    stats::{errors::Source, run_ledger::RunKey},
 };
 
 /// Earlier lessons that `resume` delivers again.
@@ -451,6 +451,15 @@ fn add_report(response: &mut api::EndResponse, report: Report) {
     response.replaced.extend(report.replaced);
     response.no_lesson.extend(report.no_lesson);
     response.queued += report.jobs.len() as u64;
+}
+
+/// The key that the run of this `begin` will have in trials.
+pub(super) fn upcoming_key(banks: &Banks, key: &str, request: &api::BeginRequest) -> Answer<RunKey> {
+    let bank = banks.resolve(request.bank.as_deref())?.id;
+    let mut run = Run { agent: request.agent.clone(), tags: request.tags.clone(), ..Run::default() };
+    run.tidy();
+    Redactions::default().sanitize_run(&mut run, run::MAX_STEP_TEXT_BYTES);
+    Ok(TrialRun::key(derived_run_id(banks.me, bank, key, request), &bank, &run.agent, &run.tags))
 }
 
 fn derived_run_id(node: AuthorId, bank: BankId, key: &str, request: &api::BeginRequest) -> RunId {

@@ -39,6 +39,8 @@ pub(crate) struct Audience<'a> {
     pub seen: BTreeMap<String, Seen>,
     /// The maximum number of matches for a query.
     pub matches: usize,
+    /// The caller has asked for no more than `matches` lessons, so those that phrases bring count too.
+    pub is_limited: bool,
     /// A hook has little time, and queries a public bank only if the user opted in.
     pub is_hook: bool,
     /// The agent asked for lessons, and so gets the weaker matches that are not injected unasked.
@@ -60,6 +62,7 @@ impl Audience<'_> {
             loaded: &[],
             seen: BTreeMap::new(),
             matches: 1,
+            is_limited: false,
             is_hook: false,
             is_explicit: false,
         }

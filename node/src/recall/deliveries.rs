@@ -1,30 +1,51 @@
 //! Tracks the lessons delivered to each open run. An agent that resumes a run has not seen the earlier ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use folklore_protocol::{Event, LessonId};
 use folklore_store::{
     bank::Store,
     catalogue::Recalled,
+    memo::Memo,
     runs::log::{Lease, MAX_OPEN_RUNS, RunInfo},
 };
 use parking_lot::Mutex;
 
-use crate::{api::Answer, banks::engine::EngineHandle};
+use crate::{api::Answer, banks::engine::EngineHandle, stats::run_ledger::RunKey};
 
 /// Near-duplicates folded into a hit that also count as delivered.
 const MAX_FOLDED: usize = 3;
+
+/// What a run has used up. A conversation has the same in its journal.
+#[derive(Default)]
+pub(crate) struct Progress {
+    /// The size of the lessons that it got by similarity.
+    pub searched_chars: usize,
+    /// The lease and the number of the latest step that was advised.
+    pub step: Option<(u64, u32)>,
+    /// The lessons from before that step, so that a repeated request gets the step's own again.
+    pub earlier_lessons: Vec<LessonId>,
+}
 
 pub(crate) struct Deliveries {
     store: Store,
     engine: EngineHandle,
     /// By run name: the current lease number and its lessons. Not persisted: a restart at worst repeats a lesson.
     by_run: Mutex<BTreeMap<String, (u64, BTreeSet<LessonId>)>>,
+    /// By the id of the run's key. Not persisted either.
+    progress: Memo<String, Arc<Mutex<Progress>>>,
 }
 
 impl Deliveries {
     pub fn new(store: Store, engine: EngineHandle) -> Self {
-        Self { store, engine, by_run: Mutex::default() }
+        Self { store, engine, by_run: Mutex::default(), progress: Memo::new(MAX_OPEN_RUNS) }
+    }
+
+    pub fn progress(&self, run: &RunKey) -> Arc<Mutex<Progress>> {
+        self.progress.get_or_compute(run.id.clone(), Arc::default)
     }
 
     /// Durably records the hits of a recall before the agent sees them.

@@ -123,7 +123,7 @@ impl Selector<'_> {
         }
         matches.similar.retain(|it| matches_without_phrases(&it.lesson, &query));
         let room =
-            if self.eligibility.audience.is_hook { self.eligibility.audience.matches } else { self.matches_left() };
+            if self.eligibility.audience.is_limited { self.matches_left() } else { self.eligibility.audience.matches };
         self.take(self.best(&matches), room);
         self.take_triggered(&errors.command, Place::Command);
         self.take_for_each_cause(&query, errors, &matches);

@@ -12,7 +12,10 @@ use folklore_protocol::{
     BankId, Evidence, Lesson, LessonId, LessonKind, Roster, Standing,
     results::{Arm, Evaluation, is_withheld},
 };
-use folklore_store::{bank::BankInfo, runs::log::RunInfo};
+use folklore_store::{
+    bank::BankInfo,
+    runs::log::{RunId, RunInfo},
+};
 
 pub(crate) use super::result_index::BankView;
 use super::{Candidate, Library, Selection, Selector, danger, triggers::ONE_SUBJECT_TAG};
@@ -49,8 +52,12 @@ pub(crate) struct TrialRun<'a> {
 
 impl<'a> TrialRun<'a> {
     pub fn of(run: &'a RunInfo) -> Self {
-        let project = run.tags.projects().next().map_or("", String::as_str);
-        Self { key: RunKey::new(&run.id.to_string(), &run.bank, &run.agent, project), given: &run.given }
+        Self { key: Self::key(run.id, &run.bank, &run.agent, &run.tags), given: &run.given }
+    }
+
+    /// The key of a recorded run.
+    pub fn key(id: RunId, bank: &BankId, agent: &str, tags: &[String]) -> RunKey {
+        RunKey::new(&id.to_string(), bank, agent, tags.projects().next().map_or("", String::as_str))
     }
 }
 

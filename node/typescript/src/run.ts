@@ -58,8 +58,12 @@ export class Run {
 
   /** Lessons that this run has not had yet, for a subtask or, with `error`, for a failed command's output. */
   recall(query: string, { error = false } = {}): Promise<Context> {
+    return this.#select({ query: clip(query), error });
+  }
+
+  #select(query: RequestOf<"/v1/context">): Promise<Context> {
     return this.#inTurn(async () => {
-      const request = { ...this.#scope, query: clip(query), error, exclude: this.lessons };
+      const request = { ...this.#scope, ...query, exclude: this.lessons };
       const context = await selectLessons(this.#transport, request);
       this.lessons.push(...context.lessons);
       return { ...context, text: await this.#fill(context.text) };
@@ -67,26 +71,26 @@ export class Run {
   }
 
   /**
-   * Records a step. If it failed, returns the known fix for its error, which the agent must then be shown.
+   * Records a step and returns its lessons, such as the fix for its error, which the agent must then be shown.
    *
-   * While the daemon is unavailable, this warns and returns no fix. The step is sent with the next one, or by `end`.
+   * While the daemon is unavailable, this warns and returns no lesson. The step is sent with the next one, or by `end`.
    */
   async step(action: string, observation = "", options: StepOptions = {}): Promise<Context> {
     const step = toStep(action, observation, options);
     const isSent = await this.#send([step]);
-    if (!isSent || !observation.trim() || !reportsFailure(step.observation)) {
+    if (!isSent) {
       return noLessons();
     }
     try {
-      return await this.recall(step.observation, { error: true });
+      return await this.#lessonsFor(step);
     } catch (error) {
       // The step is stored. An exception would make the caller's retry record it twice.
-      warn(`Run ${this.name} goes on without a fix: ${messageOf(error)}`);
+      warn(`Run ${this.name} goes on without a step's lessons: ${messageOf(error)}`);
       return noLessons();
     }
   }
 
-  /** Records a step of the Vercel AI SDK: pass `onStepFinish: (step) => run.record(step)`. It looks up no fixes. */
+  /** Records a step of the Vercel AI SDK: pass `onStepFinish: (step) => run.record(step)`. It looks up no lessons. */
   async record({ text, content }: ModelStep): Promise<void> {
     const steps: Step[] = [];
     for (const part of content) {
@@ -119,6 +123,19 @@ export class Run {
       this.#digest = result.digest;
       return result;
     });
+  }
+
+  async #lessonsFor({ action, observation: query }: Required<Step>): Promise<Context> {
+    const error = reportsFailure(query) && !action.startsWith("respond:");
+    try {
+      return await this.#select({ action, query, error });
+    } catch (refusal) {
+      if (!messageOf(refusal).includes("field `action`")) {
+        throw refusal;
+      }
+      // An older daemon has lessons only for a failure.
+      return error ? this.#select({ query, error }) : noLessons();
+    }
   }
 
   /** Returns false if the daemon is unavailable, in which case the steps stay queued. */

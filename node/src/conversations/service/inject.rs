@@ -1,15 +1,13 @@
-//! Builds the reply to an event: a briefing, the lessons for a phrase, a failure or a file, similar lessons, and a
-//! request or an invitation.
+//! Builds the reply to an event: the advisor's lessons, and a request or an invitation.
 
 mod checkouts;
 
-use std::collections::BTreeMap;
-
-use folklore_protocol::BankId;
+use folklore_protocol::{BankId, Lesson};
 use folklore_store::sameness::identity;
 
-use super::{Conversations, invitation, notice, uses};
+use super::{Conversations, invitation, notice};
 use crate::{
+    advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion, own_calls},
     api::{Answer, TimeMs, short_id},
     conversations::{
         event::{Event, Kind, Reply},
@@ -17,16 +15,14 @@ use crate::{
     },
     learning::episodes::trial::{ToolCall, Trial},
     privacy::sanitize::{INVITATION_START, RETRACTION_START},
-    recall::{Activity, Audience, BUDGET, Candidate, Seen, Selection, compact, needs, results::TrialRun},
-    scope::PATHS_TAG,
+    recall::{Audience, Candidate, compact, needs, results::TrialRun},
 };
-
-const CHARS_PER_TOKEN: usize = 4;
 
 /// A reply, and the entries that keep its parts from being repeated.
 struct Draft<'a> {
     session: &'a Session,
     event: &'a Event,
+    call: Option<&'a ToolCall<'a>>,
     reply: Reply,
     entries: Vec<Entry>,
 }
@@ -34,9 +30,9 @@ struct Draft<'a> {
 impl Conversations {
     /// The control group gets requests like any conversation, so that lessons are the only difference.
     pub(super) fn inject(&self, session: &Session, event: &Event, call: Option<&ToolCall<'_>>) -> (Reply, Vec<Entry>) {
-        let mut draft = Draft { session, event, reply: Reply::default(), entries: Vec::new() };
+        let mut draft = Draft { session, event, call, reply: Reply::default(), entries: Vec::new() };
         let context = session.context(event.subagent.as_deref());
-        let mut audience = Audience {
+        let audience = Audience {
             seen: context.seen(session.steps),
             missing: &event.missing,
             os: event.origin.os,
@@ -46,7 +42,7 @@ impl Conversations {
         };
         // A sandbox may have one prompt, which can come before its hooks start or its first fetch ends.
         let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
-        let is_sandbox = !event.origin.unattended && team.is_some_and(|team| team.settings.ci);
+        let is_sandbox = !event.origin.unattended && team.as_ref().is_some_and(|team| team.settings.ci);
         let task = match &event.kind {
             Kind::Prompt { text } | Kind::SubagentStart { text } => Some(text.as_str()),
             Kind::Compacted => Some(session.task.as_str()),
@@ -62,30 +58,24 @@ impl Conversations {
         if is_sandbox && let Some(bank) = audience.bank {
             self.retract_removed(&mut draft, bank);
         }
-        if let Some(call) = call
-            && !session.is_control()
-        {
-            let selection = self.answer_call(&mut draft, audience.clone(), call);
-            audience.seen.extend(selection.injected.iter().map(|it| (identity(&it.lesson), Seen::Injected)));
-        }
+        let is_prompt = matches!(event.kind, Kind::Prompt { .. });
+        let mut briefing = None;
         if let Some(task) = task
             && context.briefed_by.is_none()
         {
-            self.brief(&mut draft, audience.clone(), task);
-        } else if let Kind::Prompt { text } = &event.kind
-            && !session.is_control()
+            self.note_briefing(&mut draft);
+            briefing = Some((Briefing::Whole, task));
+        } else if let Some(team) = team
+            && (is_prompt || is_sandbox)
         {
-            let late = self.brief_on_arrivals(&mut draft, &audience, "");
-            audience.seen.extend(late.injected.iter().map(|it| (identity(&it.lesson), Seen::Injected)));
-            let selection = self.episodes.selector(audience.clone()).for_later_prompt(text);
-            self.give_unless_own(&mut draft, selection, None);
-        } else if is_sandbox && !session.is_control() {
-            self.brief_on_arrivals(&mut draft, &audience, task.unwrap_or_default());
+            // A daemon that has just started may brief before its first sync has ended.
+            let arrived = team.arrived_since(TimeMs(session.began_ms));
+            if !arrived.is_empty() {
+                briefing = Some((Briefing::Arrivals(arrived), if is_prompt { "" } else { task.unwrap_or_default() }));
+            }
         }
         if !session.is_control() {
-            self.answer_paths(&mut draft, audience.clone(), None);
-            self.answer_checkouts(&mut draft, &audience, call);
-            self.answer_activity(&mut draft, audience, call);
+            self.advise(&mut draft, audience, briefing);
         }
         if let (Kind::Prompt { text }, None) = (&event.kind, &event.subagent) {
             self.episodes.note_prompt(text);
@@ -139,7 +129,7 @@ impl Conversations {
         }
     }
 
-    fn brief(&self, draft: &mut Draft<'_>, audience: Audience<'_>, task: &str) {
+    fn note_briefing(&self, draft: &mut Draft<'_>) {
         let Draft { session, event, .. } = *draft;
         let is_main = event.subagent.is_none();
         let loaded = if is_main { event.loaded.clone() } else { Vec::new() };
@@ -147,112 +137,55 @@ impl Conversations {
         if is_main && let Err(error) = self.chosen_bank(&session.origin) {
             draft.reply.notices.push(format!("Folklore keeps lessons on this machine: {error}"));
         }
-        if session.is_control() {
-            return;
-        }
-        let selection = self.episodes.selector(audience).for_task(task);
-        self.give(draft, selection, None);
     }
 
-    /// Gives the team's lessons that belong in the briefing but arrived after it. That happens when the daemon has just
-    /// started, and its first sync is still running.
-    fn brief_on_arrivals(&self, draft: &mut Draft<'_>, audience: &Audience<'_>, task: &str) -> Selection {
-        let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
-        let arrived = team.map(|team| team.arrived_since(TimeMs(draft.session.began_ms))).unwrap_or_default();
-        if arrived.is_empty() {
-            return Selection::default();
-        }
-        let newcomer = Audience { seen: BTreeMap::new(), ..audience.clone() };
-        let mut selection = self.episodes.selector(newcomer).for_task(task);
-        let is_missed =
-            |it: &Candidate| arrived.contains(&it.lesson.id()) && !audience.seen.contains_key(&identity(&it.lesson));
-        selection.injected.retain(is_missed);
-        selection.held.retain(|(candidate, _)| is_missed(candidate));
-        self.give_unless_own(draft, selection, None)
-    }
-
-    /// Gives the lessons for a tool call: those for its failure, and those that have a phrase in it.
-    fn answer_call(&self, draft: &mut Draft<'_>, audience: Audience<'_>, call: &ToolCall<'_>) -> Selection {
-        let selector = self.episodes.selector(audience);
-        let Some(errors) = call.analysis.as_failure() else {
-            if uses::is_teaching(call.action) {
-                return Selection::default();
-            }
-            let selection = selector.for_step(call.action, call.observation);
-            return self.give_unless_own(draft, selection, None);
-        };
-        let offers = &draft.session.context(draft.event.subagent.as_deref()).offers;
-        for disputed in selector.disputed(errors).iter().filter(|it| !offers.contains_key(&identity(&it.lesson))) {
-            let trial = Trial::start(disputed.lesson.fields(), draft.session.steps, call);
-            draft.offer(disputed, Offer { withheld: true, ..draft.new_offer(disputed, Some(trial)) });
-        }
-        self.give_unless_own(draft, selector.for_failure(call.observation, errors), Some(call))
-    }
-
-    /// Gives the lessons for the files that the agent works on, apart from those that the reply has already.
-    /// `files` are those in another checkout than the event's own.
-    fn answer_paths(&self, draft: &mut Draft<'_>, mut audience: Audience<'_>, files: Option<&[String]>) {
-        if !self.ingest.catalogue().has_tagged(&[PATHS_TAG]) && !self.ingest.library().has_query_only_bank() {
-            return;
-        }
-        let files = files.map_or_else(|| draft.event.touched_paths(), <[String]>::to_vec);
-        draft.mark_offers(&mut audience);
-        let selection = self.episodes.selector(Audience { files: &files, ..audience }).for_files();
-        self.give_unless_own(draft, selection, None);
-    }
-
-    /// Gives the lessons that are similar to a prompt, a command or a plan, while the agent's budget for them lasts.
-    fn answer_activity(&self, draft: &mut Draft<'_>, mut audience: Audience<'_>, call: Option<&ToolCall<'_>>) {
-        let Draft { session, event, .. } = *draft;
-        let budget = self.settings.search_tokens.saturating_mul(CHARS_PER_TOKEN);
-        let mut room = budget.saturating_sub(session.context(event.subagent.as_deref()).searched_chars());
-        // The searches for other checkouts may have added to this reply already.
-        for entry in &draft.entries {
-            if let Entry::Offer { offer, .. } = entry {
-                room = room.saturating_sub(offer.searched_chars.unwrap_or(0));
-            }
-        }
-        if room == 0 {
-            return;
-        }
-        let activity = match (&event.kind, call) {
-            (Kind::Prompt { text } | Kind::SubagentStart { text }, _) => Some(Activity::Prompt(text.clone())),
-            // A lesson that comes with a failure would be taken for its fix.
-            (_, Some(call)) if call.analysis.as_failure().is_none() && !uses::calls_folklore(call.action) => {
-                Activity::of_call(call.action, event.tools.is_empty())
-            }
+    /// Describes the conversation and its event to the advisor.
+    fn advise(&self, draft: &mut Draft<'_>, audience: Audience<'_>, briefing: Option<(Briefing, &str)>) {
+        let Draft { session, event, call, .. } = *draft;
+        let subagent = event.subagent.as_deref();
+        let context = session.context(subagent);
+        let given: Vec<_> = session.given().into_iter().map(|(_, lesson)| lesson).collect();
+        let is_own = |lesson: &Lesson| !context.compacted && own_calls::has_taught(&session.steps_of(subagent), lesson);
+        let search_chars = self.settings.search_tokens.saturating_mul(CHARS_PER_TOKEN);
+        let mut advisor = Advisor::new(&self.episodes, &self.ingest, audience);
+        advisor.run = Some(TrialRun { key: self.run_key(session), given: &given });
+        advisor.search_room = search_chars.saturating_sub(context.searched_chars());
+        advisor.has_repository = !event.origin.unattended;
+        advisor.is_own = &is_own;
+        let prompt = match &event.kind {
+            Kind::Prompt { text } | Kind::SubagentStart { text } => Some(text.as_str()),
             _ => None,
         };
-        let Some(activity) = activity else { return };
-        draft.mark_offers(&mut audience);
-        let selection = self.episodes.selector(audience).for_activity(&activity, room);
-        self.give_unless_own(draft, selection, None);
+        let call = call.map(|call| Call {
+            action: call.action,
+            observation: call.observation,
+            failure: call.analysis.as_failure(),
+            has_shell: event.tools.is_empty(),
+        });
+        self.consult(draft, &mut advisor, &Occasion { briefing, prompt, call, files: Some(&|| event.touched_paths()) });
+        self.answer_checkouts(draft, &mut advisor, call);
     }
 
-    /// Like [`Self::give`], without the lessons that this agent has just written itself.
-    fn give_unless_own(
-        &self,
-        draft: &mut Draft<'_>,
-        mut selection: Selection,
-        failure: Option<&ToolCall<'_>>,
-    ) -> Selection {
-        let Draft { session, event, .. } = *draft;
-        let subagent = event.subagent.as_deref();
-        if !session.context(subagent).compacted {
-            selection.injected.retain(|it| !uses::is_own(session, subagent, &it.lesson));
+    /// Adds the advice for an occasion to the reply. Also follows a failure's disputed fixes, which are not given.
+    fn consult(&self, draft: &mut Draft<'_>, advisor: &mut Advisor<'_>, occasion: &Occasion<'_>) {
+        if let Some(call) = draft.call
+            && let Some(errors) = call.analysis.as_failure()
+        {
+            let offers = &draft.session.context(draft.event.subagent.as_deref()).offers;
+            let disputed = advisor.selector().disputed(errors);
+            for fix in disputed.iter().filter(|it| !offers.contains_key(&identity(&it.lesson))) {
+                let trial = Trial::start(fix.lesson.fields(), draft.session.steps, call);
+                draft.offer(fix, Offer { withheld: true, ..draft.new_offer(fix, Some(trial)) });
+            }
         }
-        self.give(draft, selection, failure)
+        for advice in advisor.advise(occasion) {
+            self.add_advice(draft, advice);
+        }
     }
 
-    /// Adds a selection to the reply. `failure` is the call that it answers.
-    fn give(&self, draft: &mut Draft<'_>, mut selection: Selection, failure: Option<&ToolCall<'_>>) -> Selection {
-        if draft.event.origin.unattended {
-            // A gateway's project is only a name, with no repository behind it.
-            selection.projects.clear();
-        }
-        self.withhold(draft, &mut selection);
-        if let Some(block) = selection.render(BUDGET) {
-            self.ingest.usage().gave_block(&selection.ids(), &block);
+    fn add_advice(&self, draft: &mut Draft<'_>, Advice { text, selection, is_for_failure, .. }: Advice) {
+        let failure = if is_for_failure { draft.call } else { None };
+        if let Some(block) = text {
             draft.say(&block);
             // Mixed steps get the lessons of two projects, and the hook searches only one checkout.
             if !draft.event.origin.is_mixed() {
@@ -281,17 +214,6 @@ impl Conversations {
             }
             draft.offer(candidate, draft.new_offer(candidate, None));
         }
-        selection
-    }
-
-    /// Drops the lessons that a trial denies to the conversation.
-    fn withhold(&self, draft: &Draft<'_>, selection: &mut Selection) {
-        if selection.in_trials.is_empty() && selection.stopped.is_empty() {
-            return;
-        }
-        let given: Vec<_> = draft.session.given().into_iter().map(|(_, lesson)| lesson).collect();
-        let run = TrialRun { key: self.run_key(draft.session), given: &given };
-        selection.withhold(self.ingest.library(), &run, BUDGET);
     }
 
     /// Whether the user has yet to be told about a held lesson. Notes that this reply tells them.
@@ -322,16 +244,6 @@ impl Draft<'_> {
     fn say(&mut self, text: &str) {
         let earlier = self.reply.context.take();
         self.reply.context = Some(earlier.map_or(text.to_owned(), |earlier| format!("{earlier}\n{text}")));
-    }
-
-    /// Notes in `audience` the lessons that the reply has already.
-    fn mark_offers(&self, audience: &mut Audience<'_>) {
-        for entry in &self.entries {
-            if let Entry::Offer { identity, offer } = entry {
-                let seen = if offer.was_injected() { Seen::Injected } else { Seen::Held };
-                audience.seen.insert(identity.clone(), seen);
-            }
-        }
     }
 
     fn new_offer(&self, candidate: &Candidate, trial: Option<Trial>) -> Offer {

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use folklore_protocol::{LessonId, Outcome};
 
-use super::{Conversations, logged, uses};
+use super::{Conversations, logged};
 use crate::{
+    advisor::own_calls,
     api::Answer,
     conversations::{
         event::Event,
@@ -154,7 +155,7 @@ impl Conversations {
 /// The lessons that came during the recent steps and after the agent's own last report, the latest first.
 fn unreported(session: &Session) -> Vec<LessonId> {
     let first_step = session.numbered_steps().next().map_or(0, |(n, ..)| n.saturating_sub(1));
-    let reports = session.numbered_steps().filter(|(.., step)| uses::is_reporting(&step.action));
+    let reports = session.numbered_steps().filter(|(.., step)| own_calls::is_reporting(&step.action));
     let since = reports.map(|(n, ..)| n).max().unwrap_or(first_step);
     let offers = session.contexts().flat_map(|(_, context)| context.offers.values());
     let mut given: Vec<_> = offers.filter(|offer| offer.was_injected() && offer.step >= since).collect();

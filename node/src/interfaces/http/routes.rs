@@ -351,8 +351,12 @@ async fn search(s: Authorized, request: api::RecallRequest) -> Answer<api::Detai
     s.memory.search(request).await
 }
 
-fn context(s: &Authorized, request: api::ContextRequest) -> Answer<api::ContextResponse> {
+fn context(s: &Authorized, mut request: api::ContextRequest) -> Answer<api::ContextResponse> {
     require_query(s, false, request.run.as_ref())?;
+    // The run of a read-only token will never be recorded, so no trial may deny it a lesson.
+    if request.upcoming_run.is_some() && s.require(RecordRuns).is_err() {
+        request.upcoming_run = None;
+    }
     s.contexts.select(&request)
 }
 

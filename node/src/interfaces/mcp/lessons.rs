@@ -39,7 +39,10 @@ pub(super) async fn select(target: &Target<impl Backend>, request: ContextReques
     let mut request = ContextRequest { bank: target.bank.clone(), other_banks, budget: Some(BUDGET), ..request };
     let Some(project) = &target.project else { return target.backend.execute(request).await };
     // The first task in a project also gets its briefing.
-    let is_task = request.candidates.is_none() && !request.error && ErrorSignature::of(&request.query).is_none();
+    let is_task = request.candidates.is_none()
+        && request.action.is_none()
+        && !request.error
+        && ErrorSignature::of(&request.query).is_none();
     request.matches_only = !is_task || *target.briefed.lock() == project.name;
     (request.project, request.project_aliases) = (Some(project.name.clone()), project.aliases.clone());
     loop {

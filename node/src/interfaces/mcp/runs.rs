@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     Backend,
-    lessons::{AGENT, Recall, labels},
+    lessons::{AGENT, Recall, labels, select},
     tool::{Target, Tool},
 };
 use crate::{
@@ -85,8 +85,18 @@ impl Tool for RecordStep {
         let Self { run, n, action, observation, exit_code, started } = self;
         let observation = exited_observation(exit_code.into(), &observation);
         let request = api::StepRequest { run, n, action, observation, started, ..Default::default() };
+        let query = api::ContextRequest::for_step(&request);
         let next = target.backend.execute(request).await?.next;
-        Ok(if started { format!("Marked step {n} as started.") } else { format!("Recorded. Next step: {next}.") })
+        if started {
+            return Ok(format!("Marked step {n} as started."));
+        }
+        let lessons = match select(target, query).await {
+            Ok(found) => found.text,
+            // A daemon of an earlier release has no lessons for a step.
+            Err(error) if error.message.contains("`action`") => String::new(),
+            Err(error) => format!("Recall failed: {error}"),
+        };
+        Ok(format!("Recorded. Next step: {next}.\n{lessons}").trim_end().to_owned())
     }
 }
 

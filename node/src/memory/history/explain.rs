@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{LessonId, Outcome, RunDigest};
+use folklore_protocol::{LessonId, Outcome, RunDigest, results::Arm};
 use folklore_store::{
     bank::BankInfo,
     run::{Run, digest_hex},
@@ -129,9 +129,16 @@ impl History {
     }
 
     fn report_recorded(&self, conversations: &Conversations, info: RunInfo) -> Answer<RunReport> {
-        let given = self.in_banks(conversations, info.given.iter().copied(), &info.bank.to_string());
-        let withheld = self.finder.ingest.library().ledger.withheld(&TrialRun::of(&info).key);
-        let withheld = self.in_banks(conversations, withheld.into_iter().map(|(_, id)| id), &info.bank.to_string());
+        let arms = self.finder.ingest.library().ledger.arms(&TrialRun::of(&info).key);
+        let mut given = BTreeSet::from_iter(info.given.iter().copied());
+        let mut withheld = Vec::new();
+        for ((_, lesson), arm) in arms {
+            if arm == Arm::Withheld {
+                withheld.push(lesson);
+            } else {
+                given.insert(lesson);
+            }
+        }
         let key = info.ended.map(|ended| ended.digest).filter(|key| self.banks.store.run_outcome(key).is_some());
         let mut summary = to_summary(info);
         let mut names = vec![summary.name.clone()];
@@ -142,8 +149,12 @@ impl History {
             summary.task = brief(&redacted(&run.task));
             summary.outcome = Some(run.outcome.status.into());
             names.push(imported_conversation(&run, &digest_hex(&run.digest())));
+            // The ledger has only recent runs.
+            given.extend(run.injected.iter().filter_map(|id| id.parse::<LessonId>().ok()));
             stored.push((key, run));
         }
+        let given = self.in_banks(conversations, given, &summary.bank);
+        let withheld = self.in_banks(conversations, withheld, &summary.bank);
         Ok(RunReport { given, withheld, ..self.report(conversations, summary, &names, &stored, BTreeSet::new())? })
     }
 

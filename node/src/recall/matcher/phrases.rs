@@ -8,7 +8,7 @@ use folklore_store::sameness::identity;
 
 use crate::recall::{Candidate, Seen, Selector, folding::Wordings};
 
-/// The lessons that phrases may bring with one hook event.
+/// The lessons that phrases may bring with one event of a run.
 const MAX_FIRED: usize = 3;
 
 /// Where a text comes from.
@@ -54,7 +54,7 @@ impl Selector<'_> {
     /// Selects the lessons that have a phrase in `text`, each once in a conversation. Returns whether any lesson has
     /// one, even if it was given before, so that no weaker match takes its place.
     pub(in crate::recall) fn take_triggered(&mut self, text: &str, place: Place) -> bool {
-        let limit = if self.eligibility.audience.is_hook { MAX_FIRED } else { self.eligibility.audience.matches };
+        let limit = if self.eligibility.audience.is_limited { self.eligibility.audience.matches } else { MAX_FIRED };
         self.take_fired(&self.triggered(text, place), limit)
     }
 

@@ -1,17 +1,15 @@
 //! Recognises an agent's own calls of Folklore.
 
 use folklore_protocol::Lesson;
+use folklore_store::run::Step;
 
-use crate::{
-    conversations::session::Session,
-    recall::triggers::{comparable, has_words},
-};
+use crate::recall::triggers::{comparable, has_words};
 
 /// The start of a lesson that identifies it in the call that taught it.
 const QUOTED_WORDS: usize = 8;
 
 /// Whether a call rates lessons or reports on them.
-pub(super) fn is_reporting(action: &str) -> bool {
+pub(crate) fn is_reporting(action: &str) -> bool {
     ["folklore rate", "folklore__feedback", "folklore_feedback", "folklore-feedback"]
         .iter()
         .any(|name| action.contains(name))
@@ -27,9 +25,9 @@ pub(super) fn calls_folklore(action: &str) -> bool {
     is_teaching(action) || is_reporting(action) || action.starts_with("folklore") || action.starts_with("mcp__folklore")
 }
 
-/// Whether this agent wrote the lesson, and so need not be told it.
-pub(super) fn is_own(session: &Session, subagent: Option<&str>, lesson: &Lesson) -> bool {
+/// Whether an agent wrote the lesson in one of its steps.
+pub(crate) fn has_taught(steps: &[&Step], lesson: &Lesson) -> bool {
     let start = comparable(&lesson.content.split_whitespace().take(QUOTED_WORDS).collect::<Vec<_>>().join(" "));
-    let mut calls = session.steps_of(subagent).into_iter().filter(|step| is_teaching(&step.action));
+    let mut calls = steps.iter().filter(|step| is_teaching(&step.action));
     calls.any(|step| has_words(&comparable(&step.action), &start))
 }

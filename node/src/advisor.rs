@@ -1,0 +1,194 @@
+//! Decides which lessons a run is given at each of its events. Every route asks [`Advisor::advise`].
+//!
+//! The advisor chooses the searches of [`crate::recall`], enters the run in trials, renders the blocks and counts them.
+//! A route says what has happened and what the run has had, and keeps the result with the run's steps.
+
+pub(crate) mod own_calls;
+
+use std::collections::{BTreeMap, HashSet};
+
+use folklore_fixes::{Analysis, tags::Tags};
+use folklore_protocol::{Lesson, LessonId};
+use folklore_store::sameness::identity;
+
+use crate::{
+    learning::{episodes::Episodes, ingest::Ingest},
+    recall::{Activity, Audience, BUDGET, Candidate, Seen, Selection, Selector, compact, results::TrialRun},
+    scope::PATHS_TAG,
+};
+
+pub(crate) const CHARS_PER_TOKEN: usize = 4;
+
+/// What has just happened in a run.
+#[derive(Default)]
+pub(crate) struct Occasion<'a> {
+    /// The briefing that is due, and the task that it is for.
+    pub briefing: Option<(Briefing, &'a str)>,
+    pub prompt: Option<&'a str>,
+    pub call: Option<Call<'a>>,
+    /// Finds the files that the agent works on. It is called only if any lesson is for a path.
+    pub files: Option<&'a dyn Fn() -> Vec<String>>,
+}
+
+#[derive(PartialEq, Eq)]
+pub(crate) enum Briefing {
+    Whole,
+    /// Only those of its lessons that have arrived since the run was briefed.
+    Arrivals(HashSet<LessonId>),
+    /// Only its project's own lessons, because the run was briefed in another project.
+    Project,
+}
+
+/// A finished tool call.
+#[derive(Clone, Copy)]
+pub(crate) struct Call<'a> {
+    pub action: &'a str,
+    pub observation: &'a str,
+    pub failure: Option<&'a Analysis>,
+    /// Without a shell, an agent's tools are its commands.
+    pub has_shell: bool,
+}
+
+/// The result of one search.
+pub(crate) struct Advice {
+    /// The block for the model, unless no lesson is given.
+    pub text: Option<String>,
+    pub selection: Selection,
+    /// The lessons that did not fit.
+    pub omitted: usize,
+    pub is_for_failure: bool,
+}
+
+/// Advises one run, and gives no lesson twice.
+pub(crate) struct Advisor<'a> {
+    episodes: &'a Episodes,
+    ingest: &'a Ingest,
+    pub audience: Audience<'a>,
+    /// Without a run, no trial withholds anything.
+    pub run: Option<TrialRun<'a>>,
+    /// The size of one block in characters.
+    pub budget: usize,
+    /// The characters that the run has left for lessons that are merely similar.
+    pub search_room: usize,
+    /// False if the project is only a name.
+    pub has_repository: bool,
+    /// False for lessons that were counted when the agent got them.
+    pub counts_usage: bool,
+    /// Whether the agent has just written a lesson itself, and so need not be told it.
+    pub is_own: &'a dyn Fn(&Lesson) -> bool,
+}
+
+impl<'a> Advisor<'a> {
+    pub fn new(episodes: &'a Episodes, ingest: &'a Ingest, audience: Audience<'a>) -> Self {
+        Self {
+            episodes,
+            ingest,
+            audience,
+            run: None,
+            budget: BUDGET,
+            search_room: 0,
+            has_repository: true,
+            counts_usage: true,
+            is_own: &|_| false,
+        }
+    }
+
+    /// Gives the lessons for a call, the briefing, those for a later prompt and for files, and last the similar ones.
+    pub fn advise(&mut self, occasion: &Occasion<'_>) -> Vec<Advice> {
+        let mut advice = Vec::new();
+        if let Some(Call { action, observation, failure, .. }) = occasion.call {
+            if let Some(errors) = failure {
+                let fixes = self.give_unless_own(self.selector().for_failure(observation, errors));
+                advice.push(Advice { is_for_failure: true, ..fixes });
+            } else if !own_calls::is_teaching(action) {
+                advice.push(self.give_unless_own(self.selector().for_step(action, observation)));
+            }
+        }
+        if let Some((briefing, task)) = &occasion.briefing {
+            advice.push(self.brief(briefing, task));
+        }
+        if let Some(prompt) = occasion.prompt
+            && !matches!(occasion.briefing, Some((Briefing::Whole, _)))
+        {
+            advice.push(self.give_unless_own(self.selector().for_later_prompt(prompt)));
+        }
+        if let Some(find_files) = occasion.files
+            && (self.ingest.catalogue().has_tagged(&[PATHS_TAG]) || self.ingest.library().has_query_only_bank())
+        {
+            let files = find_files();
+            let selection = self.episodes.selector(Audience { files: &files, ..self.audience.clone() }).for_files();
+            advice.push(self.give_unless_own(selection));
+        }
+        if self.search_room > 0
+            && let Some(activity) = activity(occasion)
+        {
+            advice.push(self.give_unless_own(self.selector().for_activity(&activity, self.search_room)));
+        }
+        advice
+    }
+
+    pub fn selector(&self) -> Selector<'a> {
+        self.episodes.selector(self.audience.clone())
+    }
+
+    /// Gives a selection, without the lessons that a trial denies to the run and those that do not fit.
+    pub fn give(&mut self, mut selection: Selection) -> Advice {
+        if !self.has_repository {
+            selection.projects.clear();
+        }
+        let mut selected = selection.injected.len();
+        if let Some(run) = &self.run {
+            selected -= selection.withhold(self.ingest.library(), run, self.budget);
+        }
+        let text = selection.render(self.budget);
+        if self.counts_usage
+            && let Some(block) = &text
+        {
+            self.ingest.usage().gave_block(&selection.ids(), block);
+        }
+        for Candidate { lesson, .. } in &selection.injected {
+            self.audience.seen.insert(identity(lesson), Seen::Injected);
+            if selection.is_by_similarity {
+                self.search_room = self.search_room.saturating_sub(compact::size(lesson.fields()));
+            }
+        }
+        self.audience.seen.extend(selection.held.iter().map(|(it, _)| (identity(&it.lesson), Seen::Held)));
+        Advice { text, omitted: selected - selection.injected.len(), selection, is_for_failure: false }
+    }
+
+    fn give_unless_own(&mut self, mut selection: Selection) -> Advice {
+        selection.injected.retain(|it| !(self.is_own)(&it.lesson));
+        self.give(selection)
+    }
+
+    fn brief(&mut self, briefing: &Briefing, task: &str) -> Advice {
+        match briefing {
+            Briefing::Whole => self.give(self.selector().for_task(task)),
+            Briefing::Project => {
+                let mut selection = self.selector().for_task(task);
+                selection.injected.retain(|it| it.lesson.tags.has_project());
+                self.give_unless_own(selection)
+            }
+            Briefing::Arrivals(arrived) => {
+                let newcomer = Audience { seen: BTreeMap::new(), ..self.audience.clone() };
+                let mut selection = self.episodes.selector(newcomer).for_task(task);
+                let is_missed = |Candidate { lesson, .. }: &Candidate| {
+                    arrived.contains(&lesson.id()) && !self.audience.seen.contains_key(&identity(lesson))
+                };
+                selection.injected.retain(is_missed);
+                selection.held.retain(|(candidate, _)| is_missed(candidate));
+                self.give_unless_own(selection)
+            }
+        }
+    }
+}
+
+/// What similar lessons are searched for.
+fn activity(occasion: &Occasion<'_>) -> Option<Activity> {
+    if let Some(prompt) = occasion.prompt {
+        return Some(Activity::Prompt(prompt.to_owned()));
+    }
+    // A lesson that comes with a failure would be taken for its fix.
+    let call = occasion.call.filter(|call| call.failure.is_none() && !own_calls::calls_folklore(call.action))?;
+    Activity::of_call(call.action, call.has_shell)
+}
