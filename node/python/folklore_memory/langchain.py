@@ -137,7 +137,12 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         is_users_own = not latest.name and "lc_source" not in latest.additional_kwargs
         reply = str(latest.text) if is_users_own and latest is messages[-1] and latest is not first else ""
         invocation = Invocation(
-            run=run.name, task=str(first.text), reply=reply, last_input=messages[-1].id, context=context.text, lessons=context.lessons
+            run=run.name,
+            task=str(first.text),
+            reply=reply,
+            last_input=messages[-1].id,
+            context=context.text,
+            lessons=context.lessons,
         )
         return {"folklore": invocation}
 

@@ -208,7 +208,9 @@ class ReasoningBank:
         _check_counts(attempts, refinements)
         prompt = self.prompt(task)
         finished = map_in_threads(
-            lambda _: _attempt(UpcomingRun(self._memory, task), prompt, [], solve, refinements), range(attempts), workers
+            lambda _: _attempt(UpcomingRun(self._memory, task), prompt, [], solve, refinements),
+            range(attempts),
+            workers,
         )
         results = [result for result, _ in finished]
         trajectories = [prompts.trajectory(recorder.steps) for _, recorder in finished]

@@ -63,9 +63,14 @@ def test_recorded_and_imported_runs_lose_the_customers_data(daemon: Daemon, tmp_
     with Memory(home=daemon.home, bank="recorded") as memory, memory.run("Refund my visit.") as run:
         for action, observation in BLOCKED_REFUND:
             run.step(action, observation)
-    steps = [{"action": action, "observation": observation} for action, observation in BLOCKED_REFUND]
+    messages: list[dict[str, Any]] = [{"role": "user", "content": "Refund my visit."}]
+    for number, (action, observation) in enumerate(BLOCKED_REFUND):
+        name, arguments = action.split(" ", 1)
+        call = {"id": str(number), "type": "function", "function": {"name": name, "arguments": arguments}}
+        messages.append({"role": "assistant", "tool_calls": [call]})
+        messages.append({"role": "tool", "tool_call_id": str(number), "content": observation})
     file = tmp_path / "runs.jsonl"
-    file.write_text(json.dumps({"task": "Refund my visit.", "steps": steps}))
+    file.write_text(json.dumps({"messages": messages}))
     daemon.cli("bank", "policy", "imported", "--customer-data", "yes")
     daemon.cli("import", str(file), "--bank", "imported")
 
@@ -132,7 +137,9 @@ def work_with_langchain(memory: Memory) -> None:
 
 
 def work_with_scaling(memory: Memory) -> None:
-    scale(QUOTE, lambda prompt, _: Attempt("2", "failure" if HARMFUL in prompt else "success"), attempts=1, memory=memory)
+    scale(
+        QUOTE, lambda prompt, _: Attempt("2", "failure" if HARMFUL in prompt else "success"), attempts=1, memory=memory
+    )
 
 
 @pytest.mark.parametrize("work", [work_with_langchain, work_with_scaling])

@@ -2,7 +2,11 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
-use folklore_fixes::{Analysis, step::StepKind, tags::Tags};
+use folklore_fixes::{
+    Analysis, ToolKind,
+    step::{StepKind, StepStatus},
+    tags::Tags,
+};
 use folklore_protocol::LessonId;
 use folklore_store::{bank::BankInfo, runs::log::RunInfo, sameness::identity};
 
@@ -164,12 +168,18 @@ impl Contexts {
 
 /// If the caller says that the call `has_failed`, it need not look like a failure, and its action may be empty.
 fn advise_on_call(advisor: &mut Advisor<'_>, action: &str, observation: &str, has_failed: bool) -> Vec<Advice> {
-    let analysis = (!action.is_empty()).then(|| Analysis::of(action, observation));
-    let mut failure = analysis.filter(|analysis| analysis.as_failure().is_some());
+    let has_shell = is_local_work(action);
+    // These callers report exit codes, so an error that a command prints from a file is only that file's text.
+    let shows_file =
+        has_shell && ToolKind::of_action(action) == ToolKind::Read && !StepStatus::of(observation).is_failure();
+    let mut failure = None;
+    if !action.is_empty() && !shows_file {
+        failure = Some(Analysis::of(action, observation)).filter(|analysis| analysis.as_failure().is_some());
+    }
     if has_failed && failure.is_none() {
         failure = Some(Analysis::of_output(observation));
     }
-    let call = Call { action, observation, failure: failure.as_ref(), has_shell: is_local_work(action) };
+    let call = Call { action, observation, failure: failure.as_ref(), has_shell };
     advisor.advise(&Occasion { call: Some(call), files: Some(&|| touched::by_spelling(action)), ..Occasion::default() })
 }
 
