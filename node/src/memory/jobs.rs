@@ -54,7 +54,7 @@ impl Jobs {
                 Work::from_bytes(&job.work).is_ok_and(|work| self.ingest.is_same_bank(&bank, &work.bank))
             })
         });
-        let jobs: Vec<_> = jobs.iter().map(|(job, running)| to_job(job, *running, &held)).collect();
+        let jobs: Vec<_> = jobs.iter().map(|(job, running)| to_job(&self.induction, job, *running, &held)).collect();
         if only.is_some() {
             // The queue's totals and last error cover all banks.
             let failed = jobs.iter().filter(|job| job.state == api::JobState::Failed).count() as u64;
@@ -137,7 +137,7 @@ impl Jobs {
         let jobs = &self.induction.jobs;
         let found = jobs.list().into_iter().find(|(job, _)| job.id() == *id && is_held(job, held));
         let Some((job, _)) = found else { return Ok(()) };
-        let Ok(work) = Work::from_bytes(&job.work) else { return Ok(()) };
+        let Ok(work) = self.induction.work_of(&job) else { return Ok(()) };
         let free = Work { import: None, ..work };
         let bytes = Work::subject(&job.work).map_or_else(|| free.to_bytes(), |subject| free.to_bytes_about(&subject));
         self.reflections.queue_jobs(free.bank, vec![bytes.clone()], Vec::new())?;
@@ -280,8 +280,8 @@ fn is_held(job: &Job, held: &[u64]) -> bool {
     !job.has_failed() && !held.is_empty() && import().is_some_and(|id| held.contains(&id))
 }
 
-fn to_job(job: &Job, running: bool, held: &[u64]) -> api::JobView {
-    let work = Work::from_bytes(&job.work);
+fn to_job(induction: &Induction, job: &Job, running: bool, held: &[u64]) -> api::JobView {
+    let work = induction.work_of(job);
     let state = match (job.has_failed(), running) {
         (true, _) => api::JobState::Failed,
         (false, true) => api::JobState::Running,

@@ -11,12 +11,13 @@ mod calls;
 mod host;
 mod model;
 mod question;
+mod reassignment;
 mod scheduler;
 mod slots;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
@@ -29,6 +30,7 @@ use folklore_store::{
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
+use self::reassignment::Reassignment;
 pub(crate) use self::{
     calls::read_lessons,
     host::{Completion, JobHost, JobOutput, ReflectionOutput},
@@ -59,6 +61,7 @@ pub struct Induction {
     /// The durable queue.
     pub jobs: Jobs,
     tuning: Tuning,
+    reassignment: OnceLock<Reassignment>,
     store: Store,
     state: Mutex<State>,
     wake: Notify,
@@ -151,6 +154,7 @@ impl Induction {
             configured,
             jobs,
             tuning: Tuning::default(),
+            reassignment: OnceLock::new(),
             store,
             state: Mutex::new(state),
             wake: Notify::new(),

@@ -22,7 +22,7 @@ use std::{
 };
 
 use folklore_protocol::BankId;
-use folklore_store::jobs::{JobId, Jobs, Settings};
+use folklore_store::jobs::{Job, JobId, Jobs, Settings};
 use parking_lot::Mutex;
 
 pub(crate) use self::runs::{imported_conversation, transcript_of};
@@ -194,6 +194,15 @@ impl Reflections {
             .filter(|(_, id)| id.split('-').nth(1) == Some(&name))
             .map(|(job, _)| job)
             .collect()
+    }
+
+    /// Whether a job reads a run or a conversation of this node, and not of an import.
+    pub fn is_about_own_run(&self, job: &Job) -> bool {
+        match Work::subject(&job.work) {
+            Some(Subject::Digest(id)) => self.read(&id).is_ok_and(|digest| digest.source.import_stamp_ms.is_none()),
+            Some(Subject::Episode(_)) => true,
+            None => false,
+        }
     }
 
     /// Deletes the digests that no job names, after a drop or a crash.

@@ -123,7 +123,7 @@ impl<H: JobHost> Scheduler<H> {
                 || Work::subject(&job.work).is_none_or(|it| !slots.reflecting.contains(it.project()))
         };
         let is_ready = |job: &Job| {
-            (is_unhindered || !(Work::from_bytes(&job.work).is_ok_and(is_held) || is_delayed(job)))
+            (is_unhindered || !(self.induction.work_of(job).is_ok_and(is_held) || is_delayed(job)))
                 && is_next_in_project(job)
         };
         let jobs = &self.induction.jobs;
@@ -136,7 +136,7 @@ impl<H: JobHost> Scheduler<H> {
             preferred = take(&|job| is_ready(job) && !slots.yielding.contains(&job.id()));
         }
         let job = preferred.or_else(|| take(&is_ready))?;
-        if let Ok(work) = Work::from_bytes(&job.work) {
+        if let Ok(work) = self.induction.work_of(&job) {
             slots.start(job.id(), work.target);
         }
         if let Some(subject) = Work::subject(&job.work) {
@@ -259,7 +259,7 @@ impl<H: JobHost> Scheduler<H> {
     }
 
     async fn perform(&self, job: &Job) -> JobResult {
-        let work = match Work::from_bytes(&job.work) {
+        let work = match self.induction.work_of(job) {
             Ok(work) => work,
             Err(error) => return JobResult::Failed(format!("the job cannot be decoded: {error}")),
         };
