@@ -191,11 +191,15 @@ impl Service {
         self.retry_at.lock().map(|at| at.saturating_duration_since(Instant::now())).unwrap_or_default()
     }
 
-    /// Fetches optional information, with one try.
-    pub(super) async fn get(&self, path: &str) -> Option<serde_json::Value> {
+    /// Fetches JSON, with one try.
+    pub(super) async fn get(&self, path: &str, timeout: Duration) -> Result<serde_json::Value, CallError> {
         let url = self.endpoint.join(path);
-        let request = self.authorised(self.http.get(&url).timeout(Patience::BACKGROUND.timeout)).ok()?;
-        serde_json::from_slice(&send_once(request, &url, self.max_answer).await.ok()?).ok()
+        let unsent =
+            |error: ConfigError| CallError::Unreachable { url: url.clone(), reason: error.into(), unsent: true };
+        let request = self.authorised(self.http.get(&url).timeout(timeout)).map_err(unsent)?;
+        let bytes = send_once(request, &url, self.max_answer).await.map_err(|(error, _)| error)?;
+        serde_json::from_slice(&bytes)
+            .map_err(|error| CallError::BadAnswer { url, reason: format!("unexpected JSON: {error}") })
     }
 
     /// Posts JSON to a path below the base and reads the JSON that comes back.

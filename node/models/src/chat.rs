@@ -14,6 +14,7 @@
 //!
 //! Personal data and credentials are redacted here, immediately before sending, so that no caller can skip redaction.
 
+mod check;
 mod dialect;
 mod hashes;
 mod request;
@@ -27,6 +28,8 @@ use folklore_store::{
 };
 use serde_json::Value;
 
+#[doc(hidden)]
+pub use self::check::ModelProblem;
 pub use self::dialect::Manner;
 #[doc(hidden)]
 pub use self::request::{Sampling, Schemas};

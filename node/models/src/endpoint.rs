@@ -12,6 +12,9 @@ use super::{
 
 /// Operations that users paste along with the base URL.
 const OPERATIONS: [&str; 3] = ["/chat/completions", "/embeddings", "/messages"];
+/// The domains of Azure's model resources, without the top-level domain of their cloud.
+const AZURE_DOMAINS: [&str; 4] =
+    [".openai.azure", ".cognitiveservices.azure", ".services.ai.azure", ".api.cognitive.microsoft"];
 
 /// A service's validated base URL.
 #[derive(Debug, Clone)]
@@ -47,9 +50,46 @@ impl Endpoint {
 
     /// The URL, without the query, of a `path` such as `/v1/embeddings`.
     pub fn join(&self, path: &str) -> String {
+        let (origin, base_path) = self.base.split_at(self.url.origin().ascii_serialization().len());
+        // Azure serves OpenAI's API below `/openai`. That segment may come from the base, the path, both or neither.
+        if path.starts_with("/openai/")
+            && let Some((prefix, _)) = format!("{base_path}/").rsplit_once("/openai/")
+        {
+            return format!("{origin}{prefix}{path}");
+        }
+        if base_path.is_empty() && path.starts_with("/v1/") && self.has_azure_host() {
+            return format!("{origin}/openai{path}");
+        }
         match path.trim_start_matches('/').split_once('/') {
             Some((version, rest)) if self.versioned && is_version(version) => format!("{}/{rest}", self.base),
             _ => format!("{}{path}", self.base),
+        }
+    }
+
+    fn has_azure_host(&self) -> bool {
+        let Some((name, cloud)) = self.url.host_str().and_then(|host| host.rsplit_once('.')) else { return false };
+        matches!(cloud, "com" | "us" | "cn") && AZURE_DOMAINS.iter().any(|domain| name.ends_with(domain))
+    }
+
+    /// Whether this is Azure OpenAI, or a proxy with its paths. Other hosted services use `/openai/v1` too.
+    pub fn may_be_azure(&self) -> bool {
+        self.has_azure_host() || is_azure(self.url.path()) || (self.is_self_hosted() && self.base.ends_with("/openai"))
+    }
+
+    /// Whether this is the service of OpenAI, Google or Anthropic itself.
+    pub fn is_vendors(&self) -> bool {
+        let origin = self.url.origin().ascii_serialization();
+        ChatProvider::ALL.iter().any(|provider| provider.default_url() == origin)
+    }
+
+    /// The variables that may hold the key of a chat model here, in order of precedence. Folklore's own is the first.
+    pub fn key_variables(&self, provider: ChatProvider) -> Vec<&'static str> {
+        let [own, vendors] = provider.key_variables();
+        match provider {
+            ChatProvider::OpenAi if self.has_azure_host() => vec![own, "AZURE_OPENAI_API_KEY", vendors],
+            ChatProvider::OpenAi if self.may_be_azure() => vec![own, vendors, "AZURE_OPENAI_API_KEY"],
+            ChatProvider::Gemini => vec![own, vendors, "GOOGLE_API_KEY"],
+            ChatProvider::OpenAi | ChatProvider::Anthropic => vec![own, vendors],
         }
     }
 
@@ -107,4 +147,30 @@ fn is_azure(path: &str) -> bool {
 
 fn is_vertex(path: &str) -> bool {
     path.contains("/projects/") && path.contains("/locations/")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_base_url_of_an_azure_resource_serves_both_kinds_of_client() {
+        let resource = "https://shop.openai.azure.com";
+        for base in ["", "/", "/openai", "/openai/v1/"] {
+            let endpoint = Endpoint::parse(&format!("{resource}{base}")).unwrap();
+            assert_eq!(endpoint.join("/v1/responses"), format!("{resource}/openai/v1/responses"));
+            for path in ["/openai/deployments/d/chat/completions", "/openai/responses", "/openai/v1/responses"] {
+                assert_eq!(endpoint.join(path), format!("{resource}{path}"));
+            }
+        }
+    }
+
+    #[test]
+    fn an_azure_key_goes_to_no_other_hosted_service() {
+        let variables = |url: &str| Endpoint::parse(url).unwrap().key_variables(ChatProvider::OpenAi);
+        assert_eq!(variables("https://shop.cognitiveservices.azure.com")[1], "AZURE_OPENAI_API_KEY");
+        for url in ["https://api.openai.com", "https://example.com/openai/v1", "https://a.openai.azure.example"] {
+            assert_eq!(variables(url), ChatProvider::OpenAi.key_variables());
+        }
+    }
 }

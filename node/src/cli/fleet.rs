@@ -1,5 +1,6 @@
 //! `folklore fleet`: sets up a site's daemon, bank, model and gateway in one command.
 
+mod model_check;
 mod options;
 mod report;
 mod site;
@@ -49,7 +50,7 @@ pub(super) enum FleetCommand {
         #[command(flatten)]
         site: SiteArgs,
     },
-    /// Change this site's upstream, model or address, and show its set-up
+    /// Change this site's upstream, model or address, check its model, and show its set-up
     Set(SiteArgs),
 }
 
@@ -77,8 +78,9 @@ impl InitArgs {
         if self.trials.is_none() && prompt::confirm(context, trials)? {
             self.trials = Some(true);
         }
-        let no_data = "Are your runs free of customers' data? Lessons then lose only secrets, and not every word that \
-            may be a customer's.";
+        let no_data = "Lessons keep the ordinary words and codes of your team's corrections, even a diagnosis, and \
+            lose customers' names, ids, contact details and amounts. Are your runs free of customers' data? Lessons \
+            then lose only secrets.";
         if self.customer_data.is_none() && prompt::confirm(context, no_data)? {
             self.customer_data = Some(false);
         }
@@ -90,8 +92,8 @@ pub(super) async fn run(command: FleetCommand, context: &mut Context) -> Answer<
     match command {
         FleetCommand::Init(args) => init(args, context).await,
         FleetCommand::Join { ticket, site } => join(&ticket, site, context).await,
-        FleetCommand::Set(site) => {
-            site::apply(&site, context).await?;
+        FleetCommand::Set(mut site) => {
+            site::apply(&mut site, context).await?;
             let report = Report::of_site(context).await?;
             context.show_own(&report, Report::rows)
         }
@@ -105,7 +107,7 @@ async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
     if is_new {
         args.ask(context)?;
     }
-    site::apply(&args.site, context).await?;
+    site::apply(&mut args.site, context).await?;
     let client = context.client()?;
     let configured = if args.name.is_none() { gateway::configured_bank(context).await? } else { None };
     let bank = match configured {
@@ -171,7 +173,7 @@ async fn join(ticket: &str, mut site: SiteArgs, context: &mut Context) -> Answer
         }
         site.ask_for_models(context)?;
     }
-    site::apply(&site, context).await?;
+    site::apply(&mut site, context).await?;
     let client = context.client()?;
     // The default moves only once no member has refused the ticket.
     let request = JoinRequest { ticket, keep_default: true, keep_mode: true, ..JoinRequest::default() };

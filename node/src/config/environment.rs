@@ -6,8 +6,15 @@ use std::{env, ffi::OsString};
 pub(crate) const STARTED_BY_MCP: &str = "FOLKLORE_STARTED_BY_MCP";
 /// Set for a daemon that a hook starts.
 pub(crate) const STARTED_BY_HOOK: &str = "FOLKLORE_STARTED_BY_HOOK";
-const KEY_VARIABLES: [&str; 5] =
-    ["FOLKLORE_LLM_KEY", "FOLKLORE_EMBEDDER_KEY", "OPENAI_API_KEY", "GEMINI_API_KEY", "ANTHROPIC_API_KEY"];
+const KEY_VARIABLES: [&str; 7] = [
+    "FOLKLORE_LLM_KEY",
+    "FOLKLORE_EMBEDDER_KEY",
+    "OPENAI_API_KEY",
+    "GEMINI_API_KEY",
+    "ANTHROPIC_API_KEY",
+    "AZURE_OPENAI_API_KEY",
+    "GOOGLE_API_KEY",
+];
 const NETWORK_VARIABLES: [&str; 10] = [
     "HTTPS_PROXY",
     "https_proxy",

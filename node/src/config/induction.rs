@@ -263,6 +263,14 @@ impl Target {
         Endpoint::parse(&self.url).is_ok_and(|endpoint| endpoint.is_self_hosted())
     }
 
+    /// The variables that may hold the key, in order of precedence.
+    pub(crate) fn key_variables(&self) -> Vec<&'static str> {
+        match Endpoint::parse(&self.url) {
+            Ok(endpoint) => endpoint.key_variables(self.provider),
+            Err(_) => self.provider.key_variables().to_vec(),
+        }
+    }
+
     fn chat(&self, key: Option<Secret>) -> Result<ChatModel, String> {
         ChatModel::new(ChatConfig { provider: self.provider, url: self.url.clone(), model: self.model.clone(), key })
     }
@@ -280,7 +288,7 @@ impl Target {
             && configured.url.as_deref().unwrap_or(self.provider.default_url()) == self.url;
         let of_environment = || {
             let held = |name: &&str| variable(name).filter(|key| !key.trim().is_empty());
-            self.provider.key_variables().iter().find_map(held).map(Secret::new)
+            self.key_variables().iter().find_map(held).map(Secret::new)
         };
         let key = match &configured.key_file {
             Some(file) if named => Some(Secret::from_file(file)?),

@@ -126,7 +126,7 @@ impl ChatModel {
 
     /// The window that the model is loaded with, which is often far below what it supports.
     async fn ollama_window(&self) -> Option<u64> {
-        let loaded = self.service.get("/api/ps").await?;
+        let loaded = self.service.get("/api/ps", Patience::BACKGROUND.timeout).await.ok()?;
         let bare = |name: &str| name.trim_end_matches(":latest").to_lowercase();
         let is_ours = |model: &&Value| model["name"].as_str().map(bare) == Some(bare(&self.config.model));
         loaded["models"].as_array()?.iter().find(is_ours)?["context_length"].as_u64().filter(|tokens| *tokens > 0)

@@ -3,7 +3,7 @@
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     num::NonZeroU16,
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 use clap::{Args, builder::TypedValueParser};
@@ -13,12 +13,16 @@ use serde_json::json;
 use crate::{
     api::{Answer, ApiError},
     cli::{Context, input::one_of, prompt, up::home_config},
-    config::{Change, Config, induction::is_same_address, settings::GatewaySettings},
+    config::{
+        Change, Config,
+        induction::{InductionOptions, is_same_address},
+        settings::GatewaySettings,
+    },
     network::{Address, Scope},
     service::{ChatProvider, Endpoint, Secret, chat::check_model_name},
 };
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(in crate::cli) struct SiteArgs {
     /// Base URL of the model server that your agents call
     #[arg(long, value_name = "URL")]
@@ -33,7 +37,7 @@ pub(in crate::cli) struct SiteArgs {
     /// That server's API [default: the vendor's for a vendor's URL, else openai]
     #[arg(long, value_name = "API", requires = "model", value_parser = apis())]
     model_api: Option<ChatProvider>,
-    /// File with that server's key [default: $OPENAI_API_KEY, $ANTHROPIC_API_KEY or $GEMINI_API_KEY]
+    /// File with that server's key [default: its provider's variable, such as $OPENAI_API_KEY]
     #[arg(long, value_name = "FILE", requires = "model")]
     key_file: Option<PathBuf>,
     /// Where other sites reach this one. Opens that port on every interface [default: only from this machine]
@@ -120,25 +124,42 @@ impl SiteArgs {
             changes.push(Change::Set("network.announce", json!([announce])));
             changes.push(Change::Unset("network.no_listen"));
         }
-        if let Some(model) = &self.model {
-            changes.extend(self.model_changes(model, config)?);
+        if let Some(options) = self.model_options(config)? {
+            changes.extend(self.model_changes(&options)?);
         }
         Ok(changes)
     }
 
+    pub(super) fn check_upstream(&self) -> Answer<()> {
+        self.upstream.as_deref().map_or(Ok(()), |url| checked_url("--upstream", url).map(drop))
+    }
+
     /// The changes that the gateway reads when it starts.
-    pub(super) fn gateway_changes(&self) -> Answer<Vec<Change>> {
+    pub(super) fn gateway_changes(&self) -> Vec<Change> {
         let mut changes = Vec::new();
         if let Some(url) = &self.upstream {
-            changes.push(Change::Set("gateway.upstream", checked_url("--upstream", url)?.into()));
+            changes.push(Change::Set("gateway.upstream", url.as_str().into()));
         }
         if let Some(port) = self.gateway_port {
             changes.push(Change::Set("gateway.listen", json!(SocketAddr::from((Ipv4Addr::LOCALHOST, port.get())))));
         }
-        Ok(changes)
+        changes
     }
 
-    fn model_changes(&self, model: &str, config: &Config) -> Answer<Vec<Change>> {
+    /// These options with another URL for the model's server, and for the upstream if that is the same server.
+    pub(super) fn with_model_server(&self, old_url: &str, new_url: &str) -> Self {
+        let mut changed = Self { model_url: Some(new_url.to_owned()), ..self.clone() };
+        if self.upstream.as_deref() == Some(old_url) {
+            changed.upstream = Some(new_url.to_owned());
+        }
+        changed
+    }
+
+    /// The model that `--model` names, with its server and its key file.
+    pub(super) fn model_options(&self, config: &Config) -> Answer<Option<InductionOptions>> {
+        if self.model.is_none() {
+            return Ok(None);
+        }
         let old = config.induction.clone().unwrap_or_default().options;
         let old_api = old.provider.filter(|_| old.client().is_none());
         let old_url = old_api.map(|api| old.url.as_deref().unwrap_or(api.default_url()));
@@ -149,23 +170,59 @@ impl SiteArgs {
         let url = checked_url("--model-url", url)?;
         let is_same_server = old_api.is_some() && is_same_address(old_api, Some(&url), old_url);
         let api = self.model_api.or(old_api.filter(|_| is_same_server)).unwrap_or_else(|| api_at(&url));
-        let mut changes = vec![
-            Change::Set("induction.provider", api.as_str().into()),
-            Change::Set("induction.url", url.into()),
-            Change::Set("induction.model", model.into()),
-        ];
-        if let Some(file) = &self.key_file {
-            Secret::from_file(file).map_err(|error| ApiError::bad_request(format!("--key-file: {error}")))?;
-            let path = std::path::absolute(file).ok().and_then(|path| path.to_str().map(String::from));
-            let path =
-                path.ok_or_else(|| ApiError::bad_request("--key-file cannot be saved: its path is not UTF-8"))?;
-            changes.push(Change::Set("induction.key_file", path.into()));
-        } else if !is_same_server {
+        let key_file = match &self.key_file {
+            Some(file) => Some(checked_key_file(file)?),
+            None if is_same_server => old.key_file,
             // One server's key must not be sent to another.
-            changes.push(Change::Unset("induction.key_file"));
+            None => None,
+        };
+        let model = self.model.clone();
+        Ok(Some(InductionOptions { provider: Some(api), url: Some(url), model, key_file, ..Default::default() }))
+    }
+
+    fn model_changes(&self, options: &InductionOptions) -> Answer<Vec<Change>> {
+        let mut changes = vec![
+            Change::Set("induction.provider", json!(options.provider)),
+            Change::Set("induction.url", json!(options.url)),
+            Change::Set("induction.model", json!(options.model)),
+        ];
+        match &options.key_file {
+            Some(file) if self.key_file.is_some() => {
+                let not_text = || ApiError::bad_request("--key-file cannot be saved: its path is not UTF-8");
+                changes.push(Change::Set("induction.key_file", file.to_str().ok_or_else(not_text)?.into()));
+            }
+            Some(_) => {}
+            None => changes.push(Change::Unset("induction.key_file")),
         }
         Ok(changes)
     }
+}
+
+/// The options with which another site gets the same upstream and model as `config`.
+pub(super) fn join_options(config: &Config) -> String {
+    let quoted = |url: &str| if url.contains(['?', '&', '[', ';']) { format!("\"{url}\"") } else { url.to_owned() };
+    let upstream = config.gateway.upstream.as_deref();
+    let mut text = format!("--upstream {}", quoted(upstream.unwrap_or("URL")));
+    let options = config.induction.clone().unwrap_or_default().options;
+    let Some(target) = options.target().ok().filter(|target| target.client().is_none()) else { return text };
+    text += &format!(" --model {}", target.model);
+    if upstream != Some(target.url.as_str()) {
+        text += &format!(" --model-url {}", quoted(&target.url));
+    }
+    if target.provider != api_at(&target.url) {
+        text += &format!(" --model-api {}", target.provider.as_str());
+    }
+    if options.key_file.is_some() {
+        text += " --key-file FILE";
+    }
+    text
+}
+
+/// Returns the absolute path of a file that holds a key.
+fn checked_key_file(file: &Path) -> Answer<PathBuf> {
+    let invalid = |error: &dyn std::error::Error| ApiError::bad_request(format!("--key-file: {error}"));
+    Secret::from_file(file).map_err(|error| invalid(&error))?;
+    std::path::absolute(file).map_err(|error| invalid(&error))
 }
 
 /// Not a parser for clap, whose error would quote a URL that holds a key.

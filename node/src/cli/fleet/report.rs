@@ -3,7 +3,7 @@
 use folklore_store::shard::ShardName;
 use serde::Serialize;
 
-use super::TICKET_DAYS;
+use super::{TICKET_DAYS, options::join_options};
 use crate::{
     api::{Answer, BankInfo, BankLabel, BankPolicy, BankRequest, Status},
     cli::{
@@ -51,12 +51,8 @@ impl Report {
         }
         let held = status.banks.iter().find(|it| bank.as_ref().is_some_and(|label| label.bank == it.id));
         let base_url = format!("http://{}/v1", config.gateway.address());
+        let join_options = join_options(&config);
         let upstream = config.gateway.upstream;
-        let model = config.induction.unwrap_or_default().options;
-        let mut join_options = format!("--upstream {}", upstream.as_deref().unwrap_or("URL"));
-        if let Some(name) = model.model.filter(|_| model.url == upstream) {
-            join_options += &format!(" --model {name}");
-        }
         Ok(Self {
             is_default: held.is_some_and(|it| it.default),
             lessons: held.map_or(0, |it| lessons_in_all_shards(it, &status.banks)),

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::options::SiteArgs;
+use super::{model_check, options::SiteArgs};
 use crate::{
     api::{Answer, ApiError, NamedBankRequest},
     cli::{
@@ -13,15 +13,17 @@ use crate::{
         up::home_config,
         words::short_hash,
     },
-    config::{Change, Config, TomlEdit, environment::service_variables, home::Home},
+    config::{Change, TomlEdit, home::Home},
     interfaces::client::detach,
 };
 
 /// Returns once the daemon answers. If it cannot start with the new settings, the old ones are put back.
-pub(super) async fn apply(args: &SiteArgs, context: &mut Context) -> Answer<()> {
+pub(super) async fn apply(args: &mut SiteArgs, context: &mut Context) -> Answer<()> {
     let dir = std::path::absolute(context.data()?).map_err(|error| ApiError::failed(error.to_string()))?;
     let config = home_config(&dir)?;
-    let mut changes = args.gateway_changes()?;
+    args.check_upstream()?;
+    model_check::run(args, &dir, &config, context).await?;
+    let mut changes = args.gateway_changes();
     let for_daemon = args.daemon_changes(&config)?;
     let needs_restart = TomlEdit::prepare(&dir, &for_daemon)?.changes_values();
     changes.extend(for_daemon.iter().cloned());
@@ -79,24 +81,5 @@ async fn warnings(dir: &Path, changes: &[Change]) -> Answer<Vec<String>> {
             warnings.push(format!("{} is saved, but {} overrides it", setting.key, setting.source));
         }
     }
-    if is_set("induction.model") {
-        warnings.extend(missing_key(&config));
-    }
     Ok(warnings)
-}
-
-fn missing_key(config: &Config) -> Option<String> {
-    let options = &config.induction.as_ref().ok()?.options;
-    let target = options.target().ok()?;
-    let variables = target.provider.key_variables();
-    let has_key = options.key_file.is_some() || service_variables().any(|(name, _)| variables.contains(&name));
-    if has_key || target.is_self_hosted() {
-        return None;
-    }
-    let [_, variable] = variables;
-    Some(format!(
-        "this shell has no key for {}. If that server needs one, set {variable} or add --key-file, and run 'folklore \
-         fleet set --model {}'",
-        target.url, target.model
-    ))
 }
