@@ -12,6 +12,7 @@ use crate::{api::Reliance, privacy::sanitize::is_automatic};
 
 /// `judged_by` of a lesson that a model wrote from a failure without a correction. Stored, so never reword it.
 pub(crate) const FROM_VERDICT: &str = "a guess from a failed run";
+const ONLY_FAILURES: &str = "Only failures have been reported.";
 
 impl Selector<'_> {
     pub(super) fn note_reliance(&mut self) {
@@ -37,9 +38,18 @@ impl Library {
 /// A lesson's results in a sentence or two, as in `12 of 13 graded runs passed with this lesson, at 3 sites; 1 of 7
 /// without it.` `None` if it has none.
 pub(crate) fn record(evaluation: &Evaluation) -> Option<String> {
-    let Evaluation { finding, with, without, sites, since_decline, outlier, .. } = *evaluation;
+    let Evaluation { finding, with, without, sites, since_decline, outlier, ungraded, complaints, .. } = *evaluation;
     if with.runs == 0 && outlier.is_none() {
         return None;
+    }
+    let has_only_failures = with.passed == 0 && without.passed == 0 && outlier.is_none();
+    // Many fleets report only complaints. A rate among the graded runs would then condemn every lesson.
+    if has_only_failures && ungraded > 0 {
+        let uses = with.runs + ungraded;
+        return Some(format!(
+            "{uses} runs had this lesson: {} failed, and the rest have no outcome. {ONLY_FAILURES}",
+            with.runs
+        ));
     }
     let runs = if with.runs == 1 { "run" } else { "runs" };
     let mut text = format!("{} graded {runs} passed with this lesson", fraction(with));
@@ -53,6 +63,16 @@ pub(crate) fn record(evaluation: &Evaluation) -> Option<String> {
         text += "; no run has been compared without it";
     }
     text.push('.');
+    if has_only_failures {
+        // The runs that nobody has complained about may still be open.
+        text += &format!(" {ONLY_FAILURES}");
+    }
+    if complaints > 0 {
+        text += &format!(" Sites that report only failures had {complaints} more.");
+    }
+    if ungraded > 0 && (complaints > 0 || 2 * with.passed < with.runs) {
+        text += &format!(" Runs with it that have no outcome: {ungraded}.");
+    }
     if let Some((with, without)) = outlier {
         text += &format!(" One other source disagrees: {}.", both_arms(with, without));
     }

@@ -126,7 +126,7 @@ impl Governance {
         };
         let known = if members.bank.is_public() { None } else { Some(self.keys_in_all_shards(&members)?) };
         if request.keep_ticket {
-            return self.commit(&members, members.roster.remove_keeping_tickets(&node, "", keep_through));
+            return self.commit(&members, members.roster.retire(&node, keep_through));
         }
         let mut result = self.commit(&members, members.roster.remove(&node, "", keep_through, known.as_deref()))?;
         if !result.policy.closed {

@@ -13,7 +13,7 @@ mod publishing;
 mod sites;
 mod trial;
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
 pub use self::{
     comparison::Finding,
@@ -100,12 +100,20 @@ impl BankResults {
         own.max_by_key(|(role, _)| role.generation).map(|(_, results)| results)
     }
 
-    /// The results of each member that may write to the bank, by its current key.
+    /// The latest results that `author` has signed with a sequence number in `seqs`.
+    pub fn latest_within(&self, lesson: &LessonId, author: &AuthorId, seqs: &Range<u64>) -> Option<&LessonResults> {
+        let published = &self.lessons.get(lesson)?.get(author)?.0;
+        let count = published.partition_point(|((seq, _), _)| *seq < seqs.end);
+        let ((seq, _), results) = published[..count].last()?;
+        seqs.contains(seq).then_some(results)
+    }
+
+    /// The results of each member that may write to the bank or was [retired](Roster::retire), by its current key.
     ///
     /// A member's totals carry on after a rotation, so only those of its latest key count.
     pub fn by_member(&self, lesson: &LessonId, roster: &Roster) -> BTreeMap<AuthorId, &LessonResults> {
         let mut keys = Vec::from_iter(self.by_key(lesson, roster));
-        keys.retain(|(role, _)| roster.may_write(&role.current_key));
+        keys.retain(|(role, _)| role.counts_results);
         keys.sort_by_key(|(role, _)| role.generation);
         let mut members = BTreeMap::new();
         for (role, results) in keys {
@@ -114,11 +122,11 @@ impl BankResults {
         members
     }
 
-    /// The latest results of each key. What a key signed after its rotation is void.
+    /// The latest results of each key. What a key signed after its rotation or retirement is void.
     fn by_key(&self, lesson: &LessonId, roster: &Roster) -> impl Iterator<Item = (Role, &LessonResults)> {
         self.lessons.get(lesson).into_iter().flatten().filter_map(|(author, published)| {
             let role = roster.role(author);
-            let last_seq = if roster.may_write(&role.current_key) { role.counts_through } else { u64::MAX };
+            let last_seq = if role.counts_results { role.counts_through } else { u64::MAX };
             Some((role, published.latest_through(last_seq)?))
         })
     }

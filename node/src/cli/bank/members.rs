@@ -28,7 +28,7 @@ pub(in crate::cli) enum MemberCommand {
         /// Also hide the lessons that it has taught. Otherwise they stay, without its votes
         #[arg(long)]
         purge: bool,
-        /// Leave its ticket valid for new keys. Use this for a machine that is gone, such as a retired pod
+        /// Leave its ticket valid for new keys, and keep its results. Use this for a machine that is gone, such as a retired pod
         #[arg(long)]
         keep_ticket: bool,
     },

@@ -182,6 +182,12 @@ impl LessonResults {
         self.uses() + self.withheld.total().runs
     }
 
+    /// Whether the member seems to grade only the runs that someone complains about: none has passed, and most have no
+    /// outcome.
+    pub(super) fn has_only_complaints(&self) -> bool {
+        self.all.passed == 0 && self.withheld.passed == 0 && self.ungraded > self.all.runs
+    }
+
     pub(super) fn is_well_formed(&self) -> bool {
         [self.all, self.given, self.withheld].into_iter().all(Series::is_consistent)
             && self.given.passed <= self.all.passed

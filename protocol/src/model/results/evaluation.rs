@@ -10,7 +10,10 @@ use super::{
     outlier,
     sites::{Site, Sites, Source},
 };
-use crate::model::{identity::AuthorId, roster::Roster};
+use crate::model::{
+    identity::AuthorId,
+    roster::{Roster, Voice},
+};
 
 /// Other sources with enough runs must lean towards a finding by this lead.
 const AGREEING_LEAD: f64 = 0.5;
@@ -45,6 +48,11 @@ pub struct Evaluation {
     /// The runs with and without the lesson at a source whose pass rates are unlike the rest's. They are not in `with`,
     /// `without` and `sites`. Show them too: of two sites, either may be the honest one.
     pub outlier: Option<(PassRate, PassRate)>,
+    /// The runs that got the lesson and ended without an outcome.
+    pub ungraded: u64,
+    /// The failed runs with the lesson at sites that report only failures, if other sites report passes too. They would
+    /// distort the pass rate, so they are not in `with`.
+    pub complaints: u64,
 }
 
 impl Evaluation {
@@ -60,11 +68,19 @@ pub(super) fn evaluate(members: &BTreeMap<AuthorId, &LessonResults>, roster: &Ro
     let without_guests = everyone.has_guests().then(|| everyone.without(Source::GUESTS));
     let vouched = without_guests.as_ref().unwrap_or(&everyone);
     let comparison = if is_public { conclude_in_public(&everyone, vouched) } else { conclude(&everyone, vouched) };
+    let shown = if is_public { vouched } else { &everyone };
+    let is_shown = |member: &AuthorId| !is_public || roster.role(member).voice != Voice::Unvouched;
+    let ungraded = members.iter().filter(|(member, _)| is_shown(member)).map(|(_, it)| u64::from(it.ungraded)).sum();
+    // A bad finding is shown with all the runs that led to it.
+    let shows_all = comparison.finding.is_bad() || shown.total.all.passed == 0;
+    let rated = shown.filter(|site| shows_all || !site.has_only_complaints || site.pool.all.runs < MIN_RUNS);
     Evaluation {
+        ungraded,
+        complaints: (shown.total.all - rated.total.all).runs,
         finding: comparison.finding,
         lead: comparison.lead,
         since_decline: comparison.since_decline.filter(|_| comparison.finding.is_bad()),
-        ..counts(if is_public { vouched } else { &everyone })
+        ..counts(&rated)
     }
 }
 

@@ -32,12 +32,19 @@ pub(super) struct Site {
     member: AuthorId,
     pub voice: Voice,
     pub pool: Pool,
+    pub has_only_complaints: bool,
 }
 
 impl Site {
     pub fn all(members: &BTreeMap<AuthorId, &LessonResults>, roster: &Roster) -> Vec<Self> {
         let graded = members.iter().filter(|(_, it)| it.all.total().runs + it.withheld.total().runs > 0);
-        graded.map(|(key, it)| Self { member: *key, voice: roster.role(key).voice, pool: Pool::of(it) }).collect()
+        let site = |(key, results): (&AuthorId, &&LessonResults)| Self {
+            member: *key,
+            voice: roster.role(key).voice,
+            pool: Pool::of(results),
+            has_only_complaints: results.has_only_complaints(),
+        };
+        graded.map(site).collect()
     }
 
     fn is_in(&self, source: Source) -> bool {

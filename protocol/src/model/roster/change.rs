@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Roster, Status, log::REINSTATED, owners::resignations};
+use super::{Roster, Status, log::REINSTATED, owners::resignations, rules::RETIREMENT};
 use crate::model::{
     canonical::{Lines, normalise, shorten},
     claim::{Claim, MAX_REASON_BYTES},
@@ -72,6 +72,13 @@ impl Roster {
             reason: reason.clone(),
         });
         Change { claims: revocations.collect(), ..Change::default() }
+    }
+
+    /// Like [`Roster::remove_keeping_tickets`], for a machine that is gone. The results that it has published go on
+    /// counting, unless they are void already.
+    pub fn retire(&self, key: &AuthorId, keep_through: impl Fn(&AuthorId) -> u64) -> Change {
+        let reason = if self.role(key).counts_results { RETIREMENT } else { "" };
+        self.remove_keeping_tickets(key, reason, keep_through)
     }
 
     /// Makes `key` a member without a ticket, undoing any removal.

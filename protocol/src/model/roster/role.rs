@@ -125,6 +125,8 @@ pub struct Role {
     pub(crate) generation: usize,
     /// The last sequence number at which its claims about lessons count.
     pub(crate) counts_through: u64,
+    /// Whether the member's results count: it may write, or its machine was retired.
+    pub(crate) counts_results: bool,
     /// For a former owner, the last sequence number of its term.
     pub(super) owned_through: u64,
     pub(super) reads: bool,

@@ -14,6 +14,9 @@ use crate::model::{
     statement::{InvitationId, Statement},
 };
 
+/// The reason of a removal that keeps the member's results. Stored, so never reword it.
+pub(super) const RETIREMENT: &str = "retired";
+
 /// One way in which a member entered. Of several, the greatest applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Grant {
@@ -33,6 +36,8 @@ pub(super) struct Rules {
     pub invitations: BTreeMap<InvitationId, InvitationState>,
     /// The last valid sequence number of each revoked key.
     pub revoked: BTreeMap<AuthorId, u64>,
+    /// The keys whose latest revocation was a [`RETIREMENT`].
+    retired: BTreeSet<AuthorId>,
     /// The number of the owner's `Admitted` records.
     pub admissions: u32,
     pub enrols: bool,
@@ -54,6 +59,7 @@ impl Rules {
             unvouched_quota: None,
             invitations: BTreeMap::new(),
             revoked: BTreeMap::new(),
+            retired: BTreeSet::new(),
             admissions: 0,
             enrols: false,
             names: BTreeMap::new(),
@@ -78,8 +84,13 @@ impl Rules {
             (None, Claim::Revoked { author, keep_through_seq: REINSTATED, .. }) => {
                 self.revoked.remove(author);
             }
-            (None, Claim::Revoked { author, keep_through_seq, .. }) => {
+            (None, Claim::Revoked { author, keep_through_seq, reason }) => {
                 self.revoked.insert(*author, *keep_through_seq);
+                if reason == RETIREMENT {
+                    self.retired.insert(*author);
+                } else {
+                    self.retired.remove(author);
+                }
             }
             (Some(Statement::Invited(terms)), _) => {
                 let state = InvitationState { terms: terms.clone(), revoked: false, members: Vec::new() };
@@ -199,6 +210,7 @@ impl Rules {
             generation: 0,
             owned_through: 0,
             counts_through: if writes.is_ok() { u64::MAX } else { 0 },
+            counts_results: writes.is_ok(),
             reads: status.check().is_ok() && allowed(&policy.readers),
             writes,
         }
@@ -208,6 +220,8 @@ impl Rules {
     pub fn key_roles<'a>(&'a self, current: AuthorId, chain: &'a [Link]) -> impl Iterator<Item = (AuthorId, Role)> {
         let member = self.member_role(current, chain);
         let removed = member.status != Status::Owner && chain.iter().any(|link| self.revoked.contains_key(&link.key));
+        let is_voided = |link: &Link| self.revoked.contains_key(&link.key) && !self.retired.contains(&link.key);
+        let counts_results = if removed { !chain.iter().any(is_voided) } else { member.counts_results };
         let is_writer = chain.iter().any(|link| self.policy.writers.allows(&link.key));
         chain.iter().enumerate().map(move |(generation, link)| {
             let ended = |status: Status, through: u64| {
@@ -221,7 +235,7 @@ impl Rules {
             } else {
                 Role { generation, ..member }
             };
-            (link.key, Role { owned_through: self.owners.term_end(&link.key), ..role })
+            (link.key, Role { owned_through: self.owners.term_end(&link.key), counts_results, ..role })
         })
     }
 }

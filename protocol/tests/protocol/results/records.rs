@@ -104,6 +104,30 @@ fn removing_a_member_takes_back_its_results() {
     assert_eq!(bank.finding(), Finding::Hurts);
 }
 
+#[test]
+fn a_retired_member_keeps_the_results_that_it_had_published_until_it_is_removed() {
+    let mut bank = History::with_members([1]);
+    let last_seq = bank.say(1, claim_of(&[(1, trial((0, 50), (50, 50)))])).seq();
+    bank.change(|roster| roster.retire(&id(1), |_| last_seq));
+    assert_eq!(bank.finding(), Finding::Hurts);
+    assert_eq!(bank.report([1], &trial((900, 950), (50, 950))).finding(), Finding::Hurts);
+
+    bank.change(|roster| roster.remove(&id(1), "", |_| last_seq, None));
+    assert_eq!(bank.evaluate(false), Evaluation::default());
+    bank.change(|roster| roster.retire(&id(1), |_| last_seq));
+    assert_eq!(bank.evaluate(false), Evaluation::default());
+}
+
+#[test]
+fn a_site_that_reports_only_complaints_is_left_out_of_the_pass_rate() {
+    let mut complaints = trial((0, 20), NONE);
+    complaints.ungraded = 380;
+    let mut bank = History::with_members([1, 2]);
+    bank.report([1], &complaints).report([2], &trial((18, 20), NONE));
+    let Evaluation { ungraded, complaints, outlier, .. } = bank.evaluate(false);
+    assert_eq!((bank.shown(), complaints, ungraded, outlier), ((18, 20), 20, 380, None));
+}
+
 const LESSONS: u8 = 4;
 
 fn below(rng: &mut ChaCha8Rng, limit: usize) -> usize {
