@@ -6,6 +6,7 @@ mod error;
 mod peering;
 mod profile;
 mod provision;
+mod results;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -180,7 +181,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 14] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 15] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
@@ -197,6 +198,7 @@ impl Node {
             (spawn(conversations.clone().maintain(stop.clone())), "hook maintenance failed"),
             (spawn(memory.mailboxes().clone().maintain(stop.clone())), "syncing with git remotes failed"),
             (spawn(memory.services().governance.clone().renew_guest_quotas(stop.clone())), "renewing quotas failed"),
+            (spawn(results::recover(memory.ingest().clone(), stop.clone())), "recovering results failed"),
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
             (spawn(memory.services().states.clone().maintain(stop.clone())), "erasing replaced state failed"),
             (spawn(memory.services().threads.clone().maintain(stop.clone())), "thread retention failed"),
@@ -260,7 +262,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 14],
+    tasks: [Task; 15],
     stop: CancellationToken,
 }
 
@@ -311,6 +313,7 @@ impl Daemon {
         for (task, warning) in self.tasks {
             task.await.unwrap_or_else(|error| tracing::warn!(%error, "{warning}"));
         }
+        results::hand_over(&self.node.memory).await;
         self.node.close().await;
         Ok(removed?)
     }
@@ -347,6 +350,7 @@ async fn open_store(home: &Home, own: BankInfo, me: AuthorId) -> Result<(Store, 
     let had_bank = home.was_served()?;
     let (store_dir, vectors) = (home.store_dir(), home.vectors_dir());
     let cache_dir = home.dir().join(LESSON_CACHE);
+    let home_dir = home.dir().to_owned();
     let opened = blocking("open the store", move || {
         let restricted = private::create_dir(&store_dir).and_then(|()| private::restrict(&store_dir));
         restricted.map_err(|error| system(format!("{}: {error}", store_dir.display())))?;
@@ -359,6 +363,9 @@ async fn open_store(home: &Home, own: BankInfo, me: AuthorId) -> Result<(Store, 
         let prepared = preparing.join().map_err(|_| system("cannot load the catalogue; see the daemon's log"))?;
         let catalogue = Catalogue::open_prepared(opened.store.clone(), me, prepared)?;
         catalogue.open_cache(&cache_dir);
+        if let Some(restored) = &opened.report.restored {
+            results::note_restore(&home_dir, &catalogue, &me, restored.next_seq);
+        }
         Ok((opened.store, catalogue, opened.report.lines()))
     });
     opened.await?

@@ -4,6 +4,7 @@
 //! the rows. Old rows are folded into a base, after which their runs can no longer be relabelled.
 
 mod encoding;
+mod recovery;
 mod reporters;
 mod table;
 #[cfg(test)]
@@ -87,11 +88,33 @@ struct Row {
     /// The storage key of the finished run.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "encoding::digest")]
     digest: Option<RunDigest>,
+    /// Whether the run's latest model call has failed. Its outcome then says nothing about its lessons.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_unanswered: bool,
+    /// Orders the rows by their first outcome, or else by their end.
+    #[serde(default)]
+    serial: u64,
 }
 
 impl Row {
     fn new(run: &RunKey) -> Self {
-        Self { run: run.clone(), arms: BTreeMap::new(), grade: None, digest: None }
+        Self { run: run.clone(), arms: BTreeMap::new(), grade: None, digest: None, is_unanswered: false, serial: 0 }
+    }
+
+    fn is_graded(&self) -> bool {
+        matches!(self.grade, Some(Grade::Passed | Grade::Failed))
+    }
+
+    /// Ends the run. An outcome is never replaced by none.
+    fn set_outcome(&mut self, outcome: Outcome, next_serial: u64) {
+        let grade = if self.is_unanswered { Grade::Ungraded } else { Grade::of(outcome) };
+        if grade == Grade::Ungraded && self.grade.is_some() {
+            return;
+        }
+        if !self.is_graded() {
+            self.serial = next_serial;
+        }
+        self.grade = Some(grade);
     }
 }
 
@@ -125,15 +148,13 @@ impl RunLedger {
     /// because a run keeps its first arm. They are empty if the run's agent does not report outcomes.
     pub fn enrol(&self, run: &RunKey, draws: &[(BankLesson, Arm)]) -> Result<BTreeMap<BankLesson, Arm>, FileError> {
         let mut state = self.0.lock();
-        let mut row = match state.table.row(&run.id) {
-            // A conversation that goes on after an end without an outcome is no longer in any trial.
-            Some(row) if row.grade == Some(Grade::Ungraded) => return Ok(BTreeMap::new()),
-            Some(row) => row.clone(),
-            None if state.table.reporters.is_reporting(&run.agent) => Row::new(run),
-            None => return Ok(BTreeMap::new()),
-        };
-        for (lesson, arm) in draws {
-            row.arms.entry(*lesson).or_insert(*arm);
+        // A run outside trials gets a row too, because it lengthens its agent's gap between outcomes.
+        let mut row = state.table.row(&run.id).cloned().unwrap_or_else(|| Row::new(run));
+        let is_enrolled = row.arms.values().any(|arm| *arm != Arm::Observed);
+        if is_enrolled || state.table.reporter(&run.agent).enters_trials() {
+            for (lesson, arm) in draws {
+                row.arms.entry(*lesson).or_insert(*arm);
+            }
         }
         let arms = row.arms.clone();
         state.put(row, Vec::new())?;
@@ -164,18 +185,32 @@ impl RunLedger {
                 *arm = Arm::Observed;
             }
         }
-        if arms.is_empty() {
-            return Ok(Vec::new());
+        if arms.is_empty() && state.table.row(&run.id).is_none() {
+            let mut reporter = state.table.reporter(&run.agent);
+            if outcome == Outcome::Unknown || reporter.has_outcome {
+                return Ok(Vec::new());
+            }
+            reporter.has_outcome = true;
+            return state.write(vec![Line::Reporter(run.agent.clone(), reporter)]);
         }
         let unknown = arms.keys().filter(|lesson| state.table.totals(lesson).is_none());
         let restored = unknown.filter_map(|lesson| Some(Line::Base(lesson.0, lesson.1, published(lesson)?))).collect();
-        if outcome != Outcome::Unknown || is_open {
-            row.grade = Some(Grade::of(outcome));
-        }
+        row.set_outcome(outcome, state.table.last_serial + 1);
         row.digest = digest.or(row.digest);
         let counted = state.put(row, restored)?;
         drop(state);
         self.sync(outcome, counted)
+    }
+
+    /// Notes whether the latest model call of a run has failed, unless the run is graded. While that is so, any outcome
+    /// counts as none.
+    pub fn set_unanswered(&self, run: &RunKey, is_unanswered: bool) -> Result<(), FileError> {
+        let mut state = self.0.lock();
+        let row = state.table.row(&run.id).cloned().unwrap_or_else(|| Row::new(run));
+        if row.is_unanswered == is_unanswered || row.is_graded() {
+            return Ok(());
+        }
+        state.put(Row { is_unanswered, ..row }, Vec::new()).map(drop)
     }
 
     /// Notes under which key the finished run of a conversation is stored.
@@ -195,8 +230,9 @@ impl RunLedger {
     pub fn relabel(&self, digest: &RunDigest, outcome: Outcome) -> Result<Vec<Counted>, FileError> {
         let mut state = self.0.lock();
         let row = state.table.row_of_digest(digest).filter(|row| row.grade.is_some() && outcome != Outcome::Unknown);
-        let Some(row) = row.cloned() else { return Ok(Vec::new()) };
-        let counted = state.put(Row { grade: Some(Grade::of(outcome)), ..row }, Vec::new())?;
+        let Some(mut row) = row.cloned() else { return Ok(Vec::new()) };
+        row.set_outcome(outcome, state.table.last_serial + 1);
+        let counted = state.put(row, Vec::new())?;
         drop(state);
         self.sync(outcome, counted)
     }
@@ -222,10 +258,14 @@ impl RunLedger {
     }
 
     /// Waits for the disk outside the lock, so that no selection of lessons does.
+    pub fn flush(&self) -> Result<(), FileError> {
+        let path = self.0.lock().log.path.clone();
+        files::sync(&path)
+    }
+
     fn sync(&self, outcome: Outcome, counted: Vec<Counted>) -> Result<Vec<Counted>, FileError> {
         if outcome != Outcome::Unknown {
-            let path = self.0.lock().log.path.clone();
-            files::sync(&path)?;
+            self.flush()?;
         }
         Ok(counted)
     }
@@ -238,10 +278,15 @@ impl State {
             return Ok(Vec::new());
         }
         before.push(Line::Run(row));
+        self.write(before)
+    }
+
+    /// Stores and applies lines, without a sync.
+    fn write(&mut self, new: Vec<Line>) -> Result<Vec<Counted>, FileError> {
         let is_appendable = self.log.is_intact() && self.log.lines < self.base_lines + MAX_APPENDED_LINES;
-        let appended = if is_appendable { self.log.append(&before, false) } else { Ok(()) };
+        let appended = if is_appendable { self.log.append(&new, false) } else { Ok(()) };
         // Memory changes even if the disk fails. The caller's retry then rewrites the file.
-        let counted = before.into_iter().flat_map(|line| self.table.apply(line)).collect();
+        let counted = new.into_iter().flat_map(|line| self.table.apply(line)).collect();
         appended?;
         if !is_appendable {
             let lines = self.table.compact(MAX_APPENDED_LINES / 2);

@@ -67,26 +67,92 @@ impl Ingest {
         Ok(())
     }
 
-    /// Publishes all graded runs that the banks lack, without waiting for a batch to fill.
+    /// Publishes the totals of all lessons with graded runs, without waiting for a batch to fill.
     pub fn publish_results(&self) -> Answer<()> {
-        let me = self.author();
-        for bank in self.store.banks().into_iter().filter(|bank| self.library.shares_results(&bank.id)) {
-            let mut own = self.library.ledger.totals_in(&bank.id);
-            own.retain(|_, results| graded_runs(results) > 0);
-            if own.is_empty() {
-                continue;
-            }
-            let _publishing = self.publishing.lock();
-            let claims = self.library.read_results(&bank.id, |view| {
-                own.retain(|lesson, results| {
-                    let published = view.results().of_member(lesson, &me, view.roster);
-                    published.is_none_or(|it| (it.all, it.withheld) != (results.all, results.withheld))
-                });
-                view.results().unpublished(&me, &own, view.roster, view.is_public)
-            })?;
-            self.claim(&bank.id, claims)?;
+        for bank in self.store.banks() {
+            self.publish_all(&bank.id, |results| graded_runs(results) > 0)?;
         }
         Ok(())
+    }
+
+    /// Publishes all that a bank lacks, for a node that may never start again. Returns whether it lacked anything.
+    pub(crate) fn publish_last_results(&self, bank: &BankId) -> Answer<bool> {
+        let has_readers = self.has_other_authors(bank);
+        self.publish_all(bank, |results| has_readers || graded_runs(results) > 0)
+    }
+
+    /// Continues from the results that have returned from peers after a restore, and publishes the sums. Returns whether
+    /// there were any to publish.
+    pub(crate) fn recover_results(&self) -> Answer<bool> {
+        let mut has_published = false;
+        for bank in self.store.banks().into_iter().filter(|bank| self.library.ledger.lost_seqs(&bank.id).is_some()) {
+            if self.catch_up(&bank.id)? {
+                has_published |= self.publish_all(&bank.id, |_| true)?;
+            }
+        }
+        Ok(has_published)
+    }
+
+    /// Returns whether the bank lacked any of the wanted totals.
+    fn publish_all(&self, bank: &BankId, is_wanted: impl Fn(&LessonResults) -> bool) -> Answer<bool> {
+        if !self.library.shares_results(bank) {
+            return Ok(false);
+        }
+        let _publishing = self.publishing.lock();
+        self.catch_up(bank)?;
+        self.publish(bank, is_wanted, usize::MAX)
+    }
+
+    /// The caller holds the lock for publishing, and has caught up.
+    fn publish(&self, bank: &BankId, is_wanted: impl Fn(&LessonResults) -> bool, max_records: usize) -> Answer<bool> {
+        let me = self.author();
+        let mut own = self.library.ledger.totals_in(bank);
+        own.retain(|_, results| is_wanted(results));
+        if own.is_empty() {
+            return Ok(false);
+        }
+        let unpublished = |view: BankView<'_>| view.results().unpublished(&me, &own, view.roster, view.is_public);
+        let mut claims = self.library.read_results(bank, unpublished)?;
+        if claims.is_empty() {
+            return Ok(false);
+        }
+        claims.truncate(max_records);
+        // After a power cut, the ledger must still have every run that was published.
+        self.library.ledger.flush()?;
+        self.claim(bank, claims)?;
+        Ok(true)
+    }
+
+    /// Gives the ledger the runs that this node has published and since lost. Returns whether there were any.
+    fn catch_up(&self, bank: &BankId) -> Answer<bool> {
+        let me = self.author();
+        let ledger = &self.library.ledger;
+        let lost_seqs = ledger.lost_seqs(bank).unwrap_or_default();
+        let lessons = ledger.totals_in(bank);
+        if lessons.is_empty() {
+            return Ok(false);
+        }
+        let mut lost = Vec::new();
+        let mut latest = Vec::new();
+        self.library.read_results(bank, |view| {
+            for id in lessons.keys() {
+                let entry = |results: &LessonResults| ((*bank, *id), results.clone());
+                lost.extend(view.results().latest_within(id, &me, &lost_seqs).map(entry));
+                latest.extend(view.results().of_member(id, &me, view.roster).map(entry));
+            }
+        })?;
+        let mut has_recovered = false;
+        for (lesson, results) in lost {
+            has_recovered |= ledger.recover_lost(lesson, results)?;
+        }
+        for (lesson, results) in latest {
+            has_recovered |= ledger.recover_latest(lesson, results)?;
+        }
+        Ok(has_recovered)
+    }
+
+    fn has_other_authors(&self, bank: &BankId) -> bool {
+        self.catalogue.authors(bank).keys().any(|key| *key != self.author())
     }
 
     /// The runs are counted already, so after a failure their results only wait for the next batch.
@@ -99,23 +165,20 @@ impl Ingest {
     }
 
     fn publish_if_due(&self, counted: &Counted) -> Answer<()> {
-        let (bank, me) = (&counted.bank, self.author());
+        let bank = &counted.bank;
         let is_due = if counted.is_graded {
             is_graded_run_due(counted.runs.graded) || self.turns_lesson_bad(counted)?
         } else {
             // Uses without an outcome decide nothing. They only tell other members that their lessons are used.
-            is_ungraded_run_due(counted.runs.ungraded) && self.catalogue.authors(bank).keys().any(|key| *key != me)
+            is_ungraded_run_due(counted.runs.ungraded) && self.has_other_authors(bank)
         };
         if !is_due {
             return Ok(());
         }
         let _publishing = self.publishing.lock();
-        let own = self.library.ledger.totals_in(bank);
-        let mut claims = self
-            .library
-            .read_results(bank, |view| view.results().unpublished(&me, &own, view.roster, view.is_public))?;
-        claims.truncate(1);
-        Ok(self.claim(bank, claims)?)
+        // Totals that a restore has rewound must not wait for later batches.
+        let max_records = if self.catch_up(bank)? { usize::MAX } else { 1 };
+        self.publish(bank, |_| true, max_records).map(drop)
     }
 
     fn turns_lesson_bad(&self, Counted { bank, lessons, .. }: &Counted) -> Answer<bool> {

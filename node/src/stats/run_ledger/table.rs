@@ -8,7 +8,7 @@ use folklore_protocol::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{BankLesson, Counted, Grade, Row, reporters::Reporters};
+use super::{BankLesson, Counted, Grade, Row, recovery::Restore, reporters::Reporter};
 
 /// The lessons that keep their totals without a row. Any other gets them back from this node's published results.
 const MAX_BASE_LESSONS: usize = 20_000;
@@ -30,6 +30,11 @@ pub(super) enum Line {
     Run(Row),
     /// Replaces what the rows so far have counted.
     Counts(BankId, RunCounts),
+    /// Replaces what the rows so far have shown about an agent.
+    Reporter(String, Reporter),
+    Restored(BankId, Restore),
+    /// Like `Base`, but the totals include the rows up to this serial number.
+    Recovered(BankId, LessonId, LessonResults, u64),
 }
 
 #[derive(Default)]
@@ -43,7 +48,12 @@ pub(super) struct Table {
     base: BTreeMap<BankLesson, LessonResults>,
     totals: BTreeMap<BankLesson, LessonResults>,
     counts: BTreeMap<BankId, RunCounts>,
-    pub reporters: Reporters,
+    /// By the hash of the agent.
+    reporters: BTreeMap<String, Reporter>,
+    /// The last serial number of the rows that a lesson's base includes, if it was recovered.
+    recovered: BTreeMap<BankLesson, u64>,
+    pub restores: BTreeMap<BankId, Restore>,
+    pub last_serial: u64,
 }
 
 impl Table {
@@ -57,7 +67,7 @@ impl Table {
         }
         table.totals = table.base.clone();
         for row in table.rows.values() {
-            count(&mut table.totals, row, |_| true);
+            count(&mut table.totals, row, &table.recovered, |_| true);
         }
         table
     }
@@ -79,6 +89,23 @@ impl Table {
         self.totals.get(lesson)
     }
 
+    /// A lesson's totals without the rows after the serial number `last`.
+    pub fn totals_through(&self, lesson: &BankLesson, last: u64) -> LessonResults {
+        let base = self.base.get(lesson).cloned().unwrap_or_default();
+        if self.recovered.get(lesson).is_some_and(|included| *included >= last) {
+            return base;
+        }
+        let mut totals = BTreeMap::from([(*lesson, base)]);
+        for row in self.rows.values().filter(|row| row.serial <= last) {
+            count(&mut totals, row, &self.recovered, |other| other == lesson);
+        }
+        totals.remove(lesson).unwrap_or_default()
+    }
+
+    pub fn reporter(&self, agent: &str) -> Reporter {
+        self.reporters.get(agent).copied().unwrap_or_default()
+    }
+
     pub fn totals_in(&self, bank: &BankId) -> BTreeMap<LessonId, LessonResults> {
         let all_lessons = (*bank, LessonId([0; 32]))..=(*bank, LessonId([u8::MAX; 32]));
         self.totals.range(all_lessons).map(|((_, lesson), results)| (*lesson, results.clone())).collect()
@@ -95,11 +122,27 @@ impl Table {
                 self.counts.insert(bank, counts);
                 Vec::new()
             }
+            Line::Reporter(agent, reporter) => {
+                self.reporters.insert(agent, reporter);
+                Vec::new()
+            }
+            Line::Restored(bank, restore) => {
+                self.last_serial = self.last_serial.max(restore.last_serial);
+                self.restores.insert(bank, restore);
+                Vec::new()
+            }
+            Line::Recovered(bank, lesson, results, serial) => {
+                self.last_serial = self.last_serial.max(serial);
+                self.base.insert((bank, lesson), results);
+                self.recovered.insert((bank, lesson), serial);
+                self.recount(&[(bank, lesson)].into());
+                Vec::new()
+            }
             Line::Run(row) => {
                 let (earlier, counted) = self.store(row.clone());
                 match earlier.filter(|earlier| earlier.grade.is_some()) {
                     Some(earlier) => self.recount(&earlier.arms.into_keys().chain(row.arms.into_keys()).collect()),
-                    None => count(&mut self.totals, &row, |_| true),
+                    None => count(&mut self.totals, &row, &self.recovered, |_| true),
                 }
                 counted
             }
@@ -111,17 +154,31 @@ impl Table {
         while self.rows.len() > keep
             && let Some((_, row)) = self.rows.pop_first()
         {
-            count(&mut self.base, &row, |_| true);
+            count(&mut self.base, &row, &self.recovered, |_| true);
         }
         let in_rows: BTreeSet<BankLesson> = self.rows.values().flat_map(|row| row.arms.keys().copied()).collect();
         let mut base = Vec::from_iter(&self.base);
         base.sort_by_key(|(lesson, results)| (in_rows.contains(lesson), results.runs()));
         let excess = base.iter().take(base.len().saturating_sub(MAX_BASE_LESSONS));
         let dropped = excess.take_while(|(lesson, _)| !in_rows.contains(lesson)).count();
+        let agents: BTreeSet<&String> = self.rows.values().map(|row| &row.run.agent).collect();
         let lines = || {
-            let base = base[dropped..].iter().map(|(key, results)| Line::Base(key.0, key.1, (*results).clone()));
-            let counts = self.counts.iter().map(|(bank, counts)| Line::Counts(*bank, *counts));
-            base.chain(self.rows.values().cloned().map(Line::Run)).chain(counts).collect::<Vec<Line>>()
+            let mut lines = Vec::new();
+            for &(key, results) in &base[dropped..] {
+                lines.push(match self.recovered.get(key) {
+                    Some(serial) => Line::Recovered(key.0, key.1, results.clone(), *serial),
+                    None => Line::Base(key.0, key.1, results.clone()),
+                });
+            }
+            lines.extend(self.rows.values().cloned().map(Line::Run));
+            lines.extend(self.counts.iter().map(|(bank, counts)| Line::Counts(*bank, *counts)));
+            lines.extend(self.restores.iter().map(|(bank, restore)| Line::Restored(*bank, restore.clone())));
+            for (agent, reporter) in &self.reporters {
+                if self.reporters.len() <= keep || agents.contains(agent) {
+                    lines.push(Line::Reporter(agent.clone(), *reporter));
+                }
+            }
+            lines
         };
         let (table, lines) = (Self::replay(lines()), lines());
         *self = table;
@@ -139,7 +196,8 @@ impl Table {
             }
         };
         let earlier = known.map(|(_, earlier)| earlier);
-        self.reporters.note(&row.run.agent, earlier.as_ref().map(|earlier| earlier.grade), row.grade);
+        self.last_serial = self.last_serial.max(row.serial);
+        self.reporters.entry(row.run.agent.clone()).or_default().note(earlier.as_ref(), &row);
         let is_news = earlier.as_ref().is_none_or(|earlier| earlier.grade != row.grade);
         let counted = if is_news { self.count_run(&row) } else { Vec::new() };
         self.by_id.insert(row.run.id.clone(), position);
@@ -175,15 +233,23 @@ impl Table {
             self.totals.insert(*lesson, self.base.get(lesson).cloned().unwrap_or_default());
         }
         for row in self.rows.values() {
-            count(&mut self.totals, row, |lesson| lessons.contains(lesson));
+            count(&mut self.totals, row, &self.recovered, |lesson| lessons.contains(lesson));
         }
     }
 }
 
-/// Adds an ended run to the totals of its lessons.
-fn count(totals: &mut BTreeMap<BankLesson, LessonResults>, row: &Row, is_wanted: impl Fn(&BankLesson) -> bool) {
+/// Adds an ended run to the totals of its lessons, unless their `recovered` totals include it.
+fn count(
+    totals: &mut BTreeMap<BankLesson, LessonResults>,
+    row: &Row,
+    recovered: &BTreeMap<BankLesson, u64>,
+    is_wanted: impl Fn(&BankLesson) -> bool,
+) {
     let Some(grade) = row.grade else { return };
     for (&lesson, &arm) in row.arms.iter().filter(|(lesson, _)| is_wanted(lesson)) {
+        if recovered.get(&lesson).is_some_and(|included| row.serial <= *included) {
+            continue;
+        }
         let results = totals.entry(lesson).or_default();
         results.count(arm, grade.has_passed());
         if let Some(digest) = row.digest

@@ -54,11 +54,88 @@ fn only_an_agent_that_reports_outcomes_enters_trials() {
     let other = RunKey::new("other", &BANK, "another agent", "");
     assert!(ledger.enrol(&other, &[(LESSON, Arm::Withheld)]).unwrap().is_empty());
 
-    end(&ledger, 3, Outcome::Unknown);
-    assert!(!is_enrolled(&ledger, 4));
-    ledger.relabel(&[3; 32], Outcome::Success).unwrap();
     // It then ends no run any more.
-    assert_eq!((10..200).filter(|number| is_enrolled(&ledger, *number)).count(), 64);
+    assert_eq!((2..600).filter(|number| is_enrolled(&ledger, *number)).count(), 500);
+}
+
+/// A run that is denied the lesson if it enters the trial. Returns whether it does.
+fn play(ledger: &RunLedger, number: usize, outcome: Outcome) -> bool {
+    let is_denied = is_enrolled(ledger, number);
+    let given: &[BankLesson] = if is_denied { &[] } else { &[LESSON] };
+    ledger.end(&run(number), given, outcome, None, |_| None).unwrap();
+    is_denied
+}
+
+#[test]
+fn runs_enter_trials_when_a_sample_is_graded_in_late_batches() {
+    let home = tempfile::tempdir().unwrap();
+    RunLedger::open(home.path()).end(&run(usize::MAX), &[], Outcome::Failure, None, |_| None).unwrap();
+    for (batch, expected) in [(0..200, 168), (200..400, 200), (400..1_800, 1_296)] {
+        let ledger = RunLedger::open(home.path());
+        assert_eq!(batch.clone().filter(|number| play(&ledger, *number, Outcome::Unknown)).count(), expected);
+        for number in batch.step_by(100) {
+            ledger.end(&run(number), &[], Outcome::Success, None, |_| None).unwrap();
+        }
+    }
+    assert_eq!(RunLedger::open(home.path()).totals(&LESSON).unwrap().withheld.total().runs, 16);
+}
+
+#[test]
+fn an_agent_that_reports_only_complaints_leaves_trials_until_it_reports_a_pass() {
+    let home = tempfile::tempdir().unwrap();
+    let ledger = RunLedger::open(home.path());
+    play(&ledger, 0, Outcome::Unknown);
+    assert_eq!((1..30).filter(|number| play(&ledger, *number, Outcome::Failure)).count(), 16);
+    play(&ledger, 30, Outcome::Success);
+    assert!(is_enrolled(&ledger, 31));
+}
+
+#[test]
+fn a_run_without_an_answer_takes_no_grade_until_a_retry_is_answered() {
+    let home = tempfile::tempdir().unwrap();
+    RunLedger::open(home.path()).set_unanswered(&run(1), true).unwrap();
+    let ledger = RunLedger::open(home.path());
+    end(&ledger, 1, Outcome::Failure);
+    ledger.relabel(&[1; 32], Outcome::Failure).unwrap();
+    assert_eq!(with(&ledger), (0, 0));
+    ledger.set_unanswered(&run(1), false).unwrap();
+    end(&ledger, 1, Outcome::Failure);
+    assert_eq!(with(&ledger), (0, 1));
+}
+
+#[test]
+fn a_restored_ledger_adds_its_new_runs_to_the_published_totals_once() {
+    let home = tempfile::tempdir().unwrap();
+    let ledger = RunLedger::open(home.path());
+    end(&ledger, 1, Outcome::Failure);
+    let mut published = ledger.totals(&LESSON).unwrap();
+    ledger.note_restore(BANK, 5..100).unwrap();
+    for number in 2..7 {
+        end(&ledger, number, Outcome::Success);
+    }
+    // The lost records return one by one.
+    for expected in [(5, 7), (5, 8)] {
+        let ledger = RunLedger::open(home.path());
+        published.count(Arm::Observed, Some(false));
+        assert!(ledger.recover_lost(LESSON, published.clone()).unwrap());
+        ledger.0.lock().table.compact(5);
+        assert!(!ledger.recover_lost(LESSON, published.clone()).unwrap());
+        assert_eq!(with(&ledger), expected);
+    }
+}
+
+#[test]
+fn published_totals_replace_the_ledgers_only_if_they_have_more_runs() {
+    let home = tempfile::tempdir().unwrap();
+    let ledger = RunLedger::open(home.path());
+    end(&ledger, 1, Outcome::Failure);
+    let mut published = ledger.totals(&LESSON).unwrap();
+    end(&ledger, 1, Outcome::Success);
+    assert!(!ledger.recover_latest(LESSON, published.clone()).unwrap());
+    published.count(Arm::Observed, Some(false));
+    assert!(ledger.recover_latest(LESSON, published).unwrap());
+    end(&ledger, 2, Outcome::Success);
+    assert_eq!(with(&RunLedger::open(home.path())), (1, 3));
 }
 
 #[test]
