@@ -70,6 +70,8 @@ mod split;
 #[doc(hidden)]
 pub mod steps;
 mod swe_agent;
+#[doc(hidden)]
+pub mod task;
 mod tau2;
 mod tau_bench;
 mod traces;

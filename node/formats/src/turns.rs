@@ -27,6 +27,10 @@ pub struct Reply {
     pub calls: Vec<(String, String)>,
     /// The signature of its first thinking block. The provider checks it against all earlier messages.
     pub signature: Option<String>,
+    /// The id of its last item.
+    pub item_id: Option<String>,
+    /// Whether the client has sent only the id of an item that the server keeps, so that text or calls may be missing.
+    pub has_references: bool,
 }
 
 /// A message, or one of its parts.
@@ -58,14 +62,23 @@ pub struct ToolResult {
     pub action: String,
     /// The output, with the client's wrapper.
     pub output: String,
+    /// The id of its call, or empty.
+    pub call_id: String,
     is_error: bool,
+}
+
+impl Place {
+    /// A whole message.
+    pub fn of_message(message: usize) -> Self {
+        Self { message, part: None }
+    }
 }
 
 impl ToolResult {
     /// A result that came as text in the user's role.
     pub fn written(action: String, text: &str) -> Self {
         let (output, is_error) = written::result_of(text);
-        Self { action, output: output.to_owned(), is_error }
+        Self { action, output: output.to_owned(), call_id: String::new(), is_error }
     }
 
     /// Whether the client has marked it as an error.
@@ -93,6 +106,12 @@ impl Reply {
     }
 
     fn add(&mut self, item: &Value) {
+        if let Some(id) = item["id"].as_str() {
+            self.item_id = Some(id.to_owned());
+            // The type of a reference is optional.
+            self.has_references |=
+                item["type"] == "item_reference" || (item["type"].is_null() && item["role"].is_null());
+        }
         if Role::of(item) != Some(Role::Assistant) {
             return self.add_call(item);
         }
@@ -260,7 +279,8 @@ impl Reader {
         let calls = self.open.extract_if(.., |(open, _)| open == id);
         let commands: Vec<String> = calls.map(|(_, command)| command).collect();
         let mut push = |action, output| {
-            self.turns.push(Turn::Result(ToolResult { action, output, is_error: false }, place));
+            self.turns
+                .push(Turn::Result(ToolResult { action, output, call_id: id.to_owned(), is_error: false }, place));
         };
         match script::printed_results(&output) {
             Some(results) if results.len() == commands.len() => {
@@ -277,6 +297,6 @@ impl Reader {
         let by_id = self.open.iter().position(|(open, _)| open == id);
         let at = by_id.or_else(|| self.open.iter().position(|(open, _)| open.is_empty() || id.is_empty()));
         let action = at.map(|at| self.open.remove(at).1).unwrap_or_default();
-        self.turns.push(Turn::Result(ToolResult { action, output, is_error }, place));
+        self.turns.push(Turn::Result(ToolResult { action, output, call_id: id.to_owned(), is_error }, place));
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use folklore_formats::task;
 use folklore_protocol::Outcome;
 use folklore_store::{
     phrases::without_escapes,
@@ -321,6 +322,11 @@ impl Event {
         }
         self.missing.truncate(MAX_NAMES);
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
+        if self.origin.unattended
+            && let Kind::Prompt { text } = &mut self.kind
+        {
+            *text = task::unescaped(text);
+        }
         for text in self.texts() {
             strip_injected(text);
             *text = clean(&without_escapes(text));

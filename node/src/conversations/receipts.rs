@@ -29,6 +29,9 @@ pub(crate) struct Receipt {
     pub session: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<String>,
+    /// Names a further conversation of a named run, whose events have it as their `subagent`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subagent: Option<String>,
     pub project: String,
     /// The hash of the run's name.
     pub run: u64,
@@ -49,6 +52,28 @@ pub(crate) struct Receipt {
     /// The hash of the signature of the last reply whose thinking was left out, like that of all replies before it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused_thinking: Option<u64>,
+    /// Whether the caller has ended the run, so that the next conversation of its name begins another.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_closed: bool,
+    /// It is recorded in the conversation, and is never stored with the receipt or returned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reply: Option<ModelReply>,
+}
+
+/// What became of a request to the model.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "type", rename_all = "kebab-case")]
+#[schemars(rename = "HookModelReply")]
+pub(crate) enum ModelReply {
+    Message {
+        text: String,
+    },
+    /// Tool calls, one on each line. They are the run's answer if no result follows.
+    Calls {
+        text: String,
+    },
+    /// The provider failed, or the client gave up.
+    Missing,
 }
 
 /// A text, and the turn that it was appended to.
@@ -94,6 +119,10 @@ pub(crate) struct FindReceipt {
     pub scope: Scope,
     /// The first key that has a receipt counts.
     pub keys: Vec<u64>,
+    /// The first receipt of a new run. It is saved under all keys, and nothing is found, unless the first key leads to
+    /// a run that is still open.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub or_begin: Option<Receipt>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]

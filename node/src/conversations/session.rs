@@ -35,6 +35,9 @@ pub(super) struct Session {
     pub task: String,
     /// The number of steps ever recorded.
     pub steps: u32,
+    /// The latest reply that a gateway reported, until a step follows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answer: Option<String>,
     /// The latest outcome that the caller reported.
     pub outcome: Option<Outcome>,
     /// `None` if the control group was off when the conversation began.
@@ -90,6 +93,9 @@ pub(super) struct Context {
     pub invitations: Vec<Invitation>,
     request: Option<PendingRequest>,
     last_step: u32,
+    /// Its last tool calls while they have no result, with the number of steps before them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    open_calls: Option<(u32, String)>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -232,6 +238,11 @@ pub(super) enum Entry {
     Said {
         text: String,
     },
+    /// A reply of the model, as it passed a gateway.
+    Answer {
+        text: String,
+        is_call: bool,
+    },
     Instructions {
         text: String,
     },
@@ -334,7 +345,10 @@ impl Session {
             }
             Entry::Step { event, at_ms, n, action, observation } => {
                 self.steps = n;
-                self.context_mut(subagent).last_step = n;
+                self.answer = None;
+                let context = self.context_mut(subagent);
+                context.last_step = n;
+                context.open_calls = None;
                 if let Some(counts) = &mut self.counts
                     && action != PROMPT_ACTION
                 {
@@ -371,6 +385,15 @@ impl Session {
                 self.missing = needs;
             }
             Entry::Said { text } => push_bounded(&mut self.said, (self.steps, text), WINDOW_STEPS),
+            Entry::Answer { text, is_call } => {
+                let reply = (self.steps, text.clone());
+                if is_call {
+                    self.context_mut(subagent).open_calls = Some(reply);
+                } else if self.said.back() != Some(&reply) {
+                    push_bounded(&mut self.said, reply, WINDOW_STEPS);
+                }
+                self.answer = Some(text);
+            }
             Entry::Instructions { text } => self.instructions = text,
             Entry::OutageReported => self.outage_reported = true,
             Entry::RepeatedError => {
@@ -418,6 +441,7 @@ impl Session {
             invitations: Vec::new(),
             request: None,
             last_step: 0,
+            open_calls: None,
         };
         subagent.map_or(&self.main, |id| self.subagents.get(id).unwrap_or(&NEW))
     }

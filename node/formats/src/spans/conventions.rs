@@ -69,6 +69,9 @@ pub(super) fn turns(span: &Span) -> Vec<(u64, Turn)> {
 fn input(span: &Span, kind: &str) -> Vec<Turn> {
     let mut messages = Messages::default();
     if let Some(all) = span.get(&["gen_ai.input.messages", "ai.prompt.messages"]) {
+        if let Some(instructions) = span.get(&["gen_ai.system_instructions"]) {
+            messages.add_system(&unwrapped(instructions));
+        }
         messages.add_all(&unwrapped(all), None);
     } else if let Some(all) = numbered(span, kind, "gen_ai.prompt.", "llm.input_messages.") {
         messages.add_all(&all, None);
@@ -83,7 +86,7 @@ fn input(span: &Span, kind: &str) -> Vec<Turn> {
             messages.add(&with_parts(Value::Object(fields.clone())), role);
         }
     }
-    messages.into_turns()
+    messages.into_prompt()
 }
 
 fn output(span: &Span, kind: &str) -> Vec<Turn> {

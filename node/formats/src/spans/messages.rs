@@ -6,7 +6,8 @@ use super::turn::{Call, Turn};
 use crate::{
     chat::{CALL_IDS, Role, ToolCall, body, inline, is_result},
     steps::observation,
-    value::{field, list, string, text_of, unwrapped},
+    task::is_cue,
+    value::{field, join, list, string, text_of, unwrapped},
 };
 
 /// The earlier turns among which a result's call is looked for.
@@ -16,11 +17,27 @@ const MAX_DISTANCE: usize = 256;
 #[derive(Default)]
 pub(super) struct Messages {
     turns: Vec<Turn>,
+    system: String,
 }
 
 impl Messages {
     pub(super) fn into_turns(self) -> Vec<Turn> {
         self.turns
+    }
+
+    /// The turns of a prompt. Its system message is left out, unless no other message can hold the task.
+    pub(super) fn into_prompt(mut self) -> Vec<Turn> {
+        match self.turns.first_mut() {
+            _ if self.system.is_empty() => {}
+            None => self.turns.push(Turn::User(self.system)),
+            Some(Turn::User(text)) if is_cue(text) => *text = format!("{}\n\n{text}", self.system),
+            Some(_) => {}
+        }
+        self.turns
+    }
+
+    pub(super) fn add_system(&mut self, content: &Value) {
+        join(&mut self.system, text_of(content).trim());
     }
 
     /// Reads a message or a list of messages. `default_role` is for those that name none.
@@ -38,7 +55,7 @@ impl Messages {
         let content = field(message, &["content", "parts", "contents", "text"]);
         let calls = unwrapped(&message["tool_calls"]);
         match role {
-            Role::System => {}
+            Role::System => self.add_system(content),
             // The content was not recorded, which does not show that the call succeeded.
             Role::Tool if content.is_null() => {}
             Role::Tool if !list(content).iter().any(is_result) => self.add_result(message, content),
@@ -113,5 +130,22 @@ pub(super) fn result_text(message: &Value, content: &Value) -> String {
         "error-text" | "error-json" => observation(&content["value"], true),
         "text" | "json" | "content" if !content["value"].is_null() => observation(&content["value"], is_flagged),
         _ => observation(content, is_flagged),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_system_message_is_kept_only_as_a_task() {
+        for (prompt, expected) in [("", "A lost card"), ("Go.", "A lost card\n\nGo."), ("Hello", "Hello")] {
+            let system = json!({"role": "system", "parts": [{"type": "text", "content": "A lost card"}]});
+            let mut messages = Messages::default();
+            messages.add_all(&json!([system, {"role": "user", "content": prompt}]), None);
+            assert!(matches!(&messages.into_prompt()[..], [Turn::User(task)] if task == expected), "{prompt}");
+        }
     }
 }

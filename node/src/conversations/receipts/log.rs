@@ -31,6 +31,8 @@ pub(in crate::conversations) struct ReceiptLog {
     max_bytes: u64,
     /// Oldest first. They are read at the first use.
     segments: Mutex<Option<Vec<Segment>>>,
+    /// Held between the search for a named run and the save of a new one, and taken before any other lock.
+    pub joining: Mutex<()>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -58,7 +60,7 @@ struct Segment {
 
 impl ReceiptLog {
     pub fn new(dir: PathBuf, max_bytes: u64) -> Self {
-        Self { dir, max_bytes, segments: Mutex::default() }
+        Self { dir, max_bytes, segments: Mutex::default(), joining: Mutex::default() }
     }
 
     /// Stores a text that quotes `lessons` under `id`, unless the latest segment has it.

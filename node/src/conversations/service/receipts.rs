@@ -6,22 +6,29 @@ use folklore_store::{
     run::{MAX_LINE_BYTES, elide},
 };
 
-use super::{Conversations, logged};
+use super::{Conversations, logged, record::append};
 use crate::{
     api::{Answer, ApiError},
     conversations::{
         event::{Event, Kind, Origin, Reply},
-        receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, Receipt, ReceiptSearch},
+        receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Receipt, ReceiptSearch},
         session::Entry,
     },
     privacy::sanitize::GATEWAY_AGENT,
 };
 
+/// After this pause, a run that has ended without an outcome takes no further conversation of its name. A gateway that
+/// restarts ends its runs sooner, and they go on.
+const MAX_PAUSE_MS: u64 = 30 * 60 * 1_000;
+
 impl Conversations {
     /// `scope` is an event of the caller, confined as its token demands.
     pub(crate) fn save_receipt(&self, scope: &Event, keys: &[u64], mut receipt: Receipt) -> Answer<()> {
-        let Receipt { session, branch, project, model: (provider, model), calls, .. } = &mut receipt;
-        for name in [session, project, provider, model].into_iter().chain(branch) {
+        if let Some(reply) = receipt.reply.take() {
+            logged("record a model's reply", self.record_reply(scope, &receipt, reply));
+        }
+        let Receipt { session, branch, subagent, project, model: (provider, model), calls, .. } = &mut receipt;
+        for name in [session, project, provider, model].into_iter().chain(branch).chain(subagent) {
             *name = elide(&redact(name, Classes::CREDENTIAL).text, MAX_LINE_BYTES);
         }
         if let Some(calls) = calls {
@@ -37,6 +44,69 @@ impl Conversations {
     pub(crate) fn find_receipt(&self, scope: &Event, keys: &[u64]) -> Answer<ReceiptSearch> {
         let found = self.receipts.find(&self.scoped(scope, keys)?)?;
         Ok(ReceiptSearch { found, has_author: Some(self.reflections.plan().is_some()) })
+    }
+
+    /// Finds the open run of the first key, or else begins one with `first`. Atomic, because the conversations of one
+    /// run may reach several gateways at once.
+    pub(crate) fn join_run(&self, scope: &Event, keys: &[u64], first: Receipt) -> Answer<ReceiptSearch> {
+        let _joining = self.receipts.joining.lock();
+        let search = self.find_receipt(scope, keys.get(..1).unwrap_or_default())?;
+        if let Some(found) = &search.found
+            && self.is_open(scope, &found.receipt)?
+        {
+            return Ok(search);
+        }
+        self.save_receipt(scope, keys, first)?;
+        Ok(ReceiptSearch { found: None, ..search })
+    }
+
+    /// The model's latest reply in a named run, unless a step has followed it.
+    pub(crate) fn last_answer(&self, origin: &Origin) -> Answer<Option<String>> {
+        let id = self.as_recorded(Event::new(String::new(), origin.clone(), Kind::TurnEnd)).origin.run_id();
+        self.journals.with(&id, |journal| Ok(journal.session().answer.clone()))
+    }
+
+    fn is_open(&self, scope: &Event, receipt: &Receipt) -> Answer<bool> {
+        if receipt.is_closed {
+            return Ok(false);
+        }
+        self.journals.with(&self.as_recorded(event_of(scope, receipt)).origin.run_id(), |journal| {
+            let session = journal.session();
+            let is_over = journal.is_ended() && self.ingest.now_ms().saturating_sub(session.touched_ms) >= MAX_PAUSE_MS;
+            // The grade may have come through another route.
+            Ok(session.outcome.is_none() && !is_over)
+        })
+    }
+
+    /// No later request may repeat the reply, and its run may be graded where no gateway hears of it.
+    fn record_reply(&self, scope: &Event, receipt: &Receipt, reply: ModelReply) -> Answer<()> {
+        let mut event = event_of(scope, receipt);
+        match &reply {
+            // Only reflection reads the words of a run that has no name to be graded by.
+            _ if receipt.run == 0 && !receipt.is_closed && self.reflections.plan().is_none() => {}
+            ModelReply::Message { text } => event.said.push(text.clone()),
+            ModelReply::Calls { text } => event.said.push(redacted_action(text)),
+            ModelReply::Missing => {}
+        }
+        let mut event = self.as_recorded(event);
+        self.journals.with(&event.origin.run_id(), |journal| {
+            if !journal.exists() {
+                return Ok(());
+            }
+            let run = self.run_key(journal.session());
+            self.ingest.library().ledger.set_unanswered(&run, reply == ModelReply::Missing)?;
+            let is_graded = journal.is_ended() && journal.session().outcome.is_some();
+            let Some(text) = event.said.pop().filter(|_| !is_graded) else { return Ok(()) };
+            let is_call = matches!(reply, ModelReply::Calls { .. });
+            append(journal, &event, vec![Entry::Answer { text, is_call }])
+        })
+    }
+
+    /// An event with the bank and the texts that its journal would have.
+    fn as_recorded(&self, mut event: Event) -> Event {
+        self.route_to_team(&mut event.origin);
+        event.redact();
+        event
     }
 
     /// Removes forgotten lessons from the texts that gateways can add again, and applies retention.
@@ -73,6 +143,18 @@ impl Conversations {
         let is_confined = scope.origin.confined;
         Ok(keys.iter().map(|key| first_word(blake3::hash(format!("{bank} {is_confined} {key}").as_bytes()))).collect())
     }
+}
+
+/// An empty event of the receipt's conversation.
+fn event_of(scope: &Event, receipt: &Receipt) -> Event {
+    let origin = Origin {
+        agent: GATEWAY_AGENT.into(),
+        session: receipt.session.clone(),
+        branch: receipt.branch.clone(),
+        project: receipt.project.clone(),
+        ..scope.origin.clone()
+    };
+    Event { subagent: receipt.subagent.clone(), ..Event::new(String::new(), origin, Kind::TurnEnd) }
 }
 
 fn first_word(hash: blake3::Hash) -> u64 {

@@ -8,20 +8,25 @@ use crate::learning::induction::reflection::Transcript;
 impl Session {
     /// Whether the assistant said this since the step before the last.
     pub fn has_just_said(&self, text: &str) -> bool {
-        self.said.iter().any(|(step, said)| step.saturating_add(1) >= self.steps && said == text)
+        self.replies().any(|(step, said)| step.saturating_add(1) >= self.steps && said == text)
+    }
+
+    /// The assistant's messages, and the calls that are its answer, each with the number of steps before it.
+    fn replies(&self) -> impl Iterator<Item = &(u32, String)> {
+        self.said.iter().chain(self.contexts().filter_map(|(_, context)| context.open_calls.as_ref()))
     }
 
     /// `last_words` follow those that are recorded.
     pub fn transcript(&self, last_words: &[String]) -> Transcript {
         let earlier_steps = (self.steps as usize).saturating_sub(self.window.len());
         let said_after = |steps: usize| {
-            let said = self.said.iter().filter(|(step, _)| *step as usize == steps);
+            let said = self.replies().filter(|(step, _)| *step as usize == steps);
             said.map(|(_, text)| text.as_str()).collect::<Vec<_>>()
         };
         let mut steps = Vec::new();
         for (OwnedStep { step, subagent }, before) in self.window.iter().zip(earlier_steps..) {
             let think = said_after(before).join("\n");
-            if subagent.is_some() && step.action == PROMPT_ACTION {
+            if subagent.is_some() && !self.origin.unattended && step.action == PROMPT_ACTION {
                 // A model wrote that prompt, not the user.
                 steps.push(Step { think, action: format!("subagent: {}", step.observation), ..Step::default() });
             } else {

@@ -43,7 +43,12 @@ pub(super) struct Earlier {
 
 impl<'a> Call<'a> {
     pub fn new(request: &'a ModelRequest<'a>, labels: &'a Labels, earlier: Earlier) -> Self {
-        let turns = turns::read(&request.messages, earlier.reply);
+        let mut turns = turns::read(&request.messages, earlier.reply);
+        let has_prompt = request.continues.is_some() || turns.iter().any(|turn| matches!(turn, Turn::Prompt(..)));
+        if !has_prompt && !request.system_text().trim().is_empty() {
+            // The task is in the system message, which then also takes its lessons.
+            turns.insert(0, Turn::Prompt(String::new(), request.system_place()));
+        }
         let prompt = match &turns[..] {
             [Turn::Prompt(text, _)] if request.continues.is_none() => {
                 Some(rebuilt::Prompt::new(&request.system_prompt(), text))
@@ -82,6 +87,18 @@ impl<'a> Call<'a> {
 
     pub fn turn(&self, at: usize) -> Option<&Turn> {
         self.turns.get(at.checked_sub(self.first)?)
+    }
+
+    /// The position of the prompt with the task, if the call begins its conversation.
+    ///
+    /// Earlier turns that no gateway has seen are examples or finished business, unless the model has signed one, or the
+    /// last prompt answers its question. An unnamed agent with tool results is in the middle of its work.
+    pub fn task_position(&self) -> usize {
+        let [.., before, Turn::Prompt(..)] = &self.turns[..] else { return 0 };
+        let is_dialogue = matches!(before, Turn::Reply(it) if it.has_references || it.text.ends_with(['?', '？', '؟']));
+        let is_at_work = self.labels.run.is_none() && self.has_results();
+        let is_continued = self.first > 0 || self.request.continues.is_some() || self.outline.is_signed();
+        if is_dialogue || is_at_work || is_continued { 0 } else { self.turns.len() - 1 }
     }
 
     /// Where text for the turn at `at` goes. `None` if the request does not have that turn, or the turn has no text.

@@ -9,7 +9,6 @@ use super::{
     dropped::OpenCall,
     events::{Batch, Channel, Conclusion},
     history::{History, Mark, RequestState},
-    keys::Keys,
     labels::Labels,
     rebuilt,
 };
@@ -52,6 +51,8 @@ pub(super) struct Conversation {
     pub is_ended: bool,
     /// Whether the caller gave an outcome with that end.
     pub has_outcome: bool,
+    /// Whether the caller asked for that end.
+    pub is_closed: bool,
 }
 
 /// A response that the server keeps with its history.
@@ -88,12 +89,14 @@ impl Conversation {
             opening: None,
             is_ended: false,
             has_outcome: false,
+            is_closed: false,
         }
     }
 
     /// A conversation that only the daemon remembers.
     pub fn from_receipt(labels: &Labels, scope: &Scope, receipt: &Receipt) -> Self {
-        let channel = Channel::new(scope, receipt.session.clone(), receipt.branch.clone(), receipt.project.clone());
+        let mut channel = Channel::new(scope, receipt.session.clone(), receipt.branch.clone(), receipt.project.clone());
+        channel.subagent.clone_from(&receipt.subagent);
         Self {
             model: receipt.model.clone(),
             requests: receipt.number,
@@ -101,13 +104,31 @@ impl Conversation {
         }
     }
 
-    pub fn is_named_in(&self, receipt: &Receipt) -> bool {
+    /// Whether the daemon records it in the same run as the receipt's conversation.
+    pub fn is_in_run_of(&self, receipt: &Receipt) -> bool {
         self.channel.origin.session == receipt.session && self.channel.origin.branch == receipt.branch
     }
 
-    /// The key of its latest receipt.
-    pub fn key(&self) -> u64 {
-        Keys(&self.labels).conversation(&self.channel.origin.session, self.channel.origin.branch.as_deref())
+    pub fn is_named_in(&self, receipt: &Receipt) -> bool {
+        self.is_in_run_of(receipt) && self.channel.subagent == receipt.subagent
+    }
+
+    /// The receipt of its latest request, without texts and calls.
+    pub fn receipt(&self) -> Receipt {
+        let origin = &self.channel.origin;
+        Receipt {
+            session: origin.session.clone(),
+            branch: origin.branch.clone(),
+            subagent: self.channel.subagent.clone(),
+            project: origin.project.clone(),
+            run: self.labels.run_hash(),
+            number: self.requests,
+            is_reported: self.is_reported,
+            has_tools: self.has_tools,
+            model: self.model.clone(),
+            refused_thinking: self.history.refused_thinking,
+            ..Receipt::default()
+        }
     }
 
     /// Notes the reply to the latest request. `mark` is the reply's.

@@ -1,12 +1,16 @@
 //! Ends conversations: at the caller's request, when they are idle or evicted, and when the gateway stops.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use folklore_protocol::Outcome;
-use tokio::{sync::oneshot, time::Instant};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, timeout},
+};
 
 use super::{
     conversation::Conversation,
+    events::{Batch, Conclusion},
     history::RequestState,
     keys::Keys,
     labels::Labels,
@@ -25,76 +29,128 @@ const MAX_BYTES: usize = 128 * 1024 * 1024;
 const PATIENCE: u32 = 60;
 
 impl Tracker {
-    /// Ends the conversations of a named run. Each receiver tells whether the daemon has stored its end.
+    /// Ends the runs of a name. Each receiver tells whether the daemon has stored its end.
     pub async fn end_run(
         &self,
         labels: &Labels,
         correction: Option<&str>,
     ) -> Result<Vec<oneshot::Receiver<Option<Ended>>>, NoAnswer> {
         let latest = self.receipts.find(vec![Keys(labels).run()], Instant::now() + RECEIPT_WAIT).await;
+        let latest = latest.map(|found| found.map(|found| found.receipt));
+        let runs = self.runs_to_end(labels, latest.as_ref().ok().and_then(Option::as_ref));
+        if runs.is_empty() {
+            return latest.map(|_| Vec::new());
+        }
+        if let Ok(Some(latest)) = latest
+            && runs.iter().any(|run| run.session == latest.session && run.branch == latest.branch)
+        {
+            let keys = Keys(labels).of_run(&latest.project);
+            let _ = timeout(RECEIPT_WAIT, self.receipts.save(keys, Receipt { is_closed: true, ..latest })).await;
+        }
         let mut table = self.table.lock();
-        if let Ok(Some(FoundReceipt { receipt, .. })) = &latest {
+        Ok(runs.iter().filter_map(|run| self.end(&mut table, run, labels.outcome, correction)).collect())
+    }
+
+    /// A receipt of each run that the end of a name applies to. The name's `latest` receipt may be another gateway's.
+    fn runs_to_end(&self, labels: &Labels, latest: Option<&Receipt>) -> Vec<Receipt> {
+        let mut table = self.table.lock();
+        if let Some(receipt) = latest {
             let is_known = table.open.values().any(|it| it.is_named_in(receipt));
             if !is_known && labels.project.as_ref().is_none_or(|project| *project == receipt.project) {
                 let id = table.next_id();
                 table.open.insert(id, Conversation::from_receipt(labels, &self.recorder.scope, receipt));
             }
         }
-        let named = conversations_of_run(&mut table, labels);
-        if named.is_empty() {
-            return latest.map(|_| Vec::new());
+        let mut runs: Vec<Receipt> = Vec::new();
+        for conversation in conversations_of_run(&mut table, labels) {
+            if !runs.iter().any(|run| conversation.is_in_run_of(run)) {
+                runs.push(conversation.receipt());
+            }
         }
-        Ok(named.into_iter().map(|conversation| self.end(conversation, labels.outcome, correction)).collect())
+        runs
     }
 
-    /// Ends a conversation at the caller's request.
+    /// Ends the run of a receipt at the caller's request. `None` if the table has none of its conversations.
     pub fn end(
         &self,
-        conversation: &mut Conversation,
+        table: &mut Table,
+        run: &Receipt,
         outcome: Option<Outcome>,
         correction: Option<&str>,
-    ) -> oneshot::Receiver<Option<Ended>> {
-        // Other gateways that have seen the conversation must not end it again.
-        let key = conversation.key();
-        self.receipts.save(vec![key], Receipt { number: u64::MAX, ..Receipt::default() });
-        let (batch, mut conclusion) = conversation.conclude(outcome);
+    ) -> Option<oneshot::Receiver<Option<Ended>>> {
+        let mut conversations: Vec<_> = table.open.values_mut().filter(|it| it.is_in_run_of(run)).collect();
+        for conversation in &mut conversations {
+            conversation.is_closed = true;
+            // Other gateways that have seen the conversation must not end it again.
+            let key = Keys(&conversation.labels).conversation(&conversation.receipt());
+            self.receipts.save(vec![key], Receipt { number: u64::MAX, ..Receipt::default() });
+        }
+        let (batch, mut conclusion) = conclude(&mut conversations, outcome)?;
         conclusion.correction = correction.map(String::from);
-        self.recorder.end(batch, conclusion, async { false })
+        Some(self.recorder.end(batch, conclusion, async { false }))
     }
 
-    /// Ends a conversation without an outcome, unless another gateway has continued it.
-    fn end_here(&self, conversation: &mut Conversation) {
-        let key = conversation.key();
-        let receipts = self.receipts.clone();
-        let requests = conversation.requests;
-        let has_moved_on = async move {
-            let latest = receipts.find(vec![key], Instant::now() + RECEIPT_WAIT).await;
-            matches!(latest, Ok(Some(found)) if found.receipt.number > requests)
-        };
-        let (batch, mut conclusion) = conversation.conclude(None);
+    /// Ends conversations without an outcome. A run ends with the last of its conversations.
+    fn end_here(&self, table: &mut Table, is_over: impl Fn(u64, &Conversation) -> bool) {
+        // The runs that may end, by session and branch.
+        let mut runs: BTreeMap<String, BTreeMap<Option<String>, Vec<&mut Conversation>>> = BTreeMap::new();
+        for (id, conversation) in &mut table.open {
+            if conversation.is_running() && is_over(*id, conversation) {
+                conversation.is_ended = true;
+                let origin = &conversation.channel.origin;
+                runs.entry(origin.session.clone()).or_default().entry(origin.branch.clone()).or_default();
+            }
+        }
+        for conversation in table.open.values_mut() {
+            let origin = &conversation.channel.origin;
+            if let Some(run) = runs.get_mut(&origin.session).and_then(|branches| branches.get_mut(&origin.branch)) {
+                run.push(conversation);
+            }
+        }
+        for run in runs.into_values().flat_map(BTreeMap::into_values) {
+            if !run.iter().any(|conversation| conversation.is_running()) {
+                self.end_unless_moved_on(run);
+            }
+        }
+    }
+
+    /// Ends the run of these conversations without an outcome, unless another gateway has continued or ended it.
+    fn end_unless_moved_on(&self, mut conversations: Vec<&mut Conversation>) {
+        let Some((batch, mut conclusion)) = conclude(&mut conversations, None) else { return };
+        let Some(last) = conversations.last() else { return };
         // A judge would take a run that is still at work for a failure.
-        if conversation.answer.is_none() && conversation.touched.elapsed() < self.recorder.settings.idle {
+        if last.answer.is_none() && last.touched.elapsed() < self.recorder.settings.idle {
             conclusion.model = None;
         }
+        let own = last.receipt();
+        let key = Keys(&last.labels).conversation(&own);
+        let run_key = last.labels.run.is_some().then(|| Keys(&last.labels).run_in(&own.project));
+        let subagents: Vec<_> = conversations.iter().map(|it| it.channel.subagent.clone()).collect();
+        let receipts = self.receipts.clone();
+        let has_moved_on = async move {
+            let deadline = Instant::now() + RECEIPT_WAIT;
+            if let Some(key) = run_key
+                && let Ok(Some(FoundReceipt { receipt, .. })) = receipts.find(vec![key], deadline).await
+                && (receipt.session == own.session && receipt.branch == own.branch)
+                && (receipt.is_closed || !subagents.contains(&receipt.subagent))
+            {
+                return true;
+            }
+            matches!(receipts.find(vec![key], deadline).await, Ok(Some(found)) if found.receipt.number > own.number)
+        };
         self.recorder.end(batch, conclusion, has_moved_on);
     }
 
     /// Ends all conversations before the gateway stops. One that goes on at another gateway opens again there.
     pub fn end_all(&self) {
-        for conversation in self.table.lock().open.values_mut().filter(|it| it.is_running()) {
-            self.end_here(conversation);
-        }
+        self.end_here(&mut self.table.lock(), |_, _| true);
     }
 
     /// Ends idle conversations, which stay known in case they go on, and applies the memory limit.
     pub fn sweep(&self) {
         let mut table = self.table.lock();
-        for conversation in table.open.values_mut() {
-            let limit = idle_limit(conversation, self.recorder.settings.idle);
-            if limit.is_some_and(|limit| conversation.touched.elapsed() >= limit) {
-                self.end_here(conversation);
-            }
-        }
+        let idle = self.recorder.settings.idle;
+        self.end_here(&mut table, |_, it| idle_limit(it, idle).is_some_and(|limit| it.touched.elapsed() >= limit));
         let mut bytes: usize = table.open.values().map(Conversation::size_bytes).sum();
         while bytes > MAX_BYTES {
             bytes -= self.evict(&mut table);
@@ -103,12 +159,23 @@ impl Tracker {
 
     /// Forgets the conversation that was idle longest, and returns its size.
     pub fn evict(&self, table: &mut Table) -> usize {
-        let Some(mut conversation) = table.evict() else { return 0 };
-        if conversation.is_running() {
-            self.end_here(&mut conversation);
-        }
-        conversation.size_bytes()
+        let Some(oldest) = table.oldest() else { return 0 };
+        self.end_here(table, |id, _| id == oldest);
+        table.open.remove(&oldest).map_or(0, |conversation| conversation.size_bytes())
     }
+}
+
+/// Marks the conversations of one run as ended, and sorts them by their last activity. The last one has the run's answer.
+fn conclude(conversations: &mut [&mut Conversation], outcome: Option<Outcome>) -> Option<(Batch, Conclusion)> {
+    conversations.sort_by_key(|it| it.touched);
+    let (last, earlier) = conversations.split_last_mut()?;
+    let (mut batch, conclusion) = last.conclude(outcome);
+    for conversation in earlier {
+        conversation.is_ended = true;
+        conversation.has_outcome = outcome.is_some();
+        batch.follow(&mut conversation.channel);
+    }
+    Some((batch, conclusion))
 }
 
 /// The conversations that the end of a named run applies to.

@@ -12,8 +12,10 @@ use crate::{
 /// Orders one conversation's batches, each of which waits for the one before.
 pub(super) struct Channel {
     pub origin: Origin,
-    /// Closes when the latest batch is delivered.
-    latest: Option<oneshot::Receiver<()>>,
+    /// Set for each conversation of a named run but the first. They share the run's session, and get lessons apart.
+    pub subagent: Option<String>,
+    /// What the next batch waits for. Each closes when it is done.
+    pending: Vec<oneshot::Receiver<()>>,
 }
 
 /// The events of one request.
@@ -22,14 +24,15 @@ pub(super) struct Channel {
 /// report it.
 pub(super) struct Batch {
     pub origin: Origin,
+    subagent: Option<String>,
     /// Each event, with the sender for its reply if the request waits for that.
     pub events: Vec<(Event, Option<oneshot::Sender<Option<Context>>>)>,
-    /// Closes when the batch before this one is delivered.
-    pub previous: Option<oneshot::Receiver<()>>,
+    /// What must reach the daemon first.
+    previous: Vec<oneshot::Receiver<()>>,
     /// What the model said before the next event.
     said: Vec<String>,
-    /// Releases the next batch when this one is dropped.
-    _done: oneshot::Sender<()>,
+    /// Releases the next batches when this one is dropped.
+    holds: Vec<oneshot::Sender<()>>,
 }
 
 /// How a run ended.
@@ -58,22 +61,46 @@ impl Channel {
             visit: None,
             os: None,
         };
-        Self { origin, latest: None }
+        Self { origin, subagent: None, pending: Vec::new() }
     }
 
     /// A channel to the same session, whose batches do not wait for this one's.
     pub fn fork(&self) -> Self {
-        Self { origin: self.origin.clone(), latest: None }
+        Self { origin: self.origin.clone(), subagent: None, pending: Vec::new() }
+    }
+
+    /// Holds back the next batch until the result is dropped.
+    pub fn hold(&mut self) -> oneshot::Sender<()> {
+        let (hold, released) = oneshot::channel();
+        self.pending.push(released);
+        hold
     }
 
     pub fn batch(&mut self) -> Batch {
-        let (_done, latest) = oneshot::channel();
-        let previous = self.latest.replace(latest);
-        Batch { origin: self.origin.clone(), events: Vec::new(), said: Vec::new(), previous, _done }
+        let previous = std::mem::take(&mut self.pending);
+        Batch {
+            origin: self.origin.clone(),
+            subagent: self.subagent.clone(),
+            events: Vec::new(),
+            said: Vec::new(),
+            previous,
+            holds: vec![self.hold()],
+        }
     }
 }
 
 impl Batch {
+    /// Makes this the next batch of another channel too.
+    pub fn follow(&mut self, channel: &mut Channel) {
+        self.previous.append(&mut channel.pending);
+        self.holds.push(channel.hold());
+    }
+
+    /// Waits until all that comes before this batch is delivered.
+    pub async fn await_turn(&mut self) {
+        futures::future::join_all(std::mem::take(&mut self.previous)).await;
+    }
+
     /// Attaches the model's words to the next event.
     pub fn add_said(&mut self, words: &str) {
         self.said.push(words.to_owned());
@@ -102,7 +129,13 @@ impl Batch {
     }
 
     fn event(&mut self, id: String, kind: Kind) -> Event {
+        // Two conversations of a run may have the same turns.
+        let id = match &self.subagent {
+            Some(subagent) => format!("{subagent}-{id}"),
+            None => id,
+        };
         let mut event = Event::relayed(id, self.origin.clone(), kind);
+        event.subagent.clone_from(&self.subagent);
         event.said = std::mem::take(&mut self.said);
         event.bound();
         event

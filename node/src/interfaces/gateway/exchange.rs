@@ -9,7 +9,7 @@ use super::{
     conversation::{Conversation, shortened},
     dropped::{LastText, OpenCall},
     events::PendingText,
-    history::{Additions, Mark, ReplyOutline, RequestState, mark_of_signature},
+    history::{Additions, Mark, ReplyOutline, RequestState, mark_of_item, mark_of_signature},
     keys::Keys,
     labels::Labels,
     rebuilt,
@@ -17,7 +17,7 @@ use super::{
     tracker::{RECEIPT_WAIT, Tracker},
 };
 use crate::{
-    conversations::receipts::{AddedText, MAX_CALL_BYTES, MAX_CALLS, Receipt},
+    conversations::receipts::{AddedText, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt},
     formats::turns::Reply,
 };
 
@@ -41,24 +41,14 @@ pub(super) struct Exchange {
     /// Whether it has text that no earlier receipt has.
     pub has_new_text: bool,
     pub prompt: Option<rebuilt::Prompt>,
+    /// Whether the server generates the reply in the background.
+    is_queued: bool,
 }
 
 impl Exchange {
     /// `call` is the latest request of `conversation`, whose id in the table is `id`.
     pub fn new(tracker: Arc<Tracker>, id: u64, conversation: &Conversation, call: &Call<'_>) -> Self {
-        let origin = &conversation.channel.origin;
-        let receipt = Receipt {
-            session: origin.session.clone(),
-            branch: origin.branch.clone(),
-            project: origin.project.clone(),
-            run: call.labels.run_hash(),
-            number: conversation.requests,
-            is_reported: conversation.is_reported,
-            has_tools: conversation.has_tools,
-            model: conversation.model.clone(),
-            refused_thinking: conversation.history.refused_thinking,
-            ..Receipt::default()
-        };
+        let receipt = Receipt { run: call.labels.run_hash(), ..conversation.receipt() };
         Self {
             tracker,
             conversation: id,
@@ -74,6 +64,7 @@ impl Exchange {
             additions: conversation.history.additions.clone(),
             has_new_text: false,
             prompt: None,
+            is_queued: false,
         }
     }
 
@@ -88,9 +79,8 @@ impl Exchange {
     }
 
     /// Waits for the daemon's texts until the deadline, and keeps them for the conversation's later requests.
-    pub async fn await_texts(&mut self, awaited: Vec<(usize, PendingText)>) {
+    pub async fn await_texts(&mut self, awaited: Vec<(usize, PendingText)>, deadline: tokio::time::Instant) {
         let recorder = &self.tracker.recorder;
-        let deadline = recorder.deadline();
         for (at, pending) in awaited {
             let Some(new) = recorder.wait(pending, deadline).await else { continue };
             // A branch is a new conversation to the daemon, but has its origin's texts.
@@ -112,7 +102,7 @@ impl Exchange {
     /// Saves the receipt as soon as thinking is signed, because a client may keep that from an interrupted answer.
     pub fn signed(&self, signature: &str) -> Option<Saving> {
         let key = Keys(&self.labels).signature(mark_of_signature(signature));
-        self.receipt.is_reported.then(|| self.save(vec![key], None))
+        self.receipt.is_reported.then(|| self.save(vec![key], None, None))
     }
 
     /// Notes the model's reply. `id` is the one by which a later request can continue it.
@@ -134,20 +124,20 @@ impl Exchange {
         let mut calls = None;
         if let Some(id) = id {
             keys.push(Keys(&self.labels).stored(id));
+            keys.extend(mark_of_item(&reply).map(|item| Keys(&self.labels).item(item)));
             calls = Some(calls_of(&reply));
         }
         if let Some(cache) = &self.agent_cache {
             keys.push(Keys(&self.labels).cache(cache));
         }
         keys.extend(self.latest_keys());
-        let saving = self.save(keys, calls);
+        let saving = self.save(keys, calls, Some(answer_of(&reply)));
         let step = self.prompt.take().and_then(|prompt| prompt.answered(&reply, &action, outline.at));
         let open_call = match self.last_text {
             Some(before) if has_call => Some(OpenCall { before, action: shortened(&action) }),
             Some(before) if is_action => Some(OpenCall { before, action }),
             _ => None,
         };
-        let outcome = self.labels.outcome.take();
         self.update(|conversation| {
             conversation.note_reply(&reply, outline.mark);
             conversation.history.signature = outline.signature.or(conversation.history.follows);
@@ -156,24 +146,44 @@ impl Exchange {
             if let Some(id) = id {
                 conversation.note_stored(id, Some(reply));
             }
-            if outcome.is_some() {
-                self.tracker.end(conversation, outcome, None);
-            }
         });
+        self.end_if_graded();
         Some(saving)
     }
 
     /// Notes a response that runs in the background. [`polled`] notes its reply.
-    pub fn queued(&self, id: &str) -> Saving {
-        self.update(|conversation| {
-            conversation.note_stored(id, None);
-            if self.labels.outcome.is_some() {
-                self.tracker.end(conversation, self.labels.outcome, None);
-            }
-        });
+    pub fn queued(&mut self, id: &str) -> Saving {
+        self.is_queued = true;
+        self.update(|conversation| conversation.note_stored(id, None));
         let mut keys = vec![Keys(&self.labels).stored(id)];
         keys.extend(self.latest_keys());
-        self.save(keys, None)
+        // An empty message takes back the report of an earlier attempt that failed.
+        let saving = self.save(keys, None, Some(answer_of(&Reply::default())));
+        self.end_if_graded();
+        saving
+    }
+
+    /// Ends the run if the request came with its outcome.
+    fn end_if_graded(&self) {
+        let mut table = self.tracker.table.lock();
+        let is_latest = table.open.get(&self.conversation).is_some_and(|it| it.latest_request == self.request);
+        if is_latest && self.labels.outcome.is_some() {
+            self.tracker.end(&mut table, &self.receipt, self.labels.outcome, None);
+        }
+    }
+
+    /// Tells the daemon that the model has not answered, after the request's events and before the run's end.
+    fn report_failure(&self, conversation: &mut Conversation) {
+        let tracker = self.tracker.clone();
+        let id = self.conversation;
+        let request = self.request;
+        let receipt = Receipt { reply: Some(ModelReply::Missing), ..self.receipt.clone() };
+        self.tracker.recorder.in_turn(conversation.channel.batch(), async move {
+            let is_retried = tracker.table.lock().open.get(&id).is_some_and(|it| it.latest_request != request);
+            if !is_retried {
+                let _ = tracker.receipts.save(Vec::new(), receipt).await;
+            }
+        });
     }
 
     /// The keys that lead to the latest receipt of the conversation, and of its run.
@@ -181,21 +191,28 @@ impl Exchange {
         let mut keys = Vec::new();
         // A request with an outcome ends its conversation, which then marks this key as ended.
         if self.labels.outcome.is_none() {
-            keys.push(Keys(&self.labels).conversation(&self.receipt.session, self.receipt.branch.as_deref()));
+            keys.push(Keys(&self.labels).conversation(&self.receipt));
         }
-        if self.labels.run.is_some() {
-            keys.push(Keys(&self.labels).run());
-        }
+        keys.extend(Keys(&self.labels).of_run(&self.receipt.project));
         keys
     }
 
-    fn save(&self, keys: Vec<u64>, calls: Option<Vec<(String, String)>>) -> Saving {
+    fn save(&self, keys: Vec<u64>, calls: Option<Vec<(String, String)>>, reply: Option<ModelReply>) -> Saving {
         let mut added = Vec::new();
         for (at, texts) in &self.additions {
             let ids = texts.iter().filter_map(|text| text.id);
             added.extend(ids.map(|text| AddedText { at: *at, turn: self.marks[*at], text }));
         }
-        self.tracker.receipts.save(keys, Receipt { added, calls, ..self.receipt.clone() })
+        // The daemon must have the reply before the next step, and before the run's end.
+        let mut hold = None;
+        self.update(|conversation| hold = Some(conversation.channel.hold()));
+        let is_closed = self.labels.outcome.is_some();
+        let reply = reply.filter(|_| self.receipt.is_reported);
+        self.tracker.receipts.save_holding(
+            keys,
+            Receipt { added, calls, reply, is_closed, ..self.receipt.clone() },
+            hold,
+        )
     }
 }
 
@@ -205,6 +222,9 @@ impl Drop for Exchange {
             if conversation.history.state == RequestState::InFlight {
                 conversation.history.state = RequestState::Failed;
                 conversation.touched = Instant::now();
+                if conversation.is_running() && !self.is_queued {
+                    self.report_failure(conversation);
+                }
             }
         });
     }
@@ -222,13 +242,24 @@ pub(super) async fn polled(tracker: Arc<Tracker>, labels: Labels, id: String, re
             conversation.note_reply(&reply, mark);
         }
     }
-    let keys = vec![Keys(&labels).stored(&id)];
+    let mut keys = vec![Keys(&labels).stored(&id)];
     let found = tracker.receipts.find(keys.clone(), tokio::time::Instant::now() + RECEIPT_WAIT).await;
     if let Ok(Some(found)) = found
         && found.receipt.calls.is_none()
     {
-        let _ = tracker.receipts.save(keys, Receipt { calls: Some(calls_of(&reply)), ..found.receipt }).await;
+        keys.extend(mark_of_item(&reply).map(|item| Keys(&labels).item(item)));
+        let receipt = Receipt { calls: Some(calls_of(&reply)), reply: Some(answer_of(&reply)), ..found.receipt };
+        let _ = tracker.receipts.save(keys, receipt).await;
     }
+}
+
+/// The reply as its run's answer, in case no request follows.
+fn answer_of(reply: &Reply) -> ModelReply {
+    if reply.calls.is_empty() {
+        return ModelReply::Message { text: shortened(&reply.text) };
+    }
+    let actions: Vec<&str> = reply.calls.iter().map(|(_, action)| action.as_str()).collect();
+    ModelReply::Calls { text: shortened(&actions.join("\n")) }
 }
 
 /// The action of the reply's first call, or else the one that is written in its text. Empty if there is none.

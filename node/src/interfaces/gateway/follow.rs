@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Instant};
 use super::{
     call::{Call, Earlier},
     conversation::{Conversation, shortened},
+    events::Channel,
     exchange::Exchange,
     history::{Additions, History, Mark, Relation},
     keys::Keys,
@@ -97,8 +98,11 @@ impl Tracker {
             Some(found) => Some(Anchor { found, reply: 0 }),
             None => self.anchor(&call, call.is_followed || is_read_only).await?,
         };
-        if call.may_be_about_a_task() && self.table.lock().has_offered_tools(&call, anchor.as_ref()) != Some(false) {
-            call.is_followed = false;
+        if call.may_be_about_a_task() {
+            // Unknown calls before a forced one are examples of the answer's form.
+            let has_examples = labels.run.is_some() && request.tools.is_forced();
+            let is_about_a_task = self.table.lock().has_offered_tools(&call, anchor.as_ref()).unwrap_or(!has_examples);
+            call.is_followed &= !is_about_a_task;
         }
         let is_task = call.is_followed;
         // A first call may still turn out to be a task, when its reply has an action.
@@ -108,9 +112,13 @@ impl Tracker {
             let additions = spots(&call, &position.history.additions);
             return Ok(Treatment { additions, ..Treatment::of_thinking(&call, &position.history) });
         }
-        let (mut exchange, unreported, treatment) = self.begin(&call, anchor.as_ref(), is_task);
+        let deadline = self.recorder.deadline();
+        let may_join =
+            is_task && labels.run.is_some() && anchor.is_none() && self.table.lock().closest(&call).is_none();
+        let channel = if may_join { Some(self.join_run(labels, deadline).await) } else { None };
+        let (mut exchange, unreported, treatment) = self.begin(&call, anchor.as_ref(), channel, is_task);
         if let Some(unreported) = unreported {
-            exchange.await_texts(report::send(&self.recorder, &call, unreported)).await;
+            exchange.await_texts(report::send(self, &call, unreported), deadline).await;
         }
         let additions = spots(&call, &exchange.additions);
         exchange.prompt = call.prompt;
@@ -182,10 +190,13 @@ impl Tracker {
     }
 
     /// Makes the call the latest of its conversation. Returns what the daemon must be told, if it is a task.
+    ///
+    /// A new conversation of a named run comes with its `channel`.
     fn begin(
         self: &Arc<Self>,
         call: &Call<'_>,
         anchor: Option<&Anchor>,
+        channel: Option<Channel>,
         is_task: bool,
     ) -> (Exchange, Option<Unreported>, Treatment) {
         let mut table = self.table.lock();
@@ -197,13 +208,14 @@ impl Tracker {
         };
         let (id, mut conversation) = match continued {
             Some(continued) => continued,
-            None => (request, self.new_conversation(&mut table, request, call, anchor, &position)),
+            None => (request, self.new_conversation(&mut table, request, call, anchor, channel, &position)),
         };
         let Position { history, new_from, earlier_requests, is_branch, is_compacted, .. } = position;
         let has_new_turns = new_from != history.marks.len() || call.dropped.is_some();
         if has_new_turns {
             conversation.is_ended = false;
             conversation.has_outcome = false;
+            conversation.is_closed = false;
         }
         let treatment = Treatment::of_thinking(call, &history);
         conversation.history = history;
@@ -220,7 +232,8 @@ impl Tracker {
             conversation.is_reported = true;
             let opening = conversation.opening.take();
             let batch = conversation.channel.batch();
-            unreported = Some(Unreported { batch, new_from, is_first, opening, is_branch, is_compacted });
+            let referenced = referenced_reply(call, &conversation, anchor);
+            unreported = Some(Unreported { batch, new_from, is_first, opening, is_branch, is_compacted, referenced });
         } else if let Some(Turn::Prompt(text, _)) = call.turn(0) {
             conversation.opening = Some(shortened(text));
         }
@@ -236,16 +249,23 @@ impl Tracker {
         id: u64,
         call: &Call<'_>,
         anchor: Option<&Anchor>,
+        channel: Option<Channel>,
         position: &Position,
     ) -> Conversation {
-        let mut conversation = if let Some(parent) = position.known.and_then(|known| table.open.get(&known)) {
+        let parent = position.known.and_then(|known| table.open.get(&known));
+        let mut conversation = if let Some(parent) = parent {
             Conversation::new(call.labels, parent.channel.fork(), parent.is_reported)
         } else if let Some(anchor) = anchor {
             Conversation::from_receipt(call.labels, &self.recorder.scope, &anchor.found.receipt)
         } else {
-            Conversation::new(call.labels, self.recorder.open(call.labels, id), false)
+            Conversation::new(call.labels, channel.unwrap_or_else(|| self.recorder.open(call.labels, id)), false)
         };
-        if position.is_branch {
+        let is_same_run =
+            call.labels.run.is_some() && parent.is_some_and(|it| it.labels.run == call.labels.run && !it.is_closed);
+        if position.is_branch && is_same_run {
+            conversation.channel.subagent = Some(self.recorder.unique_name(id));
+        } else if position.is_branch {
+            conversation.channel.subagent = None;
             conversation.channel.origin.branch = Some(self.recorder.unique_name(id));
         }
         conversation.opening_turns = call.outline.marks.len();
@@ -254,6 +274,21 @@ impl Tracker {
         }
         conversation
     }
+}
+
+/// The call's latest reply, if the client has only referred to its items. A receipt has its calls, but not its text.
+fn referenced_reply(call: &Call<'_>, conversation: &Conversation, anchor: Option<&Anchor>) -> Option<Reply> {
+    let Turn::Reply(repeated) = call.turn(call.outline.replies.last()?.at)? else { return None };
+    if !repeated.has_references {
+        return None;
+    }
+    let mut seen = conversation.stored.iter().filter_map(|stored| stored.reply.as_ref());
+    if let Some(reply) = seen.rfind(|reply| reply.item_id == repeated.item_id) {
+        return Some(reply.clone());
+    }
+    let mut reply = repeated.clone();
+    reply.calls = anchor?.found.receipt.calls.clone()?;
+    Some(reply)
 }
 
 /// The places in the request for the texts of its conversation.

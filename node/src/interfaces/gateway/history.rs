@@ -28,6 +28,10 @@ pub(super) fn mark_of_signature(signature: &str) -> Mark {
     hash("signature", [signature])
 }
 
+pub(super) fn mark_of_item(reply: &Reply) -> Option<Mark> {
+    reply.item_id.as_deref().filter(|id| id.len() >= DISTINCT_ID_BYTES).map(|id| hash("item", [id]))
+}
+
 /// The hash of a history with the hash `chain`, after one more turn.
 fn extended(chain: Mark, turn: Mark) -> Mark {
     hash("chain", [format!("{chain} {turn}").as_str()])
@@ -45,6 +49,8 @@ pub(super) struct ReplyOutline {
     /// The signature of its thinking, which binds it to the exact text of the earlier turns.
     pub signature: Option<Mark>,
     pub call_id: Option<Mark>,
+    /// Its last item, if the client has left the content of any item to the server.
+    pub reference: Option<Mark>,
 }
 
 impl ReplyOutline {
@@ -63,6 +69,7 @@ impl ReplyOutline {
             chain: extended(chain_before, mark),
             signature: reply.signature.as_deref().map(mark_of_signature),
             call_id: call_id.map(|id| hash("call", [id])),
+            reference: if reply.has_references { mark_of_item(reply) } else { None },
         }
     }
 }

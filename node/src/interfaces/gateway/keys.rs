@@ -4,7 +4,7 @@ use super::{
     history::{Mark, Outline, ReplyOutline, hash},
     labels::Labels,
 };
-use crate::conversations::receipts::MAX_KEYS;
+use crate::conversations::receipts::{MAX_KEYS, Receipt};
 
 /// A key in a request, and the reply that it stands for.
 #[derive(Clone, Copy)]
@@ -48,9 +48,29 @@ impl Keys<'_> {
         self.derive("run", &self.0.run_hash().to_string())
     }
 
-    /// The latest reply of a conversation.
-    pub fn conversation(&self, session: &str, branch: Option<&str>) -> u64 {
-        self.derive("conversation", &format!("{} {session}", branch.unwrap_or_default()))
+    /// Like [`Self::run`], within one project. Each project has its own run of a name.
+    pub fn run_in(&self, project: &str) -> u64 {
+        self.derive("run", &format!("{} {project}", self.0.run_hash()))
+    }
+
+    /// The keys of a named run in `project`, first the one by which these labels find it. Empty without a name.
+    pub fn of_run(&self, project: &str) -> Vec<u64> {
+        match (&self.0.run, &self.0.project) {
+            (None, _) => Vec::new(),
+            (Some(_), None) => vec![self.run(), self.run_in(project)],
+            (Some(_), Some(_)) => vec![self.run_in(project), self.run()],
+        }
+    }
+
+    /// The latest reply of the receipt's conversation.
+    pub fn conversation(&self, Receipt { session, branch, subagent, .. }: &Receipt) -> u64 {
+        let subagent = subagent.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
+        self.derive("conversation", &format!("{} {session}{subagent}", branch.as_deref().unwrap_or_default()))
+    }
+
+    /// A reply that a client repeats only by the id of an item.
+    pub fn item(&self, id: Mark) -> u64 {
+        self.derive("item", &id.to_string())
     }
 
     /// The keys of a reply, the most exact one first. The last is for a client that rewrites the reply.
@@ -76,6 +96,7 @@ impl Keys<'_> {
         let mut keys = Vec::new();
         for (age, reply) in request.replies.iter().rev().enumerate() {
             let mut own = self.unique_to(reply);
+            own.extend(reply.reference.map(|id| self.item(id)));
             // The same history may have had other text in another conversation, which a signature would expose.
             if reply.signature.is_none() {
                 own.push(self.history(reply.chain));

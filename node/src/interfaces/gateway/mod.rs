@@ -28,6 +28,7 @@ mod history;
 mod interactions;
 mod keys;
 mod labels;
+mod named_run;
 mod proxy;
 mod rebuilt;
 mod receipts;
@@ -39,6 +40,7 @@ mod response;
 mod settings;
 mod splice;
 mod table;
+mod task;
 #[cfg(test)]
 mod testing;
 mod thinking;

@@ -59,18 +59,39 @@ impl Receipts {
 
     /// The receipt of the first key that has one.
     pub async fn find(&self, keys: Vec<u64>, deadline: Instant) -> Result<Option<FoundReceipt>, NoAnswer> {
-        let request = FindReceipt { scope: self.scope.clone(), keys };
+        self.search(FindReceipt { scope: self.scope.clone(), keys, or_begin: None }, deadline).await
+    }
+
+    /// The latest receipt of a named run that is open. If there is none, `first` begins one.
+    pub async fn join(&self, keys: Vec<u64>, first: Receipt, deadline: Instant) -> Result<Option<Receipt>, NoAnswer> {
+        let request = FindReceipt { scope: self.scope.clone(), keys, or_begin: Some(first) };
+        Ok(self.search(request, deadline).await?.map(|found| found.receipt))
+    }
+
+    async fn search(&self, request: FindReceipt, deadline: Instant) -> Result<Option<FoundReceipt>, NoAnswer> {
         let call = async {
             let _slot = self.calls.acquire().await;
             self.relay.find_receipt(&request).await
         };
         let search = timeout_at(deadline, call).await.ok().flatten().ok_or(NoAnswer)?;
-        *self.has_author.lock() = search.has_author;
+        if search.has_author.is_some() {
+            *self.has_author.lock() = search.has_author;
+        }
         Ok(search.found)
     }
 
     /// Tries until the daemon has the receipt.
     pub fn save(self: &Arc<Self>, keys: Vec<u64>, receipt: Receipt) -> Saving {
+        self.save_holding(keys, receipt, None)
+    }
+
+    /// Like [`Self::save`], and drops `hold` after the first attempt.
+    pub fn save_holding(
+        self: &Arc<Self>,
+        keys: Vec<u64>,
+        receipt: Receipt,
+        hold: Option<oneshot::Sender<()>>,
+    ) -> Saving {
         let (attempted, saving) = oneshot::channel::<()>();
         let is_full = self.tasks.len() >= MAX_WAITING;
         let was_full = self.is_overflowing.swap(is_full, Ordering::Relaxed);
@@ -80,14 +101,17 @@ impl Receipts {
         if is_full {
             return saving;
         }
-        let request = SaveReceipt { scope: self.scope.clone(), keys, receipt };
+        let mut request = SaveReceipt { scope: self.scope.clone(), keys, receipt };
         let this = self.clone();
         self.tasks.spawn(async move {
             let slot = this.calls.acquire().await;
             let is_saved = this.relay.save_receipt(&request).await;
             drop(slot);
             drop(attempted);
+            drop(hold);
             if !is_saved {
+                // By the time that the daemon is back, the conversation may have moved on.
+                request.receipt.reply = None;
                 let _turn = this.retrying.acquire().await;
                 while !this.relay.save_receipt(&request).await {
                     sleep(RETRY_INTERVAL).await;

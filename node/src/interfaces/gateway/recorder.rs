@@ -93,10 +93,17 @@ impl Recorder {
         });
     }
 
+    /// Does `work` in the place of an empty batch.
+    pub fn in_turn(&self, mut batch: Batch, work: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.spawn(async move {
+            batch.await_turn().await;
+            work.await;
+            drop(batch);
+        });
+    }
+
     async fn send(&self, batch: &mut Batch) {
-        if let Some(previous) = batch.previous.take() {
-            let _ = previous.await;
-        }
+        batch.await_turn().await;
         for (event, sender) in batch.events.drain(..) {
             let _slot = self.calls.acquire().await;
             let was_awaited = sender.is_some();

@@ -52,6 +52,8 @@ pub(super) struct ReplyParser {
     total_bytes: usize,
     deltas: Deltas,
     findings: Vec<Finding>,
+    /// Whether the response has had its reply, or an error in its place.
+    is_finished: bool,
 }
 
 /// The parts of a streamed reply.
@@ -75,7 +77,15 @@ struct PartialCall {
 
 impl ReplyParser {
     pub fn new(api: Api, framing: Framing) -> Self {
-        Self { api, framing, buffer: Vec::new(), total_bytes: 0, deltas: Deltas::default(), findings: Vec::new() }
+        Self {
+            api,
+            framing,
+            buffer: Vec::new(),
+            total_bytes: 0,
+            deltas: Deltas::default(),
+            findings: Vec::new(),
+            is_finished: false,
+        }
     }
 
     /// Takes the next bytes. Returns what a stream's complete events have shown.
@@ -102,8 +112,12 @@ impl ReplyParser {
             self.buffer.extend_from_slice(piece);
             if piece.ends_with(b"\n") {
                 let line = std::mem::take(&mut self.buffer);
-                if let Ok(event) = serde_json::from_slice(line.strip_prefix(b"data:").unwrap_or(&line)) {
+                let data = line.strip_prefix(b"data:").unwrap_or(&line);
+                if let Ok(event) = serde_json::from_slice(data) {
                     self.event(event);
+                } else if self.api == Api::Chat && data.trim_ascii() == b"[DONE]" && !self.is_finished {
+                    // Some servers send no `finish_reason`.
+                    self.answered(self.deltas.reply(), None);
                 }
             }
         }
@@ -122,6 +136,7 @@ impl ReplyParser {
     }
 
     fn answered(&mut self, reply: Reply, id: Option<&str>) {
+        self.is_finished = true;
         self.findings.push(Finding::Reply { reply, id: id.map(String::from) });
     }
 
@@ -140,6 +155,10 @@ impl ReplyParser {
     }
 
     fn whole(&mut self, response: &Value) {
+        // Some servers report an error with the status 200.
+        if response["error"].is_object() {
+            return;
+        }
         let items = match self.api {
             Api::Chat => std::slice::from_ref(&response["choices"][0]["message"]),
             Api::Ollama => std::slice::from_ref(&response["message"]),
@@ -231,6 +250,10 @@ impl ReplyParser {
     }
 
     fn event(&mut self, mut event: Value) {
+        if event["error"].is_object() {
+            self.is_finished = true;
+            return;
+        }
         match self.api {
             Api::Gemini => return self.gemini_chunk(&event["candidates"][0]),
             Api::Interactions => return self.interaction_event(&event),

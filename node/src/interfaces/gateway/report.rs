@@ -1,20 +1,20 @@
 //! Turns the new turns of a call into events for the daemon.
 
-use std::sync::Arc;
-
 use folklore_fixes::step::call_action;
 
 use super::{
     call::Call,
     events::{Batch, PendingText},
-    recorder::Recorder,
+    task::SystemTask,
+    tracker::Tracker,
 };
 use crate::{
     conversations::Kind,
     formats::{
         steps,
-        turns::{ToolResult, Turn},
+        turns::{Reply, ToolResult, Turn},
     },
+    privacy::sanitize::OperatorText,
 };
 
 /// The earlier turns that are recorded when a conversation is first seen in its middle. Learning reads no more.
@@ -33,11 +33,13 @@ pub(super) struct Unreported {
     pub is_branch: bool,
     /// Whether the client has dropped turns with added text.
     pub is_compacted: bool,
+    /// What is known of the latest reply, if the request only refers to its items.
+    pub referenced: Option<Reply>,
 }
 
 /// Sends the events. Returns the replies that may have text, each with the position of the turn that would get it.
-pub(super) fn send(recorder: &Arc<Recorder>, call: &Call<'_>, unreported: Unreported) -> Vec<(usize, PendingText)> {
-    let Unreported { mut batch, new_from, is_first, opening, is_branch, is_compacted } = unreported;
+pub(super) fn send(tracker: &Tracker, call: &Call<'_>, unreported: Unreported) -> Vec<(usize, PendingText)> {
+    let Unreported { mut batch, new_from, is_first, opening, is_branch, is_compacted, referenced } = unreported;
     let fresh_from = call.outline.fresh_from();
     let end = call.outline.marks.len();
     let last = end - 1;
@@ -55,25 +57,44 @@ pub(super) fn send(recorder: &Arc<Recorder>, call: &Call<'_>, unreported: Unrepo
     {
         report(&mut batch, call.event_id(0), Kind::Prompt { text: steps::user_text(&text) }, last);
     }
+    let task_at = if is_first { call.task_position() } else { 0 };
+    let mut system_task = None;
+    if is_first && let Some(Turn::Prompt(prompt, _)) = call.turn(task_at) {
+        let system = call.request.system_text();
+        system_task = tracker.templates.lock().task_in(&call.labels.caller(), &system, prompt);
+    }
+    let event_at = |at: usize| match (call.turn(at)?, &system_task) {
+        (Turn::Prompt(prompt, _), Some(SystemTask { task, .. })) if at == task_at => {
+            Some(Kind::Prompt { text: format!("{task}\n\n{prompt}").trim().to_owned() })
+        }
+        (turn, _) => event_of_turn(turn, referenced.as_ref()),
+    };
+    // The daemon takes the first prompt for the task. It comes again in its place, so that the answer follows it.
+    if task_at > 0
+        && let Some(task) = event_at(task_at)
+    {
+        report(&mut batch, format!("{}-task", call.event_id(task_at)), task, task_at);
+    }
     let from = if is_first || is_branch { call.first } else { new_from };
     let recent = from.max(end.saturating_sub(MAX_REPLAYED_TURNS));
     // The first turn has the task, so it is kept however long the history is.
     for at in (from..recent).take(1).chain(recent..end) {
         let Some(turn) = call.turn(at) else { continue };
-        let Some(kind) = event_of_turn(turn) else { continue };
+        let Some(kind) = event_at(at) else { continue };
         if let Some(Turn::Reply(reply)) = at.checked_sub(1).and_then(|before| call.turn(before)) {
+            let reply = referenced.as_ref().filter(|_| at == fresh_from).unwrap_or(reply);
             batch.add_said(&reply.text);
         }
         if is_branch && !is_first && at < new_from {
             batch.push_inherited(call.event_id(at), kind);
         } else {
             // An earlier turn cannot change, so a briefing that comes late goes to the latest one.
-            let is_late_briefing = is_first && at == 0 && at < fresh_from && matches!(turn, Turn::Prompt(..));
+            let is_late_briefing = is_first && at == task_at && at < fresh_from && matches!(turn, Turn::Prompt(..));
             report(&mut batch, call.event_id(at), kind, if is_late_briefing { last } else { at });
         }
     }
     if let Some(failure) = &call.dropped {
-        report(&mut batch, format!("{}-dropped", call.event_id(last)), event_of_result(failure), last);
+        report(&mut batch, format!("{}-dropped", call.event_id(last)), event_of_result(failure, None), last);
     }
     if is_compacted {
         report(&mut batch, format!("{}-compacted", call.event_id(last)), Kind::Compacted, last);
@@ -83,23 +104,30 @@ pub(super) fn send(recorder: &Arc<Recorder>, call: &Call<'_>, unreported: Unrepo
     if (is_first || batch.events.iter().any(|(event, _)| is_prompt(event.kind())))
         && let Some((event, _)) = batch.events.first_mut()
     {
-        event.operator = call.request.operator_text();
+        // A task is a caller's data, wherever it stands.
+        let instructions = system_task.map_or_else(|| call.request.system_text(), |found| found.instructions);
+        event.operator = OperatorText::new(&instructions, call.request.tools.definitions());
     }
-    recorder.deliver(batch);
+    tracker.recorder.deliver(batch);
     awaited
 }
 
-fn event_of_turn(turn: &Turn) -> Option<Kind> {
+fn event_of_turn(turn: &Turn, referenced: Option<&Reply>) -> Option<Kind> {
     match turn {
         Turn::Prompt(text, _) => {
             let text = steps::user_text(text);
             (!text.is_empty()).then_some(Kind::Prompt { text })
         }
-        Turn::Result(result, _) => Some(event_of_result(result)),
+        Turn::Result(result, _) => Some(event_of_result(result, referenced)),
         Turn::Reply(_) => None,
     }
 }
 
-fn event_of_result(result: &ToolResult) -> Kind {
-    Kind::Tool { action: call_action(&result.action), observation: result.observation() }
+fn event_of_result(result: &ToolResult, referenced: Option<&Reply>) -> Kind {
+    let call = referenced.and_then(|reply| reply.calls.iter().find(|(id, _)| *id == result.call_id));
+    let action = match call {
+        Some((_, action)) if result.action.is_empty() => action,
+        _ => &result.action,
+    };
+    Kind::Tool { action: call_action(action), observation: result.observation() }
 }

@@ -11,7 +11,7 @@ use super::{
     splice::{Spot, elements, field, one_or_more},
     tools::Tools,
 };
-use crate::{formats::turns::Place, interfaces::hooks::client::without_surrogates, privacy::sanitize::OperatorText};
+use crate::{formats::turns::Place, interfaces::hooks::client::without_surrogates};
 
 /// The parts of a request that identify its conversation.
 pub(super) struct ModelRequest<'a> {
@@ -29,6 +29,7 @@ pub(super) struct ModelRequest<'a> {
     pub has_cached_tools: bool,
     pub tools: Tools<'a>,
     body: &'a [u8],
+    raw_system: Option<&'a RawValue>,
     /// The messages after the first.
     raw: Vec<&'a RawValue>,
     /// The spot in each part of each of these. A message is read once, however many of its parts get text.
@@ -118,6 +119,7 @@ impl<'a> ModelRequest<'a> {
             has_cached_tools: false,
             tools,
             body,
+            raw_system: envelope.system,
             part_spots: vec![OnceLock::new(); raw.len()],
             raw,
         })
@@ -134,14 +136,17 @@ impl<'a> ModelRequest<'a> {
         parts.filter_map(|part| part.as_str().or(part["text"].as_str())).collect::<Vec<_>>().join("\n")
     }
 
-    fn system_contents(&self) -> impl Iterator<Item = &Value> {
-        let is_system = |message: &&Value| message["role"] == "system" || message["role"] == "developer";
-        let contents = self.messages.iter().take_while(is_system).map(|message| &message["content"]);
-        contents.filter(|content| !content.is_null())
+    /// The last message of the system prompt.
+    pub fn system_place(&self) -> Place {
+        Place::of_message(self.system_messages().count().saturating_sub(1))
     }
 
-    pub fn operator_text(&self) -> Option<OperatorText> {
-        OperatorText::new(&self.system_text(), self.tools.definitions())
+    fn system_messages(&self) -> impl Iterator<Item = &Value> {
+        self.messages.iter().take_while(|message| message["role"] == "system" || message["role"] == "developer")
+    }
+
+    fn system_contents(&self) -> impl Iterator<Item = &Value> {
+        self.system_messages().map(|message| &message["content"]).filter(|content| !content.is_null())
     }
 
     pub fn offers_tools(&self) -> bool {
@@ -150,7 +155,7 @@ impl<'a> ModelRequest<'a> {
 
     /// Where text can be appended to `place`.
     pub fn spot(&self, place: Place) -> Option<Spot> {
-        let at = place.message.checked_sub(1)?;
+        let Some(at) = place.message.checked_sub(1) else { return Spot::in_value(self.body, self.raw_system?) };
         let message = *self.raw.get(at)?;
         let Some(part) = place.part else { return Spot::in_value(self.body, message) };
         let spots = self.part_spots[at].get_or_init(|| {

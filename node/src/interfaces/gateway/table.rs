@@ -193,10 +193,9 @@ impl Table {
         }
     }
 
-    /// Removes the conversation that was idle longest.
-    pub fn evict(&mut self) -> Option<Conversation> {
-        let oldest = *self.open.iter().min_by_key(|(_, it)| it.latest_request)?.0;
-        self.open.remove(&oldest)
+    /// The conversation that was idle longest.
+    pub fn oldest(&self) -> Option<u64> {
+        self.open.iter().min_by_key(|(_, it)| it.latest_request).map(|(id, _)| *id)
     }
 }
 
@@ -215,7 +214,17 @@ impl Candidate {
         let history = &conversation.history;
         let (relation, shared_turns) = history.relate(&call.outline)?;
         // Conversations that share only their first request, perhaps with examples in it, are not related.
-        if relation == Relation::Branch && shared_turns <= conversation.opening_turns {
+        let shares_only_opening = match relation {
+            Relation::Branch => shared_turns <= conversation.opening_turns,
+            // The model has answered as the last example does.
+            Relation::TrimmedWithReply => {
+                let examples = &call.outline.marks[..call.outline.fresh_from()];
+                examples.len() < conversation.opening_turns && history.marks.starts_with(examples)
+            }
+            Relation::Repeated => conversation.is_closed && conversation.requests == 1,
+            _ => false,
+        };
+        if shares_only_opening {
             return None;
         }
         let is_certain = call.conversation.is_some() || history.is_certain(&call.outline, relation);

@@ -39,6 +39,11 @@ impl<'a> Tools<'a> {
         }
     }
 
+    /// Whether the model must answer with a call of one given tool.
+    pub fn is_forced(&self) -> bool {
+        !self.definitions.is_empty() && self.mode != "none" && !self.are_offered()
+    }
+
     /// The names of the tools. Empty if one of them can run or load others.
     pub fn closed_set(&self) -> Vec<String> {
         let name = |tool: &&RawValue| {

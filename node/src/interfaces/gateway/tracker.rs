@@ -4,7 +4,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 
-use super::{history::Mark, receipts::Receipts, recorder::Recorder, table::Table};
+use super::{history::Mark, receipts::Receipts, recorder::Recorder, table::Table, task::Templates};
 
 /// The least wait for a receipt without which the provider may refuse the request, or an outcome would be lost.
 pub(super) const RECEIPT_WAIT: Duration = Duration::from_secs(5);
@@ -15,10 +15,17 @@ pub(super) struct Tracker {
     pub table: Mutex<Table>,
     /// The system prompts of agents that write their actions. Their first call looks like any other.
     pub agent_prompts: Mutex<HashSet<Mark>>,
+    pub templates: Mutex<Templates>,
 }
 
 impl Tracker {
     pub fn new(recorder: Arc<Recorder>, receipts: Arc<Receipts>) -> Self {
-        Self { recorder, receipts, table: Mutex::default(), agent_prompts: Mutex::default() }
+        Self {
+            recorder,
+            receipts,
+            table: Mutex::default(),
+            agent_prompts: Mutex::default(),
+            templates: Mutex::default(),
+        }
     }
 }

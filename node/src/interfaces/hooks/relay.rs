@@ -94,8 +94,8 @@ impl Relay {
             Err(error) if error.is_unknown_request() => {
                 if !self.knows_daemon_is_older.swap(true, Ordering::Relaxed) {
                     tracing::warn!(
-                        "the daemon is too old to keep the text that this gateway adds, so a restart or a second \
-                         replica can break a conversation: upgrade the daemon"
+                        "the daemon is too old for this gateway, so a named run may count once for each prompt, and a \
+                         restart or a second replica may break a conversation: upgrade the daemon"
                     );
                 }
                 Some(T::default())

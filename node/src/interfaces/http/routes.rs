@@ -374,8 +374,12 @@ fn save_receipt(s: &Authorized, SaveReceipt { scope, keys, receipt }: SaveReceip
     s.conversations.save_receipt(&scope, &keys, receipt).map(|()| Empty {})
 }
 
-fn find_receipt(s: &Authorized, FindReceipt { scope, keys }: FindReceipt) -> Answer<ReceiptSearch> {
-    s.conversations.find_receipt(&s.confine(conversations::Event::probe(scope.bank, scope.confined))?, &keys)
+fn find_receipt(s: &Authorized, FindReceipt { scope, keys, or_begin }: FindReceipt) -> Answer<ReceiptSearch> {
+    let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
+    match or_begin {
+        Some(first) => s.conversations.join_run(&scope, &keys, first),
+        None => s.conversations.find_receipt(&scope, &keys),
+    }
 }
 
 fn review(s: &Authorized, request: api::ReviewRequest) -> Answer<api::ReviewQueue> {
@@ -445,7 +449,11 @@ async fn sync_peers(s: Authorized, request: api::SyncRequest) -> Answer<api::Syn
         Ok(())
     };
     s.blocking(publish).await?;
-    s.peers.sync(request).await
+    let response = s.peers.sync(request.clone()).await?;
+    // A restored node may just have got its earlier results back, which change the totals that it has sent.
+    let recovered = s.blocking(|s: &Authorized| s.ingest.recover_results()).await;
+    let recovered = recovered.inspect_err(|error| tracing::warn!(%error, "cannot recover this node's results yet"));
+    if recovered.unwrap_or(false) && response.complete { s.peers.sync(request).await } else { Ok(response) }
 }
 
 /// A node that cannot write must still sync what it has.

@@ -31,6 +31,7 @@ impl Jobs {
             Some(judge) => self.backend_of(judge)?.plan().map(Models::requested).unwrap_or_default(),
             None => self.reflections.models(),
         };
+        let answer = conversations.last_answer(&event.origin)?.or(answer);
         event.said.extend(answer.clone());
         let mut ended = Ended::default();
         if correction.is_some() {
