@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, closing
 from dataclasses import dataclass
 
+import openai
 import pytest
 
 from daemons import Daemon
@@ -179,3 +180,14 @@ def test_a_task_is_found_in_each_of_its_forms(shop: Shop) -> None:
         assert not shop.ask(url, "in an example", message("user", TASK), example[1], other_task)
         assert not shop.ask(url, "in a policy", message("system", TASK), other_task)
         assert shop.ask(url, "dialogue", message("user", TASK), message("assistant", "Where?"), message("user", "Lima"))
+
+
+def test_a_recorded_run_also_reads_escaped_json_and_takes_no_blame_for_an_outage(shop: Shop) -> None:
+    shop.reply({"error": {"message": "overloaded"}}, 503)
+    run = shop.fleet.owner.memory.run(r'{"body": "Quote the\npallet r\u0061te."}')
+    assert PALLETS in run.context.text
+    client = openai.OpenAI(base_url=shop.upstream.url, api_key="key", max_retries=0)
+    with pytest.raises(openai.InternalServerError), client, run:
+        client.responses.create(model="m", input=TASK)
+    assert run.result
+    assert not shop.record()

@@ -48,6 +48,8 @@ pub(crate) struct RunFacts {
     pub is_regraded: bool,
     /// It has ended here, outside the control group, in a bank whose trials would judge a guess.
     pub is_under_trials: bool,
+    /// Its last model call has failed, so its grade says nothing about its work.
+    pub is_unanswered: bool,
     pub has_project: bool,
     pub has_steps: bool,
     /// It is a stored run that has worked in several projects.
@@ -107,6 +109,10 @@ impl JobPlan {
 /// Plans the jobs of a run. The queues drop those that were done before.
 pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
     let is_corrected = run.is_corrected && models.author().is_some();
+    if run.is_unanswered && !is_corrected {
+        let reading = models.reflection.clone().map(|model| (Reading::Reflection, model));
+        return JobPlan { reading: reading.filter(|_| run.has_steps), ..JobPlan::default() };
+    }
     let extracts = run.is_graded() && models.induction.is_none() && !is_corrected;
     let contrasts = extracts || (run.is_graded() && !run.is_conversation && !run.is_late);
     let mut plan = JobPlan { extracts, contrasts, ..JobPlan::default() };

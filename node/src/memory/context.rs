@@ -106,8 +106,9 @@ impl Contexts {
             Some(_) => advisor.advise(&Occasion { prompt: Some(query), ..Occasion::default() }),
             None if request.matches_only => vec![advisor.give(advisor.selector().for_query(query))],
             None => {
-                let briefing = Some((Briefing::Whole, query));
-                advisor.advise(&Occasion { briefing, prompt: Some(query), ..Occasion::default() })
+                let task = folklore_formats::task::unescaped(query);
+                let briefing = Some((Briefing::Whole, task.as_str()));
+                advisor.advise(&Occasion { briefing, prompt: Some(&task), ..Occasion::default() })
             }
         }
     }

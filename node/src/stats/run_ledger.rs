@@ -213,6 +213,10 @@ impl RunLedger {
         state.put(Row { is_unanswered, ..row }, Vec::new()).map(drop)
     }
 
+    pub fn is_unanswered(&self, run: &RunKey) -> bool {
+        self.0.lock().table.row(&run.id).is_some_and(|row| row.is_unanswered)
+    }
+
     /// Notes under which key the finished run of a conversation is stored.
     pub fn link(&self, run: &RunKey, digest: RunDigest) -> Result<(), FileError> {
         let mut state = self.0.lock();

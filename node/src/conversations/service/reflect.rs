@@ -69,6 +69,7 @@ impl Conversations {
                 is_under_trials: is_counted
                     && self.ingest.library().runs_trials(&self.bank_of(&session.origin))
                     && !self.has_left_its_project(&session.origin)?,
+                is_unanswered: self.ingest.library().ledger.is_unanswered(&self.run_key(session)),
                 has_project: true,
                 has_steps: session.steps > 0,
                 ..RunFacts::default()

@@ -30,6 +30,13 @@ fn a_correction_or_a_guess_replaces_the_routine_jobs_on_every_route() {
 }
 
 #[test]
+fn a_providers_outage_brings_no_guess() {
+    let run = RunFacts { is_under_trials: true, is_unanswered: true, ..conversation(Outcome::Failure) };
+    assert_eq!(jobs(run, &configured()), (Some(Reading::Reflection), vec![]));
+    assert_eq!(jobs(RunFacts { has_steps: false, ..run }, &configured()), (None, vec![]));
+}
+
+#[test]
 fn routine_jobs_are_those_that_earlier_releases_paid_for() {
     let reflection = Some(Reading::Reflection);
     for (run, expected) in [

@@ -76,6 +76,7 @@ pub(super) fn to_outcome(request: &api::EndRequest) -> RunOutcome {
 /// Converts a checkpoint to a labelled, fully sanitized run.
 pub(super) fn finished(checkpoint: Checkpoint, request: &api::EndRequest) -> (Run, Redactions) {
     let mut run = to_run(checkpoint);
+    run.task = folklore_formats::task::unescaped(&run.task);
     run.outcome = to_outcome(request);
     // Steps are truncated only if redaction placeholders push the run over its size limit.
     let mut step_bytes = MAX_STEP_BYTES;
