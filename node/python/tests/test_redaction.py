@@ -26,12 +26,13 @@ class Author:
     def __init__(self, server):
         self.server = server
 
-    def writes(self, quote, *texts, when=()):
+    def writes(self, quote, *texts, when=(), personal=False):
         texts = list(texts)
 
         def respond(handler, _):
             text = texts.pop(0) if len(texts) > 1 else texts[0]
             operation = {"quote": quote, "action": "add", "kind": "convention", "text": text, "when": list(when)}
+            operation["personal"] = personal
             answer = json.dumps({"operations": [operation], "lessons": []})
             handler.reply(json.dumps(chat("id", None, answer)[0]).encode())
 
@@ -299,3 +300,46 @@ def test_the_langchain_middleware_passes_on_the_system_prompt_and_fills_in_its_w
         settle(daemon)
         assert "Skerry" not in stored(daemon)[0]
         assert rule in invoke(memory, "I have a large group.")
+
+
+PARCEL = "A damaged parcel is booked to ledger GL-4010."
+
+
+def test_a_new_bank_keeps_a_corrections_words_until_its_owner_objects(daemon, peer, author):
+    def correct(rule):
+        author.writes(rule, rule)
+        through_python(daemon, "", "Refund the parcel with the kettle.", "Done.", rule, reply="Good.", bank="team")
+
+    assert peer.cli("bank", "policy", "team")["correction_words"]
+    correct(PARCEL)
+    assert len(author.calls) == 1
+    peer.cli("sync", "--wait")
+    assert stored(peer) == [PARCEL]
+
+    daemon.cli("bank", "policy", "team", "--correction-words", "no")
+    daemon.cli("bank", "create", "team")
+    correct("Never repair a kettle.")
+    [item] = waiting(daemon)
+    assert item["private_words"] == ["kettle"]
+    assert "--correction-words yes" in item["remedy"]
+
+
+def test_a_new_bank_gets_neither_a_name_nor_a_fact_about_one_person(daemon, peer, author):
+    for correction, personal in [("Send brandvold to the second group.", False), ("It is neuropathy.", True)]:
+        author.writes(correction, correction, personal=personal)
+        through_python(daemon, "", NOTE, "The first group.", correction, reply=f"Sure? {personal}", bank="team")
+    assert stored(daemon) == []
+    needed = {item["private_words"][0]: item["bank_name"] for item in waiting(daemon)}
+    assert needed == {"brandvold": "team", "neuropathy": "hooks-local"}
+
+
+def test_a_label_after_the_word_password_reaches_the_writer_and_other_sites(daemon, peer, author):
+    rule = "A lost password is passcode_forgotten."
+    lesson = f"{rule} Give the date phrase verbatim."
+    author.writes(rule, lesson, when=["lost password"])
+    system = "Reply with one of: returns, passcode_forgotten"
+    through_python(daemon, system, "I cannot get in.", "returns", rule, bank="team")
+    peer.cli("sync", "--wait")
+    assert stored(peer) == [lesson]
+    with Memory(home=peer.home, bank="team") as memory:
+        assert lesson in memory.context("I have a lost password.").text

@@ -145,6 +145,9 @@ pub(crate) struct BankPolicy {
     /// Whether the bank's runs may hold customers' data, which its lessons then lose. If not, they lose only secrets.
     #[serde(default = "is_possible_by_default")]
     pub customer_data: bool,
+    /// Whether lessons keep the ordinary words and codes of a correction, although they lose customers' data.
+    #[serde(default)]
+    pub correction_words: bool,
     /// Records accepted from one key, or from all keys of one invitation.
     pub author_quota: u32,
     /// Records accepted from all unvouched keys together. Null means no limit.
@@ -172,6 +175,8 @@ pub(crate) struct PolicyUpdate {
     pub trials: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub customer_data: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub correction_words: Option<bool>,
     pub author_quota: Option<u32>,
     pub unvouched_quota: Option<u32>,
 }

@@ -142,6 +142,7 @@ impl Members {
             description: String::new(),
             trials,
             customer_data,
+            correction_words: false,
             closed: self.roster.is_closed(),
             readers: list(&policy.readers),
             writers: list(&policy.writers),

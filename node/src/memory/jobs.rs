@@ -227,7 +227,7 @@ impl JobHost for Arc<Jobs> {
 
     async fn damaged_drafts(&self, bank: BankId, runs: Vec<Run>, drafts: Vec<Draft>) -> Answer<Vec<String>> {
         let find = move |this: &Jobs| {
-            let supplied = this.ingest.supplied(&bank, &runs);
+            let supplied = this.ingest.supplied(&bank, &runs).induced_from(&runs);
             Ok(drafts.iter().filter_map(|draft| Some(this.ingest.damage(&bank, draft, &supplied)?.text)).collect())
         };
         self.pool.run(self, find).await

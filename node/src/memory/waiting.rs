@@ -101,15 +101,19 @@ impl Waiting {
     }
 
     fn how_to_declare(&self, bank: &BankInfo) -> Option<String> {
-        let may_help = self.ingest.library().may_relax_redaction(bank)
-            && self.ingest.library().strictness(&bank.id) == Strictness::CustomerData;
-        may_help.then(|| {
-            format!(
-                "If the bank's runs hold no customers' data, its owner can say so once with `folklore bank policy {} \
-                 --customer-data no`",
-                bank_argument(bank)
-            )
-        })
+        let strictness = self.ingest.library().strictness(&bank.id);
+        if !self.ingest.library().may_relax_redaction(bank) || !strictness.removes_customer_data() {
+            return None;
+        }
+        let policy = format!("folklore bank policy {}", bank_argument(bank));
+        let mut how = format!(
+            "If the bank's runs hold no customers' data, its owner can say so once with `{policy} --customer-data no`"
+        );
+        if strictness == Strictness::CustomerData && !bank.is_public() {
+            how +=
+                &format!(". After `{policy} --correction-words yes`, new lessons keep a correction's ordinary words");
+        }
+        Some(how)
     }
 
     fn find(&self, prefix: &str) -> Answer<Option<(BankInfo, WaitingLesson)>> {

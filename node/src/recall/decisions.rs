@@ -45,6 +45,8 @@ pub(crate) enum Decision {
     CustomerData { round: u32, possible: bool },
     /// An owner's one line on what the bank is about. The highest round is in force, and then the greatest text.
     Description { round: u32, text: String },
+    /// An owner's choice whether lessons keep the ordinary words of corrections. Ordered like `CustomerData`.
+    CorrectionWords { round: u32, kept: bool },
 }
 
 impl Decision {
@@ -97,6 +99,7 @@ pub(crate) struct Decisions {
     pub approvals: BTreeMap<LessonId, BTreeSet<RecordId>>,
     pub trials: TrialSwitch,
     pub customer_data: CustomerData,
+    pub corrections: CorrectionRule,
     pub description: Description,
 }
 
@@ -139,6 +142,30 @@ impl CustomerData {
     }
 }
 
+/// The decision about the words of corrections that is in force. Without any, lessons do not keep them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct CorrectionRule {
+    round: u32,
+    is_strict: bool,
+}
+
+impl Default for CorrectionRule {
+    fn default() -> Self {
+        Self { round: 0, is_strict: true }
+    }
+}
+
+impl CorrectionRule {
+    pub fn keeps_words(self) -> bool {
+        !self.is_strict
+    }
+
+    /// The decision that overrides this one.
+    pub fn set(self, kept: bool) -> Decision {
+        Decision::CorrectionWords { round: self.round.saturating_add(1), kept }
+    }
+}
+
 /// The decision about trials that is in force. Without any, they are off.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TrialSwitch {
@@ -163,6 +190,7 @@ impl Decisions {
         let mut undone = BTreeSet::new();
         let mut trials = TrialSwitch::default();
         let mut customer_data = CustomerData::default();
+        let mut corrections = CorrectionRule::default();
         let mut description = Description::default();
         for record in records {
             match Decision::of(record.claim()) {
@@ -182,6 +210,9 @@ impl Decisions {
                 Some(Decision::CustomerData { round, possible }) if curators.is_by_owner(record) => {
                     customer_data = customer_data.max(CustomerData { round, is_possible: possible });
                 }
+                Some(Decision::CorrectionWords { round, kept }) if curators.is_by_owner(record) => {
+                    corrections = corrections.max(CorrectionRule { round, is_strict: !kept });
+                }
                 Some(Decision::Description { round, text }) if curators.is_by_owner(record) => {
                     description = description.max(Description { round, text });
                 }
@@ -189,8 +220,14 @@ impl Decisions {
             }
         }
         pins.retain(|pin| !undone.contains(&pin.record));
-        let mut decisions =
-            Self { pins: pins.into_iter().collect(), approvals: BTreeMap::new(), trials, customer_data, description };
+        let mut decisions = Self {
+            pins: pins.into_iter().collect(),
+            approvals: BTreeMap::new(),
+            trials,
+            customer_data,
+            corrections,
+            description,
+        };
         for (lesson, record) in approvals.into_iter().filter(|(_, record)| !undone.contains(record)) {
             decisions.approvals.entry(lesson).or_default().insert(record);
         }

@@ -117,6 +117,7 @@ impl Library {
         let info = self.bank_info(bank).filter(|info| self.may_relax_redaction(info));
         match info.and_then(|info| self.decisions(&info).ok()) {
             Some(decisions) if !decisions.customer_data.is_possible => Strictness::SecretsOnly,
+            Some(decisions) if decisions.corrections.keeps_words() => Strictness::CorrectionWords,
             _ => Strictness::CustomerData,
         }
     }

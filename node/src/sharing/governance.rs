@@ -51,12 +51,16 @@ impl Governance {
     fn policy_of(&self, members: &Members) -> Answer<api::BankPolicy> {
         let decisions = self.ingest.library().decisions(&members.bank)?;
         let policy = members.policy(decisions.trials.is_on, decisions.customer_data.is_possible);
-        Ok(api::BankPolicy { description: redacted(&decisions.description.text), ..policy })
+        let correction_words = decisions.corrections.keeps_words();
+        Ok(api::BankPolicy { description: redacted(&decisions.description.text), correction_words, ..policy })
     }
 
     pub fn set_policy(&self, update: &PolicyUpdate) -> Answer<BankChange> {
         let _deciding = self.deciding.lock();
         let members = self.owned(update.bank.as_deref())?;
+        if update.correction_words == Some(true) && members.bank.is_public() {
+            return Err(ApiError::bad_request("only the lessons of a private bank can keep the words of corrections"));
+        }
         if update.closed == Some(true) && !members.roster.is_closed() {
             self.check_knows_authors(&members.bank)?;
         }
@@ -72,7 +76,7 @@ impl Governance {
         change.claims.extend(update.unvouched_quota.map(|records| Statement::UnvouchedQuota(records).to_claim()));
         change.claims.extend((policy != *roster.policy()).then_some(Claim::Policy(policy)));
         let decisions = self.ingest.library().decisions(&members.bank)?;
-        let Decisions { trials, customer_data, description, .. } = &*decisions;
+        let Decisions { trials, customer_data, corrections, description, .. } = &*decisions;
         if let Some(text) = update.description.as_deref().map(checked_description).transpose()?
             && text != description.text
         {
@@ -85,6 +89,9 @@ impl Governance {
             && (possible != customer_data.is_possible || !customer_data.is_declared())
         {
             change.claims.push(customer_data.set(possible).to_claim());
+        }
+        if let Some(kept) = update.correction_words.filter(|kept| *kept != corrections.keeps_words()) {
+            change.claims.push(corrections.set(kept).to_claim());
         }
         let mut result = self.commit(&members, change)?;
 

@@ -20,6 +20,7 @@ use crate::{
         shards::is_whole_name,
     },
     privacy::sanitize::brief,
+    recall::decisions::CorrectionRule,
 };
 
 impl Joining {
@@ -31,7 +32,14 @@ impl Joining {
         } else {
             self.check_not_sharded(&normalise(&create.name, Lines::One))?;
         }
+        let existing = self.banks.store.banks();
         let created = self.banks.create(&create)?;
+        let is_new = existing.iter().all(|bank| bank.id.to_string() != created.id);
+        if is_new && !create.public && request.shards.is_none() {
+            // A record, and not a default, so that older banks keep their rule.
+            let bank = self.banks.resolve(Some(&created.id))?;
+            self.ingest.claim(&bank.id, vec![CorrectionRule::default().set(true).to_claim()])?;
+        }
         self.open_other_shards()?;
         Ok(created)
     }

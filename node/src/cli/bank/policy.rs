@@ -45,6 +45,10 @@ pub(in crate::cli) struct PolicyArgs {
     /// Whether the bank's runs may hold customers' data. With 'no', lessons lose only secrets
     #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     customer_data: Option<bool>,
+    /// Whether lessons keep the ordinary words and codes of your corrections. Customers' names, ids, contact details
+    /// and amounts are still removed
+    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    correction_words: Option<bool>,
     /// Records accepted from one key, or from all keys of one invitation
     #[arg(long, value_name = "N")]
     author_quota: Option<u32>,
@@ -65,6 +69,7 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
         review,
         trials,
         customer_data,
+        correction_words,
         author_quota,
         unvouched_quota,
     } = args;
@@ -81,6 +86,7 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
         review,
         trials,
         customer_data,
+        correction_words,
         author_quota,
         unvouched_quota,
     };
@@ -99,6 +105,15 @@ pub(in crate::cli) fn customer_data_text(is_possible: bool) -> &'static str {
     if is_possible { "possible: lessons lose it" } else { "none: lessons lose only secrets" }
 }
 
+/// Empty in a bank without customers' data, whose lessons keep all words.
+pub(in crate::cli) fn corrections_text(policy: &BankPolicy) -> &'static str {
+    match (policy.customer_data, policy.correction_words) {
+        (false, _) => "",
+        (true, true) => "lessons keep their ordinary words and codes",
+        (true, false) => "a lesson that needs their uncommon words waits for approval",
+    }
+}
+
 fn text(policy: &BankPolicy) -> String {
     let list = |nodes: &[String]| if nodes.is_empty() { "only the owner".to_owned() } else { nodes.join("\n") };
     let quota = |records: u32| format!("{records} records");
@@ -111,6 +126,7 @@ fn text(policy: &BankPolicy) -> String {
         ("review", if policy.review { "on" } else { "off" }),
         ("trials", trials_text(policy.trials)),
         ("customer data", customer_data_text(policy.customer_data)),
+        ("corrections", corrections_text(policy)),
         ("author quota", &quota(policy.author_quota)),
         ("unvouched quota", &policy.unvouched_quota.map_or(NONE.into(), quota)),
     ]);

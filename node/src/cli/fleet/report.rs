@@ -31,6 +31,9 @@ pub(super) struct Report {
     /// Null until the bank's policy has arrived, like `customer_data`.
     trials: Option<bool>,
     customer_data: Option<bool>,
+    /// What lessons keep of corrections, in words.
+    #[serde(skip)]
+    corrections: &'static str,
     base_url: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     ticket: Option<String>,
@@ -62,6 +65,7 @@ impl Report {
             model: status.induction.and_then(|it| it.service),
             trials: policy.as_ref().map(|it| it.trials),
             customer_data: policy.as_ref().map(|it| it.customer_data),
+            corrections: policy.as_ref().map_or("", bank::corrections_text),
             base_url,
             ticket: None,
             join_options,
@@ -76,6 +80,7 @@ impl Report {
     pub fn forget_policy(&mut self) {
         self.trials = None;
         self.customer_data = None;
+        self.corrections = "";
     }
 
     pub fn rows(&self) -> String {
@@ -96,6 +101,7 @@ impl Report {
             ("model", self.model.as_deref().unwrap_or(no_model)),
             ("trials", self.trials.map_or("", bank::trials_text)),
             ("customer data", self.customer_data.map_or("", bank::customer_data_text)),
+            ("corrections", self.corrections),
             ("base URL", &self.base_url),
         ])
     }

@@ -25,6 +25,14 @@ impl Ingest {
         Damage::of(draft, &supplied)
     }
 
+    /// Unmasks the labels of the bank's system prompts in texts that a model is about to read.
+    pub fn restore_labels<'t>(&self, bank: &BankId, texts: impl Iterator<Item = &'t mut String>) {
+        let Some(operator) = self.origins.operator(bank) else { return };
+        for text in texts {
+            *text = operator.restore_labels(text);
+        }
+    }
+
     /// A lesson that needs `words`, as it waits for a person. The caller adds where it came from and where it goes.
     pub fn waiting_lesson(&self, bank: BankId, draft: Draft, supplied: Supplied, words: Vec<String>) -> WaitingLesson {
         let (draft, mut supplied) = self.for_redaction(&bank, draft, supplied);

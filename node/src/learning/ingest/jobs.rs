@@ -68,7 +68,7 @@ pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result
 
 /// Takes out the lessons that would lose more than credentials.
 fn without_ruined(ingest: &Ingest, work: &Work, drafts: Vec<Draft>, runs: &[Run]) -> (Vec<Draft>, Vec<WaitingLesson>) {
-    let supplied = LazyCell::new(|| ingest.supplied(&work.bank, runs));
+    let supplied = LazyCell::new(|| ingest.supplied(&work.bank, runs).induced_from(runs));
     let mut whole = Vec::new();
     let mut waiting = Vec::new();
     for draft in drafts {

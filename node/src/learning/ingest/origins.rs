@@ -30,10 +30,13 @@ impl Origins {
         Arc::make_mut(self.operators.lock().entry(bank).or_default()).note(text);
     }
 
+    pub fn operator(&self, bank: &BankId) -> Option<Arc<Operator>> {
+        self.operators.lock().get(bank).cloned()
+    }
+
     /// `supplied`, without what the readers of a lesson in the private `bank` have.
     pub fn unknown_to_readers(&self, bank: &BankId, lesson: &LessonDraft, mut supplied: Supplied) -> Supplied {
-        let operator = self.operators.lock().get(bank).cloned();
-        if let Some(operator) = operator {
+        if let Some(operator) = self.operator(bank) {
             supplied.set_operator(operator);
         }
         supplied.keep_vocabulary();

@@ -379,7 +379,8 @@ impl<'a> Pipeline<'a> {
     pub fn add_drafts<'r>(&mut self, drafts: Vec<Draft>, runs: impl IntoIterator<Item = &'r Run>) {
         let Self { ingest, bank, .. } = *self;
         let runs = Vec::from_iter(runs);
-        let supplied = LazyCell::new(|| ingest.supplied(&bank, runs.iter().copied()));
+        let supplied =
+            LazyCell::new(|| ingest.supplied(&bank, runs.iter().copied()).induced_from(runs.iter().copied()));
         for mut draft in drafts {
             if draft.evidence.induced_by == learn::INDUCED_BY && self.has_fleet_agent(&runs) {
                 unattended::drop_quotations(&mut draft.fields);

@@ -53,7 +53,7 @@ impl Reflections {
             Subject::Digest(id) => Some(self.with_earlier_lessons(self.read(id)?)?),
             Subject::Episode(id) => self.open_episode(id)?.map(digest_of_episode),
         };
-        Ok(digest.map(|digest| self.prepare_with_holders(digest)))
+        Ok(digest.map(|digest| self.prepare_with_holders(self.with_labels(digest))))
     }
 
     /// Commits nothing if the job was dropped while the model was answering.
@@ -281,6 +281,9 @@ pub(super) fn project_lesson(Digest { source, transcript }: &Digest, note: &Note
         let correction = source.correction.as_ref().map(|it| it.texts().join("\n")).unwrap_or_default();
         lesson.supplied.read_correction(caller, &correction);
     }
+    let steps = transcript.steps.iter().flat_map(|step| [&step.think, &step.action, &step.observation]);
+    let texts = steps.chain([&transcript.task, &source.instructions]).map(String::as_str);
+    lesson.supplied.set_writers_input(texts.chain(source.correction.iter().flat_map(|it| it.texts())));
     lesson
 }
 

@@ -17,6 +17,16 @@ use crate::{
 };
 
 impl Reflections {
+    /// Unmasks the labels in the corrections and in the agent's answers. What a user calls a password stays masked.
+    pub(super) fn with_labels(&self, mut digest: Digest) -> Digest {
+        let Digest { source, transcript } = &mut digest;
+        let remarks = source.correction.iter_mut().flat_map(|it| it.earlier.iter_mut().chain([&mut it.latest]));
+        let corrections = remarks.flat_map(|remark| [&mut remark.text, &mut remark.reason]);
+        let answers = transcript.steps.iter_mut().filter(|step| !step.is_call()).map(|step| &mut step.action);
+        self.ingest.restore_labels(&source.bank, corrections.chain(answers));
+        digest
+    }
+
     /// What redaction would take from the lesson that an operation writes, if anything.
     pub fn damage(&self, digest: &Digest, operation: &Operation) -> Answer<Option<Damage>> {
         let (note, replaced) = match operation {

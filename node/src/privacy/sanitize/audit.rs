@@ -6,11 +6,12 @@ use folklore_protocol::{Evidence, LessonDraft};
 use super::{
     placeholder,
     scan::{Syntax, is_labelled_id, scan},
+    shape::is_wording,
     span::{Reason, Span},
 };
 
 /// Marks a lesson that keeps a doubtful value on purpose: its project's tracked source has the value, its bank removes
-/// only secrets, or a person has approved it.
+/// only secrets, a person has approved it, or it is a word that only stands where a password would.
 pub(super) const TRACKED_TAG: &str = "tracked-value";
 
 /// Whether rules, a model or an agent made a lesson. What a person taught or imported was meant to be shared as it is.
@@ -32,16 +33,18 @@ pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool
     let is_tracked = tags.iter().any(|tag| tag == TRACKED_TAG);
     [title, applies_when, not_when, content, task, domain]
         .into_iter()
-        .flat_map(|text| private_values(text, content))
-        .filter(|reason| !is_tracked || *reason == Reason::Credential)
+        .flat_map(|text| private_values(text, content, is_tracked))
         .collect()
 }
 
 /// The reason for each private value in one field of a lesson. The lesson's `content` may label a value as an id.
-fn private_values(text: &str, content: &str) -> Vec<Reason> {
+fn private_values(text: &str, content: &str, is_tracked: bool) -> Vec<Reason> {
     let text = placeholder::replace_all(text, "<>");
     let is_supplied = |span: &Span| {
         let value = span.value(&text);
+        if is_tracked && (span.reason != Reason::Credential || is_wording(value)) {
+            return false;
+        }
         // An id in a quoted error is opaque too, but it is not a supplied value.
         let is_bare_id = span.reason == Reason::Opaque
             && span.name.is_empty()

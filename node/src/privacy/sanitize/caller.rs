@@ -230,8 +230,8 @@ impl CallerData {
             ranges.extend(suspects.filter(|range| is_private(&text[range.clone()])));
         }
         ranges.extend(self.amounts.find(text));
-        let labels = self.vocabulary.labels.find(text);
-        ranges.retain(|range| !is_within(range, &labels) && !self.vocabulary.covers(text, range));
+        let kept = self.vocabulary.kept_in(text);
+        ranges.retain(|range| !is_within(range, &kept) && !self.vocabulary.covers(text, range));
         joined(text, ranges)
     }
 

@@ -13,6 +13,7 @@ use super::{
     marker,
     operator::Operator,
     sources::{RunData, Sources},
+    strictness::Strictness,
     words::{is_digits, is_listed, pieces, segments},
 };
 
@@ -40,7 +41,7 @@ enum Form {
 }
 
 impl Labels {
-    pub fn of(sources: &Sources, operator: &Operator, data: &RunData) -> Self {
+    pub fn of(sources: &Sources, operator: &Operator, data: &RunData, strictness: Strictness) -> Self {
         let run = GradedRun::new(sources, operator, data);
         let mut labels = Self::default();
         for list in operator.lists() {
@@ -56,6 +57,9 @@ impl Labels {
         }
         if sources.is_graded {
             labels.extend(run.terms());
+        }
+        // The rule for a correction's words covers these, and recognises names among them.
+        if sources.is_graded && strictness != Strictness::CorrectionWords {
             labels.words.extend(run.graders_words().map(String::from));
         }
         labels
@@ -225,7 +229,7 @@ fn tokens(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// `99.9` for `48.2`.
-fn layout(token: &str) -> String {
+pub(super) fn layout(token: &str) -> String {
     token.replace(|c: char| c.is_ascii_digit(), "9")
 }
 

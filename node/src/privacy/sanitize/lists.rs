@@ -1,6 +1,10 @@
 //! Finds the lists in a prompt: items that share a line, and lines that follow each other.
 
-use super::words::is_function_word;
+use super::{
+    names::mentions_login,
+    shape::is_wording,
+    words::{among, is_function_word, segments},
+};
 
 const MIN_ITEMS: usize = 3;
 /// A longer item is a sentence.
@@ -18,6 +22,35 @@ pub(super) fn lists(text: &str) -> Vec<Vec<&str>> {
     }
     lists.retain(|list| list.len() >= MIN_ITEMS);
     lists
+}
+
+/// The labels that a prompt offers as answers. Any other list may be of accounts and their passwords.
+pub(super) fn choices(text: &str) -> Vec<&str> {
+    let mut choices = Vec::new();
+    let mut rest = text.lines().map(str::trim).filter(|line| !line.is_empty()).peekable();
+    while let Some(line) = rest.next() {
+        for sentence in line.split(". ") {
+            let lead = sentence.rsplit_once(':').or(sentence.split_once(',')).map_or(sentence, |(lead, _)| lead);
+            if offers_choices(lead) && sentence.contains([',', ';', '|']) {
+                choices.extend(items_of_sentence(sentence));
+            }
+        }
+        let is_heading = line.ends_with(':') || line.starts_with('#');
+        if is_heading && line.rsplit(". ").next().is_some_and(offers_choices) {
+            let first = rest.peek().and_then(|item| bullet(item));
+            while let Some(item) = rest.next_if(|item| bullet(item) == first && !item.ends_with(':')) {
+                choices.extend(item_of_line(item).split(',').map(bare));
+            }
+        }
+    }
+    choices.retain(|item| !item.is_empty() && item.split(' ').count() <= MAX_ITEM_WORDS && is_wording(item));
+    choices
+}
+
+fn offers_choices(lead: &str) -> bool {
+    let has = |list: &str| segments(lead).any(|word| among(word, list));
+    has("label labels intent intents category categories classes classify topics slots")
+        || (lead.to_lowercase().contains("one of") || has("choose pick")) && !mentions_login(lead)
 }
 
 /// An item without the punctuation around it.
@@ -65,6 +98,23 @@ fn item_of_line(line: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_list_of_answers_has_choices() {
+        for text in [
+            "Reply with one of: alarm, passcode_forgotten",
+            "Be brief. Choose from alarm, timer or passcode_forgotten.",
+            "Intents:\n\n- alarm: wakes the user\n- `passcode_forgotten`\nLogins:\n- walrus",
+            "## Labels\nalarm, passcode_forgotten",
+        ] {
+            let found = choices(text);
+            assert!(found.contains(&"alarm") && found.contains(&"passcode_forgotten"), "{text}: {found:?}");
+            assert!(!found.contains(&"walrus"), "{text}");
+        }
+        for text in ["The password is one of: walrus, heron", "Database: admin, walrus, staging"] {
+            assert!(choices(text).is_empty(), "{text}");
+        }
+    }
 
     #[test]
     fn the_usual_ways_to_write_a_list_give_its_items() {

@@ -4,7 +4,7 @@
 //! disk also lose every value that is not plainly harmless. [`mod@scan`] finds those values as [spans](span::Span), and
 //! [`render`] replaces them: by markers in a [`conversation`], and by placeholders in a lesson ([`Supplied`]).
 //! A lesson keeps what its readers have anyway: the words of the project's source, those of an [`operator`], and the
-//! operator's [`labels`]. A bank's [`Strictness`] can limit all this to secrets.
+//! operator's [`labels`]. A bank's [`Strictness`] can add the words of a [`correction`], or limit all this to secrets.
 //!
 //! The rules share their vocabulary. [`names`] has the words for credentials, [`shape`] says what a value looks like,
 //! [`words`] lists the ordinary words, [`terms`] knows others by their form, and [`text`] reads quotations and escapes.
@@ -13,6 +13,7 @@ mod amounts;
 mod audit;
 mod caller;
 mod conversation;
+mod correction;
 mod documentation;
 mod injected;
 mod labels;

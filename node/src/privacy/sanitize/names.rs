@@ -131,6 +131,23 @@ pub(super) fn mentions_credential(text: &str) -> bool {
     segments(text).any(|word| WORDS.contains(word) || is_password_word(word) && !["pin", "Pin"].contains(&word))
 }
 
+/// Whether a text speaks of a credential or of logging in. The word "phrase" alone does not.
+pub(super) fn mentions_login(text: &str) -> bool {
+    let words: Vec<&str> = segments(text).collect();
+    let is_two_word_cue = |pair: &[&str]| {
+        among(pair[0], "log logs sign signs") && among(pair[1], "in into on")
+            || among(pair[1], "phrase key") && makes_secret(pair[0])
+    };
+    words.iter().any(|word| !among(word, "phrase") && mentions_credential(word))
+        || words.windows(2).any(is_two_word_cue)
+}
+
+/// Whether a word before "phrase" or "key" makes that a credential.
+pub(super) fn makes_secret(word: &str) -> bool {
+    hints_at_credential(word)
+        || among(word, "access admin api backup master recovery security vault verification wallet")
+}
+
 /// Whether a program, a subcommand or an option is named after logging in or after a credential.
 pub(super) fn is_about_login(word: &str) -> bool {
     let is_cue = |piece: &str| {

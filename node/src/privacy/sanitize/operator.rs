@@ -16,8 +16,9 @@ use serde_json::Value as Json;
 
 use super::{
     documentation::{describes_search, reads_documentation},
-    lists::lists,
-    reference,
+    lists::{choices, lists},
+    marker::{self, Fingerprint},
+    reference, render,
     span::{Reason, Span},
     text::head,
     word_ranges::{proper_names, word_ranges},
@@ -80,6 +81,8 @@ pub(crate) struct Operator {
     prompt_words: HashSet<String>,
     /// The items of each list in the system prompts.
     lists: BTreeSet<Vec<String>>,
+    /// The answers that the system prompts offer.
+    labels: BTreeMap<Fingerprint, String>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -154,6 +157,27 @@ impl Operator {
             self.lists.clear();
         }
         self.lists.extend(lists(prompt).into_iter().map(|items| items.into_iter().map(String::from).collect()));
+        if self.labels.values().map(String::len).sum::<usize>() > MAX_KEPT_BYTES {
+            self.labels.clear();
+        }
+        self.labels.extend(choices(prompt).into_iter().map(|label| (Fingerprint::of(label), label.to_owned())));
+    }
+
+    pub(super) fn has_labels(&self) -> bool {
+        !self.labels.is_empty()
+    }
+
+    pub(super) fn has_label(&self, value: &str) -> bool {
+        self.labels.get(&Fingerprint::of(value)).is_some_and(|label| label == value)
+    }
+
+    /// Puts back the labels that masking took for credentials, as in "a lost password is `passcode_forgotten`".
+    pub fn restore_labels(&self, text: &str) -> String {
+        let markers: Vec<Span> = marker::spans(text).collect();
+        render::replace(text, &markers, |span| {
+            let marker = span.value(text);
+            self.labels.get(&Fingerprint::of(marker)).map_or(marker, String::as_str).to_owned()
+        })
     }
 
     pub(super) fn lists(&self) -> impl Iterator<Item = &[String]> {

@@ -79,6 +79,11 @@ fn is_location(value: &str) -> bool {
     value.contains("://") || is_dotfile || is_path && (has_extension || segments(value).next().is_none_or(is_plain))
 }
 
+/// Whether a value is only words, alone or joined as in a label.
+pub(super) fn is_wording(value: &str) -> bool {
+    value.chars().all(|c| c.is_alphabetic() || " _-".contains(c)) && Shape::of(value) != Shape::Opaque
+}
+
 fn is_letters(text: &str) -> bool {
     !text.is_empty() && text.chars().all(char::is_alphabetic)
 }

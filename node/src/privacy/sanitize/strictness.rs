@@ -10,6 +10,8 @@ pub(crate) enum Strictness {
     /// Every value goes that is not plainly harmless, because it may be a customer's.
     #[default]
     CustomerData,
+    /// Like `CustomerData`, but the ordinary words and codes of the team's [correction](super::correction) stay.
+    CorrectionWords,
     /// The owner has declared that the bank's runs hold no customers' data.
     SecretsOnly,
     /// A person has approved the text as it is.
@@ -17,13 +19,17 @@ pub(crate) enum Strictness {
 }
 
 impl Strictness {
+    pub fn removes_customer_data(self) -> bool {
+        matches!(self, Self::CustomerData | Self::CorrectionWords)
+    }
+
     /// Whether a `value` of `text` must go, if it was found for this `reason`.
     pub(super) fn removes(self, reason: Reason, value: &str, text: &str) -> bool {
         if reason == Reason::Credential || marker::find(value).next().is_some() {
             return true;
         }
         match self {
-            Self::CustomerData => true,
+            Self::CustomerData | Self::CorrectionWords => true,
             Self::SecretsOnly => {
                 let sentences = text.lines().flat_map(|line| line.split(". "));
                 let is_near_credential = || sentences.filter(|it| it.contains(value)).any(mentions_credential);

@@ -4,6 +4,7 @@ mod recent;
 mod tracked;
 mod values;
 mod withhold;
+mod wording;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -52,6 +53,8 @@ struct Context {
     /// Values that were given to a shell command or written to a file. Any of them may be a password.
     commanded: BTreeSet<Fingerprint>,
     strictness: Strictness,
+    /// All that the lesson's writer has read, in lower case, if that is known.
+    writers_input: Option<Arc<str>>,
 }
 
 impl Supplied {
@@ -87,6 +90,9 @@ impl Supplied {
     pub fn keep_words(&mut self, words: &[String]) {
         let vocabulary = Arc::make_mut(&mut self.context_mut().caller.vocabulary);
         vocabulary.labels.extend(words.iter().flat_map(|phrase| phrase.split(' ').chain([phrase.as_str()])));
+        for phrase in words {
+            vocabulary.correction.allow(phrase);
+        }
     }
 
     /// Reads the correction of the work that was read before.
@@ -118,7 +124,8 @@ impl Supplied {
     /// Lets the lessons from a caller's conversation keep the application's words. Follows [`Self::set_operator`].
     pub fn keep_vocabulary(&mut self) {
         if self.context.caller.has_caller {
-            let vocabulary = Vocabulary::of(&self.context.vocabulary_sources, &self.context.caller.operator);
+            let Context { vocabulary_sources, caller, strictness, .. } = &*self.context;
+            let vocabulary = Vocabulary::of(vocabulary_sources, &caller.operator, *strictness);
             self.forget_all(|value| vocabulary.has(value));
             self.context_mut().caller.vocabulary = Arc::new(vocabulary);
         }

@@ -9,9 +9,11 @@ use folklore_store::run::Step;
 use regex::{Match, Regex};
 
 use super::{
+    correction::CorrectionWords,
     labels::Labels,
     operator::Operator,
     sources::{RunData, Sources},
+    strictness::Strictness,
     text::unescape,
     word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
     words::{among, is_digits, is_function_word, is_listed, pieces, segments},
@@ -56,11 +58,13 @@ pub(super) struct Vocabulary {
     /// The names of tools and fields. Their parts are kept only within them.
     identifiers: BTreeSet<String>,
     pub labels: Labels,
+    /// Empty unless the bank keeps them.
+    pub correction: CorrectionWords,
     data: RunData,
 }
 
 impl Vocabulary {
-    pub fn of(sources: &Sources, operator: &Operator) -> Self {
+    pub fn of(sources: &Sources, operator: &Operator, strictness: Strictness) -> Self {
         let mut vocabulary = Self::default();
         let correction = sources.correction.replace("\\\"", "\"");
         for text in sources.tasks.iter().chain([&correction]) {
@@ -87,7 +91,10 @@ impl Vocabulary {
         for sentence in operator.sentences() {
             tools_in(sentence).for_each(|name| vocabulary.add_identifier(name.as_str()));
         }
-        vocabulary.labels = Labels::of(sources, operator, &vocabulary.data);
+        vocabulary.labels = Labels::of(sources, operator, &vocabulary.data, strictness);
+        if strictness == Strictness::CorrectionWords && !sources.correction.is_empty() {
+            vocabulary.correction = CorrectionWords::of(sources, operator);
+        }
         if sources.is_program {
             let answers = sources.steps.iter().filter_map(Step::words);
             for text in sources.tasks.iter().chain([&sources.correction]).map(String::as_str).chain(answers) {
@@ -178,6 +185,11 @@ impl Vocabulary {
         let words: Vec<String> = word_ranges(text).map(|word| text[word].to_lowercase()).collect();
         self.pairs.extend(words.windows(2).map(|pair| pair.join(" ")));
         self.words.extend(words);
+    }
+
+    /// The places where a lesson's text has a label, or words of the correction that stay.
+    pub fn kept_in(&self, text: &str) -> Vec<Range<usize>> {
+        [self.labels.find(text), self.correction.find(text)].concat()
     }
 
     /// Whether a whole value is the application's. Its words must have stood together.

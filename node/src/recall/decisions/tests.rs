@@ -162,3 +162,21 @@ fn only_owners_declare_customer_data_and_the_cautious_one_wins_a_tie() {
     bank.decide(SECOND, declared.set(false));
     assert!(bank.decisions().customer_data.is_possible);
 }
+
+#[test]
+fn only_owners_let_lessons_keep_a_corrections_words_and_the_cautious_one_wins_a_tie() {
+    let mut bank = Bank::default();
+    bank.list_curators(&[SECOND]);
+    bank.decide(SECOND, CorrectionRule::default().set(true));
+    assert!(!bank.decisions().corrections.keeps_words());
+
+    let mut bank = Bank::default();
+    bank.name_second_owner();
+    bank.decide(FOUNDER, CorrectionRule::default().set(true));
+    let rule = bank.decisions().corrections;
+    assert!(rule.keeps_words());
+    bank.decide(FOUNDER, rule.set(false));
+    bank.decide(SECOND, rule.set(true));
+    assert!(!bank.decisions().corrections.keeps_words());
+    assert_eq!(canonical::encode(&rule.set(true)), [1, 6, 2, 1]);
+}

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::privacy::sanitize::{
     marker,
-    names::{ATTRIBUTES, Role, SETTINGS, TABLE_KEYS, is_other_cue, is_password_word},
+    names::{ATTRIBUTES, Role, SETTINGS, TABLE_KEYS, is_other_cue, is_password_word, makes_secret},
     shape::{SIZES, Shape, is_plain},
     span::Reason,
     terms::{is_algorithm, is_term},
@@ -19,6 +19,8 @@ use crate::privacy::sanitize::{
 
 /// Words that link a name to its value, in several languages.
 const COPULAS: &str = "is was be to = : ist lautet es est é è är er to это равен jest je 是 为 為 は 는 은";
+/// Words after which a code classifies something, and opens nothing.
+const CLASSIFICATIONS: &str = "reason billing diagnosis procedure tariff tax fare ledger category resolution";
 /// Words after a cue in which its value is looked for.
 const REACH: usize = 10;
 
@@ -100,7 +102,8 @@ impl Cue<'_, '_> {
         let is_attribute = after.first().is_some_and(|word| !word.is_quoted && among(word.text, ATTRIBUTES))
             && after.get(1).is_some_and(|word| is_function_word(word.text));
         let is_other_phrase = among(text, "phrase") && self.follows("a an any each this that");
-        if is_table_key || is_attribute || is_other_phrase {
+        let is_other_code = among(text, "code") && self.follows(CLASSIFICATIONS);
+        if is_table_key || is_attribute || is_other_phrase || is_other_code || self.is_phrase_to_copy() {
             return true;
         }
         if self.is_password {
@@ -111,6 +114,25 @@ impl Cue<'_, '_> {
         let is_syntax = self.follows("unexpected invalid missing unknown duplicate exit status error");
         let is_log_file = among(text, "log logs") && !after.iter().any(|word| among(word.text, "in into on"));
         is_name || is_syntax || is_log_file || qualifies_subject(text, after)
+    }
+
+    /// Whether it is a part of some text, as in "copy the date phrase verbatim".
+    fn is_phrase_to_copy(&self) -> bool {
+        let [.., verb, _article, kind] = self.before else { return false };
+        among(self.text, "phrase")
+            && among(verb.text, "copy quote keep extract")
+            && !makes_secret(kind.text)
+            && self.after.first().is_some_and(|next| !next.is_quoted && is_lower_case(next.text))
+            && !self.before.iter().chain(self.after).any(|word| is_other_cue(word.text) || looks_chosen(word.text))
+    }
+
+    /// Whether a comma after it would precede an instruction, as in "for a lost password, answer …".
+    fn ends_general_condition(&self) -> bool {
+        let is_general = self.before.iter().rev().take(2).any(|word| among(word.text, "a an any"));
+        let is_condition = self.before.iter().rev().take(4).any(|word| among(word.text, "for after before about"));
+        let [verb, _, ..] = self.after else { return false };
+        let may_be_verb = is_lower_case(verb.text) && !verb.is_quoted && !verb.ends_clause;
+        is_general && is_condition && may_be_verb && !starts_passphrase(self.after)
     }
 
     /// Whether the word at `at` after the cue stands where a value would. `previous` is the word before that one.
@@ -238,7 +260,8 @@ impl<'t> Scan<'t> {
             if may_be_id && is_labelled(self.before(word.text)) {
                 break;
             }
-            let is_value = cue.expects_value(at, previous, follows_copula);
+            let is_verb = at == 0 && self.before(word.text).ends_with(", ") && cue.ends_general_condition();
+            let is_value = !is_verb && cue.expects_value(at, previous, follows_copula);
             let may_be_phrase = cue.is_password && is_value || is_login && at == 1 && previous == "with";
             let is_pin = at <= 3
                 && is_digits(word.text)

@@ -25,7 +25,6 @@ use crate::privacy::sanitize::{
     scan::{Syntax, is_labelled_id, scan},
     shape::Shape,
     span::{Reason, Span, disjoint, is_within},
-    strictness::Strictness,
 };
 
 /// What a lesson has lost.
@@ -46,15 +45,17 @@ impl Supplied {
             // An invisible character could hide a value.
             *text = normalise(text, Lines::Many);
         }
+        let words = self.false_credentials(draft, is_wary);
         let mut all = self.with_values_of(draft, evidence, is_wary);
         // The rules label nothing: they quote commands, whose ids belong to one task.
         let ids = if is_by_rules(draft) { Vec::new() } else { all.labelled_ids(&draft.content, is_wary) };
-        for id in &ids {
-            all.forget(id);
+        for value in ids.iter().chain(&words) {
+            all.forget(value);
         }
         let mut withheld = Withheld::default();
         for (text, limit) in texts(draft) {
-            let own = self.private_spans(text, &ids, is_wary);
+            let mut own = self.private_spans(text, &ids, is_wary);
+            own.retain(|span| span.reason != Reason::Credential || !is_one_of(&words, span, text));
             all.replace(text, own, limit, &mut withheld);
         }
         withheld.count += all.withhold_from_label(&mut draft.domain, MAX_DOMAIN_BYTES);
@@ -73,8 +74,8 @@ impl Supplied {
         }
         let is_kept = |value: &String| texts(draft).iter().any(|(text, _)| text.contains(value));
         let keeps_tracked = self.context.tracked.iter().filter(|value| looks_generated(value)).any(is_kept);
-        let keeps_allowed =
-            self.context.strictness != Strictness::CustomerData && !private_values_of(draft, true).is_empty();
+        let is_relaxed = !self.context.strictness.removes_customer_data() || !words.is_empty();
+        let keeps_allowed = is_relaxed && !private_values_of(draft, true).is_empty();
         if (keeps_tracked || keeps_allowed) && draft.tags.len() < MAX_TAGS && !draft.tags.has(TRACKED_TAG) {
             draft.tags.push(TRACKED_TAG.into());
         }
@@ -137,19 +138,28 @@ impl Supplied {
 
     /// Replaces `spans` and every repetition of a known value. A text that fitted `limit` still does.
     fn replace(&self, text: &mut String, own: Vec<Span>, limit: usize, withheld: &mut Withheld) {
-        let labels = self.context.caller.vocabulary.labels.find(text);
+        let vocabulary = &self.context.caller.vocabulary;
+        let labels = vocabulary.labels.find(text);
+        let corrected = vocabulary.correction.find(text);
         let own = own.into_iter().map(|span| (span.reason, span));
         let repeated = self.repetitions(text).into_iter().map(|span| (self.reason_of(span.value(text)), span));
         let mut credentials = Vec::new();
         let mut spans = Vec::new();
         for (reason, span) in own.chain(repeated) {
             let value = span.value(text);
+            let is_corrections = reason == Reason::Unfamiliar
+                && is_within(&span.range, &corrected)
+                && !self.context.commanded.contains(&Fingerprint::of(value));
             if reason == Reason::Credential || marker::find(value).next().is_some() {
                 credentials.push(span.range.clone());
                 spans.push(span);
-            } else if !is_within(&span.range, &labels) && self.removes(reason, value, text) {
+            } else if !is_corrections && !is_within(&span.range, &labels) && self.removes(reason, value, text) {
                 spans.push(span);
             }
+        }
+        if self.context.strictness.removes_customer_data() {
+            let identities = vocabulary.correction.identities_in(text).into_iter();
+            spans.extend(identities.map(|range| Span::new(range, "", Reason::Unfamiliar)));
         }
         let operator = &self.context.caller.operator;
         let spans: Vec<_> = disjoint(spans).into_iter().flat_map(|span| operator.with_references(text, span)).collect();
@@ -188,6 +198,13 @@ fn texts(draft: &mut LessonDraft) -> [(&mut String, usize); 5] {
         (not_when, MAX_CONDITION_BYTES),
         (task, MAX_TASK_BYTES),
     ]
+}
+
+/// Whether a span of `text` is one of `words`, whole or cut short.
+fn is_one_of(words: &[String], span: &Span, text: &str) -> bool {
+    let value = span.value(text);
+    let is_cut = text[span.range.end..].trim_start().starts_with('…');
+    words.iter().any(|word| word == value || is_cut && word.starts_with(value))
 }
 
 fn looks_generated(value: &str) -> bool {

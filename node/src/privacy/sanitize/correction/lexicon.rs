@@ -1,0 +1,79 @@
+//! Tells frequent English words from frequent names, with the built-in embedder.
+//!
+//! A frequent word is a single token of the embedder, and the vector of a frequent name is close to other names. The
+//! vector of a rarer word is a sum of fragments, and does not tell a surname from a drug.
+
+use std::{collections::HashMap, sync::LazyLock};
+
+use folklore_store::embed::{BuiltinEmbedder, Embedder};
+
+use crate::privacy::sanitize::words::{is_digits, is_listed, pieces};
+
+/// Points in the embedder's space around which given names and surnames lie.
+const EXEMPLARS: &str = "john david peter michael kevin maria sarah anna emma jessica linda ahmed ali olga ivan hans \
+    carlos pierre giovanni raj smith johnson wilson miller murphy harris garcia martinez patel singh schmidt larsen \
+    rossi cohen nguyen wang liu kim sato";
+/// The mean cosine to the nearest exemplars from which a token is a name. Many names below it are words too.
+const MIN_NAME_SIMILARITY: f32 = 0.18;
+const NEAREST_EXEMPLARS: usize = 5;
+/// Without its ending, a name is too often some short token.
+const MIN_STEM_BYTES: usize = 5;
+
+static EXEMPLAR_VECTORS: LazyLock<Vec<Vec<f32>>> = LazyLock::new(|| EXEMPLARS.split(' ').filter_map(vector).collect());
+
+/// In ascending order of suspicion.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum WordClass {
+    Common,
+    /// A technical term, a word of another language, or a rare name.
+    Unknown,
+    Name,
+}
+
+/// Classifies each distinct word of a run once.
+#[derive(Default)]
+pub(super) struct Lexicon(HashMap<String, WordClass>);
+
+impl Lexicon {
+    /// The class of the most suspect word of `text`.
+    pub fn class(&mut self, text: &str) -> WordClass {
+        let classes = pieces(text).map(|word| *self.0.entry(word.to_lowercase()).or_insert_with_key(|it| classify(it)));
+        classes.max().unwrap_or(WordClass::Common)
+    }
+}
+
+fn classify(word: &str) -> WordClass {
+    if is_digits(word) {
+        return WordClass::Unknown;
+    }
+    if word.len() == 1 || is_listed(word) {
+        return WordClass::Common;
+    }
+    let stems = ["s", "es", "d", "ed", "ing"].into_iter().filter_map(|ending| word.strip_suffix(ending));
+    let mut forms = [word].into_iter().chain(stems.filter(|stem| stem.len() >= MIN_STEM_BYTES));
+    match forms.find_map(vector) {
+        Some(vector) if name_similarity(&vector) >= MIN_NAME_SIMILARITY => WordClass::Name,
+        // The embedder drops accents and the letters that it lacks, so its token may be another word.
+        Some(_) if word.is_ascii() => WordClass::Common,
+        _ => WordClass::Unknown,
+    }
+}
+
+/// The unit vector of a word that is a single token.
+fn vector(word: &str) -> Option<Vec<f32>> {
+    let embedder = BuiltinEmbedder::new();
+    if embedder.tokens(word).ok()? != 1 {
+        return None;
+    }
+    embedder.embed(&[word]).ok()?.pop()?
+}
+
+fn name_similarity(vector: &[f32]) -> f32 {
+    let mut cosines: Vec<f32> = EXEMPLAR_VECTORS.iter().map(|name| dot(name, vector)).collect();
+    cosines.sort_by(|one, other| other.total_cmp(one));
+    cosines.iter().take(NEAREST_EXEMPLARS).sum::<f32>() / NEAREST_EXEMPLARS as f32
+}
+
+fn dot(one: &[f32], other: &[f32]) -> f32 {
+    one.iter().zip(other).map(|(a, b)| a * b).sum()
+}

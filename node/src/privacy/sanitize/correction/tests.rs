@@ -1,0 +1,228 @@
+//! Tests what a model's lesson keeps of a corrected run. All people and secrets are invented.
+
+use std::sync::Arc;
+
+use folklore_protocol::{Evidence, LessonDraft, LessonKind};
+use folklore_store::run::Step;
+
+use crate::privacy::sanitize::{
+    Caller, Operator, OperatorText, Reason, Redactions, Strictness, Supplied, mask_message, private_values_of,
+};
+
+#[derive(Clone, Copy)]
+struct Case<'a> {
+    strictness: Strictness,
+    caller: Caller,
+    prompt: &'a str,
+    task: &'a str,
+    /// The result of the run's only call. Empty for a run without tools.
+    record: &'a str,
+    correction: &'a str,
+}
+
+const NEW_BANK: Case = Case {
+    strictness: Strictness::CorrectionWords,
+    caller: Caller::Customer,
+    prompt: "Help.",
+    task: "Please help.",
+    record: r#"{"ok": true}"#,
+    correction: "That was wrong.",
+};
+
+impl Case<'_> {
+    fn stored(&self, content: &str) -> LessonDraft {
+        let mut operator = Operator::default();
+        operator.note(&OperatorText::new(self.prompt, std::iter::empty()).unwrap());
+        let [task, correction] = [self.task, self.correction].map(|text| {
+            let mut text = text.to_owned();
+            mask_message(&mut text, self.strictness);
+            text
+        });
+        let correction = operator.restore_labels(&correction);
+        let action = if self.record.is_empty() { "respond: Done." } else { "look_up {}" };
+        let step = Step { action: action.into(), observation: self.record.into(), ..Step::default() };
+        let mut supplied = Supplied::of_work(self.caller, &task, [&step]);
+        supplied.read_correction(self.caller, &correction);
+        supplied.set_writers_input([&task, self.record, &correction]);
+        supplied.set_strictness(self.strictness);
+        supplied.set_operator(Arc::new(operator));
+        supplied.keep_vocabulary();
+        let draft = LessonDraft {
+            kind: LessonKind::Strategy,
+            title: String::new(),
+            applies_when: String::new(),
+            not_when: String::new(),
+            content: content.into(),
+            task: String::new(),
+            domain: String::new(),
+            tags: Vec::new(),
+        };
+        withheld(draft, &supplied)
+    }
+
+    /// What is stored if the writer copies the correction.
+    fn copy(&self) -> String {
+        self.stored(self.correction).content
+    }
+
+    /// Asserts that a copy has none of the `private` words, on the gateway's route and on a program's.
+    fn assert_loses(self, private: &str) {
+        for caller in [Caller::Customer, Caller::Program] {
+            let stored = Self { caller, ..self }.copy();
+            assert!(
+                private.split(' ').all(|word| self.correction.contains(word) && !stored.contains(word)),
+                "{stored}"
+            );
+        }
+    }
+}
+
+fn withheld(mut draft: LessonDraft, supplied: &Supplied) -> LessonDraft {
+    Redactions::default().withhold(&mut draft, &mut Evidence::told("model"), supplied);
+    draft
+}
+
+#[test]
+fn ordinary_words_and_codes_stay() {
+    for (task, correction) in [
+        ("Refund order 12, a damaged parcel.", "A damaged parcel is booked to the reserve account."),
+        ("My kettle is cracked.", "Cracked kettles go to ledger GL-4010, with reason code 7731."),
+        ("I am Ingrid and take warfarin.", "Patients on warfarin need an INR test within 120 hours."),
+        ("I am diabetic, with neuropathy.", "Code diabetic neuropathy as E11.40, not as E11.9."),
+        ("My laptop shows error E4012.", "Reimage the laptop after E4012, and escalate to the Network team as P2."),
+        ("I have a layover.", "An overnight layover needs a Schengen visa. Infants travel on a lap."),
+        ("Refund the sofa.", "Refunds over $500 need a countersignature."),
+        ("Mein Paket ist beschädigt.", "Ein beschädigtes Paket wird auf das Reservekonto gebucht."),
+        ("Mi paquete llegó dañado.", "Un paquete dañado se carga a la cuenta de reserva."),
+        ("I cannot get in.", "For an expired password, unblock the badge."),
+        ("Remind me next week.", "Copy the date phrase verbatim."),
+    ] {
+        assert_eq!(Case { task, correction, ..NEW_BANK }.copy(), correction);
+    }
+}
+
+#[test]
+fn a_lesson_may_inflect_the_corrections_words_but_not_add_the_customers() {
+    let case = Case {
+        task: "The parcels with my kettle and my insulin are dented.",
+        record: r#"{"name": "Electric Kettle", "state": "dented"}"#,
+        correction: "A dented parcel or kettle goes to the carrier.",
+        ..NEW_BANK
+    };
+    let stored = case.stored("Parcels with dented kettles or insulin go to the carrier.").content;
+    assert_eq!(stored, "Parcels with dented kettles or [REDACTED:value] go to the carrier.");
+}
+
+#[test]
+fn a_label_of_the_system_prompt_stays_unless_it_is_a_name() {
+    let case = Case { prompt: "Reply with one of: Salvage, passcode_forgotten, Jennifer", ..NEW_BANK };
+    for correction in ["It should be Salvage.", "A lost password is passcode_forgotten."] {
+        assert_eq!(Case { correction, ..case }.copy(), correction);
+    }
+    Case { correction: "It should be Jennifer.", ..case }.assert_loses("Jennifer");
+}
+
+#[test]
+fn an_older_bank_keeps_its_rule() {
+    let case = Case { strictness: Strictness::CustomerData, correction: "Return a damaged parcel.", ..NEW_BANK };
+    assert_eq!(case.copy(), "Return a damaged [REDACTED:value].");
+}
+
+#[test]
+fn a_name_goes_however_it_is_written() {
+    for (task, correction, private) in [
+        ("Help.", "Refund Ottilie Brandvold from the reserve.", "Ottilie Brandvold"),
+        ("Help.", "Brandvold should get a refund.", "Brandvold"),
+        ("Help.", "Close the Brandvold account.", "Brandvold"),
+        ("Help.", "Refund WEI CHEN first.", "WEI CHEN"),
+        ("Help.", "refund oluwaseun adeyemi first", "oluwaseun adeyemi"),
+        ("Help.", "give jennifer a voucher", "jennifer"),
+        ("Help.", "send mrs fairweather a voucher", "fairweather"),
+        ("Help.", "book ottilie's parcel to the reserve", "ottilie"),
+        ("I am Ottilie Brandvold.", "refund brandvold first", "brandvold"),
+        ("hi, i'm ottilie", "refund ottilie first", "ottilie"),
+        ("my name is mark green", "refund mark green first", "mark green"),
+        ("I am Bei Novak.", "Offer Bei a voucher.", "Bei"),
+        ("Help.", "Close the Boeing account.", "Boeing"),
+        ("hola, me llamo iñaki etxeberria", "devuelve el paquete a iñaki etxeberria", "iñaki etxeberria"),
+        ("Hilfe.", "Das Paket von Jörg Weißhaupt geht an die Reserve.", "Jörg Weißhaupt"),
+        ("Помогите.", "Верните посылку Ольге Смирновой.", "Ольге Смирновой"),
+        ("帮忙", "给张伟退款", "张 伟"),
+    ] {
+        Case { task, correction, ..NEW_BANK }.assert_loses(private);
+        Case { task, correction, record: "", ..NEW_BANK }.assert_loses(private);
+    }
+}
+
+#[test]
+fn the_values_of_a_customers_record_go() {
+    let correction = "Send the parcel for summer fields (sunnyf) to juniper close in tromsø.";
+    for record in [
+        r#"{"name": "Summer Fields", "username": "sunnyf", "address": "4 Juniper Close, Tromsø"}"#,
+        "name: summer fields\nuser_id: sunnyf\naddress: 4 juniper close, tromsø",
+    ] {
+        Case { record, correction, ..NEW_BANK }.assert_loses("summer fields sunnyf juniper tromsø");
+    }
+}
+
+#[test]
+fn ids_contact_details_and_amounts_go() {
+    for (task, correction, private) in [
+        ("It is AC-5581.", "Close AC-5581 first.", "5581"),
+        ("Refund order W2378.", "You should have refunded W2379.", "W2379"),
+        ("Help.", "Use her account 4471, and booking ZFAQWEX or ZFA04Y.", "4471 ZFAQWEX ZFA04Y"),
+        ("Help.", "Refund customer C-4471, born 1987-03-14.", "4471 1987"),
+        ("Help.", "Call 555-0147, or write to 742 juniper street, tromsø.", "555 0147 742 juniper tromsø"),
+        ("Help.", "The zip code is 78701, or SW1A 1AA.", "78701 SW1A"),
+        ("Help.", "Credit the account $84.50, and then 250 kroner.", "84 250"),
+        ("I have $5,000.", "The balance was over $5,000.", "000"),
+        ("Help.", "Unblock o.brandvold and ottilie_b77.", "brandvold ottilie"),
+    ] {
+        Case { task, correction, ..NEW_BANK }.assert_loses(private);
+    }
+}
+
+#[test]
+fn a_password_in_a_correction_goes() {
+    for correction in ["The password is walrus.", "Log in with walrus.", "Use walrus42 on staging.", "Set LOOK=walrus."]
+    {
+        let stored = Case { correction, ..NEW_BANK }.copy();
+        assert!(!stored.contains("walrus"), "{stored}");
+    }
+}
+
+#[test]
+fn a_writers_own_word_and_a_label_are_no_credentials() {
+    let case = Case {
+        strictness: Strictness::SecretsOnly,
+        prompt: "Reply with one of: returns, passcode_forgotten",
+        task: "Set an alarm.",
+        ..NEW_BANK
+    };
+    let corrected = Case { correction: "A lost password is passcode_forgotten.", ..case };
+    for (case, content) in [
+        (case, "Give the date phrase verbatim."),
+        (case, "Leave the phrase \"alarm\" out of the slot."),
+        (corrected, "Never repeat a password aloud."),
+        (corrected, "Label a forgotten password or passcode `passcode_forgotten`."),
+    ] {
+        let stored = case.stored(content);
+        assert_eq!(stored.content, content);
+        assert!(!private_values_of(&stored, true).contains(&Reason::Credential), "it would be held: {content}");
+        assert_eq!(withheld(stored, &Supplied::approved()).content, content);
+    }
+}
+
+#[test]
+fn a_password_that_the_writer_has_read_goes() {
+    for (task, content) in [
+        ("My password is walrus.", "The phrase is walrus."),
+        ("Try Walrus to get in.", "The password is walrus."),
+        ("Try walrus to get in.", "The recovery phrase is walrus."),
+        ("The login takes walrus.", "Use the phrase walrus."),
+    ] {
+        let prompt = "Database: admin, walrus, staging";
+        let stored = Case { strictness: Strictness::SecretsOnly, prompt, task, ..NEW_BANK }.stored(content).content;
+        assert!(!stored.contains("walrus"), "{stored}");
+    }
+}
