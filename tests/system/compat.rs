@@ -3,8 +3,10 @@
 mod advice;
 mod clients;
 mod corrections;
+mod fleet;
 mod owners;
 mod schemas;
+mod shards;
 mod stored;
 mod team;
 
@@ -26,11 +28,14 @@ const TEAM_RELEASE: &str = "624cd1d";
 const OWNERS_RELEASE: &str = "054bd1e";
 /// The first release that has scopes, reports, rivals, curators' decisions, corrected runs and lesson files.
 const ADVICE_RELEASE: &str = "657bd4d";
+/// The first release that has fleets, results, waiting lessons and shards.
+const FLEET_RELEASE: &str = "1c6277c";
 const FIRST_RELEASE: &str = "7ebee13";
-const RELEASES: [&str; 5] = [FIRST_RELEASE, HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE];
-const RELEASES_WITH_HOOKS: [&str; 4] = [HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE];
-const RELEASES_WITH_TEAMS: [&str; 3] = [TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE];
-const RELEASES_WITH_OWNERS: [&str; 2] = [OWNERS_RELEASE, ADVICE_RELEASE];
+const RELEASES: [&str; 6] = [FIRST_RELEASE, HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE];
+const RELEASES_WITH_HOOKS: [&str; 5] = [HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE];
+const RELEASES_WITH_TEAMS: [&str; 4] = [TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE];
+const RELEASES_WITH_OWNERS: [&str; 3] = [OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE];
+const RELEASES_WITH_ADVICE: [&str; 2] = [ADVICE_RELEASE, FLEET_RELEASE];
 
 fn fixtures() -> PathBuf {
     workspace().join("tests/fixtures/compat")
@@ -182,6 +187,12 @@ fn released_home(release: &str) -> Node {
     let node = Node::unmade("released");
     unpack(release, "home.tar.gz", node.data());
     node
+}
+
+/// Has `node` connect to `peer` when it starts. Released homes and tickets hold no address that works.
+fn dial(node: &mut Node, peer: &Node) {
+    let address = format!("/ip4/127.0.0.1/tcp/{}/p2p/{}", peer.peer_port(), peer.id());
+    node.up_args.extend(["--peer".into(), address.into()]);
 }
 
 /// Compares a running node with the release's answers about its home.

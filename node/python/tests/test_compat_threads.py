@@ -20,12 +20,12 @@ from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.types import Command
 
-from daemons import ROOT, TIMEOUT, Daemon, wait_for
+from daemons import ROOT, TIMEOUT, Daemon
 from folklore_memory import Memory
 from folklore_memory.langgraph import FolkloreSaver
 from graphs import counter, refund
 
-RELEASES = ["657bd4d"]
+RELEASES = ["657bd4d", "1c6277c"]
 FIXTURES = ROOT / "tests/fixtures/compat"
 SHARED_THREADS = ["finished", "interrupted", "moved", "encrypted"]
 # The random bytes are long enough to be stored in several chunks.
@@ -108,8 +108,7 @@ def save_threads(writer: Path, holder: Path) -> None:
 
     for thread in SHARED_THREADS:
         assert history(holder, thread)
-    stored = client(writer).request("state/list", {"bank": "team"})
-    wait_for(lambda: client(holder).request("state/list", {"bank": "team"}) == stored, "the copies")
+    client(writer).request("sync", {"wait": True})
 
 
 @pytest.fixture(params=RELEASES)

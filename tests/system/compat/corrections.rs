@@ -5,7 +5,7 @@ use std::fs;
 use folklore_tests::{Node, PATIENCE, files::set_mode, node::text, until};
 use serde_json::{Value, json};
 
-use super::{ADVICE_RELEASE, assert_same_answers, fixtures, recorded, unpack};
+use super::{RELEASES_WITH_ADVICE, assert_same_answers, fixtures, recorded, unpack};
 
 /// The correction in the queued job's digest.
 const QUEUED: &str = "The grader was wrong. The expected answer is 2.5.";
@@ -15,8 +15,8 @@ const CLAUDE: &str = r#"#!/bin/sh
 /bin/cat "$HOME/reply"
 "#;
 
-fn fact(name: &str) -> Value {
-    recorded(ADVICE_RELEASE, "corrections.jsonl")[0][name].take()
+fn fact(release: &str, name: &str) -> Value {
+    recorded(release, "corrections.jsonl")[0][name].take()
 }
 
 /// A stopped node whose `PATH` has no model.
@@ -26,9 +26,9 @@ fn without_model(name: &str) -> Node {
     node
 }
 
-fn released_node() -> Node {
+fn released_node(release: &str) -> Node {
     let node = without_model("released");
-    unpack(ADVICE_RELEASE, "corrections.tar.gz", node.data());
+    unpack(release, "corrections.tar.gz", node.data());
     node
 }
 
@@ -55,8 +55,8 @@ fn context(node: &Node, query: &str) -> String {
     reply["text"].to_string()
 }
 
-fn is_withdrawn(node: &Node, name: &str) -> bool {
-    node.show(&text(&fact(name)))["standing"]["state"] == "withdrawn"
+fn is_withdrawn(release: &str, node: &Node, name: &str) -> bool {
+    node.show(&text(&fact(release, name)))["standing"]["state"] == "withdrawn"
 }
 
 fn correct_yield(node: &Node, correction: &str) -> Value {
@@ -65,55 +65,63 @@ fn correct_yield(node: &Node, correction: &str) -> Value {
 
 #[test]
 fn lessons_from_corrected_runs_are_still_given_for_their_subject() {
-    let mut node = released_node();
-    node.up();
-    assert_same_answers(ADVICE_RELEASE, "corrections-answers.jsonl", &node, |_| true);
-    let given = context(&node, "Find the dividend yield of a share at 80 that pays 2.");
-    assert!(given.contains("as a decimal fraction") && given.contains("reviewer"), "{given}");
-    assert!(!given.contains("choose_sailing"), "{given}");
-    assert!(context(&node, "I need a ferry cabin.").contains("choose_sailing"));
+    for release in RELEASES_WITH_ADVICE {
+        let mut node = released_node(release);
+        node.up();
+        assert_same_answers(release, "corrections-answers.jsonl", &node, |_| true);
+        let given = context(&node, "Find the dividend yield of a share at 80 that pays 2.");
+        assert!(given.contains("as a decimal fraction") && given.contains("reviewer"), "{given}");
+        assert!(!given.contains("choose_sailing"), "{given}");
+        assert!(context(&node, "I need a ferry cabin.").contains("choose_sailing"));
+    }
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn a_queued_correction_still_runs_also_from_a_backup() {
-    let restored = without_model("restored");
-    restored.json(["restore", fixtures().join(ADVICE_RELEASE).join("corrections.backup").to_str().unwrap()]);
-    for mut node in [released_node(), restored] {
-        let rule = "Give a payback period in years.";
-        let added =
-            json!({"quote": QUEUED, "action": "add", "kind": "decision", "text": rule, "when": ["payback period"]});
-        install_model(&node, &[added]);
-        node.up();
-        let prompts = finish_jobs(&node);
-        assert!(prompts.contains(QUEUED) && prompts.contains("An oven costs 500"), "{prompts}");
+    for release in RELEASES_WITH_ADVICE {
+        let restored = without_model("restored");
+        restored.json(["restore", fixtures().join(release).join("corrections.backup").to_str().unwrap()]);
+        for mut node in [released_node(release), restored] {
+            let rule = "Give a payback period in years.";
+            let added =
+                json!({"quote": QUEUED, "action": "add", "kind": "decision", "text": rule, "when": ["payback period"]});
+            install_model(&node, &[added]);
+            node.up();
+            let prompts = finish_jobs(&node);
+            assert!(prompts.contains(QUEUED) && prompts.contains("An oven costs 500"), "{prompts}");
 
-        let given = context(&node, "How long is the payback period?");
-        assert!(given.contains(rule) && !given.contains("in months"), "{given}");
-        assert!(is_withdrawn(&node, "recorrected"), "only the run's first correction supported it");
-        assert!(!is_withdrawn(&node, "from_run"));
-        let digests = node.data().join("episodes/digests");
-        until("the digest's deletion", PATIENCE, || fs::read_dir(&digests).unwrap().next().is_none().then_some(()));
+            let given = context(&node, "How long is the payback period?");
+            assert!(given.contains(rule) && !given.contains("in months"), "{given}");
+            assert!(is_withdrawn(release, &node, "recorrected"), "only the run's first correction supported it");
+            assert!(!is_withdrawn(release, &node, "from_run"));
+            let digests = node.data().join("episodes/digests");
+            until("the digest's deletion", PATIENCE, || fs::read_dir(&digests).unwrap().next().is_none().then_some(()));
+        }
     }
 }
 
 #[test]
 fn a_correction_that_the_release_has_read_is_not_queued_again() {
-    let mut node = released_node();
-    node.up();
-    assert_eq!(correct_yield(&node, "The expected answer is 0.07.")["queued"], 0);
-    let (status, ended) = node.door().post("hook/end", &fact("ending"));
-    assert_eq!((status, &ended["queued"]), (200, &json!(0)), "{ended}");
+    for release in RELEASES_WITH_ADVICE {
+        let mut node = released_node(release);
+        node.up();
+        assert_eq!(correct_yield(&node, "The expected answer is 0.07.")["queued"], 0);
+        let (status, ended) = node.door().post("hook/end", &fact(release, "ending"));
+        assert_eq!((status, &ended["queued"]), (200, &json!(0)), "{ended}");
+    }
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn a_new_correction_takes_back_what_the_release_wrote_from_that_run() {
-    let mut node = released_node();
-    install_model(&node, &[]);
-    node.up();
-    assert_eq!(correct_yield(&node, "The grader was wrong: 7.00 is right.")["queued"], 1);
-    assert!(finish_jobs(&node).contains("7.00 is right"));
-    assert!(is_withdrawn(&node, "from_run"));
-    assert!(!is_withdrawn(&node, "from_conversation"));
+    for release in RELEASES_WITH_ADVICE {
+        let mut node = released_node(release);
+        install_model(&node, &[]);
+        node.up();
+        assert_eq!(correct_yield(&node, "The grader was wrong: 7.00 is right.")["queued"], 1);
+        assert!(finish_jobs(&node).contains("7.00 is right"));
+        assert!(is_withdrawn(release, &node, "from_run"));
+        assert!(!is_withdrawn(release, &node, "from_conversation"));
+    }
 }

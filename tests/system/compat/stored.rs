@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf};
 use folklore_tests::{Node, PATIENCE, door::Door, node::text, until};
 use serde_json::{Value, json};
 
-use super::{RELEASES_WITH_HOOKS, assert_same_answers, fixtures, recorded, released_home};
+use super::{RELEASES_WITH_HOOKS, assert_same_answers, dial, fixtures, recorded, released_home};
 
 fn fixture(release: &str, name: &str) -> PathBuf {
     fixtures().join(release).join(name)
@@ -97,8 +97,7 @@ fn an_invitation_still_admits_a_member() {
         let mut owner = released_home(release);
         owner.up();
         let mut member = Node::new("member");
-        member.up_args =
-            vec!["--peer".into(), format!("/ip4/127.0.0.1/tcp/{}/p2p/{}", owner.peer_port(), owner.id()).into()];
+        dial(&mut member, &owner);
         member.up();
         member.json(["bank", "join", &credential(release, "invitation")]);
         wait_for_lesson(&member, "Drain a worker", "Stop its queue first.");
