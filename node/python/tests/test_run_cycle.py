@@ -12,12 +12,12 @@ from langchain_core.language_models import GenericFakeChatModel, SimpleChatModel
 from langchain_core.messages import AIMessage, BaseMessage
 from langgraph.checkpoint.memory import InMemorySaver
 
-from daemons import Daemon
+from daemons import Daemon, wait_for
 from fleet import MAX_RUNS, Fleet
 from folklore_memory import Memory, tool_action
 from folklore_memory.langchain import FolkloreMiddleware
 from folklore_memory.reasoning_bank import Attempt, scale
-from gateways import Upstream
+from gateways import Upstream, chat
 from scenarios import runs
 
 HARMFUL = "Add a tenth to the crate rate."
@@ -79,6 +79,34 @@ def test_recorded_and_imported_runs_lose_the_customers_data(daemon: Daemon, tmp_
         lesson = json.dumps(daemon.cli("show", listed["id"])["lesson"])
         assert "request_review" in lesson
         assert "Fertility" not in lesson
+
+
+def test_a_name_in_an_induced_lesson_waits_and_costs_no_further_call(
+    new_daemon: Callable[[], Daemon], upstream: Upstream
+) -> None:
+    lesson = {
+        "title": "State percent",
+        "applies_when": "A dividend yield is wanted",
+        "content": "State a dividend yield in whole percent, as Ingrid Halvorsen prefers.",
+        "evidence": [{"step": 1, "quote": "7 percent"}],
+    }
+    reply = json.dumps(chat("id", None, json.dumps({"lessons": [lesson]}))[0]).encode()
+    upstream.respond = lambda handler, request: handler.reply(reply)
+    daemon = new_daemon()
+    daemon.cli("init")
+    (daemon.home / "folklore.toml").write_text(
+        f"[induction]\nprovider = 'openai'\nmodel = 'm'\nurl = '{upstream.url}'\n"
+    )
+    with (
+        Memory(home=daemon.start().home) as memory,
+        memory.run("What is the dividend yield of Ingrid Halvorsen?") as run,
+    ):
+        run.step("respond: The dividend yield is 7 percent.")
+        run.end("success")
+    wait_for(lambda: not daemon.cli("jobs")["waiting"], "the model's job")
+    assert daemon.cli("why", run.name)["run"]["waiting_lessons"] == 1
+    assert daemon.cli("list")["lessons"] == []
+    assert len(upstream.received) == 1
 
 
 def test_a_phrase_in_any_part_of_a_step_brings_its_lesson_once(daemon: Daemon, memory: Memory) -> None:

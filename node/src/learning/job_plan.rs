@@ -12,7 +12,10 @@ use super::induction::{
     reflection::{Source, Transcript},
     trace,
 };
-use crate::privacy::{readers::PRIVATE_TAG, sanitize::GATEWAY_AGENT};
+use crate::privacy::{
+    readers::PRIVATE_TAG,
+    sanitize::{GATEWAY_AGENT, Strictness},
+};
 
 /// The models that may read a run.
 #[derive(Debug, Default)]
@@ -156,4 +159,10 @@ fn asks(run: &RunFacts, model: &Plan, is_requested: bool) -> Vec<Ask> {
 pub(crate) fn is_worth_reflection(source: &Source, unread: &Transcript) -> bool {
     // Behind the gateway, a tool's result may have lost its error flag.
     !unread.is_trivial(source.is_unattended) || (source.agent == GATEWAY_AGENT && unread.may_have_unmarked_failure())
+}
+
+/// Whether induction gets a second call to reword a lesson that has a caller's data. Otherwise the lesson waits for a
+/// person. A bank that has the rule of earlier releases pays for that call only where they did.
+pub(crate) fn rewords_callers_data(runs: &[Run], strictness: Strictness) -> bool {
+    strictness != Strictness::CustomerData || runs.iter().any(|run| run.agent == GATEWAY_AGENT)
 }

@@ -28,9 +28,10 @@ use crate::{
             worker::{Completion, JobHost, JobOutput, ReflectionOutput},
         },
         ingest::{Backend, Ingest},
+        job_plan::rewords_callers_data,
         reflections::Reflections,
     },
-    privacy::sanitize::brief,
+    privacy::sanitize::{Caller, Supplied, brief},
 };
 
 pub(crate) struct Jobs {
@@ -227,7 +228,13 @@ impl JobHost for Arc<Jobs> {
 
     async fn damaged_drafts(&self, bank: BankId, runs: Vec<Run>, drafts: Vec<Draft>) -> Answer<Vec<String>> {
         let find = move |this: &Jobs| {
-            let supplied = this.ingest.supplied(&bank, &runs).induced_from(&runs);
+            let mut supplied = Supplied::default();
+            if rewords_callers_data(&runs, this.ingest.library().strictness(&bank)) {
+                supplied = this.ingest.supplied(&bank, &runs);
+            } else {
+                runs.iter().for_each(|run| supplied.read(Caller::Team, &run.task, &run.steps));
+            }
+            let supplied = supplied.induced_from(&runs);
             Ok(drafts.iter().filter_map(|draft| Some(this.ingest.damage(&bank, draft, &supplied)?.text)).collect())
         };
         self.pool.run(self, find).await

@@ -56,12 +56,17 @@ impl RunPolicy {
             BankUse::Fleet => (true, !works_in_shell(run)),
             BankUse::General => (is_own_work(run) && !works_in_shell(run), false),
         };
+        let mut caller = Self::caller(serves_callers, &run.agent, &run.steps);
+        // A lesson about a plain question is of no use without the question's words.
+        if caller == Caller::Program && !is_fleet_agent && !run.steps.iter().any(Step::is_call) {
+            caller = Caller::Unknown;
+        }
         Self {
             projects: run.tags.projects().cloned().collect(),
             is_private: run.tags.has(PRIVATE_TAG),
             is_unattended: !is_coding || run.tags.has(SUBAGENT_TAG),
             may_serve_callers: !is_coding,
-            caller: Self::caller(serves_callers, &run.agent, &run.steps),
+            caller,
             is_fleet_agent,
         }
     }

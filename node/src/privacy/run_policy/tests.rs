@@ -17,7 +17,7 @@ fn a_fleets_bank_protects_callers_on_every_route() {
     for run in [gateway, recorded(&[REFUND]), recorded(&[]), imported(&[REFUND])] {
         let policy = RunPolicy::of(&run, BankUse::Fleet);
         assert!(policy.is_fleet_agent && policy.is_unattended && policy.may_serve_callers, "{run:?}");
-        assert_ne!(policy.caller, Caller::Team);
+        assert!(matches!(policy.caller, Caller::Program | Caller::Customer));
     }
     assert_eq!(RunPolicy::of(&recorded(&["refund 310"]), BankUse::Fleet).caller, Caller::Program);
 }
@@ -25,6 +25,7 @@ fn a_fleets_bank_protects_callers_on_every_route() {
 #[test]
 fn another_bank_exempts_only_data_sets_and_shell_work() {
     for (run, caller) in [
+        (recorded(&[]), Caller::Unknown),
         (recorded(&[REFUND]), Caller::Program),
         (recorded(&[REFUND, "ls"]), Caller::Program),
         (recorded(&[REFUND, "respond: Which card?"]), Caller::Customer),

@@ -43,6 +43,8 @@ const MESSAGE_FIELDS: [&str; 5] = ["error", "errors", "message", "msg", "detail"
 pub(crate) enum Caller {
     /// The people who share its lessons.
     Team,
+    /// Nothing shows a customer, so only the task's uncommon names count as a caller's data.
+    Unknown,
     /// A program, whose task may hold a customer's data.
     Program,
     Customer,
@@ -136,7 +138,7 @@ impl CallerData {
         self.read_call("", &step.action.as_str().into(), step);
     }
 
-    fn add_unlisted_names(&mut self, text: &str) {
+    pub fn add_unlisted_names(&mut self, text: &str) {
         let names = proper_names(text).into_iter().map(|range| &text[range]);
         self.names.extend(names.filter(|name| !is_ordinary(name)).map(str::to_owned));
     }

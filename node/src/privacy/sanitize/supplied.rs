@@ -163,7 +163,9 @@ impl Supplied {
     /// All data of a `caller` outside the team is private too.
     pub fn read<'s>(&mut self, caller: Caller, task: &str, steps: impl IntoIterator<Item = &'s Step>) {
         let steps: Vec<&Step> = steps.into_iter().collect();
-        if caller != Caller::Team {
+        if caller == Caller::Unknown {
+            self.context_mut().caller.add_unlisted_names(task);
+        } else if caller != Caller::Team {
             self.context_mut().caller.read(task, &steps);
             let sources = Arc::make_mut(&mut self.context_mut().vocabulary_sources);
             sources.tasks.push(task.to_owned());
