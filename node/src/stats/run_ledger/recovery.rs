@@ -6,19 +6,12 @@
 use std::ops::Range;
 
 use folklore_protocol::{BankId, results::LessonResults};
-use serde::{Deserialize, Serialize};
 
-use super::{BankLesson, RunLedger, table::Line};
+use super::{
+    BankLesson, RunLedger,
+    table::{Line, Restore},
+};
 use crate::config::private_files::FileError;
-
-/// A bank's latest restore.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Restore {
-    /// The sequence numbers that this node may have used between the backup and the restore.
-    lost_seqs: Range<u64>,
-    /// The last serial number among the backup's rows.
-    pub last_serial: u64,
-}
 
 impl RunLedger {
     /// Notes that the home has just been restored from a copy.

@@ -1,6 +1,9 @@
 //! The ledger's rows and the totals that follow from them, in memory.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use folklore_protocol::{
     BankId, LessonId, RunDigest,
@@ -8,7 +11,7 @@ use folklore_protocol::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{BankLesson, Counted, Grade, Row, recovery::Restore, reporters::Reporter};
+use super::{BankLesson, Counted, Grade, Row, reporters::Reporter};
 
 /// The lessons that keep their totals without a row. Any other gets them back from this node's published results.
 const MAX_BASE_LESSONS: usize = 20_000;
@@ -18,6 +21,15 @@ const MAX_BASE_LESSONS: usize = 20_000;
 pub(crate) struct RunCounts {
     pub graded: u64,
     pub ungraded: u64,
+}
+
+/// A bank's latest restore.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Restore {
+    /// The sequence numbers that this node may have used between the backup and the restore.
+    pub lost_seqs: Range<u64>,
+    /// The last serial number among the backup's rows.
+    pub last_serial: u64,
 }
 
 /// A line of the file.
