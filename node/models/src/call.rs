@@ -1,13 +1,16 @@
 //! JSON requests to an external service, with timeouts, retries and a response size limit.
 
 use std::{
-    sync::Arc,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, Instant},
 };
 
 use futures::StreamExt;
 use parking_lot::Mutex;
-use reqwest::{Client, ClientBuilder, RequestBuilder, StatusCode, Url, redirect};
+use reqwest::{Client, ClientBuilder, Method, RequestBuilder, StatusCode, Url, redirect};
 use serde::{Serialize, de::DeserializeOwned};
 
 pub use super::auth::Auth;
@@ -143,7 +146,8 @@ fn detail(words: &str) -> String {
 /// A service and the way to it.
 #[derive(Debug, Clone)]
 pub struct Service {
-    http: Client,
+    /// Built at the first request. Many services only check a setting, and root certificates are slow to load.
+    http: Arc<OnceLock<Result<Client, String>>>,
     pub(super) endpoint: Endpoint,
     /// The earliest retry that the last failed call allowed.
     retry_at: Arc<Mutex<Option<Instant>>>,
@@ -160,13 +164,41 @@ impl Service {
     /// # Errors
     /// When the address is no HTTP address, in words for the user.
     pub fn new(base: &str, auth: Auth) -> Result<Self, String> {
-        let endpoint = Endpoint::parse(base)?;
-        // A redirect would carry the texts, and perhaps the key, to somewhere the user did not name.
-        let http =
-            client_for(&endpoint.url, |builder| builder.redirect(redirect::Policy::none())).map_err(|error| {
+        static HAS_ROOT_CERTIFICATES: AtomicBool = AtomicBool::new(false);
+        let service = Self {
+            http: Arc::default(),
+            endpoint: Endpoint::parse(base)?,
+            retry_at: Arc::default(),
+            auth,
+            header: None,
+            max_answer: MAX_ANSWER_BYTES,
+        };
+        // A system without root certificates is reported when the service is configured.
+        if service.endpoint.url.scheme() == "https" && !HAS_ROOT_CERTIFICATES.load(Ordering::Relaxed) {
+            service.client().as_ref().map_err(String::clone)?;
+            HAS_ROOT_CERTIFICATES.store(true, Ordering::Relaxed);
+        }
+        Ok(service)
+    }
+
+    fn client(&self) -> &Result<Client, String> {
+        let url = &self.endpoint.url;
+        let configure = |builder: ClientBuilder| {
+            // A redirect would carry the texts, and perhaps the key, to somewhere the user did not name.
+            let builder = builder.redirect(redirect::Policy::none());
+            // On this machine, no proxy is used either.
+            if url.scheme() == "http" && is_loopback(url) { builder.tls_certs_only([]) } else { builder }
+        };
+        self.http.get_or_init(|| {
+            client_for(url, configure).map_err(|error| {
                 format!("cannot use HTTPS ({}): install root certificates, or set SSL_CERT_FILE", reason(&error))
-            })?;
-        Ok(Self { http, endpoint, retry_at: Arc::default(), auth, header: None, max_answer: MAX_ANSWER_BYTES })
+            })
+        })
+    }
+
+    fn request(&self, method: Method, url: &str) -> Result<RequestBuilder, String> {
+        let client = self.client().as_ref().map_err(String::clone)?;
+        self.authorised(client.request(method, url)).map_err(Into::into)
     }
 
     /// The same service, with a header that goes with every request.
@@ -194,9 +226,8 @@ impl Service {
     /// Fetches JSON, with one try.
     pub(super) async fn get(&self, path: &str, timeout: Duration) -> Result<serde_json::Value, CallError> {
         let url = self.endpoint.join(path);
-        let unsent =
-            |error: ConfigError| CallError::Unreachable { url: url.clone(), reason: error.into(), unsent: true };
-        let request = self.authorised(self.http.get(&url).timeout(timeout)).map_err(unsent)?;
+        let unsent = |reason| CallError::Unreachable { url: url.clone(), reason, unsent: true };
+        let request = self.request(Method::GET, &url).map_err(unsent)?.timeout(timeout);
         let bytes = send_once(request, &url, self.max_answer).await.map_err(|(error, _)| error)?;
         serde_json::from_slice(&bytes)
             .map_err(|error| CallError::BadAnswer { url, reason: format!("unexpected JSON: {error}") })
@@ -233,10 +264,8 @@ impl Service {
         let mut left = patience.tries.max(1);
         loop {
             left -= 1;
-            let request = self.authorised(self.http.post(&with_query).json(body).timeout(patience.timeout));
-            let unsent =
-                |error: ConfigError| CallError::Unreachable { url: url.clone(), reason: error.into(), unsent: true };
-            let request = request.map_err(unsent)?;
+            let unsent = |reason| CallError::Unreachable { url: url.clone(), reason, unsent: true };
+            let request = self.request(Method::POST, &with_query).map_err(unsent)?.json(body).timeout(patience.timeout);
             let (error, asked) = match send_once(request, &url, self.max_answer).await {
                 Ok(bytes) => {
                     return serde_json::from_slice(&bytes)
