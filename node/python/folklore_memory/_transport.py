@@ -1,5 +1,6 @@
 """JSON over HTTP, with one deadline for a call and its retries."""
 
+import functools
 import json
 import os
 import re
@@ -21,13 +22,25 @@ _UNKNOWN = re.compile(r"no endpoint at /|there is nothing at /|unknown (field|va
 _TAKEN_OVER = re.compile(r"was resumed as|taken over")
 
 
+def _tls(ca_file: str | None) -> ssl.SSLContext:
+    if ca_file:
+        return ssl.create_default_context(cafile=ca_file)
+    return _system_tls(ssl.get_default_verify_paths())
+
+
+@functools.lru_cache(maxsize=1)
+def _system_tls(_paths: ssl.DefaultVerifyPaths) -> ssl.SSLContext:
+    """The system's certificates take about 0.1 s to load, so clients share them while their paths stay the same."""
+    return ssl.create_default_context()
+
+
 class Connections:
     """One connection pool for each process. A forked child that used its parent's sockets would get others' answers."""
 
     def __init__(self, ca_file: str | None, proxy: httpx.Proxy | None = None) -> None:
         self.is_closed = False
         self.proxy = proxy
-        self._tls = ssl.create_default_context(cafile=ca_file)
+        self._tls = _tls(ca_file)
         self._pool = self._open()
 
     def client(self) -> httpx.Client:

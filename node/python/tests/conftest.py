@@ -1,15 +1,25 @@
 """Fixtures for tests against the binary in $FOLKLORE_PROGRAM (default: the debug build)."""
 
 import os
+import ssl
 import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import certifi
 import pytest
 
 from daemons import PROGRAM, Daemon
 from folklore_memory import Memory
 from gateways import Upstream, gateway, serving
+
+
+def one_root_certificate(folder: str) -> str:
+    """Each HTTP client would take 0.1 s to load them all, and the tests reach no public server."""
+    first, footer, _ = certifi.contents().partition(ssl.PEM_FOOTER)
+    file = Path(folder, "root.pem")
+    file.write_text(f"{first}{footer}\n", encoding="ascii")
+    return str(file)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -29,6 +39,7 @@ def pytest_configure(config: pytest.Config) -> None:
         HF_HUB_OFFLINE="1",
         HF_HUB_CACHE=scratch.name,
         DO_NOT_TRACK="1",
+        SSL_CERT_FILE=one_root_certificate(scratch.name),
     )
 
 
