@@ -6,6 +6,8 @@ use std::{
     process::Command,
 };
 
+use aho_corasick::AhoCorasick;
+
 /// Copies a directory with everything a copy can keep, as an administrator would.
 #[track_caller]
 pub fn copy(from: &Path, to: &Path) {
@@ -86,16 +88,12 @@ pub fn contains(path: &Path, text: &str) -> bool {
 
 /// Where `needle` stands in `hay`, if anywhere.
 pub fn find(hay: &[u8], needle: &[u8]) -> Option<usize> {
-    let first = *needle.first()?;
-    let mut from = 0;
-    while let Some(at) = hay.get(from..)?.iter().position(|byte| *byte == first) {
-        let at = from + at;
-        if hay[at..].starts_with(needle) {
-            return Some(at);
-        }
-        from = at + 1;
+    if needle.is_empty() {
+        return None;
     }
-    None
+    // Unlike this crate, the library is optimised, and even an empty home has a database of 8 MB.
+    let searcher = AhoCorasick::new([needle]).expect("a search for plain bytes");
+    searcher.find(hay).map(|found| found.start())
 }
 
 /// Base64 (RFC 4648, without padding) of `bytes` at each of the three ways it can be aligned in a longer text, with the

@@ -59,7 +59,21 @@ fn letter_pairs(word: &str) -> impl Iterator<Item = (usize, usize)> {
 
 /// Whether `word` is in a space-separated list, ignoring ASCII case.
 pub(crate) fn among(word: &str, list: &str) -> bool {
-    list.as_bytes().split(|byte| *byte == b' ').any(|entry| entry.eq_ignore_ascii_case(word.as_bytes()))
+    // This is redaction's hottest loop. With iterators, an unoptimised build makes several calls for each byte.
+    let word = word.as_bytes();
+    let list = list.as_bytes();
+    let mut start = 0;
+    while start <= list.len() {
+        let mut end = start;
+        while end < list.len() && list[end] != b' ' {
+            end += 1;
+        }
+        if end - start == word.len() && list[start..end].eq_ignore_ascii_case(word) {
+            return true;
+        }
+        start = end + 1;
+    }
+    false
 }
 
 /// A list like those of [`among`], for frequent look-ups. A Bloom filter rejects most words without a search.
@@ -168,6 +182,16 @@ pub(crate) fn pieces(text: &str) -> impl Iterator<Item = &str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_whole_entry_is_among_a_list() {
+        for word in ["key", "TOKEN", "pin"] {
+            assert!(among(word, "key token pin"), "{word}");
+        }
+        for word in ["", "ken", "pins", "key token"] {
+            assert!(!among(word, "key token pin"), "{word}");
+        }
+    }
 
     #[test]
     fn a_word_list_contains_the_same_words_as_its_text() {
