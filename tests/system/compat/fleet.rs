@@ -1,6 +1,8 @@
 //! A release's fleet: its settings, results, waiting lessons and queued jobs.
 
-use folklore_tests::{Node, PATIENCE, node::text, until};
+use std::fs;
+
+use folklore_tests::{Node, PATIENCE, model::Model, node::text, until};
 use serde_json::{Value, json};
 
 use super::{FLEET_RELEASE, assert_same_answers, dial, fixtures, recorded, strings, unpack};
@@ -49,6 +51,22 @@ fn both_sites_and_a_backup_open_whole() {
             }
             node.stop();
         }
+    }
+}
+
+#[test]
+fn queued_jobs_reach_the_model_with_their_runs_and_corrections() {
+    let model = Model::scripted(|_| json!({"operations": [], "lessons": []}).to_string());
+    let mut owner = site("owner");
+    let file = owner.data().join("folklore.toml");
+    let reachable = format!("url = \"http://{}\"", model.address);
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace(r#"url = "http://127.0.0.1:0""#, &reachable)).unwrap();
+    owner.up();
+    let jobs = until("the model's jobs", PATIENCE, || Some(owner.json(["jobs"])).filter(|jobs| jobs["waiting"] == 0));
+    assert_eq!(jobs["failed"], 0, "{jobs}");
+    let heard = model.heard();
+    for queued in ["Give it in months.", "Round it up.", "choose_sailing", "open tickets", "closed tickets"] {
+        assert!(heard.contains(queued), "{queued} is not in {heard}");
     }
 }
 
