@@ -8,8 +8,6 @@ import tempfile
 from pathlib import Path
 from xml.etree import ElementTree
 
-import tomllib
-
 from .process import ROOT, Finished, run, succeeds
 from .tally import Tally
 
@@ -38,6 +36,9 @@ def parse_junit(report: Path) -> Tally:
 
 def python_files() -> list[str]:
     """The files that a plain `pytest` would collect."""
+    # The quick part runs on the system's Python, which may lack this module.
+    import tomllib
+
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
     files = []
     for folder in settings["tool"]["pytest"]["ini_options"]["testpaths"]:

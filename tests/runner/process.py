@@ -1,5 +1,6 @@
 """Runs the commands of the test suites."""
 
+import contextlib
 import os
 import subprocess
 import sys
@@ -49,6 +50,17 @@ def wait(process: subprocess.Popen[str]) -> float:
     _, status, usage = os.wait4(process.pid, 0)
     process.returncode = os.waitstatus_to_exitcode(status)
     return usage.ru_utime + usage.ru_stime
+
+
+def running(program: Path) -> dict[int, str]:
+    """The command line of each process that runs the program. Without /proc, none is found."""
+    found = {}
+    for process in Path("/proc").glob("[0-9]*"):
+        # It may have ended, or be another user's.
+        with contextlib.suppress(OSError):
+            if program.samefile(process / "exe"):
+                found[int(process.name)] = (process / "cmdline").read_text(errors="replace").replace("\0", " ")
+    return found
 
 
 def succeeds(*command: str) -> bool:

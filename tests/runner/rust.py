@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -16,15 +17,18 @@ from .tally import Tally, last_lines
 
 # Without the transformer, dependencies have the same features as in `cargo build`, so both share one build.
 CARGO_TEST = ["cargo", "test", "--locked", "--workspace", "--exclude", "folklore-transformer"]
+BUILD_PROGRAM = ["cargo", "build", "--locked"]
+BUILD_SYSTEM_TESTS = [*CARGO_TEST, "--no-run", "--test", "system"]
+# This includes the program.
+BUILD_ALL_TESTS = [*CARGO_TEST, "--no-run"]
 # Tests in one process share tables and regular expressions that are slow to make.
 TESTS_PER_JOB = 10
-# These tests share nothing, and each takes seconds.
-ONE_TEST_PER_JOB = "tests/system/main.rs"
+# These tests share nothing, and each takes seconds, so each is a job.
+SYSTEM_TESTS = "tests/system/main.rs"
 
 
-def build(with_tests: bool) -> list[dict[str, Any]]:
-    """Build the program, and return cargo's messages about the executables."""
-    command = [*CARGO_TEST, "--no-run"] if with_tests else ["cargo", "build", "--locked"]
+def build(command: Sequence[str]) -> list[dict[str, Any]]:
+    """Run a build, and return cargo's messages about the executables."""
     output = subprocess.check_output([*command, "--message-format=json-render-diagnostics"], cwd=ROOT)
     messages = map(json.loads, output.splitlines())
     return [message for message in messages if message.get("executable")]
@@ -64,9 +68,10 @@ class TestBinary:
             raise subprocess.CalledProcessError(listed.status, self.executable, listed.output)
         return re.findall(r"^(\S+): test$", listed.output, re.M)
 
-    def plan(self, name_filter: str) -> tuple[list[Job], Tally]:
+    def plan(self, name_filter: str, only: Collection[str] | None = None) -> tuple[list[Job], Tally]:
         """Return the jobs for the tests that this machine can run, and the other tests as skipped."""
-        ignored = self.names("--ignored", name_filter)
+        wanted = [name for name in self.names(name_filter) if only is None or name in only]
+        ignored = [name for name in self.names("--ignored") if name in wanted]
         # libtest gives the reason only when it passes over a test.
         passed_over = self.libtest("--exact", *ignored).output if ignored else ""
         needs = dict(re.findall(r"^test (\S+) (?:- should panic )?\.\.\. ignored, (.*)$", passed_over, re.M))
@@ -74,9 +79,9 @@ class TestBinary:
         skipped = {name: need for name, need in needs.items() if not is_met(need)}
         # These are entry points that other tests start, not tests.
         entry_points = [name for name in ignored if re.search("(^|::)subprocess_", name)]
-        chosen = [name for name in self.names(name_filter) if name not in skipped and name not in entry_points]
+        chosen = [name for name in wanted if name not in skipped and name not in entry_points]
 
-        size = 1 if self.source == ONE_TEST_PER_JOB else TESTS_PER_JOB
+        size = 1 if self.source == SYSTEM_TESTS else TESTS_PER_JOB
         groups = [[name] for name in chosen if is_long(f"{self.source} {name}")]
         short = [name for name in chosen if [name] not in groups]
         groups += [short[start : start + size] for start in range(0, len(short), size)]
@@ -108,7 +113,7 @@ def test_binaries(executables: list[dict[str, Any]]) -> list[TestBinary]:
             source = Path(message["target"]["src_path"]).relative_to(ROOT).as_posix()
             binaries.append(TestBinary(message["executable"], Path(message["manifest_path"]).parent, source))
     # The smallest jobs come last, so that the pool stays full until its end.
-    return sorted(binaries, key=lambda binary: (binary.source == ONE_TEST_PER_JOB, binary.source))
+    return sorted(binaries, key=lambda binary: (binary.source == SYSTEM_TESTS, binary.source))
 
 
 def run_doc_tests() -> tuple[Tally, Finished]:

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from . import junit, long_jobs, needs, pool, rust
+from . import junit, long_jobs, needs, pool, quick, results_file, rust
 from .pool import Job
-from .process import Finished, run
+from .process import Finished, run, running
 from .tally import Tally, fail_skipped, slowest, summary
 
 SOURCE = r"""
@@ -139,6 +139,36 @@ def test_a_long_test_starts_first_in_a_job_of_its_own(
     assert [job.name for job in long_jobs.first(jobs[::-1])] == ["lib.rs passes", "lib.rs aborts and 3 more"]
     unknown = long_jobs.check_names(jobs, [name for name, _ in tally.skipped])
     assert [name for name, _ in unknown] == ["lib.rs renamed"]
+
+
+def test_the_quick_part_and_the_rest_run_each_test_once(executable: str, tmp_path: Path) -> None:
+    binary = rust.TestBinary(executable, tmp_path, rust.SYSTEM_TESTS)
+    first, _ = binary.plan("", only=["passes", "reruns_itself", "reads_data"])
+    results_file.save(tmp_path / "saved", first, pool.run_all(first, 2)[0])
+
+    jobs, total = binary.plan("")
+    rest, earlier = results_file.resume(tmp_path / "saved", jobs)
+    assert [job.name.split()[1] for job in rest] == ["aborts", "has_an_unknown_need", "shares_its_stdout"]
+    total.add(earlier)
+    total.add(pool.run_all(rest, 2)[0])
+    assert list(summary(total))[-1] == "\n4 passed, 1 failed, 2 skipped"
+    assert len(list(slowest(total))) == 5
+
+
+def test_a_quick_test_that_no_longer_exists_is_a_failure(
+    executable: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(quick, "NAMES", ["passes", "pass", "reads_data"])
+    jobs, skipped = rust.TestBinary(executable, tmp_path, rust.SYSTEM_TESTS).plan("", only=quick.NAMES)
+    assert skipped.skipped == [("reads_data", needs.DATA_SET)]
+    assert [name for name, _ in quick.check_names(jobs, skipped)] == ["pass"]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
+def test_a_programs_processes_are_found_until_they_end() -> None:
+    with subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE) as process:
+        assert process.pid in running(Path("/bin/cat"))
+    assert process.pid not in running(Path("/bin/cat"))
 
 
 def test_the_python_jobs_include_nested_and_own_files() -> None:
