@@ -124,7 +124,7 @@ fn every_real_instrumentation_teaches_its_lessons_in_its_tokens_bank() {
         let (status, response) = send(client, signal, &headers, &fs::read(&path).unwrap());
         assert!(status == 200 && response.contains(&media_type.to_lowercase()), "{name}: {response}");
     }
-    assert_eq!(exporters.len(), 13);
+    assert_eq!(exporters.len(), 15);
     wait_until_recorded(&node);
     for (row, client) in &exporters {
         let lessons = lessons(client);
@@ -133,7 +133,7 @@ fn every_real_instrumentation_teaches_its_lessons_in_its_tokens_bank() {
         }
     }
     // Two conversations each, also where every model call is a trace.
-    assert_eq!(steps(&node), [[2; 13], [3; 13]].concat());
+    assert_eq!(steps(&node), [[2; 15], [3; 15]].concat());
     assert_eq!(node.bank(&node.default_bank())["lessons"], 0);
 }
 

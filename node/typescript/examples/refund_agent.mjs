@@ -2,7 +2,7 @@
 // The three lines that end in "// Folklore" are all that it has of Folklore.
 
 import { openai } from "@ai-sdk/openai";
-import { generateText, stepCountIs, tool } from "ai";
+import { generateText, isStepCount, tool } from "ai";
 import { reportOutcome } from "folklore-memory"; // Folklore
 import { z } from "zod";
 
@@ -36,10 +36,10 @@ function grade() {
 }
 
 await generateText({
-  model: openai.chat(process.env.MODEL ?? "scripted"),
+  model: openai(process.env.MODEL ?? "scripted"),
   prompt: task,
   tools: { refund },
-  stopWhen: stepCountIs(5),
+  stopWhen: isStepCount(5),
   headers: { "Folklore-Run": job }, // Folklore
 });
 const { outcome, correction } = grade();

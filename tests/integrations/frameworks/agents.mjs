@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 
 import { openai } from "@ai-sdk/openai";
-import { generateText, stepCountIs, streamText, tool } from "ai";
+import { generateText, isStepCount, streamText, tool } from "ai";
 import { z } from "zod";
 
 const MODEL = "gpt-4o-mini";
@@ -36,8 +36,8 @@ function warehouse() {
 }
 
 function options(model, prompt) {
-  const system = "You work in a warehouse. Use your tools to do what the user asks.";
-  return { model, system, prompt, tools: warehouse(), stopWhen: stepCountIs(8) };
+  const instructions = "You work in a warehouse. Use your tools to do what the user asks.";
+  return { model, instructions, prompt, tools: warehouse(), stopWhen: isStepCount(8) };
 }
 
 const agents = {

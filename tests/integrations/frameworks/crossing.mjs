@@ -5,7 +5,7 @@
 import { createInterface } from "node:readline";
 
 import { createOpenAI } from "@ai-sdk/openai";
-import { generateText, stepCountIs, tool } from "ai";
+import { generateText, isStepCount, tool } from "ai";
 import { z } from "zod";
 
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
@@ -32,6 +32,6 @@ function remoteTool(name) {
 for (let job = await receive(); job; job = await receive()) {
   const model = createOpenAI({ baseURL: `${job.url}/v1`, apiKey: "none" }).chat("script");
   const tools = Object.fromEntries(job.tools.map((name) => [name, remoteTool(name)]));
-  await generateText({ model, tools, prompt: job.task, stopWhen: stepCountIs(8) });
+  await generateText({ model, tools, prompt: job.task, stopWhen: isStepCount(8) });
   console.log("null");
 }

@@ -131,6 +131,8 @@ class Author:
 
     def operation(self, quoted_call: str) -> Json:
         call = " ".join(line.removeprefix("> ") for line in quoted_call.splitlines())
+        # A lesson with a customer's order number would wait for approval.
+        call = WAREHOUSE.remedy if WAREHOUSE.remedy in call else call
         return {
             "quote": self.error,
             "action": "add",

@@ -29,8 +29,8 @@ ROWS = [
     "openinference-agents",
     "openllmetry-openai",
     "openllmetry-langchain",
-    "vercel",
-    "vercel-stream",
+    "vercel7",
+    "vercel7-stream",
 ]
 # The fix that each task must teach. Its quotes tell it from the text of the error.
 LESSONS = ["`-lz`", "`print_label`"]
@@ -71,7 +71,7 @@ def install(folder: Path) -> None:
 
 def run_agent(folder: Path, row: str, work: Path, variables: dict[str, str]) -> None:
     model = Server(script.reply, work / f"{row}.requests.jsonl")
-    if row.startswith("vercel"):
+    if row.startswith("vercel7"):
         command = ["node", str(folder / "agents.mjs"), row]
     else:
         command = [str(folder / "venv/bin/python"), str(folder / "instrumented.py"), row]

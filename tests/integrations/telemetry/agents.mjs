@@ -1,13 +1,14 @@
 // A Vercel AI SDK agent with its own telemetry, and OpenTelemetry's exporter for OTLP/JSON. It knows nothing of Folklore.
-// It solves the task in each line of stdin, and streams the model's replies if its argument is `vercel-stream`.
+// It solves the task in each line of stdin, and streams the model's replies if its argument is `vercel7-stream`.
 
 import process from "node:process";
 import { createInterface } from "node:readline";
 
 import { openai } from "@ai-sdk/openai";
+import { OpenTelemetry } from "@ai-sdk/otel";
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-http";
 import { BatchSpanProcessor, NodeTracerProvider } from "@opentelemetry/sdk-trace-node";
-import { generateText, stepCountIs, streamText, tool } from "ai";
+import { generateText, isStepCount, registerTelemetry, streamText, tool } from "ai";
 import { z } from "zod";
 
 const MAX_STEPS = 8;
@@ -43,15 +44,15 @@ function tools() {
 
 const provider = new NodeTracerProvider({ spanProcessors: [new BatchSpanProcessor(new OTLPTraceExporter())] });
 provider.register();
+registerTelemetry(new OpenTelemetry());
 for await (const prompt of createInterface({ input: process.stdin })) {
   const options = {
     model: openai.chat("gpt-4o-mini"),
-    system: "Use your tools to do what the user asks.",
+    instructions: "Use your tools to do what the user asks.",
     prompt,
     tools: tools(),
-    stopWhen: stepCountIs(MAX_STEPS),
-    experimental_telemetry: { isEnabled: true },
+    stopWhen: isStepCount(MAX_STEPS),
   };
-  await (process.argv[2] === "vercel-stream" ? streamText(options).consumeStream() : generateText(options));
+  await (process.argv[2] === "vercel7-stream" ? streamText(options).consumeStream() : generateText(options));
 }
 await provider.shutdown();

@@ -88,7 +88,7 @@ fn every_instrumentation_gives_the_same_steps() {
         let export = Export::decode(&unpacked(&entry.path()), encoding, signal).unwrap();
         rows.entry(name.split('.').next().unwrap().to_owned()).or_default().push(export);
     }
-    assert_eq!(rows.len(), 13);
+    assert_eq!(rows.len(), 15);
     for (row, exports) in rows {
         let runs: Vec<Run> = merge(exports).into_iter().map(Trace::into_run).collect();
         // Without a parent span, each model call is a trace, and the last has the whole run.
@@ -104,6 +104,7 @@ fn every_instrumentation_gives_the_same_steps() {
         let expected = match row.as_str() {
             "openinference-agents" => "<returncode>1</returncode>".into(),
             "otel-langchain" => NO_LABEL.into(),
+            "vercel7" | "vercel7-stream" => format!("<returncode>1</returncode>\nError: {NO_LABEL}"),
             _ if row.contains("-openai") => format!("Error: {NO_LABEL}"),
             _ => format!("<returncode>1</returncode>\n{NO_LABEL}"),
         };
