@@ -28,10 +28,10 @@ def refund(order: int, account: Literal["returns", "reserve"]) -> str:
     return "refunded"
 
 
-def grade() -> tuple[Literal["success", "failure"], str]:
+def grade() -> tuple[Literal["success", "failure"], str | None]:
     """Stands for your own tests or reviewers, who know a rule that the agent was never told."""
     if booked_accounts == ["reserve"]:
-        return "success", ""
+        return "success", None
     return "failure", "A damaged parcel is booked to the reserve account."
 
 

@@ -12,7 +12,8 @@ import pytest
 import tomllib
 
 from daemons import PROGRAM, ROOT, TIMEOUT, Daemon
-from sessions import fits, run_session, steps_of
+from readme_fleet import fleet_session
+from sessions import Step, fits, run_session, steps_of
 
 PACKAGE = ROOT / "node/typescript"
 QUICKSTART = ROOT / "docs/guides/quickstart.md"
@@ -74,17 +75,28 @@ def test_the_typescript_guide_prints_its_fix(project: Path, daemon: Daemon) -> N
     assert "add `-lm` to the command" in printed
 
 
-def test_the_quickstart_leads_from_a_failed_run_to_a_lesson_with_results(project: Path) -> None:
-    steps = steps_of(QUICKSTART.read_text(encoding="utf-8"))
+def run_with_examples(steps: list[Step], folder: Path, **variables: str) -> None:
+    """Run a session in a new folder of the project, which gets the example agents and their model."""
     for path in COPIED:
         assert any(path in step.command for step in steps)
-        (project / path).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(ROOT / path, project / path)
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / path, folder / path)
+    (folder / "bin").mkdir()
+    (folder / "bin/folklore").symlink_to(PROGRAM)
+    path = os.pathsep.join([str(folder / "bin"), str(Path(sys.executable).parent), os.environ["PATH"]])
+    run_session(steps, folder, environment() | variables | {"PATH": path})
+
+
+def test_the_quickstart_leads_from_a_failed_run_to_a_lesson_with_results(project: Path) -> None:
+    steps = steps_of(QUICKSTART.read_text(encoding="utf-8"))
     assert any("1 of 1 graded run passed" in line for step in steps for line in step.shown)
-    (project / "bin").mkdir()
-    (project / "bin/folklore").symlink_to(PROGRAM)
-    path = os.pathsep.join([str(project / "bin"), str(Path(sys.executable).parent), os.environ["PATH"]])
-    run_session(steps, project, environment() | {"PATH": path})
+    run_with_examples(steps, project / "quickstart")
+
+
+def test_in_the_readmes_fleet_site_a_fails_and_site_b_passes(project: Path) -> None:
+    steps = fleet_session((ROOT / "README.md").read_text(encoding="utf-8"))
+    assert [step.shown[-1].partition(":")[0] for step in steps if step.shown] == ["failure", "success"]
+    run_with_examples(steps, project / "readme", OPENAI_API_KEY="unused", FOLKLORE_TEST_WAIT_FACTOR="25")
 
 
 @pytest.mark.parametrize(("agent", "language"), list(zip(AGENTS, ["python", "ts"], strict=True)))

@@ -23,6 +23,7 @@ use crate::{
         http::ProxyListener,
     },
     recall::results::wording::is_plain_argument,
+    timing,
 };
 
 pub(super) const DEFAULT_PROJECT: &str = "gateway";
@@ -117,7 +118,7 @@ async fn serve(args: GatewayArgs, context: &mut Context) -> Answer<()> {
         project,
         assume_task: args.assume_task,
         induce_url: args.induce.then_some(upstream_url),
-        wait: Duration::from_millis(args.wait_ms.into()),
+        wait: timing::wait(Duration::from_millis(args.wait_ms.into())),
         idle: Duration::from_secs(args.idle_seconds.into()),
         stop: Duration::from_secs(args.stop_seconds.into()),
     };
