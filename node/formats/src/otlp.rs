@@ -10,7 +10,7 @@ mod protobuf;
 
 pub use export::{Encoding, Export, ExportError, Signal, response};
 
-pub use super::spans::Trace;
+pub use super::spans::{Evaluation, Trace};
 use super::{
     prelude::*,
     spans::{Span, run_of},
@@ -20,7 +20,7 @@ use super::{
 pub(super) const FORMAT: Format = Format {
     name: "otlp",
     shape: "OTLP/JSON {resourceSpans} and {resourceLogs} with gen_ai.*, OpenInference or Vercel attributes, one run a \
-            trace; no label",
+            trace; labelled by its evaluations",
     gives: Gives::Runs,
     from_description: false,
     detect: Detect::Fields(|item| item.any(&["resourceSpans", "resourceLogs"])),

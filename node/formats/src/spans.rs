@@ -1,9 +1,10 @@
 //! Converts the spans of one OpenTelemetry trace into a run.
 //!
 //! `conventions` reads each span into turns, `trace` keeps each turn once, and `pairing` gives the calls their results.
-//! Runs are unlabelled, because a span's status only describes one call.
+//! Only an `evaluation` labels a run, because a span's status only describes one call.
 
 mod conventions;
+mod evaluation;
 mod flattened;
 mod messages;
 mod pairing;
@@ -11,6 +12,7 @@ mod span;
 mod trace;
 mod turn;
 
+pub use evaluation::Evaluation;
 pub(super) use span::{Attributes, Span};
 pub use trace::Trace;
 
@@ -22,6 +24,7 @@ const MODELS: [&str; 3] = ["gen_ai.response.model", "gen_ai.request.model", "llm
 pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<Run> {
     // The sort is stable: spans of one moment stay as the file has them.
     spans.sort_by_key(|span| span.start);
+    let evaluations = spans.iter_mut().flat_map(Evaluation::take_from).collect();
     let mut trace = Trace::default();
     spans.iter().for_each(|span| trace.add(span));
     if !trace.is_gen_ai() {
@@ -35,7 +38,7 @@ pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<Run> {
     let error = spans.iter().rfind(|span| span.is_root).and_then(|root| root.error.as_deref());
     let reason = error.map(|error| if error.is_empty() { "no message" } else { error });
     let outcome = unlabelled(reason.map(|reason| format!("the trace ended with an error: {reason}")));
-    Ok(Run { agent, outcome, ..run })
+    Ok(Run { agent, outcome: evaluation::outcome_of(evaluations).unwrap_or(outcome), ..run })
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, value::RawValue};
 use super::{json, protobuf};
 use crate::{
     MAX_ITEM_VALUES,
-    spans::{Span, Trace},
+    spans::{Evaluation, Span, Trace},
     value::brief,
 };
 
@@ -61,6 +61,8 @@ fn invalid(error: impl ToString) -> ExportError {
 pub struct Export {
     /// By trace id, each with the number of its spans or log records. Root spans are included whatever they are about.
     pub traces: BTreeMap<String, (Trace, u64)>,
+    /// The results of evaluators, whose traces may be in other requests.
+    pub evaluations: Vec<Evaluation>,
     /// The number of spans or log records that were refused.
     pub rejected: u64,
     /// Why the latest of them was refused.
@@ -127,7 +129,14 @@ impl Export {
         values <= MAX_RECORD_VALUES
     }
 
-    fn add(&mut self, span: Span) {
+    fn add(&mut self, mut span: Span) {
+        for evaluation in Evaluation::take_from(&mut span) {
+            if evaluation.run.is_empty() {
+                self.reject(1, "an evaluation has neither a trace id nor a gen_ai.response.id".into());
+            } else {
+                self.evaluations.push(evaluation);
+            }
+        }
         // A log record has no id of its own, and ends no other record's trace.
         let may_end_trace = span.is_root && !span.id.is_empty();
         if !span.is_gen_ai() && !may_end_trace {

@@ -6,6 +6,10 @@ use crate::value::text_of;
 
 pub(crate) type Attributes = Map<String, Value>;
 
+/// Begins the trace id of a log record outside any span.
+const LONE_RECORD: &str = "log-";
+const MAX_TRACE_ID_BYTES: usize = 64;
+
 /// A span. A log record is one without a duration, whose only event is the record.
 #[derive(Default)]
 pub(crate) struct Span {
@@ -33,8 +37,13 @@ impl Span {
         }
         // A record outside any span is a trace by itself.
         let is_root = trace_id.bytes().all(|digit| digit == b'0');
-        let trace_id = if is_root { format!("log-{time}") } else { trace_id };
+        let trace_id = if is_root { format!("{LONE_RECORD}{time}") } else { trace_id };
         Self { trace_id, start: time, end: time, events: vec![(name, fields)], is_root, ..Self::default() }
+    }
+
+    /// Whether it came with a trace id of a plausible length.
+    pub(crate) fn has_trace(&self) -> bool {
+        (1..=MAX_TRACE_ID_BYTES).contains(&self.trace_id.len()) && !self.trace_id.starts_with(LONE_RECORD)
     }
 
     /// The first of these attributes that the span has, or else one of its events.

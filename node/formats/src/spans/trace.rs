@@ -10,7 +10,9 @@ use folklore_store::run::Run;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    conventions, pairing,
+    conventions,
+    evaluation::{RESPONSE_ID, response_name},
+    pairing,
     span::Span,
     turn::{Call, Key, Turn, key},
 };
@@ -24,6 +26,8 @@ pub struct Trace {
     reports: u64,
     has_root: bool,
     is_gen_ai: bool,
+    /// The time and the name of the latest response that has an id.
+    last_response: Option<(u64, String)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -40,6 +44,8 @@ impl Trace {
             return;
         }
         self.is_gen_ai = true;
+        let response = response_name(&span.text(&[RESPONSE_ID])).map(|name| (span.start, name));
+        self.last_response = self.last_response.take().max(response);
         let mut occurrences: BTreeMap<Key, usize> = BTreeMap::new();
         for (time, turn) in conventions::turns(span) {
             // Equal turns within one span are different turns, such as a retry.
@@ -60,6 +66,7 @@ impl Trace {
         self.reports += other.reports;
         self.has_root |= other.has_root;
         self.is_gen_ai |= other.is_gen_ai;
+        self.last_response = self.last_response.take().max(other.last_response);
     }
 
     fn insert(&mut self, turn_key: Key, entry: Entry) {
@@ -82,6 +89,11 @@ impl Trace {
     /// Whether its root span has come, which ends last.
     pub fn has_root(&self) -> bool {
         self.has_root
+    }
+
+    /// Stands for the id of its last response, by which an evaluation outside the trace refers to it.
+    pub fn response_name(&self) -> Option<&str> {
+        self.last_response.as_ref().map(|(_, name)| name.as_str())
     }
 
     /// Whether any span was a model's, a tool's or an agent's.

@@ -1,0 +1,85 @@
+//! The `gen_ai.evaluation.result` events of OpenTelemetry's conventions for generative AI.
+
+use std::collections::BTreeMap;
+
+use folklore_store::run::RunOutcome;
+
+use super::{span::Span, turn::key};
+use crate::{prelude::judged, value::text_of};
+
+const EVENT: &str = "gen_ai.evaluation.result";
+pub(super) const RESPONSE_ID: &str = "gen_ai.response.id";
+/// `yes` and `no` are missing, because they may answer "is it toxic?" as well as "is it right?".
+const PASS_LABELS: [&str; 6] = ["pass", "passed", "success", "true", "correct", "relevant"];
+const FAIL_LABELS: [&str; 7] = ["fail", "failed", "failure", "false", "incorrect", "not_relevant", "irrelevant"];
+
+/// An evaluator's result for one run.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Evaluation {
+    /// The id of its trace, or else the [name of its response](super::Trace::response_name). Empty if it has neither.
+    pub run: String,
+    /// What was evaluated, such as `correctness`.
+    pub name: String,
+    /// The evaluator's reasons. May be empty.
+    pub explanation: String,
+    /// Nanoseconds since 1970.
+    pub time_ns: u64,
+    label: String,
+    score: Option<f64>,
+}
+
+impl Evaluation {
+    /// Removes the evaluations from a span or a log record.
+    pub(crate) fn take_from(span: &mut Span) -> Vec<Self> {
+        let events: Vec<_> = span.events.extract_if(.., |(name, _)| name == EVENT).collect();
+        let mut evaluations = Vec::new();
+        for (_, fields) in events {
+            let text = |name: &str| fields.get(name).map(text_of).unwrap_or_default();
+            let run = if span.has_trace() {
+                Some(span.trace_id.to_ascii_lowercase())
+            } else {
+                response_name(&text(RESPONSE_ID))
+            };
+            evaluations.push(Self {
+                run: run.unwrap_or_default(),
+                name: text("gen_ai.evaluation.name"),
+                explanation: text("gen_ai.evaluation.explanation"),
+                time_ns: span.end.max(span.start),
+                label: text("gen_ai.evaluation.score.label").trim().to_ascii_lowercase(),
+                score: text("gen_ai.evaluation.score.value").parse().ok().filter(|score: &f64| score.is_finite()),
+            });
+        }
+        evaluations
+    }
+
+    /// What its label says, or else whether its score reaches `pass_mark`. `None` if neither decides.
+    pub fn has_passed(&self, pass_mark: Option<f64>) -> Option<bool> {
+        if PASS_LABELS.contains(&self.label.as_str()) {
+            Some(true)
+        } else if FAIL_LABELS.contains(&self.label.as_str()) {
+            Some(false)
+        } else {
+            Some(self.score? >= pass_mark?)
+        }
+    }
+}
+
+/// A response's id is hashed, so that it needs no redaction.
+pub(super) fn response_name(id: &str) -> Option<String> {
+    (!id.is_empty()).then(|| format!("response-{:016x}", key(&[id])))
+}
+
+/// The outcome of a whole trace: a failure if the latest evaluation of any name is one.
+pub(super) fn outcome_of(mut evaluations: Vec<Evaluation>) -> Option<RunOutcome> {
+    evaluations.retain(|evaluation| evaluation.has_passed(None).is_some());
+    if evaluations.is_empty() {
+        return None;
+    }
+    evaluations.sort_by_key(|evaluation| evaluation.time_ns);
+    let latest: BTreeMap<&str, &Evaluation> = evaluations.iter().map(|it| (it.name.as_str(), it)).collect();
+    let failures = latest.values().filter(|evaluation| evaluation.has_passed(None) == Some(false));
+    let explanations: Vec<&str> = failures.map(|evaluation| evaluation.explanation.as_str()).collect();
+    let reason = Some(explanations.join("\n\n")).filter(|text| !text.trim().is_empty());
+    Some(RunOutcome { reason, ..judged(Some(explanations.is_empty()), EVENT) })
+}
