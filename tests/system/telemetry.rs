@@ -1,5 +1,7 @@
 //! OTLP over HTTP, with the requests that real exporters sent. `tests/integrations/telemetry` runs the exporters.
 
+mod evaluations;
+
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use folklore_tests::{

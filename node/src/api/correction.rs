@@ -1,11 +1,8 @@
 //! A correction: what would have been right in a run, according to a grader or a reviewer.
 
 use folklore_formats::outcomes::MAX_CORRECTION_BYTES;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
 
-use super::{Answer, ApiError, EndRequest, supersede::take_field};
+use super::{Answer, ApiError};
 
 /// The reply to a correction that no model will read.
 pub(crate) const NO_AUTHOR: &str = "the correction was not kept, because no model reads ended runs: configure \
@@ -15,28 +12,9 @@ pub(crate) const NO_AUTHOR: &str = "the correction was not kept, because no mode
 pub(crate) const OLDEST_LEFT_OUT: &str = "the model does not get the run's oldest corrections, because only the latest \
                                           16 are kept, within 32 KiB and for at most 30 days: send again what still holds";
 
-/// Request body of `end`, which finishes a run and learns from it.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(try_from = "Map<String, Value>")]
-#[schemars(!try_from, deny_unknown_fields, rename = "EndRequest")]
-pub(crate) struct CorrectedEndRequest {
-    #[serde(flatten)]
-    pub end: EndRequest,
-    /// What would have been right, in at most 16 KiB. The configured model writes lessons from it. With a correction,
-    /// `run` may also be the name or the digest of a run that has ended, and a known `outcome` replaces its label.
-    /// The model reads a run's corrections together, and a later one wins where they disagree.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub correction: Option<String>,
-}
-
-// Deserialising through `flatten` would disable the unknown-field check of `EndRequest`.
-impl TryFrom<Map<String, Value>> for CorrectedEndRequest {
-    type Error = serde_json::Error;
-
-    fn try_from(mut fields: Map<String, Value>) -> Result<Self, Self::Error> {
-        let correction = take_field(&mut fields, "correction")?;
-        Ok(Self { end: serde_json::from_value(fields.into())?, correction })
-    }
+/// Whether a reason for "no lesson" warns the sender of a correction.
+pub(crate) fn is_about_correction(reason: &str) -> bool {
+    [NO_AUTHOR, OLDEST_LEFT_OUT].contains(&reason)
 }
 
 /// Refuses a correction that is too long. A blank one counts as none.

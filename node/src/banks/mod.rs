@@ -6,6 +6,7 @@
 pub(crate) mod archive;
 pub(crate) mod blocking;
 pub mod engine;
+pub(crate) mod grade_questions;
 pub(crate) mod handovers;
 pub(crate) mod members;
 pub(crate) mod names;

@@ -13,7 +13,7 @@ use folklore_store::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::handovers::branch_id;
+use super::{grade_questions::GradeQuestion, handovers::branch_id};
 
 /// Keeps a [`RunFilter`] within the size of a question.
 pub(crate) const MAX_FILTER_IDS: usize = 200;
@@ -34,6 +34,8 @@ pub(crate) enum Question {
     Attempt { run: RunDigest, offset: u32, bytes: u32 },
     /// Answered with the entry of a thread that the member has stored last, unless its entries have this digest.
     Thread { key: ThreadKey, digest: ItemId },
+    /// A step in handing a grade to the member that has its run.
+    Grade(GradeQuestion),
 }
 
 /// Selects the shared runs that meet any of its conditions.

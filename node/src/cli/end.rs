@@ -1,31 +1,39 @@
-//! `folklore end`: finish a run and learn from it.
+//! `folklore end`: finish or grade a run, and learn from it.
 
-use clap::Args;
+use clap::{
+    Args,
+    builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
+};
 use folklore_protocol::claim::Outcome;
 
 use super::{
     Context,
-    input::one_of,
     words::{count, in_bank, len, removed, replaced, with_lines},
 };
-use crate::api::{Answer, CorrectedEndRequest, EndRequest, EndResponse, InBank, NO_AUTHOR, OLDEST_LEFT_OUT};
-
-const OUTCOMES: [Outcome; 4] = [Outcome::Success, Outcome::Failure, Outcome::Partial, Outcome::Unknown];
+use crate::api::{
+    Answer, Grade, GradeRequest, Graded, InBank, NO_AUTHOR, OLDEST_LEFT_OUT, OUTCOME_WORDS, parse_outcome,
+};
 
 #[derive(Debug, Args)]
 pub(super) struct EndArgs {
-    /// Run handle, as RUN@LEASE
+    /// Run handle as RUN@LEASE, or the name, id or trace id of any run, also one that has ended or is at another site
     run: String,
-    /// Outcome of the run
-    #[arg(long, value_name = "OUTCOME", value_parser = one_of(OUTCOMES.map(|it| (it.as_str(), it))))]
-    outcome: Outcome,
+    /// Outcome of the run; true and false also work
+    #[arg(long, value_name = "OUTCOME", value_parser = outcomes(), ignore_case = true, required_unless_present = "score")]
+    outcome: Option<Outcome>,
+    /// The grader's score, in place of an outcome
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true, requires = "pass_mark")]
+    score: Option<f64>,
+    /// The lowest score that is a success
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true, requires = "score")]
+    pass_mark: Option<f64>,
     /// Reward in thousandths; 1000 is a full success
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     reward_milli: Option<i32>,
     /// The judge's explanation of the outcome
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
-    /// What would have been right, for the model to learn from; RUN may then be the name or digest of an ended run
+    /// What would have been right, for the model to learn from
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     correction: Option<String>,
     /// Name of the judge
@@ -33,21 +41,29 @@ pub(super) struct EndArgs {
     judged_by: Option<String>,
 }
 
-pub(super) async fn run(args: EndArgs, context: &mut Context) -> Answer<u8> {
-    let EndArgs { run, outcome, reward_milli, reason, correction, judged_by } = args;
-    let end = EndRequest { run, outcome, reward_milli, reason, judged_by };
-    context.post("end", &CorrectedEndRequest { end, correction }, shown).await
+fn outcomes() -> impl TypedValueParser<Value = Outcome> {
+    let values = OUTCOME_WORDS.map(|(outcome, words)| PossibleValue::new(outcome.as_str()).aliases(words));
+    PossibleValuesParser::new(values).try_map(|word| parse_outcome(&word).ok_or("not an outcome"))
 }
 
-fn shown(InBank { response: ended, bank }: &InBank<EndResponse>) -> String {
+pub(super) async fn run(args: EndArgs, context: &mut Context) -> Answer<u8> {
+    let EndArgs { run, outcome, score, pass_mark, reward_milli, reason, correction, judged_by } = args;
+    let outcome = outcome.unwrap_or(Outcome::Unknown);
+    let grade = Grade { outcome, score, pass_mark, reward_milli, reason, judged_by, correction }.checked()?;
+    context.post("end", &GradeRequest::new(run, grade), shown).await
+}
+
+fn shown(Graded { ended: InBank { response: ended, bank }, site }: &Graded) -> String {
+    let place = site.as_ref().map(|site| format!(" at {site}")).unwrap_or_default();
     if ended.known && !ended.no_lesson.iter().any(|none| none.reason == NO_AUTHOR) {
-        return format!("{} had ended so before ({}, {} steps)", ended.name, ended.outcome, ended.steps);
+        return format!("{} had ended so before{place} ({}, {} steps)", ended.name, ended.outcome, ended.steps);
     }
     let lessons = count(len(&ended.lessons), "lesson");
-    let text = format!("{} ended: {}, {}, {lessons}", ended.name, ended.outcome, count(ended.steps.into(), "step"));
+    let text =
+        format!("{} ended{place}: {}, {}, {lessons}", ended.name, ended.outcome, count(ended.steps.into(), "step"));
     let mut lines = [ended.lessons.clone(), replaced(&ended.replaced, len(&ended.replaced))].concat();
     if ended.queued > 0 {
-        lines.push(format!("{} for the model: see 'folklore jobs' for progress", count(ended.queued, "job")));
+        lines.push(format!("{} for the model: see 'folklore jobs'{place} for progress", count(ended.queued, "job")));
     }
     for none in &ended.no_lesson {
         let label = if none.reason == OLDEST_LEFT_OUT { "warning" } else { "no lesson" };

@@ -1,9 +1,11 @@
 //! The request and response of `POST /v1/hook/end`.
 
+use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::event::Event;
+use crate::api::{Answer, Grade};
 
 /// The end of a conversation. With an outcome or a judge, it is also stored as a finished run that no peer can fetch.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -19,6 +21,20 @@ pub(crate) struct Ending {
     /// What would have been right, in at most 16 KiB. The conversation may have ended before.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub correction: Option<String>,
+    /// The whole grade. It takes the place of `correction`, and of the event's outcome.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub grade: Option<Grade>,
+}
+
+impl Ending {
+    /// Returns the checked grade, in whichever fields it came, and gives the event its outcome.
+    pub fn take_grade(&mut self) -> Answer<Grade> {
+        let outcome = self.event.outcome.unwrap_or(Outcome::Unknown);
+        let in_parts = Grade { correction: self.correction.take(), ..outcome.into() };
+        let grade = self.grade.take().unwrap_or(in_parts).checked()?;
+        self.event.outcome = grade.known_outcome();
+        Ok(grade)
+    }
 }
 
 /// A model, named as for `induce`.

@@ -9,7 +9,8 @@
 use std::{
     collections::HashMap,
     fs,
-    path::PathBuf,
+    io::{BufRead, BufReader},
+    path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -23,9 +24,10 @@ use serde_json::json;
 
 use super::{
     files::{self, FileError},
+    names::{ConversationHead, NameIndex},
     session::{Entry, Session},
 };
-use crate::{api::Answer, learning::episodes::Watch};
+use crate::{api::Answer, banks::grade_questions::NameHash, learning::episodes::Watch};
 
 const OPEN: &str = "open.jsonl";
 const ENDED: &str = "ended.jsonl";
@@ -54,6 +56,9 @@ pub(super) struct Journals {
     dir: PathBuf,
     /// By id, each with the time of its latest use. Every event takes this lock, so it is held only briefly.
     slots: Mutex<Slots>,
+    /// The journals that were created since the start, and after the first search all others.
+    names: Mutex<NameIndex>,
+    are_all_named: Mutex<bool>,
 }
 
 /// What the file system says about a journal.
@@ -66,7 +71,7 @@ pub(crate) struct JournalFile {
 
 impl Journals {
     pub fn new(dir: PathBuf) -> Self {
-        Self { dir, slots: Mutex::default() }
+        Self { dir, slots: Mutex::default(), names: Mutex::default(), are_all_named: Mutex::new(false) }
     }
 
     /// Runs `work` with exclusive access to a journal, which may not exist yet.
@@ -76,9 +81,34 @@ impl Journals {
         let mut cached = slot.journal.lock();
         // After an error or a panic the journal stays out of the cache and is read from disk again.
         let mut journal = cached.take().map_or_else(|| Journal::load(self.dir.join(id)), Ok)?;
-        let result = work(&mut journal)?;
+        let existed = journal.exists();
+        let result = work(&mut journal);
+        let Session { origin, began_ms, .. } = &journal.session;
+        match (existed, journal.exists()) {
+            (false, true) => self.names.lock().insert(ConversationHead { origin: origin.clone(), began_ms: *began_ms }),
+            (true, false) => self.names.lock().remove(origin),
+            _ => {}
+        }
+        let result = result?;
         *cached = Some(journal).filter(|journal| journal.exists() && !journal.ended);
         Ok(result)
+    }
+
+    /// The conversations that have this name. The first call reads the first line of every journal.
+    pub fn named(&self, name: &NameHash) -> Result<Vec<Arc<ConversationHead>>, FileError> {
+        let mut are_all_named = self.are_all_named.lock();
+        if !*are_all_named {
+            for file in self.files()? {
+                // The lock keeps the file from being renamed or deleted meanwhile.
+                let slot = self.slot(&file.id);
+                let _unchanged = slot.journal.lock();
+                if let Some(head) = read_head(&self.dir.join(&file.id))? {
+                    self.names.lock().insert(head);
+                }
+            }
+            *are_all_named = true;
+        }
+        Ok(self.names.lock().get(name))
     }
 
     /// Runs `work` under the lock for learning from a conversation, ending it or deleting it. Recording goes on.
@@ -139,6 +169,21 @@ impl Journals {
         };
         Ok(files::list(&self.dir)?.iter().filter_map(describe).collect())
     }
+}
+
+/// `None` if the journal is missing, or if its snapshot is damaged.
+fn read_head(stem: &Path) -> Result<Option<ConversationHead>, FileError> {
+    #[derive(serde::Deserialize)]
+    struct FirstLine {
+        snapshot: ConversationHead,
+    }
+    let path = stem.with_extension(if stem.with_extension(ENDED).exists() { ENDED } else { OPEN });
+    files::at(&path, || {
+        let Some(file) = files::optional(fs::File::open(&path))? else { return Ok(None) };
+        let mut line = Vec::new();
+        BufReader::new(file).read_until(b'\n', &mut line)?;
+        Ok(serde_json::from_slice::<FirstLine>(&line).ok().map(|line| line.snapshot))
+    })
 }
 
 /// Removes the idle slots that hold no journal, and the least recently used ones beyond the cache's limits.

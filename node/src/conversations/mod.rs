@@ -6,11 +6,13 @@
 //! Conversations are kept in `journal` files outside the store. Peers are served from the store alone, so no peer
 //! request can reach a transcript. See `docs/concepts/learning.md#hooks`.
 
+mod aliases;
 mod ending;
 mod event;
 pub(crate) mod first_format;
 mod journal;
 mod losses;
+mod names;
 mod outages;
 pub(crate) mod receipts;
 mod retention;
@@ -18,11 +20,14 @@ mod service;
 mod session;
 mod spool;
 mod traces;
+mod verdicts;
 
+pub(crate) use aliases::Alias;
 pub(crate) use ending::{Ended, Ending, Judge};
 pub(crate) use event::{CheckoutBelow, Event, Kind, MAX_EVENT_BYTES, Origin, Reply, Visit, digest};
 pub(crate) use losses::{DropCause, Losses};
-pub(crate) use service::{Conversations, finish::Finished, listing::gateway_run_name};
+pub(crate) use service::{Conversations, finish::Finished, grading::NamedConversation, listing::gateway_run_name};
 pub(crate) use spool::{Spool, Spooled};
+pub(crate) use verdicts::{Verdict, Verdicts};
 
 use crate::config::private_files as files;

@@ -3,6 +3,7 @@
 mod explain;
 pub(super) mod finish;
 mod follow_up;
+pub(super) mod grading;
 mod inject;
 mod invitation;
 pub(super) mod listing;
@@ -33,6 +34,7 @@ use self::{
     record::append,
 };
 use super::{
+    aliases::RunAliases,
     event::{Event, Kind, Origin, Reply},
     files::HOOKS_DIR,
     journal::{Journal, JournalFile, Journals},
@@ -75,6 +77,7 @@ pub(crate) struct Conversations {
     /// The id that the local bank gets when it is first used.
     unused_local_bank: BankId,
     journals: Journals,
+    aliases: RunAliases,
     receipts: ReceiptLog,
     backlog: Backlog,
     summaries: Mutex<listing::SummaryCache>,
@@ -111,6 +114,7 @@ impl Conversations {
         let dir = home.join(HOOKS_DIR);
         Ok(Self {
             journals: Journals::new(dir.join("runs")),
+            aliases: RunAliases::new(dir.join("aliases.jsonl")),
             receipts: ReceiptLog::new(dir.join("receipts"), settings.max_bytes),
             backlog: Backlog::new(),
             summaries: Mutex::default(),

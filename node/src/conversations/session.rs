@@ -10,7 +10,7 @@ use folklore_protocol::{BankId, LessonId, Outcome, Verdict};
 use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
-use super::{event::Origin, traces::MAX_TRACE_TURNS};
+use super::{event::Origin, traces::MAX_TRACE_TURNS, verdicts::Verdicts};
 use crate::{api::Reason, learning::episodes::trial::Trial, recall::Seen, stats::usage::ConversationCounts};
 
 /// The number of recent steps that lessons are extracted from.
@@ -40,6 +40,9 @@ pub(super) struct Session {
     pub answer: Option<String>,
     /// The latest outcome that the caller reported.
     pub outcome: Option<Outcome>,
+    /// What OpenTelemetry evaluations have said about it.
+    #[serde(skip_serializing_if = "Verdicts::is_empty")]
+    pub verdicts: Verdicts,
     /// `None` if the control group was off when the conversation began.
     #[serde(rename = "tally")]
     pub counts: Option<ConversationCounts>,
@@ -206,6 +209,9 @@ pub(super) enum Entry {
     RepeatedError,
     Outcome {
         outcome: Outcome,
+    },
+    Evaluated {
+        verdicts: Verdicts,
     },
     /// Lessons were extracted from everything that is recorded.
     Learned,
@@ -407,6 +413,7 @@ impl Session {
                 }
                 self.outcome = Some(outcome);
             }
+            Entry::Evaluated { verdicts } => self.verdicts.merge(verdicts),
             Entry::Learned => {
                 self.unlearned = 0;
                 self.new_rules.clear();

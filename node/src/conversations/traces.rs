@@ -3,7 +3,7 @@
 //! A file holds what its trace has said so far, redacted. It is replaced whole, so a crash leaves the old or the new one.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, VecDeque},
     fs,
     path::PathBuf,
     time::{Duration, Instant},
@@ -16,7 +16,7 @@ use super::{
     event::{Event, Kind, Origin, digest},
     files::{self, FileError},
 };
-use crate::{formats::otlp::Trace, timing};
+use crate::{banks::grade_questions::NameHash, formats::otlp::Trace, timing};
 
 /// A trace is complete this long after its latest batch, if its root has come. An SDK sends a batch every 5 s, and
 /// retries it for 10 s.
@@ -27,6 +27,8 @@ const MAX_TRACE_BYTES: usize = 16 * 1024 * 1024;
 pub(super) const MAX_TRACE_TURNS: usize = 8192;
 /// Every file counts at least one disk block, so the size limit also bounds the number of traces.
 const MIN_FILE_BYTES: u64 = 4096;
+/// The memory for complete traces that only a grade would make worth recording.
+const MAX_SET_ASIDE_BYTES: usize = 32 * 1024 * 1024;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StoreError {
@@ -44,6 +46,29 @@ pub(super) struct WaitingTrace {
     /// Its session is the hash of the trace's id.
     pub origin: Origin,
     pub trace: Trace,
+    /// Stands for the trace's id. The files of older releases lack it.
+    id: Option<NameHash>,
+    /// Whether the wait for further spans is over.
+    #[serde(skip)]
+    is_settled: bool,
+}
+
+impl WaitingTrace {
+    pub fn awaits_root(&self) -> bool {
+        !self.is_settled && !self.trace.has_root()
+    }
+
+    /// The names by which a grade finds it.
+    pub fn names(&self) -> Vec<NameHash> {
+        self.id.into_iter().chain(self.trace.response_name().map(NameHash::of)).collect()
+    }
+}
+
+/// The latest complete traces without a tool's result, each with its names and as JSON.
+#[derive(Default)]
+struct SetAside {
+    traces: VecDeque<(Vec<NameHash>, Vec<u8>)>,
+    bytes: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -81,6 +106,7 @@ pub(super) struct WaitingTraces {
     writing: Mutex<()>,
     /// Never held while the disk is waited for.
     index: Mutex<Index>,
+    set_aside: Mutex<SetAside>,
 }
 
 impl WaitingTraces {
@@ -95,13 +121,14 @@ impl WaitingTraces {
             }
             Err(error) => tracing::warn!(%error, "cannot list the traces that wait"),
         }
-        Self { dir, max_bytes, writing: Mutex::default(), index: Mutex::new(index) }
+        Self { dir, max_bytes, writing: Mutex::default(), index: Mutex::new(index), set_aside: Mutex::default() }
     }
 
     /// Adds spans to their trace. Returns its file, whose name the caller syncs, or `None` if the trace is no agent's.
     pub fn add(&self, origin: &Origin, trace_id: &str, mut spans: Trace) -> Result<Option<PathBuf>, StoreError> {
         let origin = Origin { session: digest(&[&origin.project, trace_id]), ..origin.clone() };
-        let name = format!("{}.json", origin.run_id());
+        let id = NameHash::of(trace_id);
+        let name = format!("{id}-{}.json", origin.run_id());
         if spans.turn_count() > MAX_TRACE_TURNS {
             return Err(StoreError::TooLarge);
         }
@@ -119,7 +146,9 @@ impl WaitingTraces {
         trace.merge(spans);
         let turns = trace.turn_count();
         let path = self.dir.join(&name);
-        let bytes = files::at(&path, || Ok(serde_json::to_vec(&WaitingTrace { origin, trace })?))?;
+        let bytes = files::at(&path, || {
+            Ok(serde_json::to_vec(&WaitingTrace { origin, trace, id: Some(id), is_settled: false })?)
+        })?;
         if turns > MAX_TRACE_TURNS || bytes.len() > MAX_TRACE_BYTES {
             return Err(StoreError::TooLarge);
         }
@@ -130,6 +159,34 @@ impl WaitingTraces {
         })?;
         self.index.lock().insert(&name, bytes.len() as u64);
         Ok(Some(path))
+    }
+
+    /// Keeps a complete trace in memory for a while, in case it gets a grade.
+    pub fn set_aside(&self, waiting: &WaitingTrace) {
+        let Ok(mut json) = serde_json::to_vec(waiting) else { return };
+        json.shrink_to_fit();
+        let mut kept = self.set_aside.lock();
+        kept.bytes += json.len();
+        kept.traces.push_back((waiting.names(), json));
+        while kept.bytes > MAX_SET_ASIDE_BYTES
+            && let Some((_, oldest)) = kept.traces.pop_front()
+        {
+            kept.bytes -= oldest.len();
+        }
+    }
+
+    /// The traces of this name that have messages, and that wait or are set aside.
+    pub fn named(&self, name: &NameHash) -> Result<Vec<WaitingTrace>, FileError> {
+        let prefix = name.to_string();
+        let files: Vec<String> = self.index.lock().files.keys().filter(|it| it.starts_with(&prefix)).cloned().collect();
+        let mut found = Vec::new();
+        for file in files {
+            found.extend(self.read(&file)?.filter(|waiting| waiting.trace.has_content()));
+        }
+        if let Some((_, json)) = self.set_aside.lock().traces.iter().rfind(|(names, _)| names.contains(name)) {
+            found.extend(serde_json::from_slice(json).ok().map(|it| WaitingTrace { is_settled: true, ..it }));
+        }
+        Ok(found)
     }
 
     /// The time until a trace may be complete.

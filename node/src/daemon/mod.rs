@@ -46,7 +46,7 @@ use crate::{
         ingest::upload::{self, Uploads},
         screening::Screening,
     },
-    memory::{self, Memory, Opening, retention::Retention},
+    memory::{self, Grades, Memory, Opening, retention::Retention},
     network::NetworkHandle,
     stats::metrics::Metrics,
 };
@@ -181,9 +181,10 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 15] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 16] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
+        let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
         let screening = Screening {
             ingest: memory.ingest().clone(),
@@ -199,6 +200,7 @@ impl Node {
             (spawn(memory.mailboxes().clone().maintain(stop.clone())), "syncing with git remotes failed"),
             (spawn(memory.services().governance.clone().renew_guest_quotas(stop.clone())), "renewing quotas failed"),
             (spawn(results::recover(memory.ingest().clone(), stop.clone())), "recovering results failed"),
+            (spawn(grades.maintain(stop.clone())), "delivering grades failed"),
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
             (spawn(memory.services().states.clone().maintain(stop.clone())), "erasing replaced state failed"),
             (spawn(memory.services().threads.clone().maintain(stop.clone())), "thread retention failed"),
@@ -262,7 +264,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 15],
+    tasks: [Task; 16],
     stop: CancellationToken,
 }
 

@@ -3,7 +3,11 @@
 mod explain;
 mod sources;
 
-use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
 
 use folklore_protocol::{Claim, RunDigest};
 use folklore_store::{
@@ -13,7 +17,7 @@ use folklore_store::{
 
 use super::{
     jobs::Jobs,
-    runs::{Runs, States, to_detail, to_run, to_summary},
+    runs::{Runs, States, current_outcome, to_detail, to_run, to_summary},
 };
 use crate::{
     api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode, RunSummary},
@@ -41,6 +45,12 @@ pub(crate) struct History {
 impl History {
     pub fn list(&self, conversations: &Conversations, request: &api::RunsRequest) -> Answer<api::ListedRuns> {
         let mut list = self.runs.failover.list(request.all)?;
+        let store = &self.banks.store;
+        let outcomes: HashMap<_, _> =
+            store.runs_here().iter().map(|run| (run.id.to_string(), current_outcome(store, run))).collect();
+        for api::ListedRun { run, .. } in &mut list.runs {
+            run.outcome = outcomes.get(&run.id).copied().flatten().or(run.outcome);
+        }
         list.runs.extend(conversations.runs(request.all, self.banks.view.bank)?.into_iter().map(Into::into));
         list.runs.sort_by_key(|api::ListedRun { run, .. }| {
             (run.outcome.is_some(), run.copy_of.is_some(), Reverse(run.touched))
@@ -59,9 +69,11 @@ impl History {
         runs.retain(|(_, run)| run.outcome.is_some() == request.finished);
         runs.sort_by_key(|(_, run)| Reverse(run.touched));
         let (total, page) = (runs.len(), runs.into_iter().skip(request.offset).take(api::RUN_PAGE));
-        // Only the archive has a finished run's task.
+        // Only the archive has a finished run's task and its latest grade.
         let runs = page.map(|(digest, summary)| match digest.and_then(|digest| archive::load(store, &digest).ok()) {
-            Some((run, _)) => RunSummary { task: brief(&redacted(&run.task)), ..summary },
+            Some((run, _)) => {
+                RunSummary { task: brief(&redacted(&run.task)), outcome: Some(run.outcome.status.into()), ..summary }
+            }
             None => summary,
         });
         Ok(api::RecentRuns { runs: runs.collect(), total })
@@ -94,7 +106,7 @@ impl History {
             Some(key) => archive::load(store, &key)?.0,
             None => to_run(store.checkpoint_of(&info.id)?),
         };
-        let summary = to_summary(info);
+        let summary = RunSummary { outcome: current_outcome(store, &info), ..to_summary(info) };
         let lessons = self.lessons_of(&summary, key.map(|key| (key, &run)))?;
         Ok(page(summary, run, lessons, request.offset))
     }

@@ -12,6 +12,7 @@ mod compat;
 mod context;
 mod curation;
 mod cure;
+mod grades;
 mod history;
 mod import;
 mod inbox;
@@ -35,6 +36,7 @@ use self::services::Shared;
 pub use self::{admin::Opening, services::Parts};
 pub(crate) use self::{
     admin::{advice, check_losses},
+    grades::Grades,
     import::ImportOptions,
     services::Services,
 };

@@ -28,6 +28,7 @@ use self::{
 };
 pub(super) use self::{
     convert::{to_detail, to_run, to_summary},
+    correction::current_outcome,
     failover::Failover,
     lookup::open_runs_of_task,
     states::{StateLogs, States},

@@ -12,6 +12,7 @@ use super::{
     briefings::Briefings,
     context::Contexts,
     curation::Curation,
+    grades::EvaluationQueue,
     history::History,
     import::Importer,
     inbox::Inbox,
@@ -98,6 +99,7 @@ pub(super) struct Shared {
     lineage: Arc<Lineage>,
     tidying: Arc<Tidying>,
     reranker: Arc<Reranker>,
+    pub evaluations: EvaluationQueue,
     /// The engine has only a weak reference.
     _adviser: Arc<dyn Adviser>,
 }
@@ -117,6 +119,7 @@ impl Shared {
         let mailboxes = Arc::new(Mailboxes::new(&parts.home, ingest.clone(), approvals.clone(), parts.network.clone()));
         Self {
             reranker: Arc::new(Reranker::new(parts.home.config().reranking(parts.home.reranks_by_default()))),
+            evaluations: EvaluationQueue::open(parts.home.dir()),
             parts,
             ingest,
             approvals,
@@ -194,6 +197,7 @@ impl Services {
             lineage,
             tidying,
             reranker,
+            evaluations: _,
             _adviser,
         } = &*shared;
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =

@@ -6,7 +6,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::config::private_files::{self as files, FileError};
 
-pub(super) struct LineLog {
+pub(crate) struct LineLog {
     pub path: PathBuf,
     /// The number of complete lines.
     pub lines: usize,

@@ -4,7 +4,7 @@
 pub(crate) mod counts_file;
 mod days;
 pub(crate) mod errors;
-mod line_log;
+pub(crate) mod line_log;
 pub mod metrics;
 pub(crate) mod run_ledger;
 pub(crate) mod usage;

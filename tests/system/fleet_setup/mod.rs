@@ -1,6 +1,7 @@
 //! `folklore fleet`, the gateway that it sets up, and what `why` and `doctor` tell such a user.
 
 mod explaining;
+mod grades;
 mod settings;
 
 use std::{
@@ -72,12 +73,16 @@ impl Gateway {
     }
 
     fn post(&self, path: &str, headers: &str, body: &Value) {
+        let response = self.try_post(path, headers, body);
+        assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    }
+
+    fn try_post(&self, path: &str, headers: &str, body: &Value) -> String {
         let body = body.to_string();
         let head = format!("POST {path} HTTP/1.1\r\nHost: {}\r\n{headers}\r\nConnection: close\r\n", self.address);
         let request = format!("{head}Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         let response = Door::new(self.address, "").raw(request.as_bytes()).unwrap();
-        let response = String::from_utf8_lossy(&response);
-        assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+        String::from_utf8_lossy(&response).into_owned()
     }
 }
 

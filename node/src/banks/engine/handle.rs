@@ -16,7 +16,10 @@ use tokio::sync::{mpsc, oneshot};
 use super::{
     Adviser, Answers, BankPeers, BankPresence, Clock, Observations, Snapshot, TaskAnswers, TaskNames, ThreadHolders,
 };
-use crate::{api::ApiError, banks::threads::ThreadStore};
+use crate::{
+    api::ApiError,
+    banks::{grade_questions::GradeReceiver, threads::ThreadStore},
+};
 
 /// How far a query-only member's records have reached its holders.
 pub(super) struct Delivery {
@@ -26,6 +29,8 @@ pub(super) struct Delivery {
 
 /// The reference is weak, because the adviser holds a handle, which would keep the engine from stopping.
 pub(super) type AdviserSlot = Arc<Mutex<Option<Weak<dyn Adviser>>>>;
+/// Weak for the same reason.
+pub(super) type GradeReceiverSlot = Arc<Mutex<Option<Weak<dyn GradeReceiver>>>>;
 
 pub(super) enum Command {
     Event(Box<Event>),
@@ -100,6 +105,7 @@ pub struct EngineHandle {
     /// An index of local tasks by the hash of their text.
     pub task_names: Arc<TaskNames>,
     pub(super) adviser: AdviserSlot,
+    pub(super) grade_receiver: GradeReceiverSlot,
     pub(super) threads: Option<Arc<ThreadStore>>,
     /// Whether this node tells others where the members of a bank are.
     pub(crate) introduces: bool,

@@ -130,6 +130,7 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
     node.set_peer_limit(parts.network.handle.inbound_limit());
     let task_names = Arc::new(TaskNames::default());
     let adviser = handle::AdviserSlot::default();
+    let grade_receiver = handle::GradeReceiverSlot::default();
     let engine = Engine {
         node,
         clock,
@@ -157,11 +158,12 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
         restored_runs: BTreeSet::new(),
         sweeper: Sweeper::default(),
         adviser: adviser.clone(),
+        grade_receiver: grade_receiver.clone(),
         are_threads_open: false,
     };
     let recent_tasks = parts.shows_work.then(Arc::default);
     tokio::spawn(engine.run(parts.network.events, receiver, results, parts.dial));
-    EngineHandle { commands, clock, recent_tasks, task_names, adviser, threads, introduces }
+    EngineHandle { commands, clock, recent_tasks, task_names, adviser, grade_receiver, threads, introduces }
 }
 
 struct Engine {
@@ -198,6 +200,7 @@ struct Engine {
     restored_runs: BTreeSet<RunKey>,
     sweeper: Sweeper,
     adviser: handle::AdviserSlot,
+    grade_receiver: handle::GradeReceiverSlot,
     /// Whether the state machine has been given the stored threads.
     are_threads_open: bool,
 }

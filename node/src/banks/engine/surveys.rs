@@ -1,6 +1,6 @@
 //! Starts surveys about runs, and answers those of other members.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use folklore_protocol::{
     AuthorId, BankId, Contact, QueryEvent, SurveyOutcome, SurveyReply, Ticket, canonical,
@@ -16,6 +16,7 @@ use super::{
 };
 use crate::api::Answer;
 use crate::banks::{
+    grade_questions::GradeReceiver,
     handovers::branch_id,
     run_questions::{ListedBranch, Question, RunFilter, RunListing},
     threads::ThreadStore,
@@ -27,6 +28,11 @@ pub(crate) fn decode_reply<T: Serialize + DeserializeOwned>(reply: &SurveyReply)
 }
 
 impl EngineHandle {
+    /// Without a receiver, questions about grades get no reply.
+    pub(crate) fn set_grade_receiver(&self, receiver: &Arc<dyn GradeReceiver>) {
+        *self.grade_receiver.lock() = Some(Arc::downgrade(receiver));
+    }
+
     /// Asks every member that can be reached, over any number of hops.
     pub(crate) async fn survey(
         &self,
@@ -89,6 +95,7 @@ impl Engine {
             task_names: Arc::clone(&self.task_names),
             transfers: Arc::clone(&self.transfers),
             threads: self.thread_store(),
+            grades: self.grade_receiver.lock().as_ref().and_then(Weak::upgrade),
         };
         let result = move |payload| TaskResult::Query(QueryEvent::SurveyAnswered { ticket, payload });
         self.spawn_task(Some(result(None)), move |store, catalogue| {
@@ -112,6 +119,7 @@ struct Responder {
     task_names: Arc<TaskNames>,
     transfers: Arc<RunTransfers>,
     threads: Option<Arc<ThreadStore>>,
+    grades: Option<Arc<dyn GradeReceiver>>,
 }
 
 impl Responder {
@@ -154,6 +162,7 @@ impl Responder {
                 Some(threads) => threads.last_entry(bank, &key, digest)?.as_ref().map(canonical::encode),
                 None => None,
             },
+            Question::Grade(question) => self.grades.as_ref().ok_or(Stopped)?.answer(bank, question)?,
         };
         Ok(payload.unwrap_or_default())
     }

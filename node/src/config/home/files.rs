@@ -90,6 +90,10 @@ pub(crate) const FILES: &[HomeFile] = &[
         .expires("when delivered"),
     copied(&["hooks/traces"], "OpenTelemetry traces that wait for their last spans")
         .expires("when they become conversations"),
+    copied(&["hooks/evaluations"], "OpenTelemetry evaluations that wait for their runs")
+        .expires("when delivered, or after 7 days"),
+    copied(&["hooks/aliases.jsonl"], "hashes of the names of ended runs and of trace ids, for late grades")
+        .expires("the oldest rows, when full"),
     copied(&["hooks/clients"], "what one hook call remembers for the next").expires("after 7 days"),
     copied(&["hooks/approved", "hooks/pins.json", "hooks/unannounced"], "ids of approved, pinned and new lessons"),
     copied(&["hooks/refused"], "ids of lessons that you hold although a curator approved them"),

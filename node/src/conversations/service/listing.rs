@@ -9,7 +9,12 @@ use super::{Conversations, logged};
 use crate::{
     api::{Answer, RunSummary, TimeMs},
     banks::{engine::local_bank, shards::is_within},
-    conversations::{event::Origin, journal::JournalFile, session::Session},
+    conversations::{
+        event::Origin,
+        journal::JournalFile,
+        names::{listed_name, run_name},
+        session::Session,
+    },
     privacy::sanitize::GATEWAY_AGENT,
     recall::Audience,
     workspace::project,
@@ -136,9 +141,9 @@ impl Conversations {
     }
 }
 
-/// The name in a conversation's `Folklore-Run` header. The gateway calls such a session `RUN.INSTANCE.NUMBER`.
+/// The name in a conversation's `Folklore-Run` header.
 pub(crate) fn gateway_run_name(conversation: &RunSummary) -> Option<&str> {
-    conversation.task_key.rsplitn(3, '.').nth(2).filter(|_| conversation.agent == GATEWAY_AGENT)
+    run_name(&conversation.task_key).filter(|_| conversation.agent == GATEWAY_AGENT)
 }
 
 /// The summary that is cached. It lacks the bank and whether the run has ended, which can change while the journal
@@ -146,7 +151,7 @@ pub(crate) fn gateway_run_name(conversation: &RunSummary) -> Option<&str> {
 fn summary(session: &Session) -> RunSummary {
     let origin = &session.origin;
     RunSummary {
-        name: one_line(&format!("hook:{}:{}", origin.agent, origin.session)),
+        name: listed_name(origin),
         lease: 0,
         task: folklore_store::run::shorten(&one_line(&session.task), 120),
         task_key: origin.session.clone(),

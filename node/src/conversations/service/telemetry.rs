@@ -15,10 +15,12 @@ use super::{Conversations, logged, tool_call};
 use crate::{
     activity::Pacer,
     api::{Answer, ApiError},
+    banks::grade_questions::NameHash,
     conversations::{
+        aliases::Alias,
         event::{Event, Kind, Origin, digest},
         files,
-        session::Session,
+        session::{Entry, Session},
         traces::{StoreError, WaitingTrace},
     },
     formats::otlp::Export,
@@ -69,15 +71,28 @@ impl Conversations {
         }
     }
 
-    fn record_trace(&self, WaitingTrace { mut origin, trace }: WaitingTrace) -> Answer<()> {
-        if !trace.has_content() {
+    fn record_trace(&self, waiting: WaitingTrace) -> Answer<()> {
+        if !waiting.trace.has_content() {
             self.warn_of_missing_content();
             return Ok(());
         }
-        // Like the gateway, leave out the model calls that are no agent's.
-        if !trace.has_results() {
+        // Like the gateway, leave out the model calls that are no agent's, unless a grade shows that they are.
+        if !waiting.trace.has_results() {
+            self.traces.set_aside(&waiting);
             return Ok(());
         }
+        self.record_spans(waiting, true).map(drop)
+    }
+
+    /// Records a trace now, and leaves its end to the grade. Returns the origin of its conversation.
+    pub(super) fn record_trace_for_grade(&self, waiting: WaitingTrace) -> Answer<Origin> {
+        self.record_spans(waiting, false)
+    }
+
+    /// Records what the trace's conversation lacks, and returns its origin.
+    fn record_spans(&self, waiting: WaitingTrace, may_end: bool) -> Answer<Origin> {
+        let names = waiting.names();
+        let WaitingTrace { mut origin, trace, .. } = waiting;
         let key = trace.conversation_key().map(|key| digest(&[&origin.project, &key.to_string()]));
         let has_conversation_key = key.is_some();
         let key: String = key.as_ref().unwrap_or(&origin.session).chars().take(SESSION_DIGITS).collect();
@@ -92,8 +107,17 @@ impl Conversations {
             }
             Ok(new_events(&origin, journal.session(), run, has_conversation_key))
         })?;
+        for name in names {
+            self.aliases.add(Alias { name, target: NameHash::of(&conversation), at_ms: self.ingest.now_ms() });
+        }
         for mut event in events {
             event.redact();
+            if event.kind == Kind::SessionEnd {
+                self.record_answer(&conversation, &event)?;
+                if !may_end {
+                    event.kind = Kind::TurnEnd;
+                }
+            }
             let call = tool_call(&event);
             let follow_up = self.journals.with(&conversation, |journal| self.record(journal, &event, call.as_ref()))?;
             // The last event always brings learning, and with it the sync.
@@ -103,7 +127,21 @@ impl Conversations {
                 follow_up.writes.run(&self.episodes);
             }
         }
-        Ok(())
+        Ok(origin)
+    }
+
+    /// A grade may come later, and its correction is read with the answer.
+    fn record_answer(&self, conversation: &str, end: &Event) -> Answer<()> {
+        self.journals.with(conversation, |journal| {
+            self.record_context(journal, end)?;
+            if let Some(text) = end.said.last()
+                && journal.exists()
+                && journal.session().answer.as_ref() != Some(text)
+            {
+                journal.append(vec![Entry::Answer { text: text.clone(), is_call: false }])?;
+            }
+            Ok(())
+        })
     }
 
     /// Warns for the first such trace, the tenth, the hundredth and so on.
@@ -246,7 +284,7 @@ impl<'a> EventList<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::conversations::{session::Entry, traces::MAX_TRACE_TURNS};
+    use crate::conversations::traces::MAX_TRACE_TURNS;
 
     const FAILURE: (&str, &str) = ("deploy", "Error: not approved");
     const APPROVAL: (&str, &str) = ("request_approval", "approved");

@@ -16,7 +16,7 @@ use crate::{
     banks::visibility::short_bank_id,
     conversations::{Conversations, Event},
     learning::ingest::upload::Uploads,
-    memory::{Memory, Services},
+    memory::{Grades, Memory, Services},
 };
 
 /// Holds the daemon's unrestricted services.
@@ -121,6 +121,10 @@ impl Authorized {
     ) -> Answer<T> {
         let this = self.clone();
         self.memory.blocking(move |_| work(&this)).await
+    }
+
+    pub(crate) fn grades(&self) -> Grades {
+        Grades { memory: self.memory.clone(), conversations: self.conversations.clone() }
     }
 
     /// Shortens bank ids: with a full id, the caller could join the bank as a peer and outlive revocation.

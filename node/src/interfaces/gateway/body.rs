@@ -4,11 +4,13 @@ use axum::{
     body::{Body, Bytes},
     http::HeaderMap,
 };
+use folklore_protocol::Outcome;
 use futures::{StreamExt, stream};
+use serde_json::{Map, Value};
 
 use super::{error::GatewayError, traffic::Unread};
 use crate::{
-    api::checked_correction,
+    api::{ApiError, Grade},
     interfaces::decompress::{self, DecompressError},
 };
 
@@ -35,29 +37,32 @@ pub(super) async fn receive(body: Body) -> Result<Received, GatewayError> {
     Ok(Received::Whole(bytes.into()))
 }
 
-/// The correction in the body of `POST /folklore/end`. A body without that key is ignored.
-pub(super) async fn correction(body: Body) -> Result<Option<String>, GatewayError> {
-    #[derive(serde::Deserialize)]
-    struct Fields {
-        correction: Option<String>,
-    }
-    let invalid =
-        || GatewayError::Correction(r#"the body must be {"correction": "TEXT"}, with at most 16 KiB of text"#.into());
-    let Received::Whole(bytes) = receive(body).await? else { return Err(invalid()) };
+/// The grade in a request to `POST /folklore/end`, whose header may have an `outcome`. The rest of the body is ignored.
+pub(super) async fn grade(body: Body, outcome: Option<Outcome>) -> Result<Grade, GatewayError> {
+    const SHAPE: &str =
+        r#"the body must be JSON like {"outcome": false, "correction": "TEXT"}, with at most 16 KiB of text"#;
+    let Received::Whole(bytes) = receive(body).await? else { return Err(ApiError::bad_request(SHAPE).into()) };
     let text = String::from_utf8_lossy(&bytes);
-    let has_key = ["\"correction\"", "'correction'", "correction=", "correction:"].iter().any(|key| text.contains(key));
-    match serde_json::from_slice::<Fields>(&bytes) {
-        Ok(fields) if has_key => {
-            checked_correction(fields.correction).map_err(|error| GatewayError::Correction(error.message))
-        }
-        Err(_) if has_key => Err(invalid()),
-        _ => {
-            if !["", "{}"].contains(&text.trim()) {
-                tracing::warn!("ignoring the body of /folklore/end: {}", invalid());
-            }
-            Ok(None)
-        }
+    let parsed = check_values(&bytes).ok().and_then(|()| serde_json::from_slice::<Map<String, Value>>(&bytes).ok());
+    if parsed.is_none() && looks_like_grade(&text) {
+        return Err(ApiError::bad_request(SHAPE).into());
     }
+    let mut fields = parsed.unwrap_or_default();
+    fields.retain(|name, _| Grade::FIELDS.contains(&name.as_str()));
+    if fields.is_empty() && !["", "{}"].contains(&text.trim()) {
+        tracing::warn!("ignoring the body of /folklore/end: {SHAPE}");
+    }
+    let mut grade = Grade::from_fields(fields).map_err(|error| ApiError::bad_request(format!("{SHAPE} ({error})")))?;
+    if let Some(outcome) = outcome {
+        grade = grade.with_outcome(outcome)?;
+    }
+    Ok(grade.checked()?)
+}
+
+/// Whether a body that is not JSON was meant to hold a grade, for example as a form.
+fn looks_like_grade(text: &str) -> bool {
+    let spellings = |key| [format!("\"{key}\""), format!("'{key}'"), format!("{key}="), format!("{key}:")];
+    ["correction", "outcome", "score"].into_iter().flat_map(spellings).any(|key| text.contains(&key))
 }
 
 pub(super) fn decompress(headers: &HeaderMap, bytes: &Bytes) -> Result<Bytes, Unread> {

@@ -152,7 +152,7 @@ impl Conversation {
         self.has_outcome = outcome.is_some();
         (
             self.channel.batch(),
-            Conclusion { outcome, answer: self.answer.clone(), correction: None, model: Some(self.model.clone()) },
+            Conclusion { outcome, answer: self.answer.clone(), grade: None, model: Some(self.model.clone()) },
         )
     }
 

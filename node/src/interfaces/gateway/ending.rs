@@ -18,9 +18,12 @@ use super::{
     table::Table,
     tracker::{RECEIPT_WAIT, Tracker},
 };
-use crate::conversations::{
-    Ended,
-    receipts::{FoundReceipt, Receipt},
+use crate::{
+    api::Grade,
+    conversations::{
+        Ended,
+        receipts::{FoundReceipt, Receipt},
+    },
 };
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.
@@ -33,7 +36,7 @@ impl Tracker {
     pub async fn end_run(
         &self,
         labels: &Labels,
-        correction: Option<&str>,
+        grade: &Grade,
     ) -> Result<Vec<oneshot::Receiver<Option<Ended>>>, NoAnswer> {
         let latest = self.receipts.find(vec![Keys(labels).run()], Instant::now() + RECEIPT_WAIT).await;
         let latest = latest.map(|found| found.map(|found| found.receipt));
@@ -48,7 +51,7 @@ impl Tracker {
             let _ = timeout(RECEIPT_WAIT, self.receipts.save(keys, Receipt { is_closed: true, ..latest })).await;
         }
         let mut table = self.table.lock();
-        Ok(runs.iter().filter_map(|run| self.end(&mut table, run, labels.outcome, correction)).collect())
+        Ok(runs.iter().filter_map(|run| self.end(&mut table, run, grade.known_outcome(), Some(grade))).collect())
     }
 
     /// A receipt of each run that the end of a name applies to. The name's `latest` receipt may be another gateway's.
@@ -76,7 +79,7 @@ impl Tracker {
         table: &mut Table,
         run: &Receipt,
         outcome: Option<Outcome>,
-        correction: Option<&str>,
+        grade: Option<&Grade>,
     ) -> Option<oneshot::Receiver<Option<Ended>>> {
         let mut conversations: Vec<_> = table.open.values_mut().filter(|it| it.is_in_run_of(run)).collect();
         for conversation in &mut conversations {
@@ -86,7 +89,7 @@ impl Tracker {
             self.receipts.save(vec![key], Receipt { number: u64::MAX, ..Receipt::default() });
         }
         let (batch, mut conclusion) = conclude(&mut conversations, outcome)?;
-        conclusion.correction = correction.map(String::from);
+        conclusion.grade = grade.cloned();
         Some(self.recorder.end(batch, conclusion, async { false }))
     }
 

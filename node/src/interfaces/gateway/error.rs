@@ -7,6 +7,8 @@ use axum::{
 };
 use serde_json::json;
 
+use crate::api::ApiError;
+
 #[derive(Debug, thiserror::Error)]
 pub(super) enum GatewayError {
     #[error("no token: put one from 'folklore token create' into the base URL (/token/TOKEN/v1) or Folklore-Token")]
@@ -20,8 +22,8 @@ pub(super) enum GatewayError {
     #[error("name the run in the Folklore-Run header")]
     NoRun,
     #[error("{0}")]
-    Correction(String),
-    #[error("no request had the run '{0}'")]
+    Grade(#[from] ApiError),
+    #[error("no request had the run '{0}', here or at any site that could be asked")]
     UnknownRun(String),
     #[error("the daemon has not stored the end of the run: see the gateway's log, and try again")]
     NotRecorded,
@@ -56,11 +58,10 @@ impl IntoResponse for GatewayError {
             Self::NoToken | Self::InvalidToken => StatusCode::UNAUTHORIZED,
             Self::Websocket => StatusCode::UPGRADE_REQUIRED,
             Self::TokenUnchecked | Self::NotRecorded | Self::AdditionsUnknown => StatusCode::SERVICE_UNAVAILABLE,
-            Self::Header(..) | Self::NoRun | Self::Correction(_) | Self::Path | Self::IncompleteBody => {
-                StatusCode::BAD_REQUEST
-            }
+            Self::Header(..) | Self::NoRun | Self::Path | Self::IncompleteBody => StatusCode::BAD_REQUEST,
             Self::UnknownRun(_) | Self::UnknownRoute => StatusCode::NOT_FOUND,
             Self::Upstream(..) | Self::IncompleteResponse => StatusCode::BAD_GATEWAY,
+            Self::Grade(ref error) => StatusCode::from_u16(error.code.http_status()).unwrap_or(StatusCode::BAD_GATEWAY),
             Self::Signed(status, _) => status,
         };
         let message = format!("folklore gateway: {self}");

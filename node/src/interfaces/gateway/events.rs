@@ -4,6 +4,7 @@ use folklore_protocol::Outcome;
 use tokio::sync::oneshot;
 
 use crate::{
+    api::Grade,
     conversations::{Event, Kind, Origin, receipts::Scope},
     interfaces::hooks::Context,
     privacy::sanitize::GATEWAY_AGENT,
@@ -39,7 +40,8 @@ pub(super) struct Batch {
 pub(super) struct Conclusion {
     pub outcome: Option<Outcome>,
     pub answer: Option<String>,
-    pub correction: Option<String>,
+    /// All that `POST /folklore/end` has said.
+    pub grade: Option<Grade>,
     /// The provider and the model that may judge the run.
     pub model: Option<(String, String)>,
 }

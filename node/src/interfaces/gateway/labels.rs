@@ -4,6 +4,7 @@ use axum::http::HeaderMap;
 use folklore_protocol::Outcome;
 
 use super::{error::GatewayError, history::hash};
+use crate::api::parse_outcome;
 
 const MAX_NAME_BYTES: usize = 200;
 
@@ -28,11 +29,10 @@ impl Labels {
                 text => Ok(text),
             }
         };
-        let outcome = match text("Folklore-Outcome")?.map(|text| text.to_ascii_lowercase()).as_deref() {
-            None => None,
-            Some("success") => Some(Outcome::Success),
-            Some("failure") => Some(Outcome::Failure),
-            Some(_) => return Err(GatewayError::Header("Folklore-Outcome", "success or failure")),
+        let outcome = match text("Folklore-Outcome")?.as_deref().map(parse_outcome) {
+            None | Some(Some(Outcome::Unknown)) => None,
+            Some(None) => return Err(GatewayError::Header("Folklore-Outcome", "success or failure, or true or false")),
+            Some(known) => known,
         };
         let is_task = match text("Folklore-Task")?.map(|text| text.to_ascii_lowercase()).as_deref() {
             None => None,

@@ -35,7 +35,10 @@ use super::{
     traffic::{Traffic, Unread},
     upstream::Upstream,
 };
-use crate::interfaces::{hooks::Relay, http::ProxyListener};
+use crate::{
+    api::{ErrorCode, Grade, GradeRequest, Graded, is_about_correction},
+    interfaces::{hooks::Relay, http::ProxyListener},
+};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long shutdown waits for events that are not delivered yet.
@@ -50,6 +53,7 @@ struct Gateway {
     /// `None` on loopback, where no token is needed.
     access: Option<Arc<Access>>,
     tracker: Arc<Tracker>,
+    relay: Arc<Relay>,
     traffic: Traffic,
 }
 
@@ -83,9 +87,9 @@ pub(crate) async fn serve(
     let grace = settings.stop;
     let access = is_remote.then(|| Arc::new(Access::new(relay.clone(), settings.bank.clone())));
     let recorder = Arc::new(Recorder::new(relay.clone(), settings, is_remote));
-    let receipts = Arc::new(Receipts::new(relay, recorder.scope.clone()));
+    let receipts = Arc::new(Receipts::new(relay.clone(), recorder.scope.clone()));
     let tracker = Arc::new(Tracker::new(recorder.clone(), receipts.clone()));
-    let gateway = Arc::new(Gateway { upstream, access, tracker: tracker.clone(), traffic: Traffic::default() });
+    let gateway = Arc::new(Gateway { upstream, access, tracker: tracker.clone(), relay, traffic: Traffic::default() });
     let upkeep = stop.run_until_cancelled(async {
         if gateway.ask_for_author().await == Some(false) {
             tracing::warn!("{NO_AUTHOR}");
@@ -128,7 +132,7 @@ impl Gateway {
         }
         // A client's base URL may end in `/v1`.
         match path.strip_prefix("/v1").unwrap_or(&path).strip_prefix("/folklore/") {
-            Some("end") if head.method == Method::POST => return self.end(&labels, body).await,
+            Some("end") if head.method == Method::POST => return self.end(labels, body).await,
             Some(_) => return Err(GatewayError::UnknownRoute),
             None => {}
         }
@@ -311,25 +315,70 @@ impl Gateway {
         self.has_author()
     }
 
-    async fn end(&self, labels: &Labels, body: Body) -> Result<Response, GatewayError> {
-        let run = labels.run.as_ref().ok_or(GatewayError::NoRun)?;
-        let correction = body::correction(body).await?;
-        let endings =
-            self.tracker.end_run(labels, correction.as_deref()).await.map_err(|_| GatewayError::NotRecorded)?;
-        let ended = futures::future::join_all(endings).await;
-        if ended.is_empty() {
-            return Err(GatewayError::UnknownRun(run.clone()));
+    async fn end(&self, labels: Labels, body: Body) -> Result<Response, GatewayError> {
+        let run = labels.run.clone().ok_or(GatewayError::NoRun)?;
+        let grade = body::grade(body, labels.outcome).await?;
+        let is_corrected = grade.correction.is_some();
+        let mut reply = match self.end_own_run(&run, &labels, &grade).await? {
+            Some(reply) => reply,
+            None => self.grade_other_run(run, labels.project, grade).await?,
+        };
+        if !is_corrected {
+            reply.queued = None;
         }
-        let stored: Option<Vec<_>> = ended.into_iter().map(|reply| reply.ok().flatten()).collect();
-        let stored = stored.ok_or(GatewayError::NotRecorded)?;
-        let mut reply = json!({"run": run, "conversations": stored.len()});
-        if correction.is_some() {
-            reply["queued"] = json!(stored.iter().filter_map(|ended| ended.queued).sum::<u64>());
-        }
-        if let Some(warning) = stored.iter().find_map(|ended| ended.warning.as_ref()) {
+        if let Some(warning) = &reply.warning {
             tracing::warn!("{warning}");
-            reply["warning"] = json!(warning);
         }
         Ok(Json(reply).into_response())
     }
+
+    /// The end of a run that this gateway follows must come after the run's other events. `None` for any other run.
+    async fn end_own_run(&self, run: &str, labels: &Labels, grade: &Grade) -> Result<Option<EndReply>, GatewayError> {
+        let endings = self.tracker.end_run(labels, grade).await.map_err(|_| GatewayError::NotRecorded)?;
+        if endings.is_empty() {
+            return Ok(None);
+        }
+        let ended = futures::future::join_all(endings).await;
+        let stored: Option<Vec<_>> = ended.into_iter().map(|reply| reply.ok().flatten()).collect();
+        let stored = stored.ok_or(GatewayError::NotRecorded)?;
+        Ok(Some(EndReply {
+            run: run.to_owned(),
+            conversations: stored.len(),
+            queued: Some(stored.iter().filter_map(|ended| ended.queued).sum()),
+            warning: stored.into_iter().find_map(|ended| ended.warning),
+            site: None,
+        }))
+    }
+
+    /// Has the daemon find a run of another caller, route or node.
+    async fn grade_other_run(
+        &self,
+        run: String,
+        project: Option<String>,
+        grade: Grade,
+    ) -> Result<EndReply, GatewayError> {
+        let bank = self.tracker.recorder.settings.bank.clone();
+        let request = GradeRequest { run: run.clone(), bank, project, grade };
+        let Graded { ended, site } = match self.relay.grade(&request).await.ok_or(GatewayError::NotRecorded)? {
+            Err(error) if error.code == ErrorCode::NotFound => return Err(GatewayError::UnknownRun(run)),
+            graded => graded?,
+        };
+        let warning = ended.response.no_lesson.into_iter().map(|none| none.reason).find(|it| is_about_correction(it));
+        Ok(EndReply { run, conversations: 1, queued: Some(ended.response.queued), warning, site })
+    }
+}
+
+/// The response of `POST /folklore/end`.
+#[derive(serde::Serialize)]
+struct EndReply {
+    run: String,
+    conversations: usize,
+    /// The model jobs for the correction, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    queued: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
+    /// The other member that has the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    site: Option<String>,
 }

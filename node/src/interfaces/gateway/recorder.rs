@@ -144,14 +144,16 @@ impl Recorder {
     pub fn end(
         self: &Arc<Self>,
         mut batch: Batch,
-        Conclusion { outcome, answer, correction, model }: Conclusion,
+        Conclusion { outcome, answer, grade, model }: Conclusion,
         has_moved_on: impl Future<Output = bool> + Send + 'static,
     ) -> oneshot::Receiver<Option<Ended>> {
         let judge =
             self.settings.induce_url.clone().zip(model).map(|(url, (provider, model))| Judge { provider, url, model });
         let mut event = Event::relayed("end".into(), batch.origin.clone(), Kind::SessionEnd);
         event.outcome = outcome;
-        let ending = Ending { event, answer, judge, correction };
+        // An older daemon reads only the outcome and the correction.
+        let correction = grade.as_ref().and_then(|grade| grade.correction.clone());
+        let ending = Ending { event, answer, judge, correction, grade };
         let (sender, receiver) = oneshot::channel();
         let this = self.clone();
         self.tasks.spawn(async move {

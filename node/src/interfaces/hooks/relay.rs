@@ -23,7 +23,7 @@ use super::{
     throttle::Throttle,
 };
 use crate::{
-    api::{Answer, ErrorCode},
+    api::{Answer, ApiError, ErrorCode, GradeRequest, Graded},
     conversations::{
         DropCause, Ended, Ending, Event, Reply,
         receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
@@ -141,6 +141,9 @@ impl Relay {
                     Ok(ended) => return Some(ended),
                     Err(error) => error,
                 };
+                if older_daemon::is_unknown_format(&error) && ending.grade.take().is_some() {
+                    continue;
+                }
                 if older_daemon::is_unknown_format(&error)
                     && let Some(plain) = older_daemon::without_newest_fields(&ending.event)
                 {
@@ -160,6 +163,22 @@ impl Relay {
                 return None;
             }
             sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// The daemon's answer to a grade, or `None` if it gives none.
+    pub async fn grade(&self, request: &GradeRequest) -> Option<Answer<Graded>> {
+        let client = self.delivery.client()?;
+        match timeout(END_PATIENCE, client.try_post("end", request)).await.ok()? {
+            Ok(graded) => Some(Ok(graded)),
+            Err(error) if error.is_unknown_request() => {
+                Some(Err(ApiError::not_found("the daemon is too old to search")))
+            }
+            Err(CallError::Status(status, Some(error))) if status != StatusCode::UNAUTHORIZED => Some(Err(error)),
+            Err(error) => {
+                self.warn(&self.delivery.handle_error(&client, error));
+                None
+            }
         }
     }
 

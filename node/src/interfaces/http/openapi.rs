@@ -76,9 +76,11 @@ fn describe(operation: &Operation, requests: &mut SchemaGenerator, responses: &m
     if matches!(operation.access, Access::Public) {
         described["security"] = json!([]);
     }
-    if let Some((name, description)) = operation.header {
+    if !operation.headers.is_empty() {
         let schema = json!({"type": "string", "minLength": 1});
-        described["parameters"] = json!([{"name": name, "in": "header", "description": description, "schema": schema}]);
+        let parameter =
+            |&(name, meaning)| json!({"name": name, "in": "header", "description": meaning, "schema": schema});
+        described["parameters"] = operation.headers.iter().map(parameter).collect();
     }
     if let Some(request) = &operation.request {
         described["requestBody"] = json!({

@@ -50,8 +50,8 @@ pub(crate) struct Operation {
     pub summary: &'static str,
     pub access: Access,
     pub body_limit: usize,
-    /// The name and meaning of an optional request header.
-    pub header: Option<(&'static str, &'static str)>,
+    /// The name and meaning of each optional request header.
+    pub headers: Vec<(&'static str, &'static str)>,
     pub request: Option<Content>,
     pub response: Content,
 }
@@ -156,7 +156,8 @@ impl Route {
             Handler::Json(action, _) | Handler::Streamed(action, _) => (action.access(), action.only_reads()),
         };
         let (method, body_limit) = (Method::GET, MAX_BODY_BYTES);
-        let operation = Operation { method, path, summary, access, body_limit, header: None, request: None, response };
+        let operation =
+            Operation { method, path, summary, access, body_limit, headers: Vec::new(), request: None, response };
         Self { operation, handler, watch_reads, waits_its_turn: false, has_large_response: false }
     }
 
@@ -172,7 +173,7 @@ impl Route {
     }
 
     pub fn header(mut self, name: Text, meaning: Text) -> Self {
-        self.operation.header = Some((name, meaning));
+        self.operation.headers.push((name, meaning));
         self
     }
 

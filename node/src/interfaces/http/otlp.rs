@@ -33,6 +33,7 @@ const PROJECT_HEADER: &str = "Folklore-Project";
 /// The gateway's default, so that its agents get these lessons.
 const DEFAULT_PROJECT: &str = "gateway";
 const MAX_PROJECT_BYTES: usize = 200;
+const PASS_MARK_HEADER: &str = "Folklore-Pass-Mark";
 
 /// A small request can expand to [`MAX_EXPORT_BYTES`], so only this many are decoded at once.
 static DECODING: Semaphore = Semaphore::const_new(2);
@@ -46,12 +47,15 @@ pub(super) fn routes() -> Vec<Route> {
         streamed("/v1/logs", RecordRuns, logs, message, |s, call| receive(s, call, Signal::Logs).boxed()),
     ];
     let project = "The project that the lessons belong to. The default is `gateway`.";
-    routes.map(|route| route.request(message).body_limit(MAX_EXPORT_BYTES).header(PROJECT_HEADER, project)).into()
+    let pass_mark = "The lowest score that is a success, for evaluations whose label does not say.";
+    let routes = routes.map(|route| route.request(message).body_limit(MAX_EXPORT_BYTES));
+    routes.map(|route| route.header(PROJECT_HEADER, project).header(PASS_MARK_HEADER, pass_mark)).into()
 }
 
 async fn receive(s: Authorized, Call { headers, body, calls }: Call, signal: Signal) -> Reply {
     let encoding = encoding(&headers)?;
     let project = project(&headers)?;
+    let pass_mark = pass_mark(&headers)?;
     let (body, room) = read(body).await?;
     let turn = DECODING.acquire().await;
     let store = move |s: &Authorized| -> Result<Vec<u8>, RequestError> {
@@ -64,6 +68,7 @@ async fn receive(s: Authorized, Call { headers, body, calls }: Call, signal: Sig
         })?;
         let mut export =
             Export::decode(&body, encoding, signal).map_err(|error| ApiError::bad_request(error.to_string()))?;
+        s.grades().receive_evaluations(&mut export, pass_mark)?;
         s.conversations.receive_traces(&origin, &mut export)?;
         Ok(otlp::response(&export, encoding, signal))
     };
@@ -98,6 +103,14 @@ fn project(headers: &HeaderMap) -> Answer<String> {
         None => Ok(DEFAULT_PROJECT.into()),
         Some(value) if value.len() <= MAX_PROJECT_BYTES => Ok(String::from_utf8_lossy(value.as_bytes()).into_owned()),
         Some(_) => Err(ApiError::bad_request(format!("{PROJECT_HEADER} may have at most {MAX_PROJECT_BYTES} bytes"))),
+    }
+}
+
+fn pass_mark(headers: &HeaderMap) -> Answer<Option<f64>> {
+    let Some(value) = headers.get(PASS_MARK_HEADER).filter(|value| !value.is_empty()) else { return Ok(None) };
+    match value.to_str().ok().and_then(|text| text.parse::<f64>().ok()) {
+        Some(number) if number.is_finite() => Ok(Some(number)),
+        _ => Err(ApiError::bad_request(format!("{PASS_MARK_HEADER} must be a number"))),
     }
 }
 

@@ -101,7 +101,7 @@ fn runs() -> Vec<Route> {
             .body_limit(MAX_PROMPT_BODY_BYTES)
             .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run."),
         post("/v1/step", RecordRuns, "Record a step", |s, q| s.runs.step(q)).body_limit(MAX_STEP_BODY_BYTES),
-        post("/v1/end", RecordRuns, "End a run and learn from it", |s, q| s.runs.end_corrected(q)),
+        post_async("/v1/end", RecordRuns, "End or grade a run, and learn from it", |s, q| s.grades().grade(q)),
         post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| s.runs.resume(&q)),
         post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
         post("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {

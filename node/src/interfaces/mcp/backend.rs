@@ -33,7 +33,7 @@ operations! {
     "begin": BeginRequest -> BeginResponse;
     "step": StepRequest -> StepResponse;
     "resume": ResumeRequest -> ResumeResponse;
-    "end": CorrectedEndRequest -> EndResponse;
+    "end": GradeRequest -> EndResponse;
     "induce": InduceRequest -> InduceResponse;
     "induce/answer": InduceAnswerRequest -> InduceAnswerResponse;
 }

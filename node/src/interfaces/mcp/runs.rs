@@ -161,11 +161,16 @@ fn step_list(steps: &[StepView]) -> String {
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct EndRun {
-    /// Run handle
+    /// Handle or name
     run: String,
     #[schemars(with = "String")]
     #[schemars(extend("enum" = [Outcome::Success, Outcome::Failure, Outcome::Partial, Outcome::Unknown]))]
-    outcome: Outcome,
+    outcome: Option<Value>,
+    // Scores are for programs. Listing them would cost every agent tokens.
+    #[schemars(skip)]
+    score: Option<f64>,
+    #[schemars(skip)]
+    pass_mark: Option<f64>,
     /// Evidence for the outcome
     reason: Option<String>,
     /// The right answer
@@ -180,9 +185,12 @@ impl Tool for EndRun {
     const IF_NOT_FOUND: &str = USE_A_HANDLE;
 
     async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
-        let Self { run, outcome, reason, correction, reflect } = self;
-        let end = api::EndRequest { run, outcome, reward_milli: None, reason, judged_by: Some("self".into()) };
-        let ended = target.backend.execute(api::CorrectedEndRequest { end, correction }).await?;
+        let Self { run, outcome, score, pass_mark, reason, correction, reflect } = self;
+        let outcome = api::read_outcome(outcome.unwrap_or_default())
+            .map_err(|error| ApiError::bad_request(format!("outcome: {error}")))?;
+        let judged_by = Some("self".into());
+        let grade = api::Grade { score, pass_mark, reason, correction, judged_by, ..outcome.into() }.checked()?;
+        let ended = target.backend.execute(api::GradeRequest::new(run, grade)).await?;
         let mut summary = format!("Ended run {}. {}", ended.name, learned(&ended.lessons));
         if ended.no_lesson.iter().any(|none| none.reason == api::NO_AUTHOR) {
             summary += " No model is configured to read the correction; use teach instead.";
@@ -190,7 +198,7 @@ impl Tool for EndRun {
         if ended.no_lesson.iter().any(|none| none.reason == api::OLDEST_LEFT_OUT) {
             summary += &format!(" Warning: {}.", api::OLDEST_LEFT_OUT);
         }
-        Ok(match (reflect, outcome) {
+        Ok(match (reflect, ended.outcome) {
             (false, _) => summary,
             (true, Outcome::Unknown) => format!("{summary} Reflection needs a known outcome; use teach instead."),
             (true, _) => format!("{summary}\n{}", induction_prompt(&*target.backend, ended.digest).await?),

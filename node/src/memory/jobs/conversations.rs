@@ -1,11 +1,11 @@
 //! Stores a hook conversation as a finished run, and queues the model's jobs about it.
 
 use folklore_protocol::{BankId, Outcome, RunDigest};
-use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, Step, digest_hex};
+use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome, Step, digest_hex};
 
 use super::Jobs;
 use crate::{
-    api::{Answer, ModelRequest, NO_AUTHOR, checked_correction},
+    api::{Answer, Grade, ModelRequest, NO_AUTHOR},
     banks::archive,
     conversations::{Conversations, Ended, Ending, Finished, Judge},
     learning::{
@@ -21,12 +21,9 @@ const EXPIRED: &str = "the correction was not kept, because its conversation is 
 impl Jobs {
     /// Without a judge, a labelled run goes to the configured model, or else to the rules for outcomes. Its fixes were
     /// learned and counted while it ran.
-    pub fn end_conversation(
-        &self,
-        conversations: &Conversations,
-        Ending { mut event, answer, judge, correction }: Ending,
-    ) -> Answer<Ended> {
-        let correction = checked_correction(correction)?;
+    pub fn end_conversation(&self, conversations: &Conversations, mut ending: Ending) -> Answer<Ended> {
+        let Grade { correction, reason, judged_by, reward_milli, .. } = ending.take_grade()?;
+        let Ending { mut event, answer, judge, .. } = ending;
         let models = match judge {
             Some(judge) => self.backend_of(judge)?.plan().map(Models::requested).unwrap_or_default(),
             None => self.reflections.models(),
@@ -45,7 +42,9 @@ impl Jobs {
             return Ok(ended);
         }
         let may_have_other_digest = corrected.is_some() || (had_outcome && answer.is_none());
+        run.outcome = RunOutcome { reason, judged_by, reward_milli, ..run.outcome };
         complete(&mut run, answer);
+        let reason = run.outcome.reason.clone();
         let outcome = run.outcome.clone();
         let mut versions = if may_have_other_digest { self.stored_versions(&bank, &run) } else { Vec::new() };
         if versions.iter().all(|(_, stored)| stored.steps.len() < run.steps.len()) {
@@ -58,7 +57,7 @@ impl Jobs {
             ended.run = Some(digest_hex(&digest));
         }
         if let (Some(mut conversation), Some(correction), Some(model)) = (corrected, correction, models.author()) {
-            conversation.correct(&[correction], None, runs, self.ingest.library().strictness(&bank));
+            conversation.correct(&[correction], reason.as_deref(), runs, self.ingest.library().strictness(&bank));
             let queued = self.reflections.queue_corrected(model, conversation)?;
             ended.queued = Some(queued.jobs);
             ended.warning = queued.warning;

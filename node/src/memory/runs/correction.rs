@@ -1,10 +1,10 @@
-//! Ends a run with a correction, or corrects a run that has ended.
+//! Ends a run with its grade, or gives a run that has ended a new outcome or a correction.
 
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
-    bank::BankInfo,
+    bank::{BankInfo, Store},
     run::{MAX_REASON_BYTES, Run, digest_hex, elide},
-    runs::log::MAX_STEP_BYTES,
+    runs::log::{Lease, MAX_STEP_BYTES, RunError, RunInfo},
 };
 
 use super::{Runs, convert::to_outcome};
@@ -16,10 +16,12 @@ use crate::{
 };
 
 impl Runs {
-    /// Like [`Self::end`], and hands the request's correction to the model, if it has one.
-    pub fn end_corrected(&self, request: api::CorrectedEndRequest) -> Answer<api::InBank<api::EndResponse>> {
-        let api::CorrectedEndRequest { end: request, correction } = request;
-        let Some(correction) = api::checked_correction(correction)? else { return self.end(request) };
+    /// Gives a checked grade to the run with this handle or digest.
+    pub fn grade(&self, run: String, grade: api::Grade) -> Answer<api::InBank<api::EndResponse>> {
+        let request = grade.to_end_request(run);
+        if grade.correction.is_none() && self.is_agents_own_end(&request)? {
+            return self.end(request);
+        }
         let (digest, ended_now) = match self.ended_digest(&request.run)? {
             Some(digest) => (digest, None),
             None => {
@@ -36,6 +38,9 @@ impl Runs {
             Redactions::default().sanitize_run(&mut run, MAX_STEP_BYTES);
             self.regrade(&bank.id, digest, &run, true, &mut response)?;
         }
+        let Some(correction) = grade.correction else {
+            return Ok(api::InBank { response, bank: Some((&bank).into()) });
+        };
         if let Some(plan) = self.reflections.correction_plan() {
             let mut conversation = Conversation::of_recorded(bank.id, &run, recorded_name(&run), &self.ingest);
             let strictness = self.ingest.library().strictness(&bank.id);
@@ -52,6 +57,21 @@ impl Runs {
             response.no_lesson.push(api::NoLesson { run: run.source, reason: NO_AUTHOR.into() });
         }
         Ok(api::InBank { response, bank: Some((&bank).into()) })
+    }
+
+    /// Whether a request ends an open run, or repeats its end. A handle changes no outcome that it has given, because
+    /// two outcomes from one agent are more likely a bug than a review.
+    fn is_agents_own_end(&self, request: &api::EndRequest) -> Answer<bool> {
+        let Ok(lease) = request.run.parse::<Lease>() else { return Ok(false) };
+        let info = self.banks.view.run(&self.banks.store, &lease.name)?;
+        let Some(ended) = info.ended else { return Ok(true) };
+        let outcome = current_outcome(&self.banks.store, &info).unwrap_or(ended.outcome);
+        if ![ended.outcome, request.outcome].contains(&Outcome::Unknown) && request.outcome != outcome {
+            let mut error = ApiError::from(RunError::Ended { name: info.name, outcome, steps: info.steps });
+            error.message += &format!(", or change its outcome by ending '{}' without a lease", lease.name);
+            return Err(error);
+        }
+        Ok(lease.number != info.lease || request.outcome == ended.outcome)
     }
 
     /// The storage key of the run with this handle, name or digest. `None` while the run is open.
@@ -91,10 +111,15 @@ impl Runs {
     }
 }
 
+/// The latest outcome of a run that has ended. Its log has only the first.
+pub(in crate::memory) fn current_outcome(store: &Store, run: &RunInfo) -> Option<Outcome> {
+    run.ended.map(|ended| store.run_outcome(&ended.digest).unwrap_or(ended.outcome))
+}
+
 fn recorded_name(run: &Run) -> Option<&str> {
     [true, false].into_iter().find_map(|shared| run.source.strip_prefix(&Run::recorded("", shared)))
 }
 
 fn not_stored() -> ApiError {
-    ApiError::not_found("this node does not store that run: send the correction to the node where the run ended")
+    ApiError::not_found("that run is no longer stored: see 'folklore runs retention'")
 }

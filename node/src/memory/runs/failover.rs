@@ -47,7 +47,7 @@ impl Failover {
     }
 
     /// The branch that has replaced a run or a copy, as far as this node knows.
-    pub(super) fn successor(&self, run: &RunInfo) -> Answer<Option<RecordedBranch>> {
+    pub(in crate::memory) fn successor(&self, run: &RunInfo) -> Answer<Option<RecordedBranch>> {
         if !run.shared {
             return Ok(None);
         }

@@ -1,0 +1,239 @@
+//! A grade: what a grader or a reviewer says about a run. Every route reads it into this one type.
+
+use folklore_protocol::Outcome;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize, de::Error};
+use serde_json::{Map, Value};
+
+use super::{Answer, ApiError, EndRequest, EndResponse, InBank, checked_correction, schema, supersede::take_field};
+
+/// The words for each outcome, its own name first.
+pub(crate) const OUTCOME_WORDS: [(Outcome, &[&str]); 4] = [
+    (Outcome::Success, &["success", "true", "pass", "passed"]),
+    (Outcome::Failure, &["failure", "false", "fail", "failed"]),
+    (Outcome::Partial, &["partial"]),
+    (Outcome::Unknown, &["unknown"]),
+];
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Grade {
+    /// The run's outcome, or whether it has passed. With `unknown`, a run keeps the outcome that it has, and only
+    /// lessons that need no label are extracted.
+    #[serde(default = "unknown", deserialize_with = "read_outcome")]
+    #[schemars(with = "Option<OutcomeOrBoolean>")]
+    pub outcome: Outcome,
+    /// The grader's score, on any scale where more is better. It needs `pass_mark` or `outcome`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub score: Option<f64>,
+    /// The lowest score that is a success.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pass_mark: Option<f64>,
+    /// Reward in thousandths; 1000 is a full success.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reward_milli: Option<i32>,
+    /// The judge's explanation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// Name of the judge that decided the outcome.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub judged_by: Option<String>,
+    /// What would have been right, in at most 16 KiB. The configured model writes lessons from it. It reads a run's
+    /// corrections together, and a later one wins where they disagree.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub correction: Option<String>,
+}
+
+#[derive(JsonSchema)]
+#[schemars(untagged, inline)]
+#[expect(dead_code, reason = "it only describes what `read_outcome` accepts")]
+enum OutcomeOrBoolean {
+    Outcome(schema::Outcome),
+    Boolean(bool),
+}
+
+impl From<Outcome> for Grade {
+    fn from(outcome: Outcome) -> Self {
+        Self {
+            outcome,
+            score: None,
+            pass_mark: None,
+            reward_milli: None,
+            reason: None,
+            judged_by: None,
+            correction: None,
+        }
+    }
+}
+
+impl Grade {
+    /// The names of the fields, for a route that ignores all others.
+    pub const FIELDS: [&str; 7] =
+        ["outcome", "score", "pass_mark", "reward_milli", "reason", "judged_by", "correction"];
+
+    /// An error names its field.
+    pub fn from_fields(fields: Map<String, Value>) -> serde_json::Result<Self> {
+        serde_path_to_error::deserialize(Value::Object(fields)).map_err(Error::custom)
+    }
+
+    /// Validates the grade, and replaces its score by an outcome, which daemons of all releases understand.
+    pub fn checked(mut self) -> Answer<Self> {
+        self.correction = checked_correction(self.correction)?;
+        if [self.score, self.pass_mark].into_iter().flatten().any(|number| !number.is_finite()) {
+            return Err(ApiError::bad_request("a score and its pass mark must be finite numbers"));
+        }
+        match (self.score.take(), self.pass_mark.take()) {
+            (Some(score), Some(pass_mark)) => {
+                self.with_outcome(if score >= pass_mark { Outcome::Success } else { Outcome::Failure })
+            }
+            (Some(_), None) if self.outcome == Outcome::Unknown => {
+                Err(ApiError::bad_request("a score needs a pass_mark, which is the lowest score that is a success"))
+            }
+            _ => Ok(self),
+        }
+    }
+
+    /// Adds an outcome that the request states in a second way. The two must agree.
+    pub fn with_outcome(self, outcome: Outcome) -> Answer<Self> {
+        if self.outcome != Outcome::Unknown && self.outcome != outcome {
+            let stated = self.outcome;
+            return Err(ApiError::bad_request(format!(
+                "the grade says both {stated} and {outcome}: give one outcome, or a score with its pass mark"
+            )));
+        }
+        Ok(Self { outcome, ..self })
+    }
+
+    pub fn known_outcome(&self) -> Option<Outcome> {
+        (self.outcome != Outcome::Unknown).then_some(self.outcome)
+    }
+
+    /// The released request, which has no correction.
+    pub fn to_end_request(&self, run: String) -> EndRequest {
+        let Self { outcome, reward_milli, reason, judged_by, .. } = self.clone();
+        EndRequest { run, outcome, reward_milli, reason, judged_by }
+    }
+}
+
+fn unknown() -> Outcome {
+    Outcome::Unknown
+}
+
+/// Reads one of [`OUTCOME_WORDS`], in any letter case.
+pub(crate) fn parse_outcome(text: &str) -> Option<Outcome> {
+    let text = text.to_ascii_lowercase();
+    OUTCOME_WORDS.iter().find(|(_, words)| words.contains(&text.as_str())).map(|(outcome, _)| *outcome)
+}
+
+/// Reads a word, a Boolean or null.
+pub(crate) fn read_outcome<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Outcome, D::Error> {
+    let outcome = match Value::deserialize(deserializer)? {
+        Value::Null => Some(Outcome::Unknown),
+        Value::Bool(true) => Some(Outcome::Success),
+        Value::Bool(false) => Some(Outcome::Failure),
+        Value::String(word) => parse_outcome(&word),
+        Value::Number(_) => return Err(Error::custom("send a number as `score`, with its `pass_mark`")),
+        Value::Array(_) | Value::Object(_) => None,
+    };
+    outcome.ok_or_else(|| Error::custom("expected one of `success`, `failure`, `partial`, `unknown`, or a Boolean"))
+}
+
+/// Request body of `end`, which grades a run, ends it if it is open, and learns from it.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(try_from = "Map<String, Value>")]
+#[schemars(!try_from, deny_unknown_fields, rename = "EndRequest")]
+pub(crate) struct GradeRequest {
+    /// The run's handle as `NAME@LEASE`, its name, its listed id, its digest, or the id of its trace. It may have
+    /// ended, and another member of a private bank may have it.
+    pub run: String,
+    /// Name or id of the only bank in which the run is looked for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bank: Option<String>,
+    /// The `Folklore-Project` of a gateway's run or of a trace, if several projects use the run's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
+    #[serde(flatten)]
+    pub grade: Grade,
+}
+
+impl GradeRequest {
+    pub fn new(run: String, grade: Grade) -> Self {
+        Self { run, bank: None, project: None, grade }
+    }
+}
+
+// Deserialising through `flatten` would disable the unknown-field check of `Grade`.
+impl TryFrom<Map<String, Value>> for GradeRequest {
+    type Error = serde_json::Error;
+
+    fn try_from(mut fields: Map<String, Value>) -> Result<Self, Self::Error> {
+        let run: Option<String> = take_field(&mut fields, "run")?;
+        let bank = take_field(&mut fields, "bank")?;
+        let project = take_field(&mut fields, "project")?;
+        let grade = Grade::from_fields(fields)?;
+        Ok(Self { run: run.ok_or_else(|| serde_json::Error::missing_field("run"))?, bank, project, grade })
+    }
+}
+
+/// Response of `end`, and the bank that was written to.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "EndResponseInBank")]
+pub(crate) struct Graded {
+    #[serde(flatten)]
+    pub ended: InBank<EndResponse>,
+    /// Name or id of the member that has the run and has stored the grade. Absent if that is this node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn read(mut fields: Value) -> Result<Grade, String> {
+        fields["run"] = json!("job");
+        let request: GradeRequest = serde_json::from_value(fields).map_err(|error| error.to_string())?;
+        request.grade.checked().map_err(|error| error.message)
+    }
+
+    #[test]
+    fn words_booleans_and_scores_give_outcomes() {
+        for (fields, outcome) in [
+            (json!({"outcome": "partial"}), Outcome::Partial),
+            (json!({"outcome": "PASS"}), Outcome::Success),
+            (json!({"outcome": true}), Outcome::Success),
+            (json!({"outcome": false, "score": 9}), Outcome::Failure),
+            (json!({"score": 0.7, "pass_mark": 0.7}), Outcome::Success),
+            (json!({"score": 0, "pass_mark": 3, "outcome": null}), Outcome::Failure),
+            (json!({"score": null, "pass_mark": 3}), Outcome::Unknown),
+        ] {
+            assert_eq!(read(fields.clone()), Ok(outcome.into()), "{fields}");
+        }
+    }
+
+    #[test]
+    fn every_field_is_listed_and_may_be_null() {
+        let schema = schemars::schema_for!(Grade).to_value();
+        assert_eq!(schema["properties"].as_object().unwrap().len(), Grade::FIELDS.len());
+        for field in Grade::FIELDS.into_iter().chain(["bank", "project"]) {
+            assert_eq!(read(json!({field: null})), Ok(Outcome::Unknown.into()), "{field}");
+        }
+    }
+
+    #[test]
+    fn an_unclear_grade_is_refused_with_its_remedy() {
+        for (fields, remedy) in [
+            (json!({"score": 0.9}), "needs a pass_mark"),
+            (json!({"outcome": 0.9}), "as `score`"),
+            (json!({"outcome": "fine"}), "`success`"),
+            (json!({"outcome": true, "score": 1, "pass_mark": 3}), "both success and failure"),
+            (json!({"score": "high"}), "score: "),
+            (json!({"passmark": 1}), "unknown field `passmark`"),
+        ] {
+            assert!(read(fields.clone()).unwrap_err().contains(remedy), "{fields}");
+        }
+        assert!(Grade { score: Some(f64::NAN), pass_mark: Some(1.0), ..Outcome::Unknown.into() }.checked().is_err());
+    }
+}

@@ -1,0 +1,61 @@
+//! How a member finds the node that has a run, and hands it a grade. The order of variants and fields is part of the
+//! wire format.
+
+use std::fmt;
+
+use folklore_protocol::{BankId, RunDigest};
+use folklore_store::run::digest_hex;
+use serde::{Deserialize, Serialize};
+
+use super::archive;
+use crate::api::Answer;
+
+/// An X25519 public key.
+pub(crate) type ExchangeKey = [u8; 32];
+
+/// Stands for a name in indexes and on the wire, because a run's name may be personal data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct NameHash(pub RunDigest);
+
+impl NameHash {
+    /// A digest in hex stands for itself, so that a finished run is found without an index.
+    pub fn of(name: &str) -> Self {
+        let hash = || blake3::derive_key("folklore 2026 run name v1", name.as_bytes());
+        Self(archive::parse_digest(name).unwrap_or_else(hash))
+    }
+}
+
+impl fmt::Display for NameHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&digest_hex(&self.0))
+    }
+}
+
+/// The run that a grade is for.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct RunQuery {
+    pub name: NameHash,
+    pub project: Option<NameHash>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum GradeQuestion {
+    /// Answered with an [`Offer`] by each member that has the run.
+    Find(RunQuery),
+    /// A part of the encrypted grade for an offer. Answered with bytes: none, or after the last part the encrypted result.
+    Piece { offer: ExchangeKey, bytes: Vec<u8>, is_last: bool },
+}
+
+/// A member's offer to take one grade for a run that it has.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Offer {
+    pub key: ExchangeKey,
+    /// The time since the run began, which does not depend on how the member's clock is set.
+    pub age_ms: u64,
+}
+
+/// Answers these questions for the engine, which does not know conversations.
+pub(crate) trait GradeReceiver: Send + Sync {
+    /// The reply's payload, or `None` if there is nothing to report. Blocks.
+    fn answer(&self, bank: BankId, question: GradeQuestion) -> Answer<Option<Vec<u8>>>;
+}

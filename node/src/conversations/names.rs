@@ -1,0 +1,100 @@
+//! Finds conversations by the names that a grader may know them by, without reading their journals.
+
+use std::{collections::HashMap, sync::Arc};
+
+use folklore_store::run::one_line;
+
+use super::event::Origin;
+use crate::banks::grade_questions::NameHash;
+
+/// What never changes about a conversation.
+#[derive(Debug, Clone, serde::Deserialize)]
+pub(crate) struct ConversationHead {
+    pub origin: Origin,
+    pub began_ms: u64,
+}
+
+/// The name that `runs` lists.
+pub(super) fn listed_name(origin: &Origin) -> String {
+    one_line(&format!("hook:{}:{}", origin.agent, origin.session))
+}
+
+/// The name in a conversation's `Folklore-Run` header. The gateway calls such a session `RUN.INSTANCE.NUMBER`.
+pub(super) fn run_name(session: &str) -> Option<&str> {
+    session.rsplitn(3, '.').nth(2)
+}
+
+/// `why` shows this much of the id of a conversation that has no name.
+const SHOWN_ID_CHARS: usize = 12;
+
+fn names_of(origin: &Origin) -> Vec<NameHash> {
+    let id = origin.run_id();
+    let mut names = vec![NameHash::of(&id)];
+    // A visit to another project shares its session with the conversation that the other names stand for.
+    if origin.visit.is_none() {
+        names.extend([&id[..SHOWN_ID_CHARS], &listed_name(origin), &origin.session].map(NameHash::of));
+    }
+    if origin.unattended {
+        names.extend(run_name(&origin.session).map(NameHash::of));
+    }
+    names
+}
+
+/// By name, the conversations that have a journal.
+#[derive(Default)]
+pub(super) struct NameIndex(HashMap<NameHash, Vec<Arc<ConversationHead>>>);
+
+impl NameIndex {
+    pub fn insert(&mut self, head: ConversationHead) {
+        if self.0.contains_key(&NameHash::of(&head.origin.run_id())) {
+            return;
+        }
+        let head = Arc::new(head);
+        for name in names_of(&head.origin) {
+            self.0.entry(name).or_default().push(head.clone());
+        }
+    }
+
+    pub fn remove(&mut self, origin: &Origin) {
+        let id = origin.run_id();
+        for name in names_of(origin) {
+            let Some(heads) = self.0.get_mut(&name) else { continue };
+            heads.retain(|head| head.origin.session != origin.session || head.origin.run_id() != id);
+            if heads.is_empty() {
+                self.0.remove(&name);
+            }
+        }
+    }
+
+    pub fn get(&self, name: &NameHash) -> Vec<Arc<ConversationHead>> {
+        self.0.get(name).cloned().unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_conversation_is_found_by_each_whole_name_until_it_is_removed() {
+        let origin = |session: &str| Origin {
+            agent: "gateway".into(),
+            session: session.into(),
+            unattended: true,
+            ..Origin::default()
+        };
+        let first = origin("job.12.0000abcd.1");
+        let second = origin("job.12.0000abcd.2");
+        let mut index = NameIndex::default();
+        index.insert(ConversationHead { origin: first.clone(), began_ms: 1 });
+        index.insert(ConversationHead { origin: second.clone(), began_ms: 2 });
+        for (name, found) in [("job.12", 2), ("job.1", 0), ("hook:gateway:job.12.0000abcd.1", 1), (&first.run_id(), 1)]
+        {
+            assert_eq!(index.get(&NameHash::of(name)).len(), found, "{name}");
+        }
+        index.remove(&first);
+        assert_eq!(index.get(&NameHash::of("job.12"))[0].began_ms, 2);
+        index.remove(&second);
+        assert!(index.0.is_empty());
+    }
+}

@@ -1,0 +1,103 @@
+//! Finds the conversation or the trace that a grade is for.
+
+use folklore_protocol::{BankId, Outcome};
+
+use super::{Conversations, logged};
+use crate::{
+    api::{Answer, ApiError},
+    banks::grade_questions::{NameHash, RunQuery},
+    conversations::{
+        aliases::RunAliases,
+        event::Origin,
+        names::{listed_name, run_name},
+        session::Entry,
+        traces::WaitingTrace,
+        verdicts::Verdicts,
+    },
+};
+
+/// A conversation, or a trace that has not become one.
+pub(crate) struct NamedConversation {
+    pub bank: BankId,
+    pub began_ms: u64,
+    origin: Origin,
+    unrecorded: Option<WaitingTrace>,
+}
+
+impl NamedConversation {
+    /// Whether it is a trace whose root span has not come.
+    pub fn is_incomplete(&self) -> bool {
+        self.unrecorded.as_ref().is_some_and(WaitingTrace::awaits_root)
+    }
+}
+
+/// A conversation before its grade.
+pub(crate) struct Gradable {
+    pub origin: Origin,
+    pub name: String,
+    pub steps: u32,
+    pub outcome: Outcome,
+    pub has_ended: bool,
+    /// Those of all its evaluations so far.
+    pub verdicts: Verdicts,
+}
+
+impl Conversations {
+    pub(crate) fn aliases(&self) -> &RunAliases {
+        &self.aliases
+    }
+
+    /// The latest conversation that matches `query`, among those whose origin and bank are visible.
+    pub(crate) fn find_named(
+        &self,
+        query: &RunQuery,
+        is_visible: impl Fn(&Origin, &BankId) -> bool,
+    ) -> Answer<Option<NamedConversation>> {
+        logged("replay queued events", self.replay(None));
+        let select = |origin: &Origin, began_ms: u64| {
+            let bank = self.bank_of(origin);
+            let is_in_project = query.project.is_none_or(|project| project == NameHash::of(&origin.project));
+            (is_in_project && is_visible(origin, &bank)).then(|| NamedConversation {
+                bank,
+                began_ms,
+                origin: origin.clone(),
+                unrecorded: None,
+            })
+        };
+        for waiting in self.traces.named(&query.name)? {
+            if let Some(found) = select(&waiting.origin, self.ingest.now_ms()) {
+                return Ok(Some(NamedConversation { unrecorded: Some(waiting), ..found }));
+            }
+        }
+        let mut heads = self.journals.named(&query.name)?;
+        for alias in self.aliases.of(&query.name) {
+            heads.extend(self.journals.named(&alias.target)?);
+        }
+        heads.sort_by_key(|head| head.began_ms);
+        Ok(heads.iter().rev().find_map(|head| select(&head.origin, head.began_ms)))
+    }
+
+    /// Records the spans that still wait, and the `verdicts`. The end of the conversation makes them durable.
+    pub(crate) fn prepare_for_grade(&self, found: NamedConversation, verdicts: Verdicts) -> Answer<Gradable> {
+        let origin = match found.unrecorded {
+            Some(waiting) => self.record_trace_for_grade(waiting)?,
+            None => found.origin,
+        };
+        self.journals.with(&origin.run_id(), |journal| {
+            if !journal.exists() {
+                return Err(ApiError::not_found("the run has been deleted: see hooks.keep_seconds"));
+            }
+            let has_ended = journal.is_ended();
+            if !verdicts.is_empty() {
+                journal.append(vec![Entry::Evaluated { verdicts }])?;
+            }
+            let session = journal.session();
+            let name = match run_name(&origin.session) {
+                Some(name) if origin.unattended => name.to_owned(),
+                _ => listed_name(&origin),
+            };
+            let outcome = session.outcome.unwrap_or(Outcome::Unknown);
+            Ok(Gradable { origin, name, steps: session.steps, outcome, has_ended, verdicts: session.verdicts.clone() })
+        })
+    }
+}

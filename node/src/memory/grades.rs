@@ -1,0 +1,101 @@
+//! The grade service: takes a grade to its run, whichever route recorded the run and whichever node has it.
+//!
+//! `local` finds and grades a run of this node. For any other run, `sending` asks the bank's members, and `receiving`
+//! answers at the one that has it. A caller waits for the result, so nothing is queued. Only an OpenTelemetry exporter
+//! cannot wait, and its `evaluations` are kept until their run is found.
+
+mod envelope;
+mod evaluations;
+mod local;
+mod receiving;
+mod sending;
+
+use std::sync::Arc;
+
+use folklore_protocol::BankId;
+use folklore_store::runs::log::{Lease, RunError};
+use serde::{Deserialize, Serialize};
+use tokio_util::sync::CancellationToken;
+
+pub(super) use self::evaluations::EvaluationQueue;
+use self::{local::Grader, receiving::Receiver};
+use super::Memory;
+use crate::{
+    api::{Answer, Grade, GradeRequest, Graded},
+    banks::{
+        grade_questions::{GradeReceiver, NameHash, RunQuery},
+        visibility::View,
+    },
+    conversations::{Conversations, Verdicts},
+};
+
+/// A grade on its way to its run.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Submission {
+    grade: Grade,
+    /// If the grade comes from evaluations, their verdicts. The run's earlier ones count too.
+    #[serde(default, skip_serializing_if = "Verdicts::is_empty")]
+    verdicts: Verdicts,
+}
+
+#[derive(Clone)]
+pub(crate) struct Grades {
+    /// As the caller sees it.
+    pub memory: Memory,
+    pub conversations: Arc<Conversations>,
+}
+
+impl Grades {
+    /// Succeeds once the node that has the run has stored the grade.
+    pub async fn grade(mut self, request: GradeRequest) -> Answer<Graded> {
+        let GradeRequest { run, bank, project, grade } = request;
+        let grade = grade.checked()?;
+        if bank.is_some() {
+            self = self.blocking(move |this| Ok(this.within(this.memory.bank(bank.as_deref())?.id))).await?;
+        }
+        let lease = run.parse::<Lease>().ok();
+        if let Some(lease) = lease.clone() {
+            let grade = grade.clone();
+            if let Some(ended) = self.blocking(move |this| this.end_leased(&lease, grade)).await? {
+                return Ok(Graded { ended, site: None });
+            }
+        }
+        let query = RunQuery { name: NameHash::of(&run), project: project.as_deref().map(NameHash::of) };
+        let submission = Submission { grade, verdicts: Verdicts::default() };
+        self.deliver(query, submission).await?.map_err(|missing| match lease {
+            // An agent must not wait for other members when its own node has lost its run.
+            Some(lease) => RunError::Unknown(lease.name).into(),
+            None => missing.into_error(&run),
+        })
+    }
+
+    /// A run of this node comes before those of other members.
+    async fn deliver(&self, query: RunQuery, submission: Submission) -> Answer<Result<Graded, sending::Missing>> {
+        if let Some(found) = self.blocking(move |this| this.find(&query, Grader::Caller)).await? {
+            let ended = self.blocking(move |this| this.apply(found, submission)).await?;
+            return Ok(Ok(Graded { ended, site: None }));
+        }
+        match self.find_holder(query).await? {
+            Ok(holder) => self.send(holder, &submission).await.map(Ok),
+            Err(missing) => Ok(Err(missing)),
+        }
+    }
+
+    /// Takes the grades of other members, and delivers evaluations, until `stop`.
+    pub async fn maintain(self, stop: CancellationToken) {
+        let receiver: Arc<dyn GradeReceiver> = Arc::new(Receiver::new(self.clone()));
+        self.memory.banks().engine.set_grade_receiver(&receiver);
+        stop.run_until_cancelled(self.deliver_evaluations()).await;
+    }
+
+    /// The service for the runs of one bank.
+    fn within(&self, bank: BankId) -> Self {
+        let view = View { bank: Some(bank), ..self.memory.banks().view };
+        Self { memory: self.memory.restricted(view), conversations: self.conversations.clone() }
+    }
+
+    async fn blocking<T: Send + 'static>(&self, work: impl FnOnce(&Self) -> Answer<T> + Send + 'static) -> Answer<T> {
+        let this = self.clone();
+        self.memory.blocking(move |_| work(&this)).await
+    }
+}

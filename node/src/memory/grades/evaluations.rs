@@ -1,0 +1,227 @@
+//! Turns OpenTelemetry evaluations into grades, and keeps them until their run is found.
+//!
+//! An evaluation may come before its trace, or to another node, and its exporter does not send it again.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use folklore_formats::{
+    otlp::{Evaluation, Export},
+    outcomes::MAX_CORRECTION_BYTES,
+};
+use folklore_protocol::BankId;
+use folklore_store::run::{clean, elide};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::{sync::Notify, time::Instant};
+
+use super::{Grades, Submission};
+use crate::{
+    activity,
+    api::{self, Answer, ApiError, ErrorCode, Grade, TimeMs},
+    banks::grade_questions::{NameHash, RunQuery},
+    config::private_files::{self as files, FileError, HOOKS_DIR},
+    conversations::{Verdict, Verdicts, digest},
+    privacy::sanitize::{brief, redacted},
+    timing,
+};
+
+const MAX_QUEUED: usize = 16_384;
+/// The shortest wait before an attempt. An SDK sends its batches of spans every 5 s.
+const MIN_DELAY: Duration = Duration::from_secs(6);
+/// A longer wait is this fraction of the evaluation's age, up to [`MAX_DELAY`].
+const AGE_PER_DELAY: u32 = 4;
+const MAX_DELAY: Duration = Duration::from_secs(1800);
+/// How long an evaluation waits for a trace that no member has.
+const KEEP_UNMATCHED: Duration = Duration::from_secs(3600);
+/// How long it waits while a member does not answer, or cannot store it.
+const KEEP_UNDELIVERED: Duration = Duration::from_secs(7 * 24 * 3600);
+
+/// What one request has said about one run.
+#[derive(Serialize, Deserialize)]
+struct Queued {
+    run: String,
+    bank: BankId,
+    received_ms: u64,
+    submission: Submission,
+}
+
+/// A directory with a file for each [`Queued`].
+pub(in crate::memory) struct EvaluationQueue {
+    dir: PathBuf,
+    /// The time of each file's next attempt, and its name.
+    schedule: Mutex<BTreeSet<(Instant, String)>>,
+    changed: Notify,
+}
+
+impl EvaluationQueue {
+    pub fn open(home: &Path) -> Self {
+        let dir = home.join(HOOKS_DIR).join("evaluations");
+        let queue = Self { dir, schedule: Mutex::default(), changed: Notify::new() };
+        match files::list(&queue.dir) {
+            Ok(names) => names.into_iter().for_each(|name| queue.schedule(name, timing::interval(MIN_DELAY))),
+            Err(error) => tracing::warn!(%error, "cannot list the evaluations that wait"),
+        }
+        queue
+    }
+
+    fn is_full(&self) -> bool {
+        self.schedule.lock().len() >= MAX_QUEUED
+    }
+
+    fn push(&self, queued: &Queued) -> Result<(), FileError> {
+        let json = serde_json::json!(queued).to_string();
+        let name = format!("{}-{}.json", queued.received_ms, digest(&[&json]));
+        files::replace(&self.dir.join(&name), json.as_bytes())?;
+        self.schedule(name, timing::interval(MIN_DELAY));
+        Ok(())
+    }
+
+    fn schedule(&self, name: String, delay: Duration) {
+        self.schedule.lock().insert((Instant::now() + delay, name));
+        self.changed.notify_one();
+    }
+
+    /// Waits until a file is due, and takes it off the schedule.
+    async fn next_due(&self) -> String {
+        loop {
+            let first = self.schedule.lock().first().cloned();
+            let Some((due, name)) = first else {
+                self.changed.notified().await;
+                continue;
+            };
+            if tokio::time::timeout_at(due, self.changed.notified()).await.is_err() {
+                self.schedule.lock().remove(&(due, name.clone()));
+                return name;
+            }
+        }
+    }
+
+    /// `None` if the file is missing or damaged.
+    fn read(&self, name: &str) -> Result<Option<Queued>, FileError> {
+        let path = self.dir.join(name);
+        let Some(bytes) = files::at(&path, || files::optional(fs::read(&path)))? else { return Ok(None) };
+        let report = |error: &serde_json::Error| tracing::warn!(?path, %error, "dropping a damaged evaluation");
+        Ok(serde_json::from_slice(&bytes).inspect_err(report).ok())
+    }
+}
+
+impl Grades {
+    /// Durably queues the evaluations of a request, and counts in `export` those that are refused. Blocks.
+    pub fn receive_evaluations(&self, export: &mut Export, pass_mark: Option<f64>) -> Answer<()> {
+        let mut by_run: BTreeMap<String, Vec<(Evaluation, bool)>> = BTreeMap::new();
+        for evaluation in std::mem::take(&mut export.evaluations) {
+            match evaluation.has_passed(pass_mark) {
+                Some(has_passed) => by_run.entry(evaluation.run.clone()).or_default().push((evaluation, has_passed)),
+                None => export.reject(1, undecided(&evaluation)),
+            }
+        }
+        let bank = self.memory.bank(None)?.id;
+        for (run, evaluations) in by_run {
+            if self.queue().is_full() {
+                export
+                    .reject(evaluations.len() as u64, format!("{MAX_QUEUED} evaluations already wait for their runs"));
+                continue;
+            }
+            let queued = Queued { run, bank, received_ms: TimeMs::now().0, submission: to_submission(evaluations) };
+            // Exporters retry on this error.
+            self.queue().push(&queued).map_err(|error| ApiError::unavailable(error.to_string()))?;
+        }
+        Ok(())
+    }
+
+    /// Never returns.
+    pub(super) async fn deliver_evaluations(&self) {
+        loop {
+            let name = self.queue().next_due().await;
+            let retry = self.deliver_file(name.clone()).await.unwrap_or_else(|error| {
+                tracing::warn!(%error, "cannot deliver an evaluation yet");
+                Some(MAX_DELAY)
+            });
+            if let Some(delay) = retry {
+                self.queue().schedule(name, delay);
+            }
+        }
+    }
+
+    /// Deletes the file, or returns the wait before its next attempt.
+    async fn deliver_file(&self, name: String) -> Answer<Option<Duration>> {
+        let path = self.queue().dir.join(&name);
+        if let Some(queued) = self.blocking(move |this| Ok(this.queue().read(&name)?)).await?
+            && let Err(error) = self.deliver_queued(&queued).await
+        {
+            let age = Duration::from_millis(TimeMs::now().0.saturating_sub(queued.received_ms));
+            if let Some(delay) = retry_delay(error.code, age) {
+                return Ok(Some(delay));
+            }
+            tracing::warn!(%error, "dropping an evaluation");
+        }
+        self.blocking(move |_| Ok(files::remove(&path)?)).await?;
+        Ok(None)
+    }
+
+    async fn deliver_queued(&self, queued: &Queued) -> Answer<()> {
+        let query = RunQuery { name: NameHash::of(&queued.run), project: None };
+        let delivered = self.within(queued.bank).deliver(query, queued.submission.clone()).await?;
+        let graded = delivered.map_err(|missing| missing.into_error(&queued.run))?;
+        activity::note();
+        for none in graded.ended.response.no_lesson.iter().filter(|none| api::is_about_correction(&none.reason)) {
+            tracing::warn!(trace = queued.run, "{}", none.reason);
+        }
+        Ok(())
+    }
+
+    fn queue(&self) -> &EvaluationQueue {
+        &self.memory.services().shared.evaluations
+    }
+}
+
+fn undecided(evaluation: &Evaluation) -> String {
+    format!(
+        "the evaluation '{}' is no grade: label it pass or fail, or send its score with a Folklore-Pass-Mark header",
+        brief(&redacted(&evaluation.name))
+    )
+}
+
+/// The explanations of the failures become the correction.
+fn to_submission(evaluations: Vec<(Evaluation, bool)>) -> Submission {
+    let mut verdicts = Verdicts::default();
+    let mut explanations = Vec::new();
+    for (evaluation, has_passed) in evaluations {
+        // The traces of a chat's turns form one run, and each has its own verdicts.
+        let criterion = digest(&[&evaluation.run, &evaluation.name]);
+        verdicts.add(Verdict { criterion, at_ns: evaluation.time_ns, has_passed });
+        if !has_passed && !evaluation.explanation.trim().is_empty() {
+            explanations.push(evaluation.explanation);
+        }
+    }
+    let mut grade = Grade::from(verdicts.outcome());
+    if !explanations.is_empty() {
+        grade.correction = Some(elide(&redacted(&clean(&explanations.join("\n\n"))), MAX_CORRECTION_BYTES));
+    }
+    Submission { grade, verdicts }
+}
+
+/// `None` if the evaluation is given up.
+fn retry_delay(error: ErrorCode, age: Duration) -> Option<Duration> {
+    let patience = if error == ErrorCode::NotFound { KEEP_UNMATCHED } else { KEEP_UNDELIVERED };
+    (age < patience).then(|| (age / AGE_PER_DELAY).clamp(timing::interval(MIN_DELAY), MAX_DELAY))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_evaluation_waits_longer_for_a_member_than_for_a_trace_that_no_member_has() {
+        let minutes = |count: u64| Duration::from_secs(60 * count);
+        assert_eq!(retry_delay(ErrorCode::NotFound, minutes(8)), Some(minutes(2)));
+        assert_eq!(retry_delay(ErrorCode::NotFound, minutes(600)), None);
+        assert_eq!(retry_delay(ErrorCode::Unavailable, minutes(600)), Some(MAX_DELAY));
+        assert_eq!(retry_delay(ErrorCode::Unavailable, KEEP_UNDELIVERED), None);
+    }
+}

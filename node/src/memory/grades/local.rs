@@ -1,0 +1,172 @@
+//! Finds a run of this node in either store of steps, and gives it its grade.
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{BankId, Outcome, RunDigest};
+use folklore_store::{
+    run::{Run, digest_hex},
+    runs::log::{Lease, RunInfo},
+};
+
+use super::{Grades, Submission};
+use crate::{
+    api::{self, Answer, ApiError, EndResponse, Grade, InBank},
+    banks::{
+        archive,
+        grade_questions::{NameHash, RunQuery},
+    },
+    conversations::{Alias, Ending, Event, Kind, NamedConversation, Origin},
+    privacy::readers::PRIVATE_TAG,
+};
+
+/// Who sends a grade.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Grader {
+    /// A client of this node.
+    Caller,
+    /// Another member of the run's bank.
+    Member,
+}
+
+pub(super) struct Found {
+    pub began_ms: u64,
+    target: Target,
+}
+
+enum Target {
+    Open(Lease),
+    Finished(RunDigest),
+    Conversation(Box<NamedConversation>),
+}
+
+impl Grades {
+    /// Ends a run for the agent that has its lease. `None` if this node has no such run.
+    pub(super) fn end_leased(&self, lease: &Lease, grade: Grade) -> Answer<Option<InBank<EndResponse>>> {
+        let banks = self.memory.banks();
+        if banks.view.run(&banks.store, &lease.name).is_err() {
+            return Ok(None);
+        }
+        self.end_recorded(lease, grade).map(Some)
+    }
+
+    fn end_recorded(&self, lease: &Lease, grade: Grade) -> Answer<InBank<EndResponse>> {
+        let ended = self.memory.services().runs.grade(lease.to_string(), grade)?;
+        self.conversations.aliases().add(Alias {
+            name: NameHash::of(&lease.name),
+            target: NameHash::of(&ended.response.digest),
+            at_ms: self.memory.ingest().now_ms(),
+        });
+        Ok(ended)
+    }
+
+    /// The latest visible run that matches `query`.
+    pub(super) fn find(&self, query: &RunQuery, grader: Grader) -> Answer<Option<Found>> {
+        let banks = self.memory.banks();
+        let is_visible = |origin: &Origin, bank: &BankId| {
+            // Choosing a bank for hooks shares their lessons, but not the user's conversations.
+            let is_own = grader == Grader::Caller && (origin.confined || banks.view.bank.is_none());
+            (origin.unattended || is_own) && banks.view.shows(&banks.store, bank)
+        };
+        let conversation = self.conversations.find_named(query, is_visible)?;
+        let conversation =
+            conversation.map(|it| Found { began_ms: it.began_ms, target: Target::Conversation(it.into()) });
+        let recorded = self.find_recorded(&query.name, grader)?;
+        Ok(conversation.into_iter().chain(recorded).max_by_key(|found| found.began_ms))
+    }
+
+    fn find_recorded(&self, name: &NameHash, grader: Grader) -> Answer<Option<Found>> {
+        let services = self.memory.services();
+        let mut runs = services.banks.view.runs(&services.banks.store).into_iter();
+        let Some(run) = runs.find(|run| run.copy_of.is_none() && !run.is_state() && is_named(run, name)) else {
+            return self.find_finished(name, grader);
+        };
+        let is_hidden = grader == Grader::Member && run.tags.has(PRIVATE_TAG);
+        // After a takeover, the grade belongs to the other node's branch.
+        if is_hidden || services.runs.failover.successor(&run)?.is_some() {
+            return Ok(None);
+        }
+        let target = match run.ended {
+            Some(ended) => Target::Finished(ended.digest),
+            None => Target::Open(Lease { name: run.name, number: run.lease }),
+        };
+        Ok(Some(Found { began_ms: run.began_ms, target }))
+    }
+
+    /// Finds a finished run by its digest, or by a name that the store has forgotten.
+    fn find_finished(&self, name: &NameHash, grader: Grader) -> Answer<Option<Found>> {
+        let banks = self.memory.banks();
+        let aliases = self.conversations.aliases().of(name).into_iter().rev();
+        for (NameHash(digest), began_ms) in aliases.map(|alias| (alias.target, alias.at_ms)).chain([(*name, 0)]) {
+            let Some(row) = banks.store.run(&digest)? else { continue };
+            let is_visible =
+                banks.all().iter().any(|bank| row.task_key.starts_with(&archive::task_in_bank(&bank.id, "")));
+            if is_visible && (grader == Grader::Caller || is_open_to_members(&archive::decode(&row)?)) {
+                return Ok(Some(Found { began_ms, target: Target::Finished(digest) }));
+            }
+        }
+        Ok(None)
+    }
+
+    pub(super) fn apply(&self, found: Found, submission: Submission) -> Answer<InBank<EndResponse>> {
+        match found.target {
+            Target::Open(lease) => self.end_recorded(&lease, submission.grade),
+            Target::Finished(digest) => self.memory.services().runs.grade(digest_hex(&digest), submission.grade),
+            Target::Conversation(conversation) => self.end_conversation(*conversation, submission),
+        }
+    }
+
+    fn end_conversation(&self, found: NamedConversation, submission: Submission) -> Answer<InBank<EndResponse>> {
+        let Submission { mut grade, verdicts } = submission;
+        let is_evaluation = !verdicts.is_empty();
+        // An evaluation may be about one span of a run that is still at work.
+        if is_evaluation && found.is_incomplete() {
+            return Err(ApiError::unavailable("the trace's root span has not come"));
+        }
+        let bank = found.bank;
+        let before = self.conversations.prepare_for_grade(found, verdicts)?;
+        if is_evaluation {
+            grade.outcome = before.verdicts.outcome();
+            if grade.outcome == Outcome::Success {
+                // The failure that it explains has been overruled.
+                grade.correction = None;
+            }
+        }
+        let outcome = grade.known_outcome().unwrap_or(before.outcome);
+        let id = NameHash::of(&before.origin.run_id());
+        let event = Event::new("end".into(), before.origin, Kind::SessionEnd);
+        let ending = Ending { event, answer: None, judge: None, correction: None, grade: Some(grade) };
+        let ended = self.memory.services().jobs.end_conversation(&self.conversations, ending)?;
+        if let Some(digest) = &ended.run {
+            // A later grade for the digest must reach the conversation, and not only its stored run.
+            let at_ms = self.memory.ingest().now_ms();
+            self.conversations.aliases().add(Alias { name: NameHash::of(digest), target: id, at_ms });
+        }
+        let queued = ended.queued.unwrap_or(0);
+        let warning = ended.warning.map(|reason| api::NoLesson { run: before.name.clone(), reason });
+        let response = EndResponse {
+            name: before.name,
+            outcome,
+            digest: ended.run.unwrap_or_default(),
+            steps: before.steps,
+            state: String::new(),
+            known: before.has_ended && outcome == before.outcome && queued == 0,
+            lessons: Vec::new(),
+            replaced: Vec::new(),
+            queued,
+            no_lesson: Vec::from_iter(warning),
+            redacted: Vec::new(),
+        };
+        Ok(InBank { response, bank: self.memory.banks().all().iter().find(|it| it.id == bank).map(Into::into) })
+    }
+}
+
+fn is_named(run: &RunInfo, name: &NameHash) -> bool {
+    // The handle of an open run is valid only at its own node.
+    let is_handle = || run.ended.is_some() && NameHash::of(&format!("{}@{}", run.name, run.lease)) == *name;
+    NameHash::of(&run.name) == *name || NameHash::of(&run.id.to_string()) == *name || is_handle()
+}
+
+/// Lessons cite the digests of their runs, which must not give members a way into a user's own transcripts.
+fn is_open_to_members(run: &Run) -> bool {
+    let is_users_own = run.is_private() && run.domain == "coding";
+    !is_users_own && !run.tags.has(PRIVATE_TAG)
+}

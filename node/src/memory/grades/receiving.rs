@@ -1,0 +1,107 @@
+//! Takes the grades that other members send for this node's runs.
+
+use std::collections::VecDeque;
+
+use folklore_protocol::{AuthorId, BankId, canonical};
+use parking_lot::Mutex;
+
+use super::{
+    Grades, Submission,
+    envelope::{MAX_ENVELOPE_BYTES, OneTimeKey, Opened},
+    local::Grader,
+};
+use crate::{
+    activity::Busy,
+    api::{self, Answer, ApiError, EndResponse},
+    banks::grade_questions::{ExchangeKey, GradeQuestion, GradeReceiver, Offer, RunQuery},
+};
+
+/// Beyond this the oldest offer is dropped, and its sender is told to try again.
+const MAX_OFFERS: usize = 256;
+
+struct OpenOffer {
+    key: OneTimeKey,
+    bank: BankId,
+    query: RunQuery,
+    /// The pieces so far.
+    envelope: Vec<u8>,
+}
+
+pub(super) struct Receiver {
+    grades: Grades,
+    /// Oldest first.
+    offers: Mutex<VecDeque<OpenOffer>>,
+}
+
+impl GradeReceiver for Receiver {
+    fn answer(&self, bank: BankId, question: GradeQuestion) -> Answer<Option<Vec<u8>>> {
+        Ok(match question {
+            GradeQuestion::Find(query) => self.offer(bank, query)?.as_ref().map(canonical::encode),
+            GradeQuestion::Piece { offer, bytes, is_last } => {
+                self.receive(&offer, &bytes, is_last)?.as_ref().map(canonical::encode)
+            }
+        })
+    }
+}
+
+impl Receiver {
+    pub fn new(grades: Grades) -> Self {
+        Self { grades, offers: Mutex::default() }
+    }
+
+    fn offer(&self, bank: BankId, query: RunQuery) -> Answer<Option<Offer>> {
+        let Some(found) = self.grades.within(bank).find(&query, Grader::Member)? else { return Ok(None) };
+        let key = OneTimeKey::generate()?;
+        let offer =
+            Offer { key: key.public, age_ms: self.grades.memory.ingest().now_ms().saturating_sub(found.began_ms) };
+        self.keep(OpenOffer { key, bank, query, envelope: Vec::new() });
+        Ok(Some(offer))
+    }
+
+    fn keep(&self, offer: OpenOffer) {
+        let mut offers = self.offers.lock();
+        if offers.len() >= MAX_OFFERS {
+            offers.pop_front();
+        }
+        offers.push_back(offer);
+    }
+
+    fn take(&self, key: &ExchangeKey) -> Option<OpenOffer> {
+        let mut offers = self.offers.lock();
+        let position = offers.iter().position(|offer| offer.key.public == *key)?;
+        offers.remove(position)
+    }
+
+    fn receive(&self, key: &ExchangeKey, piece: &[u8], is_last: bool) -> Answer<Option<Vec<u8>>> {
+        let Some(mut offer) = self.take(key) else { return Ok(None) };
+        offer.envelope.extend_from_slice(piece);
+        if offer.envelope.len() > MAX_ENVELOPE_BYTES {
+            return Ok(None);
+        }
+        if !is_last {
+            self.keep(offer);
+            return Ok(Some(Vec::new()));
+        }
+        let Opened { sender, grade, key } = offer.key.open(&offer.envelope)?;
+        let result = self.apply(offer.bank, &offer.query, &sender, &grade);
+        Ok(Some(key.seal_result(serde_json::json!(result).to_string().into())?))
+    }
+
+    fn apply(&self, bank: BankId, query: &RunQuery, sender: &AuthorId, json: &[u8]) -> Answer<EndResponse> {
+        let grades = self.grades.within(bank);
+        if !grades.may_grade(&bank, sender) {
+            return Err(ApiError::refused("only a member that may write to the run's bank can grade it"));
+        }
+        let mut submission: Submission = serde_json::from_slice(json)
+            .map_err(|error| ApiError::bad_request(format!("cannot read the grade ({error}): upgrade that node")))?;
+        submission.grade = submission.grade.checked()?;
+        let _busy = Busy::begin();
+        let found =
+            grades.find(query, Grader::Member)?.ok_or_else(|| ApiError::not_found("the run has been deleted"))?;
+        let mut ended = grades.apply(found, submission)?.response;
+        tracing::info!(%sender, outcome = %ended.outcome, "a member has graded a run of this node");
+        // The other reasons and the redactions describe the run's steps, which stay here.
+        ended.no_lesson.retain(|none| api::is_about_correction(&none.reason));
+        Ok(EndResponse { replaced: Vec::new(), redacted: Vec::new(), ..ended })
+    }
+}

@@ -1,0 +1,180 @@
+//! Finds the member that has a run, and hands it a grade.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use folklore_protocol::{AuthorId, BankId};
+use folklore_store::{
+    bank::BankInfo,
+    run::{MAX_LINE_BYTES, clean, one_line, shorten},
+};
+use futures::future::try_join_all;
+
+use super::{
+    Grades, Submission,
+    envelope::{MAX_ENVELOPE_BYTES, OneTimeKey},
+};
+use crate::{
+    api::{self, Answer, ApiError, EndResponse, Graded, InBank},
+    banks::{
+        engine::{decode_reply, local_bank},
+        grade_questions::{GradeQuestion, Offer, RunQuery},
+        names::SiteNames,
+        run_questions::Question,
+    },
+    privacy::sanitize::{brief, redacted},
+    timing,
+};
+
+/// Only a member that is connected and does not answer makes the search take this long.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
+/// The reply to the last piece waits for the holder's disk.
+const PIECE_TIMEOUT_MS: u64 = 20_000;
+/// Leaves room for the other fields in a survey's question.
+const PIECE_BYTES: usize = 4000;
+/// The members that an error names.
+const MAX_NAMED: usize = 3;
+
+/// A member that has the run.
+pub(super) struct Holder {
+    bank: BankInfo,
+    member: AuthorId,
+    route: Vec<AuthorId>,
+    offer: Offer,
+}
+
+/// No node that has answered has the run.
+pub(super) struct Missing {
+    /// The names of the members that have not answered.
+    silent: Vec<String>,
+    /// Whether this node is a query-only member of a bank, whose other members it cannot ask.
+    is_query_only: bool,
+}
+
+impl Missing {
+    pub fn into_error(self, run: &str) -> ApiError {
+        let run = brief(&redacted(run));
+        if self.silent.is_empty() && self.is_query_only {
+            return ApiError::not_found(format!(
+                "no run is named '{run}' here, and a query-only member cannot ask others: send the grade to the run's node"
+            ));
+        }
+        if self.silent.is_empty() {
+            return ApiError::not_found(format!(
+                "no run is named '{run}', here or at a connected full member: 'folklore runs --all' lists a node's runs"
+            ));
+        }
+        let mut members = self.silent[..self.silent.len().min(MAX_NAMED)].join(", ");
+        if self.silent.len() > MAX_NAMED {
+            members += &format!(" and {} more", self.silent.len() - MAX_NAMED);
+        }
+        ApiError::unavailable(format!(
+            "the grade was not stored: run '{run}' may be at a member that is down, cut off or too old to answer \
+             ({members}). Send it again later, or to the run's own node"
+        ))
+    }
+}
+
+/// What a survey of one bank has shown.
+struct Search {
+    holders: Vec<Holder>,
+    silent: Vec<AuthorId>,
+}
+
+impl Grades {
+    /// Whether a member may send grades for the runs of a bank, and is believed to have one of them.
+    pub(super) fn may_grade(&self, bank: &BankId, member: &AuthorId) -> bool {
+        let roster = self.memory.banks().catalogue.roster(bank);
+        roster.is_some_and(|roster| roster.may_write(member) && !roster.role(member).left)
+    }
+
+    /// The member with the latest run that matches `query`.
+    pub(super) async fn find_holder(&self, query: RunQuery) -> Answer<Result<Holder, Missing>> {
+        let mut banks = self.blocking(|this| Ok(this.memory.banks().all())).await?;
+        banks.retain(|bank| !bank.is_public() && !local_bank::is_local(bank));
+        let searches: Vec<_> = banks.iter().map(|bank| self.search(bank, query)).collect();
+        let searches = try_join_all(searches).await?;
+        self.blocking(move |this| Ok(this.choose_holder(&banks, searches))).await
+    }
+
+    async fn search(&self, bank: &BankInfo, query: RunQuery) -> Answer<Search> {
+        let engine = &self.memory.banks().engine;
+        let question = Question::Grade(GradeQuestion::Find(query));
+        let survey = engine.survey(bank.id, &question, timing::wait(SEARCH_TIMEOUT).as_millis() as u64).await?;
+        // A member that has announced its stop still has its runs.
+        let mut silent: Vec<AuthorId> =
+            engine.presence(bank.id).await?.members.iter().map(|member| member.id).collect();
+        let mut holders = Vec::new();
+        for reply in survey.replies {
+            silent.retain(|member| *member != reply.member);
+            if let Some(offer) = decode_reply(&reply) {
+                holders.push(Holder { bank: bank.clone(), member: reply.member, route: reply.route, offer });
+            }
+        }
+        Ok(Search { holders, silent })
+    }
+
+    fn choose_holder(&self, banks: &[BankInfo], searches: Vec<Search>) -> Result<Holder, Missing> {
+        let mut holders = Vec::new();
+        let mut silent = BTreeMap::new();
+        for (bank, search) in banks.iter().zip(searches) {
+            holders.extend(search.holders.into_iter().filter(|holder| self.may_grade(&bank.id, &holder.member)));
+            let names = SiteNames::new(self.memory.banks(), bank);
+            for member in search.silent.into_iter().filter(|member| self.may_grade(&bank.id, member)) {
+                silent.insert(member, site_name(&names, &member));
+            }
+        }
+        let latest = holders.into_iter().min_by_key(|holder| holder.offer.age_ms);
+        let is_query_only = banks.iter().any(|bank| self.memory.banks().catalogue.query_only(&bank.id).is_some());
+        latest.ok_or_else(|| Missing { silent: silent.into_values().collect(), is_query_only })
+    }
+
+    pub(super) async fn send(&self, holder: Holder, submission: &Submission) -> Answer<Graded> {
+        let result = self.exchange(&holder, submission).await;
+        let bank = Some((&holder.bank).into());
+        let name = move |this: &Self| Ok(site_name(&SiteNames::new(this.memory.banks(), &holder.bank), &holder.member));
+        let site = self.blocking(name).await?;
+        match result {
+            Ok(ended) => Ok(Graded { ended: InBank { response: printable(ended), bank }, site: Some(site) }),
+            Err(error) => Err(ApiError::new(error.code, format!("the run is at {site}: {}", line(&error.message)))),
+        }
+    }
+
+    async fn exchange(&self, holder: &Holder, submission: &Submission) -> Answer<EndResponse> {
+        let banks = self.memory.banks();
+        let json = serde_json::json!(submission).to_string();
+        let (envelope, key) = OneTimeKey::generate()?.seal(&banks.key, &holder.offer.key, json.as_bytes())?;
+        if envelope.len() > MAX_ENVELOPE_BYTES {
+            return Err(ApiError::bad_request("the grade is too long to send there: shorten its reason"));
+        }
+        let mut result = Vec::new();
+        let mut pieces = envelope.chunks(PIECE_BYTES).peekable();
+        while let Some(piece) = pieces.next() {
+            let is_last = pieces.peek().is_none();
+            let question =
+                Question::Grade(GradeQuestion::Piece { offer: holder.offer.key, bytes: piece.into(), is_last });
+            let reply = banks.engine.ask_member(holder.bank.id, &holder.route, &question, PIECE_TIMEOUT_MS).await?;
+            result =
+                reply.ok_or_else(|| ApiError::unavailable("it has not confirmed the grade, so send that again"))?;
+        }
+        serde_json::from_slice::<Answer<EndResponse>>(&key.open_result(result)?)
+            .map_err(|error| ApiError::failed(format!("its reply cannot be read: {error}")))?
+    }
+}
+
+fn site_name(names: &SiteNames<'_>, member: &AuthorId) -> String {
+    let site = names.of(member);
+    line(&site.name.unwrap_or(site.node))
+}
+
+/// Keeps a member's reply from forging lines of output.
+fn printable(mut ended: EndResponse) -> EndResponse {
+    for text in [&mut ended.name, &mut ended.digest, &mut ended.state].into_iter().chain(&mut ended.lessons) {
+        *text = line(text);
+    }
+    ended.no_lesson.retain(|none| api::is_about_correction(&none.reason));
+    EndResponse { replaced: Vec::new(), redacted: Vec::new(), ..ended }
+}
+
+fn line(text: &str) -> String {
+    shorten(&one_line(&clean(text)), MAX_LINE_BYTES)
+}
