@@ -125,6 +125,7 @@ class AsyncMemory:
         )
 
     run = _managed(Memory.run)
+    grade = _threaded(Memory.grade)
     correct = _threaded(Memory.correct)
     context = _threaded(Memory.context)
     fill = _threaded(Memory.fill)

@@ -31,22 +31,24 @@ logger = logging.getLogger("folklore_memory")
 
 def report_outcome(
     run: str | int | UUID,
-    outcome: Literal["success", "failure"] | bool,
+    outcome: Literal["success", "failure"] | bool | float,
     correction: object = "",
     *,
+    pass_mark: float | None = None,
     gateway: str | httpx.URL | None = None,
     token: str | None = None,
     timeout: float = 10,
 ) -> bool:
-    """End a run behind the gateway, and return whether its outcome and correction were stored.
+    """Grade a run through any gateway of its fleet, and return whether its outcome and correction were stored.
 
     If they were not, a warning is logged, so that an outage does not stop the agent. The call may be repeated.
     Only a malformed argument or a missing base URL raises `ValueError`.
 
     Args:
-        run: The name that the run's model calls had in the header `Folklore-Run`.
-        outcome: `True` stands for "success", and `False` for "failure".
+        run: The name that the run's model calls had in the header `Folklore-Run`, or any other run's name or id.
+        outcome: `True` stands for "success", and `False` for "failure". With `pass_mark`, it is a score.
         correction: What would have been right, in at most 16 KiB, or `None`. Other values are converted to text.
+        pass_mark: The lowest score that is a success.
         gateway: The agent's base URL. Defaults to the first that is set of $FOLKLORE_GATEWAY, $OPENAI_BASE_URL,
             $ANTHROPIC_BASE_URL, $GOOGLE_GEMINI_BASE_URL and $AZURE_OPENAI_ENDPOINT.
         token: The token, if the model calls had it in the header `Folklore-Token` and not in their base URL.
@@ -56,7 +58,7 @@ def report_outcome(
         run = str(run)
     if not isinstance(run, str) or not _RUN_NAME.fullmatch(run):
         raise ValueError("a run's name has 1 to 200 printable ASCII characters, and no space at either end")
-    grade = outcome_name(outcome)
+    grade = outcome_name(outcome, pass_mark)
     if grade not in ("success", "failure"):
         raise ValueError(f'the outcome must be "success" or "failure", or a Boolean, not {outcome!r}')
     headers = {"Folklore-Run": run, "Folklore-Outcome": grade}

@@ -3,14 +3,16 @@
 import json
 import math
 from enum import Enum
-from typing import cast
+from typing import SupportsFloat, cast
 
 from ._text import describe
 from ._types import Outcome
 
 
-def outcome_name(outcome: object) -> Outcome:
-    """Convert a Boolean, `None` or an enum to an outcome's name. The result is not validated."""
+def outcome_name(outcome: object, pass_mark: float | None = None) -> Outcome:
+    """Convert a Boolean, `None`, an enum or a score to an outcome's name. A name is not validated."""
+    if pass_mark is not None and isinstance(outcome, SupportsFloat) and not isinstance(outcome, bool):
+        return _of_score(float(outcome), pass_mark)
     if isinstance(outcome, Enum) and isinstance(outcome.value, str | bool):
         outcome = outcome.value
     if outcome is None:
@@ -18,7 +20,15 @@ def outcome_name(outcome: object) -> Outcome:
     # Equality also covers 0, 1 and NumPy's Booleans.
     if outcome in (True, False):
         return "success" if outcome else "failure"
+    if isinstance(outcome, int | float):
+        raise ValueError(f"the outcome {outcome} is a score: pass the lowest one that is a success as pass_mark=")
     return cast(Outcome, str(outcome).lower())
+
+
+def _of_score(score: float, pass_mark: float) -> Outcome:
+    if math.isnan(score) or math.isnan(pass_mark):
+        return "unknown"
+    return "success" if score >= pass_mark else "failure"
 
 
 def grader_text(value: object) -> str:

@@ -138,12 +138,27 @@ class Memory:
             on_error.pop_all()
         return run
 
+    def grade(
+        self,
+        run: str,
+        outcome: Outcome | bool | float | None,
+        correction: object = "",
+        *,
+        pass_mark: float | None = None,
+    ) -> RunResult:
+        """Grade any run of the fleet, or change its grade. With `pass_mark`, the outcome is a score.
+
+        `run` is its name, its listed id or its trace id. `UnavailableError` means that its node may be out of reach.
+        """
+        request = {"run": str(run), "outcome": outcome_name(outcome, pass_mark)}
+        return end_run(self._transport, request, grader_text(correction))
+
     def correct(self, run: str, correction: object, *, outcome: Outcome | bool = "failure") -> RunResult:
         """Say what would have been right in an ended run, given by its name or by `RunResult.digest`."""
         text = grader_text(correction)
         if not text:
             raise ValueError("the correction is empty: say what would have been right")
-        return end_run(self._transport, {"run": run, "outcome": outcome_name(outcome)}, text)
+        return self.grade(run, outcome, text)
 
     def context(self, query: str, *, error: bool = False, exclude: Sequence[str] = ()) -> Context:
         """The block to put into a prompt for a task or, with `error`, for a failed command's output."""

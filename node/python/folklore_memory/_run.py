@@ -8,6 +8,7 @@ from types import TracebackType
 
 from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError
 from ._grades import grader_text, outcome_name
+from ._model_errors import is_model_error
 from ._prompt import fill
 from ._run_lock import RunLock
 from ._selection import select, step_query
@@ -151,27 +152,30 @@ class Run:
 
     def end(
         self,
-        outcome: Outcome | bool | None = None,
+        outcome: Outcome | bool | float | None = None,
         *,
+        pass_mark: float | None = None,
         reason: object = "",
         judged_by: str | None = None,
         correction: object = "",
     ) -> RunResult:
         """Finish the run and learn from it. Repeating the call with the same outcome changes nothing.
 
-        A `correction` says what would have been right. It also works after the run has ended, and may then change
-        the outcome. The model reads all corrections of the run in order, and a later one wins where they disagree.
+        With `pass_mark`, the outcome is a score. A `correction` says what would have been right. A later call may
+        change the outcome or add a correction. The model reads all corrections in order, and a later one wins.
         """
         with self._mutex:
             self._flush()
-            outcome = self.outcome if outcome in (None, "") else outcome_name(outcome)
+            outcome = self.outcome if outcome in (None, "") else outcome_name(outcome, pass_mark)
             correction = grader_text(correction)
             if correction and self.correction not in ("", self._sent_correction, correction):
                 self.end(outcome, reason=reason, judged_by=judged_by)
             explanation = clip(grader_text(reason), MAX_TASK_BYTES) or None
             correction = correction or self.correction
-            # The daemon forgets the names of old runs.
-            run = self.result.digest if self.result and correction else self._handle
+            run = self._handle
+            if self.result and (correction or outcome != self.result.outcome):
+                # A handle can only repeat the first outcome.
+                run = self.result.digest
             request = {"run": run, "outcome": outcome, "reason": explanation, "judged_by": judged_by}
             ended = end_run(self._transport, request, correction)
             self.result = replace(self.result or ended, outcome=ended.outcome)
@@ -193,7 +197,7 @@ class Run:
         self._transport.blocked_until = 0
         try:
             if isinstance(error, Exception):
-                self.end("failure", reason=describe(error))
+                self.end("unknown" if is_model_error(error) else "failure", reason=describe(error))
             else:
                 self.end("unknown" if error else None)
         except FolkloreError as failure:

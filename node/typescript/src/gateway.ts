@@ -17,6 +17,8 @@ const RUN_NAME = /^[!-~]([ -~]{0,198}[!-~])?$/;
 export interface ReportOptions {
   /** What would have been right, in at most 16 KiB, or `null`. Other values are converted to text. */
   correction?: unknown;
+  /** The lowest score that is a success, if the outcome is a score. */
+  passMark?: number | null;
   /**
    * The agent's base URL. Defaults to the first that is set of `FOLKLORE_GATEWAY`, `OPENAI_BASE_URL`,
    * `ANTHROPIC_BASE_URL`, `GOOGLE_GEMINI_BASE_URL` and `AZURE_OPENAI_ENDPOINT`.
@@ -35,22 +37,22 @@ interface Ended {
 }
 
 /**
- * Ends a run behind the gateway, and returns whether its outcome and correction were stored.
+ * Grades a run through any gateway of its fleet, and returns whether its outcome and correction were stored.
  *
  * If they were not, a warning is emitted, so that an outage does not stop the agent. The call may be repeated.
  * Only a malformed argument or a missing base URL throws a `TypeError`.
  *
- * @param run The name that the run's model calls had in the header `Folklore-Run`.
+ * @param run The name that the run's model calls had in the header `Folklore-Run`, or any other run's name or id.
  * @param outcome `true` stands for "success", and `false` for "failure".
  * @param details The options, or only the correction.
  */
 export async function reportOutcome(
   run: string | number | bigint,
-  outcome: "success" | "failure" | boolean,
+  outcome: "success" | "failure" | boolean | number,
   details?: ReportOptions | string | null,
 ): Promise<boolean> {
   const options = gradeOptions<ReportOptions>(details);
-  const grade = outcomeName(outcome);
+  const grade = outcomeName(outcome, options.passMark);
   if (typeof run === "number" || typeof run === "bigint") {
     run = String(run);
   }

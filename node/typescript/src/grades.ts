@@ -4,13 +4,22 @@ import { inspect } from "node:util";
 
 import type { Outcome } from "./types.js";
 
-/** Converts a Boolean or a missing value to an outcome's name. The result is not validated. */
-export function outcomeName(outcome: unknown): Outcome {
+/** Converts a Boolean, a score or a missing value to an outcome's name. A name is not validated. */
+export function outcomeName(outcome: unknown, passMark?: number | null): Outcome {
+  if (typeof outcome === "number" && typeof passMark === "number") {
+    if (Number.isNaN(outcome) || Number.isNaN(passMark)) {
+      return "unknown";
+    }
+    return outcome >= passMark ? "success" : "failure";
+  }
   if (outcome === true || outcome === 1) {
     return "success";
   }
   if (outcome === false || outcome === 0) {
     return "failure";
+  }
+  if (typeof outcome === "number") {
+    throw new TypeError(`the outcome ${outcome} is a score: pass the lowest one that is a success as passMark`);
   }
   return (typeof outcome === "string" ? outcome.toLowerCase() : (outcome ?? "unknown")) as Outcome;
 }

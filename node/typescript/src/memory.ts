@@ -3,9 +3,9 @@ import { resolve } from "node:path";
 
 import { endRun, selectLessons } from "./calls.js";
 import { defaultHome, type Endpoint, findDaemon } from "./daemon.js";
-import { graderText, outcomeName } from "./grades.js";
+import { gradeOptions, graderText, outcomeName } from "./grades.js";
 import { checkedToken, checkUrl } from "./http.js";
-import { Run } from "./run.js";
+import { type EndOptions, Run } from "./run.js";
 import { clip, MAX_PROMPT_BYTES, MAX_TASK_BYTES } from "./text.js";
 import { Transport } from "./transport.js";
 import type { Context, Outcome, RequestOf, RunResult } from "./types.js";
@@ -76,13 +76,24 @@ export class Memory {
     return selectLessons(this.#transport, { ...this.#scope, query: clip(query), error });
   }
 
+  /** Grades any run of the fleet, or changes its grade. `run` is its name, its listed id or its trace id. */
+  async grade(
+    run: string,
+    outcome: Outcome | boolean | number | null,
+    details?: Omit<EndOptions, "reason"> | string | null,
+  ): Promise<RunResult> {
+    const options = gradeOptions<EndOptions>(details);
+    const correction = graderText(options.correction);
+    return endRun(this.#transport, { run, outcome: outcomeName(outcome, options.passMark), correction });
+  }
+
   /** Says what would have been right in an ended run, given by its name or its digest. */
   async correct(run: string, correction: unknown, outcome: Outcome | boolean = "failure"): Promise<RunResult> {
     const text = graderText(correction);
     if (!text) {
       throw new TypeError("the correction is empty: say what would have been right");
     }
-    return endRun(this.#transport, { run, outcome: outcomeName(outcome), correction: text });
+    return this.grade(run, outcome, text);
   }
 }
 

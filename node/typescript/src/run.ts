@@ -17,6 +17,8 @@ export interface StepOptions {
 export interface EndOptions {
   /** What would have been right, in at most 16 KiB, or `null`. Other values are converted to text. */
   correction?: unknown;
+  /** The lowest score that is a success, if the outcome is a score. */
+  passMark?: number | null;
   /** The grader's explanation. Unlike a correction, it is stored with the run, which peers may fetch. */
   reason?: unknown;
 }
@@ -42,7 +44,7 @@ export class Run {
   readonly #systemPrompt: string | undefined;
   readonly #unsent: Step[] = [];
   #sentSteps = 0;
-  #digest: string | undefined;
+  #result: RunResult | undefined;
   #latestCall: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -90,7 +92,7 @@ export class Run {
     }
   }
 
-  /** Records a step of the Vercel AI SDK: pass `onStepFinish: (step) => run.record(step)`. It looks up no lessons. */
+  /** Records a step of the Vercel AI SDK: pass `onStepEnd: (step) => run.record(step)`. It looks up no lessons. */
   async record({ text, content }: ModelStep): Promise<void> {
     const steps: Step[] = [];
     for (const part of content) {
@@ -109,19 +111,22 @@ export class Run {
     await this.#send(steps);
   }
 
-  /** Finishes the run and learns from it. With a correction, it also works on a run that has ended. */
-  end(outcome?: Outcome | boolean | null, details?: EndOptions | string | null): Promise<RunResult> {
+  /** Finishes the run and learns from it. A later call may change the outcome or add a correction. */
+  end(outcome?: Outcome | boolean | number | null, details?: EndOptions | string | null): Promise<RunResult> {
     const options = gradeOptions<EndOptions>(details);
     return this.#inTurn(async () => {
       await this.#flush();
       const correction = graderText(options.correction);
       const explanation = graderText(options.reason);
       const reason = explanation ? clip(explanation, MAX_TASK_BYTES) : undefined;
-      // The daemon forgets the names of old runs.
-      const run = correction && this.#digest ? this.#digest : this.#scope.run;
-      const result = await endRun(this.#transport, { run, outcome: outcomeName(outcome), correction, reason });
-      this.#digest = result.digest;
-      return result;
+      const grade = outcomeName(outcome, options.passMark);
+      let run = this.#scope.run;
+      if (this.#result && (correction || grade !== this.#result.outcome)) {
+        // A handle can only repeat the first outcome.
+        run = this.#result.digest;
+      }
+      this.#result = await endRun(this.#transport, { run, outcome: grade, correction, reason });
+      return this.#result;
     });
   }
 

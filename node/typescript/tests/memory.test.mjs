@@ -71,7 +71,7 @@ test("an AI SDK agent's recovery gives a later run the fix, and that run's outco
     prompt: `Ship order 12\n\n${first.context.text}`,
     tools: warehouseTools(),
     stopWhen: stepCountIs(5),
-    onStepFinish: (step) => first.record(step),
+    onStepEnd: (step) => first.record(step),
   });
   const result = await first.end();
   assert.equal(result.steps, 4);
@@ -162,4 +162,12 @@ test("a copy of a home does not reach the original's daemon", async (t) => {
   t.after(() => rm(home, { recursive: true }));
   await copyFile(join(daemon.home, "daemon.json"), join(home, "daemon.json"));
   await assert.rejects(new Memory({ home, retries: 0 }).context("wine"), /no daemon runs/);
+});
+
+test("an ended run takes scores and new outcomes", async () => {
+  const run = await memory.run("Quote the freight rate.");
+  await run.end(true);
+  assert.equal((await run.end(1, { passMark: 3 })).outcome, "failure");
+  assert.equal((await memory.grade(run.name, 0.7, { passMark: 0.7 })).outcome, "success");
+  await assert.rejects(memory.grade(run.name, 0.7), /passMark/);
 });
