@@ -216,7 +216,7 @@ impl RunReader {
     /// Whether the first word of a sentence owes its capital to its place.
     fn is_first_word_ordinary(&self, sentence: &Sentence) -> bool {
         let word = &sentence.words[0];
-        if word.opens_noun_phrase || is_function_word(word.text) {
+        if word.opens_noun_phrase || word.is_grammatical() {
             return true;
         }
         if word.class == WordClass::Name {

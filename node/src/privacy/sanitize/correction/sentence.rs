@@ -106,6 +106,12 @@ impl Word<'_> {
         is_term(&self.lower)
     }
 
+    /// Whether it is a function word, a pronoun, or the start of a contraction such as "don't".
+    pub fn is_grammatical(&self) -> bool {
+        let is_negated = ["'t ", "’t "].iter().any(|ending| self.rest.starts_with(ending));
+        is_negated || self.is("he she") || is_function_word(self.text)
+    }
+
     pub fn is_possessive(&self) -> bool {
         ["'s ", "’s "].iter().any(|ending| self.rest.starts_with(ending))
     }
@@ -233,7 +239,7 @@ fn words<'t>(text: &'t str, lexicon: &mut Lexicon) -> Vec<Word<'t>> {
     for token in tokens(text) {
         let range = range_in(text, token);
         let case = Case::of(token);
-        words.push(Word {
+        let mut word = Word {
             text: token,
             lower: token.to_lowercase(),
             gap: &text[end..range.start],
@@ -243,7 +249,11 @@ fn words<'t>(text: &'t str, lexicon: &mut Lexicon) -> Vec<Word<'t>> {
             article: Article::None,
             follows_article: false,
             opens_noun_phrase: false,
-        });
+        };
+        if word.is_grammatical() {
+            word.class = WordClass::Common;
+        }
+        words.push(word);
         end = range.end;
     }
     words

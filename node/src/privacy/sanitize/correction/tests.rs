@@ -95,6 +95,7 @@ fn ordinary_words_and_codes_stay() {
         ("Mein Paket ist beschädigt.", "Ein beschädigtes Paket wird auf das Reservekonto gebucht."),
         ("Mi paquete llegó dañado.", "Un paquete dañado se carga a la cuenta de reserva."),
         ("I cannot get in.", "For an expired password, unblock the badge."),
+        ("Upgrade us.", "Don't promise a sofa if she doesn't ask, and don't apologise."),
         ("Remind me next week.", "Copy the date phrase verbatim."),
     ] {
         assert_eq!(Case { task, correction, ..NEW_BANK }.copy(), correction);
