@@ -36,7 +36,7 @@ impl Runs {
             run.outcome = to_outcome(&request);
             run.tidy_to(MAX_STEP_BYTES);
             Redactions::default().sanitize_run(&mut run, MAX_STEP_BYTES);
-            self.regrade(&bank.id, digest, &run, true, &mut response)?;
+            self.regrade(&bank.id, digest, &run, grade.correction.is_some(), &mut response)?;
         }
         let Some(correction) = grade.correction else {
             return Ok(api::InBank { response, bank: Some((&bank).into()) });
