@@ -44,11 +44,16 @@ pub(super) async fn grade(body: Body, outcome: Option<Outcome>) -> Result<Grade,
     let Received::Whole(bytes) = receive(body).await? else { return Err(ApiError::bad_request(SHAPE).into()) };
     let text = String::from_utf8_lossy(&bytes);
     let parsed = check_values(&bytes).ok().and_then(|()| serde_json::from_slice::<Map<String, Value>>(&bytes).ok());
-    if parsed.is_none() && looks_like_grade(&text) {
+    let needed: &[&str] = if outcome.is_some() { &["correction"] } else { &["correction", "outcome", "score"] };
+    if parsed.is_none() && mentions_field(&text, needed) {
         return Err(ApiError::bad_request(SHAPE).into());
     }
     let mut fields = parsed.unwrap_or_default();
     fields.retain(|name, _| Grade::FIELDS.contains(&name.as_str()));
+    if outcome.is_some() {
+        // Earlier releases read only the correction, so a caller may use the other names for values of its own.
+        fields.retain(|name, value| name == "correction" || is_valid_field(name, value));
+    }
     if fields.is_empty() && !["", "{}"].contains(&text.trim()) {
         tracing::warn!("ignoring the body of /folklore/end: {SHAPE}");
     }
@@ -59,10 +64,16 @@ pub(super) async fn grade(body: Body, outcome: Option<Outcome>) -> Result<Grade,
     Ok(grade.checked()?)
 }
 
-/// Whether a body that is not JSON was meant to hold a grade, for example as a form.
-fn looks_like_grade(text: &str) -> bool {
+fn is_valid_field(name: &str, value: &Value) -> bool {
+    let mut fields = Map::new();
+    fields.insert(name.to_owned(), value.clone());
+    Grade::from_fields(fields).is_ok()
+}
+
+/// Whether a body that is not JSON was meant to hold one of these fields, for example as a form.
+fn mentions_field(text: &str, names: &[&str]) -> bool {
     let spellings = |key| [format!("\"{key}\""), format!("'{key}'"), format!("{key}="), format!("{key}:")];
-    ["correction", "outcome", "score"].into_iter().flat_map(spellings).any(|key| text.contains(&key))
+    names.iter().flat_map(spellings).any(|key| text.contains(&key))
 }
 
 pub(super) fn decompress(headers: &HeaderMap, bytes: &Bytes) -> Result<Bytes, Unread> {
