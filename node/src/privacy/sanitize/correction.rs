@@ -19,7 +19,7 @@ use self::{
     codes::{RECORDS, RunCodes},
     identities::Identities,
     lexicon::{Lexicon, WordClass},
-    sentence::{Article, Case, Sentence, Word, sentences, tokens},
+    sentence::{Article, Case, PERSONS, Sentence, Word, sentences, tokens},
 };
 use super::{
     names::mentions_login,
@@ -66,15 +66,18 @@ impl CorrectionWords {
 
         let mut words = Self::default();
         let mut lower_case_names = Vec::new();
+        let mut placed_names = Vec::new();
         let secrets = possible_secrets(&correction);
         let is_about_login = mentions_login(&correction);
         for sentence in &corrected {
             for (at, word) in sentence.words.iter().enumerate() {
                 let may_be_secret = is_within(&range_in(&correction, word.text), &secrets)
                     || is_made_like_password(sentence, at)
-                    || is_about_login && may_be_password(sentence, at);
+                    || (is_about_login || is_in_entered_phrase(sentence, at)) && may_be_password(sentence, at);
                 let is_label = operator.has_label(word.text) && !run.identities.suspects(word.text);
-                if is_label || !may_be_secret && run.keeps(sentence, at) {
+                if !is_label && run.may_name_customer(sentence, at, operator) {
+                    placed_names.push(word.text);
+                } else if is_label || !may_be_secret && run.keeps(sentence, at) {
                     words.add(word);
                 } else if word.case == Case::Lower && run.identities.suspects(word.text) {
                     lower_case_names.push(word.text);
@@ -83,6 +86,10 @@ impl CorrectionWords {
         }
         // The other rules take any word in lower case for a common noun.
         run.identities.confirm(&lower_case_names);
+        for name in placed_names {
+            words.exact.remove(name);
+            run.identities.add_name(name);
+        }
         run.identities.forget(|word| operator.defines(word));
         Self { identities: run.identities, ..words }
     }
@@ -147,6 +154,8 @@ struct RunReader {
     codes: RunCodes,
     /// The stems of the words that follow an article, or that are in lower case in a sentence with capitals.
     nouns: BTreeSet<String>,
+    /// The stems of the words that name a kind of thing, as in "a chargeback".
+    kinds: BTreeSet<String>,
 }
 
 impl RunReader {
@@ -179,7 +188,28 @@ impl RunReader {
                 _ => word.follows_article && side != Side::Grader,
             };
             self.nouns.extend(sentence.words.iter().filter(is_noun).map(|word| stem(&word.lower)));
+            let kinds = sentence.words.iter().filter(|word| word.article == Article::Generic);
+            self.kinds.extend(kinds.map(|word| stem(&word.lower)));
         }
+    }
+
+    /// Whether an uncommon word stands where a customer's name would, and nothing else shows it to be ordinary.
+    fn may_name_customer(&self, sentence: &Sentence, at: usize, operator: &Operator) -> bool {
+        let word = &sentence.words[at];
+        let is_word = matches!(word.case, Case::Lower | Case::Capitalised) && !word.is_grammatical();
+        if !sentence.is_english || !is_word || word.is(PERSONS) || pieces(&word.lower).all(is_listed) {
+            return false;
+        }
+        let is_rare = word.class != WordClass::Common && !word.is_derived();
+        let precedes_record = sentence.next(at).is_some_and(|next| next.is(RECORDS) || next.is("account"));
+        let is_owner = is_rare && word.article == Article::Definite && precedes_record;
+        // A common noun in the singular would have an article.
+        let is_recipient = sentence.is_recipient(at) && !word.lower.ends_with('s') && !word.is_derived();
+        let is_ordinary = || {
+            let is_operators = operator.defines(&word.lower) || operator.has_prompted(&word.lower);
+            is_operators || self.kinds.contains(&stem(&word.lower))
+        };
+        (is_owner || is_recipient) && !is_ordinary()
     }
 
     /// Whether a lesson keeps the word at `at` in a sentence of the correction.
@@ -284,7 +314,15 @@ fn is_made_like_password(sentence: &Sentence, at: usize) -> bool {
     word.case == Case::Lower && (is_passphrase || is_pair || is_spelled_out)
 }
 
-/// Whether a word of a correction about logging in has no part in its sentence's grammar, as a password has none.
+/// Whether a word is one of several that are given as input, without an article: "enter purple walrus tango".
+fn is_in_entered_phrase(sentence: &Sentence, at: usize) -> bool {
+    let takes_input = |word: &Word| word.is("enter type paste write using") && word.article == Article::None;
+    let is_part = |word: &Word| word.case == Case::Lower && !word.is_grammatical() && !takes_input(word);
+    let phrase = sentence.run_around(at, |_, word| is_part(word));
+    is_part(&sentence.words[at]) && phrase.len() > 1 && sentence.previous(phrase.start).is_some_and(takes_input)
+}
+
+/// Whether a word has no part in its sentence's grammar, as a password has none.
 fn may_be_password(sentence: &Sentence, at: usize) -> bool {
     let word = &sentence.words[at];
     let is_short = word.text.len() <= MAX_ACRONYM_BYTES && word.text.starts_with(char::is_uppercase);

@@ -83,6 +83,10 @@ impl Identities {
         }
     }
 
+    pub fn add_name(&mut self, name: &str) {
+        self.certain.extend(distinct_words(name));
+    }
+
     /// Makes the suspected parts of these words certain.
     pub fn confirm(&mut self, words: &[&str]) {
         let parts = words.iter().flat_map(|word| distinct_words(word));
@@ -241,9 +245,7 @@ fn possible_name(sentence: &Sentence, at: usize) -> Option<Range<usize>> {
     let words = &sentence.words[name.clone()];
     let is_bare_pair = words.iter().filter(|word| !word.is_derived()).count() > 1 && words[0].article == Article::None;
     let is_subject = at == 0 && sentence.next(0).is_some() && sentence.starts_with_singular_subject();
-    // "Offer ottilie a voucher", but not "Always reimage a laptop".
-    let follows_verb = at == 1 && sentence.words[0].is("offer give send grant refund pay show");
-    let is_recipient = follows_verb && sentence.next(at).is_some_and(|next| next.opens_noun_phrase);
+    let is_recipient = sentence.is_recipient(at);
     if is_bare_pair || word.case == Case::Lower && (is_subject || is_recipient) { Some(name) } else { None }
 }
 

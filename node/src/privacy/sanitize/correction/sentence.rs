@@ -166,6 +166,12 @@ impl<'t> Sentence<'t> {
         }
     }
 
+    /// As in "Offer ottilie a voucher", but not in "Always reimage a laptop".
+    pub fn is_recipient(&self, at: usize) -> bool {
+        let follows_verb = at == 1 && self.words[0].is("offer give send grant refund pay show");
+        follows_verb && self.next(at).is_some_and(|next| next.opens_noun_phrase)
+    }
+
     /// Whether the first word may be a whole subject in the singular, as in "Hammond needed a refund".
     pub fn starts_with_singular_subject(&self) -> bool {
         let is_verb = |word: &Word| word.is("is was has had should must can will gets got needs paid");

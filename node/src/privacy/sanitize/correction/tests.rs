@@ -156,6 +156,24 @@ fn a_name_goes_however_it_is_written() {
 }
 
 #[test]
+fn an_uncommon_word_in_a_customers_place_needs_other_evidence() {
+    Case { correction: "Cancel the brandvold booking.", ..NEW_BANK }.assert_loses("brandvold");
+    Case { correction: "Offer park a voucher.", ..NEW_BANK }.assert_loses("park");
+
+    let case = Case { correction: "Book it to the chargeback account.", ..NEW_BANK };
+    assert_eq!(Case { task: "I want a chargeback.", ..case }.copy(), case.correction);
+    assert_eq!(Case { prompt: "You handle chargeback requests.", ..case }.copy(), case.correction);
+}
+
+#[test]
+fn a_phrase_that_is_given_as_input_loses_its_uncommon_words() {
+    for correction in ["Enter green walrus at dawn.", "Open it using walrus songs.", "Type two walrus songs."] {
+        let stored = Case { correction, ..NEW_BANK }.copy();
+        assert!(!stored.contains("walrus"), "{stored}");
+    }
+}
+
+#[test]
 fn the_values_of_a_customers_record_go() {
     let correction = "Send the parcel for summer fields (sunnyf) to juniper close in tromsø.";
     for record in [
