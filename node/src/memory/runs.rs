@@ -12,7 +12,7 @@ mod states;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use folklore_protocol::{AuthorId, BankId, Lesson, Outcome, RunDigest, State};
+use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Outcome, RunDigest, State};
 use folklore_store::{
     catalogue::Wish,
     run::{self, Run, Step, digest_hex},
@@ -292,9 +292,15 @@ impl Runs {
             add_report(response, self.ingest.contrast_task(bank, &run.task_key)?);
         }
         let info = self.banks.store.run_info(&response.name).ok();
+        let given: Vec<LessonId> = run.injected.iter().filter_map(|id| id.parse().ok()).collect();
         if let Some(mut info) = info.filter(|info| info.ended.is_some_and(|ended| ended.digest == digest)) {
-            info.given = run.injected.iter().filter_map(|id| id.parse().ok()).collect();
+            info.given = given;
             response.queued += self.queue_reading(&plan, &info, run)?;
+        } else if plan.replaces_routine() {
+            // The store no longer has the run's id, so the guess cannot know what a trial withheld from the run.
+            let trial = TrialRun { key: RunKey::new(&response.digest, bank, &run.agent, ""), given: &given };
+            let conversation = Conversation::of_recorded(*bank, run, Some(&response.name), &self.ingest);
+            response.queued += self.reflections.queue_reading(&plan, conversation, &trial)?;
         }
         response.outcome = run.outcome.status.into();
         response.known = false;
