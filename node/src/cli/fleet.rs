@@ -93,7 +93,7 @@ pub(super) async fn run(command: FleetCommand, context: &mut Context) -> Answer<
         FleetCommand::Init(args) => init(args, context).await,
         FleetCommand::Join { ticket, site } => join(&ticket, site, context).await,
         FleetCommand::Set(mut site) => {
-            site::apply(&mut site, context).await?;
+            site::apply(&mut site, false, context).await?;
             let report = Report::of_site(context).await?;
             context.show_own(&report, Report::rows)
         }
@@ -107,7 +107,7 @@ async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
     if is_new {
         args.ask(context)?;
     }
-    site::apply(&mut args.site, context).await?;
+    site::apply(&mut args.site, is_new, context).await?;
     let client = context.client()?;
     let configured = if args.name.is_none() { gateway::configured_bank(context).await? } else { None };
     let bank = match configured {
@@ -173,7 +173,7 @@ async fn join(ticket: &str, mut site: SiteArgs, context: &mut Context) -> Answer
         }
         site.ask_for_models(context)?;
     }
-    site::apply(&mut site, context).await?;
+    site::apply(&mut site, settings.bank.is_none(), context).await?;
     let client = context.client()?;
     // The default moves only once no member has refused the ticket.
     let request = JoinRequest { ticket, keep_default: true, keep_mode: true, ..JoinRequest::default() };

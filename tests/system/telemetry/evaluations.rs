@@ -52,6 +52,28 @@ fn answer(trace: &str) -> Value {
     span(trace, 1, &attributes)
 }
 
+fn node_with_model(author: &Model, more_settings: &str) -> Node {
+    let mut node = Node::new("fleet");
+    let settings = format!("[induction]\nprovider = \"openai\"\nmodel = \"m\"\nurl = \"http://{}\"\n", author.address);
+    std::fs::write(node.data().join("folklore.toml"), settings + more_settings).unwrap();
+    node.env.push((SPEEDUP.into(), "10".into()));
+    node.up();
+    node
+}
+
+#[test]
+fn a_home_with_a_model_rejects_evaluations_and_names_the_setting() {
+    let author = Model::scripted(|_| json!({"operations": []}).to_string());
+    let node = node_with_model(&author, "");
+    send_spans(node.door(), &[answer("a1"), root("a1")]);
+    let response = evaluate(&node, "", &evaluation("a1", 1, "correctness", "fail"));
+    assert!(response.contains("hooks.evaluations"), "{response}");
+    wait_until_recorded(&node);
+    assert!(!node.data().join("hooks/evaluations").exists());
+    assert!(steps(&node).is_empty());
+    assert!(author.prompts().is_empty());
+}
+
 #[test]
 fn a_trace_passes_once_the_latest_evaluation_of_each_name_does() {
     let node = node();
@@ -91,11 +113,7 @@ fn an_evaluation_survives_a_crash_and_reaches_a_member_that_was_away() {
 #[test]
 fn a_call_without_tools_becomes_a_run_when_its_response_is_evaluated() {
     let author = Model::scripted(|_| json!({"operations": []}).to_string());
-    let mut node = Node::new("fleet");
-    let settings = format!("[induction]\nprovider = \"openai\"\nmodel = \"m\"\nurl = \"http://{}\"\n", author.address);
-    std::fs::write(node.data().join("folklore.toml"), settings).unwrap();
-    node.env.push((SPEEDUP.into(), "10".into()));
-    node.up();
+    let node = node_with_model(&author, "[hooks]\nevaluations = true\n");
     send_spans(node.door(), &[answer("a1"), root("a1")]);
     wait_until_recorded(&node);
     assert!(steps(&node).is_empty());

@@ -18,13 +18,18 @@ use crate::{
 };
 
 /// Returns once the daemon answers. If it cannot start with the new settings, the old ones are put back.
-pub(super) async fn apply(args: &mut SiteArgs, context: &mut Context) -> Answer<()> {
+/// A site `is_new` at its first `init` or `join`.
+pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Context) -> Answer<()> {
     let dir = std::path::absolute(context.data()?).map_err(|error| ApiError::failed(error.to_string()))?;
     let config = home_config(&dir)?;
     args.check_upstream()?;
     model_check::run(args, &dir, &config, context).await?;
     let mut changes = args.gateway_changes();
     let for_daemon = args.daemon_changes(&config)?;
+    if is_new && config.hooks.as_ref().is_ok_and(|hooks| hooks.evaluations.is_none()) {
+        // It matters only with a model, and a new model restarts the daemon anyway.
+        changes.push(Change::Set("hooks.evaluations", true.into()));
+    }
     let needs_restart = TomlEdit::prepare(&dir, &for_daemon)?.changes_values();
     changes.extend(for_daemon.iter().cloned());
     let edit = TomlEdit::prepare(&dir, &changes)?;

@@ -240,6 +240,9 @@ section! {
         /// The tokens that [search](../concepts/delivery.md#search-during-a-conversation) at prompts, commands and plan
         /// items may add to an agent's context. 0 turns that search off.
         pub search_tokens: usize = 400,
+        /// Let [OpenTelemetry evaluations](telemetry.md#evaluations) grade runs at a node that has a model, which then
+        /// reads those runs and the explanations. Off unless set. The first `fleet init` or `fleet join` sets it.
+        pub evaluations: Option<bool>,
         /// A conversation that is idle for this long is learned from and ended. Its next step reopens it.
         pub idle_seconds: u64 = 30 * 60,
         /// An ended conversation is deleted after this time. Its lessons stay.

@@ -43,6 +43,17 @@ pub(crate) struct Gradable {
 }
 
 impl Conversations {
+    /// An exporter may send evaluations for other purposes, so they cause no model call without the owner's consent.
+    pub(crate) fn check_takes_evaluations(&self) -> Answer<()> {
+        if self.settings.evaluations == Some(true) || self.reflections.models().author().is_none() {
+            return Ok(());
+        }
+        Err(ApiError::refused(
+            "evaluations arrive but are not used: to let the node's model read them and their runs, set \
+             hooks.evaluations = true and restart its daemon",
+        ))
+    }
+
     pub(crate) fn aliases(&self) -> &RunAliases {
         &self.aliases
     }

@@ -115,6 +115,10 @@ impl Grades {
     pub fn receive_evaluations(&self, export: &mut Export, pass_mark: Option<f64>) -> Answer<()> {
         let mut by_run: BTreeMap<String, Vec<(Evaluation, bool)>> = BTreeMap::new();
         for evaluation in std::mem::take(&mut export.evaluations) {
+            if let Err(error) = self.conversations.check_takes_evaluations() {
+                export.reject(1, error.message);
+                continue;
+            }
             match evaluation.has_passed(pass_mark) {
                 Some(has_passed) => by_run.entry(evaluation.run.clone()).or_default().push((evaluation, has_passed)),
                 None => export.reject(1, undecided(&evaluation)),
@@ -208,13 +212,22 @@ fn to_submission(evaluations: Vec<(Evaluation, bool)>) -> Submission {
 
 /// `None` if the evaluation is given up.
 fn retry_delay(error: ErrorCode, age: Duration) -> Option<Duration> {
-    let patience = if error == ErrorCode::NotFound { KEEP_UNMATCHED } else { KEEP_UNDELIVERED };
+    let patience = match error {
+        ErrorCode::Refused => return None,
+        ErrorCode::NotFound => KEEP_UNMATCHED,
+        _ => KEEP_UNDELIVERED,
+    };
     (age < patience).then(|| (age / AGE_PER_DELAY).clamp(timing::interval(MIN_DELAY), MAX_DELAY))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_refused_evaluation_is_not_retried() {
+        assert_eq!(retry_delay(ErrorCode::Refused, Duration::ZERO), None);
+    }
 
     #[test]
     fn an_evaluation_waits_longer_for_a_member_than_for_a_trace_that_no_member_has() {

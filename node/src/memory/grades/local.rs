@@ -107,6 +107,9 @@ impl Grades {
     }
 
     pub(super) fn apply(&self, found: Found, submission: Submission) -> Answer<InBank<EndResponse>> {
+        if !submission.verdicts.is_empty() {
+            self.conversations.check_takes_evaluations()?;
+        }
         match found.target {
             Target::Open(lease) => self.end_recorded(&lease, submission.grade),
             Target::Finished(digest) => self.memory.services().runs.grade(digest_hex(&digest), submission.grade),
