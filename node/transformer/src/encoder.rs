@@ -1,12 +1,13 @@
 //! The forward pass of BERT and RoBERTa. The texts of a batch are stacked without padding, one row for each token.
 
-use std::{f32::consts::FRAC_1_SQRT_2, ops::Range};
+use std::ops::Range;
 
-use ndarray::{Array1, Array2, Zip, s};
+use ndarray::{Array1, Array2, Axis, Zip, s};
 
 use crate::{
     Error,
-    config::{Activation, Network},
+    config::{Activation, Network, Pooling},
+    kernels::{Linear, gelu, softmax},
     weights::{Table, Weights},
 };
 
@@ -32,8 +33,8 @@ impl Encoder {
         })
     }
 
-    /// The vectors of all tokens, and the rows of each text.
-    pub fn forward(&self, texts: &[Vec<u32>]) -> Result<(Array2<f32>, Vec<Range<usize>>), Error> {
+    /// The vectors of the tokens that `pooling` reads.
+    pub fn forward(&self, texts: &[Vec<u32>], pooling: &Pooling) -> Result<Tokens, Error> {
         let mut hidden = Array2::zeros((texts.iter().map(Vec::len).sum(), self.token_type.len()));
         let mut spans = Vec::new();
         let mut start = 0;
@@ -46,8 +47,30 @@ impl Encoder {
             spans.push(start..start + tokens.len());
             start += tokens.len();
         }
-        let embedded = self.norm.apply(hidden);
-        Ok((self.layers.iter().fold(embedded, |hidden, layer| layer.apply(hidden, &spans)), spans))
+        let mut tokens = Tokens { hidden: self.norm.apply(hidden), spans };
+        for (number, layer) in (1..).zip(&self.layers) {
+            tokens = match pooling {
+                Pooling::Cls if number == self.layers.len() => layer.apply(&tokens.first_of_each_text(), &tokens)?,
+                _ => layer.apply(&tokens, &tokens)?,
+            };
+        }
+        Ok(tokens)
+    }
+}
+
+/// The tokens of a batch.
+pub(crate) struct Tokens {
+    /// One row for each token.
+    pub hidden: Array2<f32>,
+    /// The rows of each text.
+    pub spans: Vec<Range<usize>>,
+}
+
+impl Tokens {
+    fn first_of_each_text(&self) -> Self {
+        let rows: Vec<usize> = self.spans.iter().map(|span| span.start).collect();
+        let hidden = self.hidden.select(Axis(0), &rows).as_standard_layout().into_owned();
+        Self { hidden, spans: (0..rows.len()).map(|row| row..row + 1).collect() }
     }
 }
 
@@ -83,50 +106,37 @@ impl Layer {
         })
     }
 
-    fn apply(&self, hidden: Array2<f32>, spans: &[Range<usize>]) -> Array2<f32> {
-        let attended = self.attention_output.apply(&self.attend(&hidden, spans));
-        let hidden = self.attention_norm.apply(attended + hidden);
-        let mut intermediate = self.intermediate.apply(&hidden);
+    /// The next vectors of the `wanted` tokens, which are some or all of the `context`.
+    fn apply(&self, wanted: &Tokens, context: &Tokens) -> Result<Tokens, Error> {
+        let attended = self.attention_output.apply(&self.attend(wanted, context)?)?;
+        let hidden = self.attention_norm.apply(attended + &wanted.hidden);
+        let mut intermediate = self.intermediate.apply(&hidden)?;
         match self.activation {
-            Activation::Gelu => intermediate.mapv_inplace(gelu),
+            Activation::Gelu => gelu(&mut intermediate)?,
             Activation::Relu => intermediate.mapv_inplace(|x| x.max(0.0)),
         }
-        self.output_norm.apply(self.output.apply(&intermediate) + hidden)
+        let hidden = self.output_norm.apply(self.output.apply(&intermediate)? + hidden);
+        Ok(Tokens { hidden, spans: wanted.spans.clone() })
     }
 
-    /// Multi-head self-attention within each span of rows.
-    fn attend(&self, hidden: &Array2<f32>, spans: &[Range<usize>]) -> Array2<f32> {
-        let width = hidden.ncols() / self.heads;
-        let queries = self.query.apply(hidden) / (width as f32).sqrt();
-        let keys = self.key.apply(hidden);
-        let values = self.value.apply(hidden);
-        let mut attended = Array2::zeros(hidden.raw_dim());
-        for span in spans {
+    /// Multi-head self-attention within each text.
+    fn attend(&self, wanted: &Tokens, context: &Tokens) -> Result<Array2<f32>, Error> {
+        let width = wanted.hidden.ncols() / self.heads;
+        let queries = self.query.apply(&wanted.hidden)? / (width as f32).sqrt();
+        let keys = self.key.apply(&context.hidden)?;
+        let values = self.value.apply(&context.hidden)?;
+        let mut attended = Array2::zeros(wanted.hidden.raw_dim());
+        for (rows, context_rows) in wanted.spans.iter().zip(&context.spans) {
             for head in 0..self.heads {
-                let block = s![span.clone(), head * width..(head + 1) * width];
-                let shares = softmax(queries.slice(block).dot(&keys.slice(block).t()));
-                attended.slice_mut(block).assign(&shares.dot(&values.slice(block)));
+                let columns = head * width..(head + 1) * width;
+                let block = s![rows.clone(), columns.clone()];
+                let context_block = s![context_rows.clone(), columns];
+                let mut shares = queries.slice(block).dot(&keys.slice(context_block).t());
+                softmax(&mut shares)?;
+                attended.slice_mut(block).assign(&shares.dot(&values.slice(context_block)));
             }
         }
-        attended
-    }
-}
-
-struct Linear {
-    /// One row for each input, which multiplies faster than the file's layout.
-    weight: Array2<f32>,
-    bias: Array1<f32>,
-}
-
-impl Linear {
-    fn load(weights: &Weights, name: &str, inputs: usize, outputs: usize) -> Result<Self, Error> {
-        let stored = weights.matrix(&format!("{name}.weight"), outputs, inputs)?;
-        let bias = weights.vector(&format!("{name}.bias"), outputs)?;
-        Ok(Self { weight: stored.t().as_standard_layout().into_owned(), bias })
-    }
-
-    fn apply(&self, input: &Array2<f32>) -> Array2<f32> {
-        input.dot(&self.weight) + &self.bias
+        Ok(attended)
     }
 }
 
@@ -157,22 +167,4 @@ impl LayerNorm {
         }
         hidden
     }
-}
-
-fn softmax(mut scores: Array2<f32>) -> Array2<f32> {
-    for mut row in scores.rows_mut() {
-        let max = row.fold(f32::NEG_INFINITY, |max, score| max.max(*score));
-        row.mapv_inplace(|score| (score - max).exp());
-        row *= row.sum().recip();
-    }
-    scores
-}
-
-/// Uses formula 7.1.28 of Abramowitz and Stegun for the error function. It needs no `exp`, so its loop is vectorised.
-fn gelu(x: f32) -> f32 {
-    const COEFFICIENTS: [f32; 7] = [4.30638e-5, 2.765672e-4, 1.520143e-4, 9.270527e-3, 4.228201e-2, 7.052308e-2, 1.0];
-    let z = x.abs() * FRAC_1_SQRT_2;
-    let polynomial = COEFFICIENTS.iter().fold(0.0, |sum, coefficient| sum * z + coefficient);
-    let erf = 1.0 - polynomial.powi(16).recip();
-    0.5 * (x + x.abs() * erf)
 }

@@ -3,6 +3,7 @@
 mod bpe;
 mod config;
 mod encoder;
+mod kernels;
 mod model;
 mod tokenizer;
 mod weights;

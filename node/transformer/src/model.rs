@@ -8,7 +8,7 @@ use rayon::prelude::*;
 use crate::{
     Error, ModelConfig,
     config::Pooling,
-    encoder::Encoder,
+    encoder::{Encoder, Tokens},
     tokenizer::{TOKENIZER, Tokenizer},
     weights::{WEIGHTS, Weights},
 };
@@ -81,13 +81,19 @@ impl SentenceModel {
                 _ => batches.push(vec![tokens]),
             }
         }
-        // A single batch runs on the calling thread.
+        if let [batch] = batches.as_slice() {
+            // The kernels would spread over the global pool, which costs more CPU time and ignores the caller's priority.
+            let one_thread = rayon::ThreadPoolBuilder::new().num_threads(1).build();
+            return one_thread
+                .map_err(|error| Error::Inference(error.to_string()))?
+                .install(|| self.embed_batch(batch));
+        }
         let vectors: Result<Vec<_>, _> = batches.par_iter().map(|batch| self.embed_batch(batch)).collect();
         Ok(vectors?.concat())
     }
 
     fn embed_batch(&self, texts: &[Vec<u32>]) -> Result<Vec<Vec<f32>>, Error> {
-        let (hidden, spans) = self.encoder.forward(texts)?;
+        let Tokens { hidden, spans } = self.encoder.forward(texts, &self.config.pooling)?;
         let pool = |span: Range<usize>| {
             let pooled = match self.config.pooling {
                 // After normalisation, the sum equals the mean.
