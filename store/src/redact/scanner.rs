@@ -11,7 +11,10 @@ use regex::bytes::{Regex, RegexBuilder};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
-use std::sync::OnceLock;
+use std::sync::{
+    OnceLock,
+    atomic::{AtomicUsize, Ordering},
+};
 
 /// How far an expression may look beyond its keyword, in bytes. The longest published token forms stay below it, and it
 /// keeps the work per keyword, and so the whole scan, linear in the text.
@@ -23,6 +26,9 @@ const LOOK_BACK_BYTES: usize = 96;
 /// The random part is measured over this many bytes only. It is the shortest body that an unbounded token has, so that
 /// a token cut short by a placeholder cannot measure better than the whole one did.
 pub(crate) const FLOOR_BYTES: usize = 16;
+
+/// A process builds the DFA once it has scanned this much text. Most commands never do.
+const BYTES_BEFORE_DFA: usize = 256 * 1024;
 
 /// A range of a text that a rule matched.
 #[derive(Clone)]
@@ -40,7 +46,12 @@ struct Compiled {
 /// The rules, ready to scan. One for the process: [`Scanner::get`].
 pub(crate) struct Scanner {
     pub(crate) rules: Vec<&'static Rule>,
-    automaton: AhoCorasick,
+    keywords: Vec<String>,
+    /// Both find the same keywords. The DFA searches faster, but takes far longer to build.
+    nfa: OnceLock<AhoCorasick>,
+    dfa: OnceLock<AhoCorasick>,
+    /// Counted until the DFA exists.
+    scanned_bytes: AtomicUsize,
     /// For each keyword of the automaton: the rules it wakes, and the keyword's index within the rule.
     wakes: Vec<Vec<(usize, usize)>>,
     compiled: Vec<OnceLock<Compiled>>,
@@ -68,15 +79,40 @@ impl Scanner {
                 by_keyword.entry(keyword.to_ascii_lowercase()).or_default().push((index, which));
             }
         }
-        let automaton = AhoCorasick::builder()
+        let compiled = rules.iter().map(|_| OnceLock::new()).collect();
+        let (keywords, wakes) = by_keyword.into_iter().unzip();
+        Self {
+            rules,
+            keywords,
+            nfa: OnceLock::new(),
+            dfa: OnceLock::new(),
+            scanned_bytes: AtomicUsize::new(0),
+            wakes,
+            compiled,
+        }
+    }
+
+    fn automaton_for(&self, text: &str) -> &AhoCorasick {
+        if let Some(dfa) = self.dfa.get() {
+            return dfa;
+        }
+        let scanned = self.scanned_bytes.fetch_add(text.len(), Ordering::Relaxed) + text.len();
+        let (automaton, kind) = if scanned >= BYTES_BEFORE_DFA {
+            (&self.dfa, AhoCorasickKind::DFA)
+        } else {
+            (&self.nfa, AhoCorasickKind::ContiguousNFA)
+        };
+        automaton.get_or_init(|| self.build_automaton(kind))
+    }
+
+    fn build_automaton(&self, kind: AhoCorasickKind) -> AhoCorasick {
+        AhoCorasick::builder()
             .ascii_case_insensitive(true)
             .match_kind(MatchKind::Standard)
-            .kind(Some(AhoCorasickKind::DFA))
-            .build(by_keyword.keys())
+            .kind(Some(kind))
+            .build(&self.keywords)
             // Only too many or too long patterns can fail here, and the table is a constant that every test builds.
-            .expect("the keyword table is a constant that fits an automaton");
-        let compiled = rules.iter().map(|_| OnceLock::new()).collect();
-        Self { rules, automaton, wakes: by_keyword.into_values().collect(), compiled }
+            .expect("the keyword table is a constant that fits an automaton")
     }
 
     /// The ranges of `text` to replace: sorted, disjoint and on character boundaries.
@@ -127,7 +163,7 @@ impl Scanner {
         let mut gap = gaps.next().unwrap_or(0..text.len());
         // For each rule, the end of its latest match. The rule is not tried on keywords inside that match.
         let mut busy_until: Vec<usize> = Vec::new();
-        for hit in self.automaton.find_overlapping_iter(text) {
+        for hit in self.automaton_for(text).find_overlapping_iter(text) {
             while hit.end() > gap.end {
                 match gaps.next() {
                     Some(next) => gap = next,
@@ -231,6 +267,16 @@ fn is_documentation(token: &[u8]) -> bool {
 mod tests {
     use super::super::placeholder::{MAX_KIND_BYTES, is_kind_byte};
     use super::*;
+
+    #[test]
+    fn both_automata_find_the_same_keywords_in_the_same_order() {
+        let scanner = Scanner::get();
+        let text = scanner.keywords.concat() + &scanner.keywords.join(" ").to_ascii_uppercase();
+        let hits = |kind| scanner.build_automaton(kind).find_overlapping_iter(&text).collect::<Vec<_>>();
+        let found = hits(AhoCorasickKind::ContiguousNFA);
+        assert!(found.len() >= 2 * scanner.keywords.len());
+        assert_eq!(found, hits(AhoCorasickKind::DFA));
+    }
 
     #[test]
     fn every_expression_compiles_and_every_rule_has_keywords() {
