@@ -57,11 +57,13 @@ class Recorder:
         """See `Run.review_prompt`."""
         return self._guard.call(self.run.review_prompt, round) if self.run else None
 
-    def end(self, outcome: Outcome | bool, *, reason: str = "") -> None:
+    def end(self, outcome: Outcome | bool, *, reason: str = "", correction: str | None = None) -> None:
         """See `Run.end`."""
         if self.run:
             # If this call fails, leaving the `with` block tries again with the same outcome.
             self.run.outcome = outcome
+            if correction:
+                self.run.correction = correction
             self._guard.call(self.run.end, outcome, reason=reason)
 
     def __enter__(self) -> "Recorder":

@@ -98,7 +98,8 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
     List it first, so that it sees results after other middleware has retried or converted errors.
 
     Args:
-        judge: Labels an invocation from its messages. Recovery lessons need no label.
+        judge: Labels an invocation from its messages. It may return a pair of the outcome and a correction.
+            Recovery lessons need no label.
         is_failure: Whether a tool call failed. By default: its status is `error` or its text starts with an error.
         learn_corrections: Whether a user's standing rule becomes a lesson. Turn it off for untrusted users.
     """
@@ -109,7 +110,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self,
         memory: Memory | None = None,
         *,
-        judge: Callable[[Sequence[BaseMessage]], Outcome | bool] | None = None,
+        judge: Callable[[Sequence[BaseMessage]], Outcome | bool | tuple[Outcome | bool, str | None]] | None = None,
         is_failure: Callable[[ToolMessage], bool] = _is_failure,
         learn_corrections: bool = True,
     ) -> None:
@@ -186,7 +187,12 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         return await asyncio.to_thread(self._with_lessons, request, result)
 
     def after_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> None:
-        self._record(state, self._judge(state["messages"]) if self._judge else "unknown")
+        grade = self._judge(state["messages"]) if self._judge else "unknown"
+        if isinstance(grade, tuple):
+            outcome, correction = grade
+            self._record(state, outcome, correction=correction)
+        else:
+            self._record(state, grade)
 
     async def aafter_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> None:
         await asyncio.to_thread(self.after_agent, state, runtime)
@@ -231,7 +237,9 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         outcome: Outcome = "failure" if isinstance(request, ToolCallRequest) else "unknown"
         self._record({**request.state, "messages": messages}, outcome, describe(error))
 
-    def _record(self, state: Mapping[str, Any], outcome: Outcome | bool, reason: str = "") -> None:
+    def _record(
+        self, state: Mapping[str, Any], outcome: Outcome | bool, reason: str = "", correction: str | None = None
+    ) -> None:
         """Write the whole run at once. No hook sees an abandoned invocation, so a run begun earlier could leak."""
         invocation: Invocation | None = state.get("folklore")
         if not invocation or not invocation["task"].strip():
@@ -241,7 +249,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
             if self._learn_corrections and invocation["reply"]:
                 recorder.user_turn(invocation["reply"])
             self._record_steps(recorder, _after(state["messages"], invocation["last_input"]))
-            recorder.end(outcome, reason=reason)
+            recorder.end(outcome, reason=reason, correction=correction)
 
     def _record_steps(self, recorder: Recorder, messages: Sequence[BaseMessage]) -> None:
         actions: dict[str | None, str] = {}
