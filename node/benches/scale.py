@@ -133,7 +133,7 @@ def disk_bytes(directory: Path) -> int:
 def measure_search(corpus: Corpus, size: int, count: int, search: Callable[[str], list[int]]) -> Figures:
     """Latency, and how often the lesson behind a query is first and among the first ten.
 
-    Each query is then repeated. That is the time with a warm cache, in which the re-ranker has its hits' vectors.
+    Each query is then repeated. That is the time with a warm cache.
     """
     figures: Figures = {}
     for name, sentences in (("short", 1), ("long", 4)):

@@ -43,6 +43,7 @@ mod spaces;
 mod state;
 mod summaries;
 mod tags;
+mod term_corpus;
 mod tool_match;
 mod types;
 mod versions;
@@ -71,7 +72,7 @@ pub use self::{
         merge::{RemoteHits, RemoteLesson},
         query_only::QueryOnly,
     },
-    reranking::RerankError,
+    reranking::{DEFAULT_RERANKED_LESSONS, RerankError, RerankProgress},
     types::{Explained, FindError, Hit, Listed, Offered, Recalled, Wish},
 };
 use self::{
@@ -465,7 +466,20 @@ impl Catalogue {
     /// From now on, `model` re-ranks the best hits of the queries that [ask for it](Query::rerank_within). The
     /// thresholds suit `granite-embedding-30m-english`.
     pub fn rerank_with(&self, model: Arc<dyn crate::search::embed::Embedder>) {
-        self.index.write().reranker = Some(Arc::new(reranking::Reranker::new(model)));
+        self.rerank_up_to(model, DEFAULT_RERANKED_LESSONS);
+    }
+
+    /// Like [`Catalogue::rerank_with`], for banks of at most `max_lessons`. A background thread embeds their lessons,
+    /// and the vectors are stored under the model's identity.
+    pub fn rerank_up_to(&self, model: Arc<dyn Embedder>, max_lessons: usize) {
+        let _alone = self.spaces.lock();
+        reranking::Reranker::install(&self.index, model, max_lessons);
+    }
+
+    /// The state of the re-ranker, if there is one.
+    pub fn rerank_progress(&self) -> Option<RerankProgress> {
+        let inner = self.index.read();
+        Some(inner.reranker.as_ref()?.progress(&inner))
     }
 
     /// Answers a peer's query: the best lessons of `bank`, each with a record that teaches it.

@@ -85,7 +85,7 @@ pub use runs::*;
 pub(crate) use shard::*;
 pub(crate) use state::*;
 pub(crate) use stats::*;
-pub(crate) use status::StatusResponse;
+pub(crate) use status::{RerankingInfo, StatusResponse};
 pub(crate) use store_errors::unresolved;
 pub(crate) use supersede::ClosestLesson;
 pub use supersede::{SupersedeEffect, SupersedeRequest, SupersedeResponse, SupersededLesson};

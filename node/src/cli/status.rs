@@ -16,7 +16,7 @@ pub(super) async fn run(context: &mut Context) -> Answer<u8> {
 }
 
 pub(super) fn text(response: &StatusResponse) -> String {
-    let StatusResponse { status: s, commit, wire_traffic, lessons_in_conflict, threads } = response;
+    let StatusResponse { status: s, commit, wire_traffic, lessons_in_conflict, threads, reranking } = response;
     let commit = commit.as_ref().map(|commit| format!("commit {commit}, ")).unwrap_or_default();
     let listening = if s.listening.is_empty() { "nowhere".to_owned() } else { s.listening.join("\n") };
     let about = fields(&[
@@ -31,6 +31,7 @@ pub(super) fn text(response: &StatusResponse) -> String {
         ("private", if s.network.private { "a pre-shared key is in use; QUIC is off" } else { "" }),
         ("limits", &limits(&s.network)),
         ("embedder", &format!("{} {} ({} dimensions)", s.embedder.name, s.embedder.revision, s.embedder.dim)),
+        ("re-ranker", &reranking.as_ref().map(ToString::to_string).unwrap_or_default()),
         ("service", &s.embedding.as_ref().map(embedding).unwrap_or_default()),
         ("jobs", &format!("{} waiting, {} failed", s.jobs.waiting, s.jobs.failed)),
         ("conflicts", &conflicts(*lessons_in_conflict)),

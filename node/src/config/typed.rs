@@ -44,7 +44,12 @@ pub(crate) struct Config {
 impl Config {
     /// `is_default` is the home's default for `recall.rerank`.
     pub fn reranking(&self, is_default: bool) -> reranker::Choice {
-        reranker::Choice { setting: self.recall.rerank, is_default, has_other_embedder: self.has_other_embedder() }
+        reranker::Choice {
+            setting: self.recall.rerank,
+            is_default,
+            has_other_embedder: self.has_other_embedder(),
+            max_lessons: self.recall.rerank_max_lessons,
+        }
     }
 
     /// Reads all sources for the home in `dir`, which need not exist. The id of a flag is the key that it sets.

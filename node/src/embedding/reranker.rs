@@ -10,7 +10,10 @@ use super::{
     hub::{self, HubError, PinnedFile, Snapshot},
     local,
 };
-use crate::{api::Check, timing};
+use crate::{
+    api::{Check, RerankingInfo},
+    timing,
+};
 
 const MODEL: &str = "ibm-granite/granite-embedding-30m-english";
 const COMMIT: &str = "9b5b096411652ec1189c68fcfb90d0a82c5b45af";
@@ -51,6 +54,8 @@ pub(crate) struct Choice {
     /// The home's default for that setting.
     pub is_default: bool,
     pub has_other_embedder: bool,
+    /// `recall.rerank_max_lessons`.
+    pub max_lessons: usize,
 }
 
 impl State {
@@ -64,24 +69,27 @@ impl State {
     }
 }
 
-pub(crate) struct Reranker(Mutex<State>);
+pub(crate) struct Reranker {
+    state: Mutex<State>,
+    max_lessons: usize,
+}
 
 impl Reranker {
     pub fn new(choice: Choice) -> Self {
-        Self(Mutex::new(State::initial(choice)))
+        Self { state: Mutex::new(State::initial(choice)), max_lessons: choice.max_lessons }
     }
 
     /// Loads the model if it is wanted, and retries until that succeeds or `stop` is cancelled.
     pub async fn provide(self: Arc<Self>, catalogue: Arc<Catalogue>, stop: CancellationToken) {
-        if *self.0.lock() == State::Preparing {
+        if *self.state.lock() == State::Preparing {
             stop.run_until_cancelled(self.retry(&catalogue)).await;
         }
     }
 
-    async fn retry(&self, catalogue: &Catalogue) {
+    async fn retry(&self, catalogue: &Arc<Catalogue>) {
         let mut pause = FIRST_RETRY;
         loop {
-            let state = match install(catalogue).await {
+            let state = match install(catalogue.clone(), self.max_lessons).await {
                 Ok(()) => State::Ready,
                 Err(HubError::Offline) => State::Offline,
                 Err(error) => {
@@ -90,7 +98,7 @@ impl Reranker {
                 }
             };
             let has_failed = matches!(state, State::Failed(_));
-            *self.0.lock() = state;
+            *self.state.lock() = state;
             if !has_failed {
                 return;
             }
@@ -100,8 +108,8 @@ impl Reranker {
     }
 
     /// The check always passes, because recall works without the model.
-    pub fn check(&self) -> Check {
-        let detail = match &*self.0.lock() {
+    pub fn check(&self, catalogue: &Catalogue) -> Check {
+        let detail = match &*self.state.lock() {
             State::Undecided => format!(
                 "off: for better recall, set recall.rerank = true and restart, which downloads {MODEL} ({} MB)",
                 megabytes()
@@ -114,10 +122,22 @@ impl Reranker {
                 "cannot get {MODEL}: {error}. Recall works without it, and it is tried again later; \
                  recall.rerank = false stops that"
             ),
-            State::Ready => format!("{MODEL} re-ranks the best hits"),
+            State::Ready => format!("{MODEL} re-ranks the best hits: {}", progress(catalogue).unwrap_or_default()),
         };
         Check::new("re-ranking", true, detail)
     }
+}
+
+/// `None` while no model re-ranks.
+pub(crate) fn progress(catalogue: &Catalogue) -> Option<RerankingInfo> {
+    let progress = catalogue.rerank_progress()?;
+    Some(RerankingInfo {
+        embedded: progress.embedded as u64,
+        waiting: progress.waiting as u64,
+        large_banks: progress.large_banks,
+        queries: progress.queries,
+        fallbacks: progress.fallbacks,
+    })
 }
 
 /// What to tell a user whose daemon is about to download the model.
@@ -136,13 +156,15 @@ pub(crate) fn download_notice(choice: Choice) -> Option<String> {
     ))
 }
 
-async fn install(catalogue: &Catalogue) -> Result<(), HubError> {
+async fn install(catalogue: Arc<Catalogue>, max_lessons: usize) -> Result<(), HubError> {
     let snapshot = snapshot()?;
     for file in &FILES {
         snapshot.fetch_pinned(file).await?;
     }
     let load = move || local::load_pinned(&snapshot.folder(), MODEL, COMMIT, MAX_TOKENS);
-    catalogue.rerank_with(tokio::task::spawn_blocking(load).await.map_err(std::io::Error::from)??);
+    let model = tokio::task::spawn_blocking(load).await.map_err(std::io::Error::from)??;
+    let open_vectors = move || catalogue.rerank_up_to(model, max_lessons);
+    tokio::task::spawn_blocking(open_vectors).await.map_err(std::io::Error::from)?;
     tracing::info!(model = MODEL, "re-ranking is ready");
     Ok(())
 }

@@ -20,7 +20,7 @@ use super::{jobs::Jobs, threads::Threads};
 use crate::{
     api::{self, Answer, ApiError},
     banks::{blocking::wait, engine::Snapshot, peers::Peers, service::Banks},
-    embedding::reranker::Reranker,
+    embedding::reranker::{self, Reranker},
     learning::induction::Induction,
     network::{NetworkHandle, Route},
     recall::{embedders::Embedders, review::Review},
@@ -56,6 +56,7 @@ impl Admin {
             self.banks.all().iter().map(|bank| self.review.in_conflict(bank).len() as u64).sum();
         response.threads = self.threads.counts()?.0;
         if self.banks.view.bank.is_none() {
+            response.reranking = reranker::progress(&self.banks.catalogue);
             let count = self.network.wire_count();
             response.wire_traffic = Some(api::Traffic { bytes_in: count.bytes_in, bytes_out: count.bytes_out });
         }

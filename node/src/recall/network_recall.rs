@@ -33,7 +33,7 @@ use crate::{
 const HOOK_DEADLINE_MS: u64 = 400;
 /// The re-ranker's time for a prompt: half of what a hook has left after the holders' deadline.
 pub(crate) const RERANK_UNASKED: Duration = Duration::from_millis(HOOK_DEADLINE_MS / 2);
-/// Its time for a caller that asks for lessons. That suffices to embed all candidates.
+/// Its time for a caller that asks for lessons. That suffices to embed all hits of peers.
 pub(crate) const RERANK_EXPLICIT: Duration = Duration::from_secs(2);
 
 /// The names of a project that are ranked. With the main search and the team's ranking, that stays within the eight

@@ -148,7 +148,7 @@ async fn the_real_model_is_downloaded_resumed_and_finds_a_lesson_by_its_meaning(
     let found = hits(&first);
     assert_eq!(found[0]["lesson"]["title"], "Free disk space");
     // The score for the best BM25 and a cosine of 0.5753, which a forward pass in NumPy gives with the hub's tokenizer.
-    assert!((found[1]["score"].as_f64().unwrap() - 0.2164).abs() < 0.001, "{found}");
+    assert!((found[1]["score"].as_f64().unwrap() - 0.2625).abs() < 0.001, "{found}");
     first.stop();
 
     let snapshot = cache.join(REPOSITORY).join("snapshots").join(COMMIT);

@@ -29,7 +29,7 @@ class Node:
 
     def best(self, query: str, **options: Any) -> str | None:
         result = self.call("recall", task=query, **options)
-        # On a busy machine, the re-ranker may need a second query's time for lessons that are new to it.
+        # On a busy machine, the re-ranker may miss its deadline.
         for _ in range(RETRIES):
             if "not re-ranked" in (result.get("note") or ""):
                 result = self.call("recall", task=query, **options)
@@ -49,8 +49,10 @@ class Node:
             if state.startswith("cannot") or "HF_HUB_OFFLINE" in state:
                 raise SystemExit(f"{state}\nFOLKLORE_RECALL_RERANK=false measures without re-ranking")
             if not state.startswith("downloading"):
-                return
+                break
             time.sleep(0.2)
+        while (reranking := self.call("status").get("reranking")) and reranking["waiting"]:
+            time.sleep(0.5)
 
     def wait_for_vectors(self) -> None:
         while (embedding := self.call("status").get("embedding")) and embedding["waiting"] != 0:

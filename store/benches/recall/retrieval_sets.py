@@ -212,6 +212,21 @@ def bury(query: str, chat: list[str]) -> str:
     return "\n\n".join(paragraphs)
 
 
+def literal_queries(lessons: list[tuple[str, str]]) -> dict[str, list[tuple[str, list[int]]]]:
+    """Queries that are drawn from a lesson: an identifier that only it has, and three of its words in any order."""
+    texts = [f"{task}\n{text}" for task, text in lessons]
+    words = [set(re.findall(r"\b[a-z]{5,}\b", text.lower())) for text in texts]
+    identifiers, keywords = [], []
+    for number, text in enumerate(texts):
+        names = sorted(set(re.findall(r"\b[a-z]+(?:_[a-z]+|[A-Z][a-z]+)+\b", text)), key=digest)
+        unique = [name for name in names if sum(name in other for other in texts) == 1]
+        identifiers += [(name, [number]) for name in unique[:1]]
+        chosen = sorted(words[number], key=lambda word: digest((number, word)))[:3]
+        if len(chosen) == 3:
+            keywords.append((" ".join(chosen), [number]))
+    return {"identifier": sorted(identifiers, key=digest)[:QUERIES], "keywords": sorted(keywords, key=digest)[:QUERIES]}
+
+
 def assemble(name: str, language: str, topics: list[Topic], off_topic: list[str], chat: list[str]) -> RetrievalSet:
     result = RetrievalSet(name, language)
     plain, near = [], []
@@ -234,6 +249,9 @@ def assemble(name: str, language: str, topics: list[Topic], off_topic: list[str]
     if language == "en":
         for kind, source in ("long", "plain"), ("long off-topic", "off-topic"):
             result.queries[kind] = [(bury(text, chat), right) for text, right in result.queries[source][::3]]
+        result.queries |= literal_queries(result.lessons)
+    if name == "compiler":
+        result.queries["error"] = [(f"error: {text}", right) for text, right in result.queries["plain"]]
     return result
 
 

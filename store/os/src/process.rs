@@ -23,3 +23,11 @@ pub fn posix_shell() -> Option<PathBuf> {
     let beside_git = || find_program("git")?.ancestors().map(|dir| dir.join("bin/sh.exe")).find(|path| path.is_file());
     find_program("sh").or_else(beside_git)
 }
+
+/// Lets other work go before the calling thread, and before the threads that it starts. Has an effect only on Linux,
+/// where each thread has a nice value of its own.
+pub fn lower_thread_priority() {
+    // The lowest priority would starve the thread on a busy machine, even while it holds a lock.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::nice(10);
+}

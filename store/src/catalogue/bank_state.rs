@@ -6,11 +6,15 @@ use std::{
 };
 
 use folklore_protocol::{
-    AuthorId, Claim, Credibility, Denial, Fingerprint, History, LessonId, RecordId, Roster, Tally, Usage, Viewer, Voice,
+    Assessment, AuthorId, Claim, Credibility, Denial, Fingerprint, History, LessonId, RecordId, Roster, State, Tally,
+    Usage, Viewer, Voice,
 };
 
 use super::claim_keys::{Claims, author_prefix};
 use crate::{search::index::SlotSet, storage::bank::BankInfo};
+
+/// What an unproven lesson's weight is of a trusted one's. A lesson that is offered without claims has it too.
+pub(super) const UNPROVEN_WEIGHT: f32 = 0.95;
 
 /// The catalogue's state for one bank.
 pub(super) struct BankState {
@@ -75,6 +79,18 @@ impl BankState {
         };
         let sharing = self.usage.authors().iter().filter(|(author, _)| roster.role(author).voice == voice);
         (quota as usize).saturating_sub(sharing.map(|(_, usage)| usage.records as usize).sum())
+    }
+
+    /// The multiplier of a lesson's score. A lesson is trusted at its author's node while it is unproven elsewhere. The
+    /// members of a private bank rank it as its author does, or each site would prefer its own lessons.
+    pub fn ranking_weight(&self, state: State, weight: f32) -> f32 {
+        if state == State::Unproven && !self.info.is_public() { weight / UNPROVEN_WEIGHT } else { weight }
+    }
+
+    /// `assessment` with its [ranking weight](Self::ranking_weight).
+    pub fn as_ranked(&self, mut assessment: Assessment) -> Assessment {
+        assessment.weight = self.ranking_weight(assessment.state, assessment.weight);
+        assessment
     }
 
     /// Checks that peers would accept `claim`, or else one more lesson, from `me`.

@@ -101,7 +101,7 @@ impl Index {
     pub fn assess(&self, bank: &BankId, id: &LessonId) -> Option<Assessment> {
         let inner = self.read();
         let (assessment, complete) = inner.assess(&self.store, inner.number(bank)?, id);
-        assessment.filter(|_| complete)
+        if complete { Some(inner.bank_state(bank)?.as_ranked(assessment?)) } else { None }
     }
 
     /// The external embedder that serves queries; `None` for the built-in one.

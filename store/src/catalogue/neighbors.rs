@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use folklore_protocol::{BankId, LessonId};
 
-use super::{Wish, index::Index, rescan::matching_rule};
+use super::{Wish, index::Index, rescan::matching_rule, term_corpus::TermCorpus};
 use crate::search::recall::{RankOptions, Scored, TASK_KINDS};
 
 pub(super) fn neighbors(index: &Index, bank: &BankId, text: &str, k: usize) -> Vec<(LessonId, Scored)> {
@@ -16,11 +16,13 @@ pub(super) fn neighbors(index: &Index, bank: &BankId, text: &str, k: usize) -> V
     }
     let only = inner.only(&wanted);
     let entry = |slot: u32| inner.entries.get(slot as usize);
+    let corpus = TermCorpus::of(&inner, inner.searched(&wanted, TASK_KINDS));
     let options = RankOptions {
         k,
         min_score: Some(0.0),
         filter: (eligible.len() < inner.ranker.len()).then_some(&*eligible),
-        weight: Some(&|slot| entry(slot).and_then(|entry| entry.best_view(only)).map_or(0.0, |view| view.weight)),
+        corpus: corpus.borrowed(),
+        weight: Some(&|slot| inner.weight(slot, only)),
         tie: Some(&|source| source.slot().and_then(entry).map_or([0; 32], |entry| entry.id.0)),
         blames_filter: false,
         ..RankOptions::default()

@@ -128,7 +128,7 @@ impl Query {
         let passages = match &error {
             // A part of an error line would match other errors.
             Some(error) if is_output => Passages::whole(&bounded(error.line())),
-            _ => Passages::split_redacted(&bounded(&visible), &bounded(&redacted)),
+            _ => Passages::split_redacted(&bounded(&visible), &bounded(&redacted)).with_literal_matching(true),
         };
         let output = causes.map(|causes| (redacted.into_owned(), causes));
         Self {
@@ -163,7 +163,9 @@ impl Query {
     /// Raises the thresholds for lessons that are merely similar, for a caller that injects them unasked.
     #[must_use]
     pub fn strict(self, is_strict: bool) -> Self {
-        Self { is_strict, ..self }
+        // A prompt of a few words is a request, and no search for those words.
+        let is_search = !is_strict && self.output_error().is_none();
+        Self { is_strict, passages: self.passages.with_literal_matching(is_search), ..self }
     }
 
     /// Lets the catalogue's [re-ranker](super::Catalogue::rerank_with) take this long for all searches of the query
@@ -233,9 +235,10 @@ impl Query {
     pub(super) fn from_search(search: &Search) -> Self {
         let error = search.error.as_deref().and_then(ErrorSignature::of);
         let is_output = search.is_output;
-        let split = if is_output && search.error.is_some() { Passages::whole } else { Passages::split };
+        let is_error = is_output && search.error.is_some();
+        let split = if is_error { Passages::whole } else { Passages::split };
         Self {
-            passages: split(&normalise(&search.text, Lines::Many)),
+            passages: split(&normalise(&search.text, Lines::Many)).with_literal_matching(!is_error),
             main_tags: error.as_ref().map(|error| error.tags().len()),
             error,
             tags: search.error_tags.clone(),

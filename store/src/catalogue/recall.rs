@@ -21,7 +21,7 @@ use super::{
     rescan::{apply_scan_results, find_secrets, matching_rule},
     search::{MAX_HITS_PER_AUTHOR_SET, RemoteLessons, Search},
     secret_in,
-    shortlist::{Compared, Shortlist},
+    shortlist::{Embedded, Shortlist},
     versions::{is_taught_directly, latest_first},
 };
 use crate::{
@@ -183,7 +183,7 @@ fn answer(
     let widened =
         required_error.map(|_| Wish { k: options.k.max(ERROR_CANDIDATES), min_score: Some(0.0), ..options.clone() });
     let mut may_rerank = true;
-    let mut compared: Option<Compared> = None;
+    let mut embedded: Option<Embedded> = None;
     loop {
         let inner = index.read();
         let search = Search {
@@ -203,10 +203,10 @@ fn answer(
             && let Some(shortlist) = Shortlist::of(&search)
         {
             drop(inner);
-            compared = shortlist.compare(query);
+            embedded = shortlist.embed();
             continue;
         }
-        let reranked = compared.take().and_then(|compared| compared.into_ranking(&search));
+        let reranked = embedded.take().and_then(|embedded| embedded.into_ranking(&search));
         let ranked = reranked.unwrap_or_else(|| search.rank(widened.as_ref().unwrap_or(options)));
         let chosen = ranked.hits.iter().chain(&ranked.nearest).filter_map(Scored::slot);
         let mut to_hide = find_secrets(index, &inner.pending_rescan(chosen));

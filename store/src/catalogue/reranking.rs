@@ -1,35 +1,42 @@
 //! Re-ranks the best hits of a query with a slow model, if that answers before the query's deadline.
 //!
-//! The model runs on a thread of its own, with no lock held. It embeds a lesson when that is first among the best hits.
-//! After a missed deadline it still finishes, so that the next query finds the vectors.
+//! The [`indexer`] embeds stored lessons in the background, into a vector space like that of any other embedder. A
+//! query embeds only its own text, and those hits of peers that are new to this node. It does so in the [`queue`].
+
+mod indexer;
+mod queue;
 
 use std::{
-    num::NonZero,
+    collections::BTreeMap,
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicUsize, Ordering},
-        mpsc,
+        atomic::{AtomicU64, Ordering},
     },
-    thread,
     time::{Duration, Instant},
 };
 
 use folklore_protocol::{Lesson, LessonId};
-use ndarray::ArrayView1;
+use parking_lot::Mutex;
 
+use self::{indexer::Indexer, queue::Queue};
+use super::{index::Index, state::Inner};
 use crate::{
     memo::Memo,
-    search::embed::{EmbedError, Embedder},
+    search::{
+        embed::{EmbedError, Embedder, EmbedderIdentity},
+        index::SlotSet,
+        recall::{TASK_KINDS, gate::Gate},
+    },
 };
 
-/// The lessons whose vectors are kept in memory: 25 MB at 384 dimensions.
-const CACHED_LESSONS: usize = 16_384;
-/// Bounds the model's threads. Later queries get the first ranking at once.
-const JOBS_PER_CORE: usize = 2;
+/// By default, a bank with more lessons is not re-ranked. Embedding this many takes one core about half an hour.
+pub const DEFAULT_RERANKED_LESSONS: usize = 20_000;
+/// The peers' lessons whose vectors are kept in memory: 25 MB at 384 dimensions.
+const CACHED_LESSONS: usize = 8_192;
 
-type Vectors = Result<Vec<Vec<f32>>, EmbedError>;
-/// The place for a lesson's vector. It is cached while still empty, so a job cannot bring back what was erased.
-pub(super) type Cell = Arc<OnceLock<Vectors>>;
+pub(super) type Vectors = Vec<Vec<f32>>;
+/// The place for vectors that a job computes. It is cached while still empty, so a job cannot bring back what was erased.
+type Cell = Arc<OnceLock<Result<Vectors, EmbedError>>>;
 
 /// Why a query that should be re-ranked was not.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -41,6 +48,25 @@ pub enum RerankError {
     /// The model failed.
     #[error(transparent)]
     Model(#[from] EmbedError),
+    /// One of the best hits has no vectors yet.
+    #[error("lessons are still being embedded; 'folklore status' shows the progress")]
+    Indexing,
+}
+
+/// How far the re-ranker has embedded the lessons, and how often queries had to do without it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RerankProgress {
+    /// The lessons that have their vectors.
+    pub embedded: usize,
+    /// The lessons that wait for them.
+    pub waiting: usize,
+    /// The names of the banks that are too large to be embedded.
+    pub large_banks: Vec<String>,
+    /// The queries that needed the model.
+    pub queries: u64,
+    /// Those of them that got the first ranking instead.
+    pub fallbacks: u64,
 }
 
 /// A query's re-ranking deadline, vectors and error. All searches for the query share them.
@@ -49,94 +75,156 @@ pub(super) struct Request {
     within: Duration,
     /// Set by the first search, so that waiting for peers takes none of the time.
     deadline: OnceLock<Instant>,
-    vectors: OnceLock<Vectors>,
+    /// By the text that was embedded. For a long query, that depends on the bank.
+    vectors: Mutex<BTreeMap<Vec<String>, Vectors>>,
     pub error: OnceLock<RerankError>,
 }
 
 impl Request {
     pub fn new(within: Duration) -> Self {
-        Self { within, deadline: OnceLock::new(), vectors: OnceLock::new(), error: OnceLock::new() }
+        Self { within, deadline: OnceLock::new(), vectors: Mutex::default(), error: OnceLock::new() }
     }
 }
 
 pub(super) struct Reranker {
     model: Arc<dyn Embedder>,
-    vectors: Memo<LessonId, Cell>,
-    max_jobs: usize,
-    jobs: AtomicUsize,
+    /// A search among more lessons keeps its first ranking, and a larger bank is not embedded.
+    pub max_lessons: usize,
+    pub indexer: Indexer,
+    queue: Arc<Queue>,
+    remote_vectors: Memo<LessonId, Cell>,
+    queries: AtomicU64,
+    fallbacks: AtomicU64,
 }
 
 impl Reranker {
-    pub fn new(model: Arc<dyn Embedder>) -> Self {
-        let max_jobs = JOBS_PER_CORE * thread::available_parallelism().map_or(1, NonZero::get);
-        Self { model, vectors: Memo::new(CACHED_LESSONS), max_jobs, jobs: AtomicUsize::new(0) }
+    /// Opens the model's vector space and starts to fill it. The caller holds the lock of the vector spaces.
+    pub fn install(index: &Arc<Index>, model: Arc<dyn Embedder>, max_lessons: usize) {
+        let reranker = Self {
+            model,
+            max_lessons,
+            indexer: Indexer::start(Arc::downgrade(index)),
+            queue: Arc::new(Queue::for_all_cores()),
+            remote_vectors: Memo::new(CACHED_LESSONS),
+            queries: AtomicU64::new(0),
+            fallbacks: AtomicU64::new(0),
+        };
+        let mut inner = index.write();
+        if let Some(previous) = inner.reranker.take() {
+            inner.ranker.close_other(previous.identity());
+        }
+        let (slots, _) = reranker.coverage(&inner);
+        let lessons: Vec<_> = slots.iter().filter_map(|slot| Some((slot, inner.entries.id(slot)?.0))).collect();
+        // The space is never searched, so its gate is unused.
+        let identity = reranker.identity().clone();
+        let (_, damage) = inner.ranker.open_other(identity, Gate::BUILTIN, index.dir.as_deref(), &lessons);
+        for note in damage {
+            tracing::warn!("{note}");
+        }
+        reranker.indexer.wake();
+        inner.reranker = Some(Arc::new(reranker));
+    }
+
+    pub fn identity(&self) -> &EmbedderIdentity {
+        self.model.identity()
     }
 
     pub fn forget(&self, id: &LessonId) {
-        self.vectors.remove(id);
+        self.remote_vectors.remove(id);
     }
 
-    pub fn with_cell(&self, lesson: Lesson) -> (Lesson, Cell) {
-        let cell = self.vectors.get_or_compute(lesson.id(), Cell::default);
-        (lesson, cell)
+    /// The slots that should have vectors, and the names of the banks that are too large for that.
+    fn coverage(&self, inner: &Inner) -> (SlotSet, Vec<String>) {
+        let mut covered = SlotSet::default();
+        let mut large_banks = Vec::new();
+        for (_, bank) in inner.banks() {
+            let mut slots = inner.of_kinds(TASK_KINDS);
+            slots.keep(&bank.shown);
+            if slots.len() > self.max_lessons {
+                large_banks.push(bank.info.name.clone());
+            } else {
+                covered.add(&slots);
+            }
+        }
+        (covered, large_banks)
     }
 
-    /// Waits for each lesson's cosine with the query's `passages`, until the request's deadline.
-    pub fn cosines(
-        self: &Arc<Self>,
-        request: Arc<Request>,
-        passages: Vec<String>,
-        lessons: Vec<(Lesson, Cell)>,
-    ) -> Result<Vec<f32>, RerankError> {
-        let deadline = *request.deadline.get_or_init(|| Instant::now() + request.within);
-        let permit = Permit::acquire(self.clone()).ok_or(RerankError::Late)?;
-        let (sender, receiver) = mpsc::channel();
-        let job = move || {
-            let cosines = compute_cosines(&*permit.0.model, &request, &passages, &lessons);
-            drop(permit);
-            // The receiver is dropped at the deadline.
-            let _ = sender.send(cosines);
-        };
-        thread::Builder::new().name("rerank".into()).spawn(job).map_err(|_| RerankError::Late)?;
-        let answer = receiver.recv_timeout(deadline.saturating_duration_since(Instant::now()));
-        Ok(answer.map_err(|_| RerankError::Late)??)
+    /// The slots that wait for their vectors. This is derived from the catalogue, so a crash loses no work.
+    pub fn backlog(&self, inner: &Inner) -> Vec<u32> {
+        let Some(vectors) = inner.ranker.other_vectors(self.identity()) else { return Vec::new() };
+        let (covered, _) = self.coverage(inner);
+        covered.iter().filter(|slot| !vectors.contains(*slot)).collect()
+    }
+
+    /// A stored lesson's vectors. `None` if they are missing or damaged.
+    pub fn stored_vectors(&self, inner: &Inner, slot: u32) -> Option<Vectors> {
+        inner.ranker.other_vectors(self.identity())?.vectors_of(slot)
+    }
+
+    pub fn progress(&self, inner: &Inner) -> RerankProgress {
+        let (covered, large_banks) = self.coverage(inner);
+        let waiting = self.backlog(inner).len();
+        RerankProgress {
+            embedded: covered.len() - waiting,
+            waiting,
+            large_banks,
+            queries: self.queries.load(Ordering::Relaxed),
+            fallbacks: self.fallbacks.load(Ordering::Relaxed),
+        }
+    }
+
+    /// The request's deadline. The first call counts its query.
+    pub fn deadline(&self, request: &Request) -> Instant {
+        *request.deadline.get_or_init(|| {
+            self.queries.fetch_add(1, Ordering::Relaxed);
+            Instant::now() + request.within
+        })
+    }
+
+    /// Notes that the request's query keeps its first ranking.
+    pub fn fall_back(&self, request: &Request, error: RerankError) {
+        if request.error.set(error).is_ok() {
+            self.fallbacks.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Waits for the vectors of a query's `texts`, until the request's deadline.
+    pub fn query_vectors(&self, request: &Request, texts: &[String]) -> Result<Vectors, RerankError> {
+        if let Some(vectors) = request.vectors.lock().get(texts) {
+            return Ok(vectors.clone());
+        }
+        let model = self.model.clone();
+        let owned = texts.to_vec();
+        let job = move || model.embed(&Vec::from_iter(owned.iter().map(String::as_str)));
+        let embedded = self.queue.run(self.deadline(request), job).ok_or(RerankError::Late)??;
+        let vectors: Vectors = embedded.into_iter().flatten().collect();
+        request.vectors.lock().insert(texts.to_vec(), vectors.clone());
+        Ok(vectors)
+    }
+
+    /// Waits for the vectors of a peer's lesson. A job that misses the deadline still finishes, for the next query.
+    pub fn remote_vectors(&self, request: &Request, lesson: &Lesson) -> Result<Vectors, RerankError> {
+        let cell = self.remote_vectors.get_or_compute(lesson.id(), Cell::default);
+        if let Some(vectors) = cell.get() {
+            return Ok(vectors.clone()?);
+        }
+        let model = self.model.clone();
+        let lesson = lesson.clone();
+        let job = move || cell.get_or_init(|| embed_lesson(&*model, &lesson)).clone();
+        Ok(self.queue.run(self.deadline(request), job).ok_or(RerankError::Late)??)
     }
 }
 
-/// Counts as one of a [`Reranker`]'s jobs until it is dropped.
-struct Permit(Arc<Reranker>);
-
-impl Permit {
-    fn acquire(reranker: Arc<Reranker>) -> Option<Self> {
-        let has_room = reranker.jobs.fetch_add(1, Ordering::Relaxed) < reranker.max_jobs;
-        let permit = Self(reranker);
-        if has_room { Some(permit) } else { None }
+/// Embeds the whole lesson, and its task alone: a long text would otherwise hide that the task matches a query.
+///
+/// The vectors are stored, so a change of these texts needs a new revision in the model's identity.
+fn embed_lesson(model: &dyn Embedder, lesson: &Lesson) -> Result<Vectors, EmbedError> {
+    let document = document(lesson);
+    let mut texts = vec![document.as_str()];
+    if !lesson.task.is_empty() && lesson.task != document {
+        texts.push(&lesson.task);
     }
-}
-
-impl Drop for Permit {
-    fn drop(&mut self) {
-        self.0.jobs.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
-/// For each lesson, its largest cosine with one of the query's passages.
-fn compute_cosines(
-    model: &dyn Embedder,
-    request: &Request,
-    passages: &[String],
-    lessons: &[(Lesson, Cell)],
-) -> Result<Vec<f32>, EmbedError> {
-    let known = |vectors: Vec<Option<Vec<f32>>>| vectors.into_iter().flatten().collect();
-    let passages: Vec<&str> = passages.iter().map(String::as_str).collect();
-    let queries = request.vectors.get_or_init(|| model.embed(&passages).map(known)).clone()?;
-    let cosine = |(lesson, cell): &(Lesson, Cell)| {
-        let vectors = cell.get_or_init(|| model.embed_documents(&[&document(lesson)]).map(known)).clone()?;
-        let pairs = vectors.iter().flat_map(|vector| queries.iter().map(move |query| (vector, query)));
-        let pairs = pairs.filter(|(vector, query)| vector.len() == query.len());
-        Ok(pairs.map(|(vector, query)| ArrayView1::from(vector).dot(&ArrayView1::from(query))).fold(0.0, f32::max))
-    };
-    lessons.iter().map(cosine).collect()
+    Ok(model.embed_documents(&texts)?.into_iter().flatten().collect())
 }
 
 /// What the model reads of a lesson. A field is left out if a later one begins with it.

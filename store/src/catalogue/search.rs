@@ -12,6 +12,7 @@ use folklore_protocol::{AuthorId, Lesson, LessonId, LessonKind, Standing, State}
 
 use super::{
     Explained, Hit, Listed, Offered, Query, RemoteHits, RemoteLesson, Wish,
+    bank_state::UNPROVEN_WEIGHT,
     command_match::names_command,
     entries::Entry,
     index::Index,
@@ -20,25 +21,21 @@ use super::{
     state::Inner,
     tags::{support, tagged},
     task_key,
+    term_corpus::TermCorpus,
     tool_match::for_tool_error,
 };
 use crate::sameness::is_same_text;
 use crate::search::{
-    index::{
-        SlotSet,
-        lexical::{Corpus, Statistics},
-    },
+    index::{SlotSet, lexical::Statistics},
     recall::{
-        EmptyReason, External, ExternalVectors, Keys, RankOptions, Ranked, Scored, Source, TASK_KINDS, Versions,
-        beside, is_gated,
+        EmptyReason, External, ExternalVectors, Keys, Lookups, RankOptions, Ranked, Scored, Source, TASK_KINDS,
+        Versions, beside, is_gated,
     },
 };
 
-/// The weight of a lesson offered without claims: that of an unproven stored lesson.
-const REMOTE_WEIGHT: f32 = 0.95;
 /// The newest slots of one topic in which versions are looked for. A whole corpus may share one title and task.
 pub(super) const MAX_TOPIC_SLOTS: usize = 1024;
-/// Unproven lessons by one set of other authors get at most this many hits while other candidates remain.
+/// Outside private banks, unproven lessons by one set of other authors get at most this many hits while others remain.
 pub(super) const MAX_HITS_PER_AUTHOR_SET: usize = 8;
 /// Over-fetch factor for the case that the per-author cap drops hits.
 const RANKED_PER_HIT: usize = 2;
@@ -78,33 +75,28 @@ impl Search<'_> {
     /// Ranks by similarity. Procedures can far outnumber task lessons, so each group has its own term statistics and
     /// threshold.
     pub fn rank(&self, options: &Wish) -> Ranked {
-        let inner = self.inner;
+        const PROCEDURES: &[LessonKind] = &[LessonKind::Procedure];
         if !self.has_procedures() {
-            return self.rank_in(options, Corpus::All, true);
+            return self.rank_in(options, &LessonKind::ALL, true);
         }
-        let (tasks, steps) = (inner.of_kinds(TASK_KINDS), inner.of_kinds(&[LessonKind::Procedure]));
-        // Term statistics are counted over the smaller group.
-        let (of_tasks, of_steps) = if tasks.len() < steps.len() {
-            (Corpus::Only(&tasks), Corpus::Without(&tasks))
-        } else {
-            (Corpus::Without(&steps), Corpus::Only(&steps))
-        };
         if options.kinds.is_empty() {
-            let of = |kinds: &[LessonKind], corpus| {
-                self.rank_in(&Wish { kinds: kinds.to_vec(), ..options.clone() }, corpus, false)
-            };
-            let (lessons, procedures) = (of(TASK_KINDS, of_tasks), of(&[LessonKind::Procedure], of_steps));
-            let both = beside(lessons, procedures, rank_limit(options), is_gated(options.min_score));
+            let of =
+                |kinds: &[LessonKind]| self.rank_in(&Wish { kinds: kinds.to_vec(), ..options.clone() }, kinds, false);
+            let both = beside(of(TASK_KINDS), of(PROCEDURES), rank_limit(options), is_gated(options.min_score));
             // The split by kind is not the caller's filter, so it must not be reported as `Filtered`.
-            let whole = |_| self.rank_in(options, Corpus::All, true).reason.unwrap_or(EmptyReason::BelowThreshold);
+            let whole = |_| self.rank_in(options, &LessonKind::ALL, true).reason.unwrap_or(EmptyReason::BelowThreshold);
             Ranked { reason: both.reason.map(whole), ..both }
         } else if options.kinds.iter().all(|kind| TASK_KINDS.contains(kind)) {
-            self.rank_in(options, of_tasks, true)
+            self.rank_in(options, TASK_KINDS, true)
         } else if options.kinds.iter().all(|kind| *kind == LessonKind::Procedure) {
-            self.rank_in(options, of_steps, true)
+            self.rank_in(options, PROCEDURES, true)
         } else {
-            self.rank_in(options, Corpus::All, true)
+            self.rank_in(options, &LessonKind::ALL, true)
         }
+    }
+
+    fn term_corpus(&self, kinds: &[LessonKind]) -> TermCorpus {
+        TermCorpus::of(self.inner, self.inner.searched(self.options, kinds))
     }
 
     fn has_procedures(&self) -> bool {
@@ -144,7 +136,9 @@ impl Search<'_> {
         slots.into_iter().map(Source::Slot).chain(remote.map(|(at, _)| Source::External(at))).collect()
     }
 
-    fn rank_in(&self, options: &Wish, corpus: Corpus<'_>, blames_filter: bool) -> Ranked {
+    /// Ranks with the term statistics of the lessons of the kinds in `group`.
+    fn rank_in(&self, options: &Wish, group: &[LessonKind], blames_filter: bool) -> Ranked {
+        let corpus = self.term_corpus(group);
         let inner = self.inner;
         // If the query names an error, recovery lessons are found by signature only.
         let skip_recoveries = self.query.may_contain_error() && is_gated(self.options.min_score);
@@ -162,7 +156,7 @@ impl Search<'_> {
             k: rank_limit(options),
             min_score: options.min_score,
             filter: (eligible.len() < inner.ranker.len()).then_some(&*eligible),
-            corpus,
+            corpus: corpus.borrowed(),
             weight: Some(&|slot| if eligible.contains(slot) { self.weight(slot) } else { 0.0 }),
             tie: Some(&|source| self.id(source).map_or([0; 32], |id| id.0)),
             diversity: options.diversity,
@@ -172,6 +166,7 @@ impl Search<'_> {
             blames_filter: blames_filter && (is_filtered || !skip_recoveries),
         };
         let versions: Versions<'_> = &|source| self.all_versions(source);
+        let text = |source| self.lesson(source).map(|lesson| format!("{}\n{}", lesson.task, lesson.text()));
         // Many procedures have the same steps, so a lead says little about one.
         let needs_lead = options.kinds != [LessonKind::Procedure] && !self.query.is_from_peer;
         inner.ranker.rank_across(
@@ -180,7 +175,7 @@ impl Search<'_> {
             &rank_options,
             &self.remote.externals(admits),
             &self.remote.statistics_of(&options.kinds),
-            needs_lead.then_some(versions),
+            Lookups { versions: needs_lead.then_some(versions), text: Some(&text) },
         )
     }
 
@@ -201,7 +196,16 @@ impl Search<'_> {
 
     fn rank_all_kinds(&self, options: &RankOptions<'_>, externals: &[External<'_>]) -> Ranked {
         let remote = self.remote.statistics_of(&[]);
-        self.inner.ranker.rank_across(&self.query.passages, self.prepared, options, externals, &remote, None)
+        let corpus = self.term_corpus(&LessonKind::ALL);
+        let options = RankOptions { corpus: corpus.borrowed(), ..*options };
+        self.inner.ranker.rank_across(
+            &self.query.passages,
+            self.prepared,
+            &options,
+            externals,
+            &remote,
+            Lookups::default(),
+        )
     }
 
     /// The recovery lessons whose command the task names, scored like [`Search::score`].
@@ -301,7 +305,8 @@ impl Search<'_> {
         for (rank, hit) in candidates.enumerate() {
             let count = counts.entry(hit.standing.authors.clone()).or_default();
             *count += 1;
-            let is_capped = hit.state == State::Unproven && !hit.standing.authors.contains(&self.index.me);
+            let is_own = hit.standing.authors.contains(&self.index.me);
+            let is_capped = hit.state == State::Unproven && !is_own && !self.is_in_private_bank(&hit.lesson.id());
             let list = if is_capped && *count > MAX_HITS_PER_AUTHOR_SET { &mut overflow } else { &mut hits };
             list.push((rank, hit));
             if hits.len() == k {
@@ -312,6 +317,12 @@ impl Search<'_> {
         hits.extend(overflow);
         hits.sort_by_key(|(rank, _)| *rank);
         hits.into_iter().map(|(_, hit)| hit).collect()
+    }
+
+    fn is_in_private_bank(&self, id: &LessonId) -> bool {
+        let stored = self.inner.entry(id).and_then(|entry| entry.best_view(self.only)).map(|view| view.bank_number);
+        let number = stored.or_else(|| self.inner.number(&self.remote.judged(id)?.bank));
+        number.is_some_and(|number| !self.inner.bank_states[usize::from(number)].info.is_public())
     }
 
     pub fn hit(&self, scored: &Scored) -> Option<Hit> {
@@ -355,7 +366,7 @@ impl Search<'_> {
     }
 
     fn weight(&self, slot: u32) -> f32 {
-        self.entry(slot).and_then(|entry| entry.best_view(self.only)).map_or(0.0, |view| view.weight)
+        self.inner.weight(slot, self.only)
     }
 
     pub fn id(&self, source: Source) -> Option<LessonId> {
@@ -383,7 +394,7 @@ impl RemoteLessons<'_> {
     /// The lessons as ranker input. Those that are not admitted keep their position but get weight 0.
     pub fn externals(&self, admits: impl Fn(&Lesson) -> bool) -> Vec<External<'_>> {
         let pairs = self.offers.iter().zip(&self.texts).map(|(Offered { lesson, .. }, text)| {
-            let weight = self.judged(&lesson.id()).map_or(REMOTE_WEIGHT, |it| it.assessment.weight);
+            let weight = self.judged(&lesson.id()).map_or(UNPROVEN_WEIGHT, |it| it.assessment.weight);
             External { task: &lesson.task, text, weight: if admits(lesson) { weight } else { 0.0 } }
         });
         pairs.collect()
@@ -428,5 +439,9 @@ fn unrated_hit(offer: &Offered) -> Hit {
         withdrawn: false,
         evidence: Vec::new(),
     };
-    new_hit(Listed { lesson: offer.lesson.clone(), state: State::Unproven, standing }, REMOTE_WEIGHT, Some(offer.peer))
+    new_hit(
+        Listed { lesson: offer.lesson.clone(), state: State::Unproven, standing },
+        UNPROVEN_WEIGHT,
+        Some(offer.peer),
+    )
 }

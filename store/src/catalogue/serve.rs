@@ -7,15 +7,12 @@ use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record, Search, Se
 
 use super::{
     Query, Wish, history, index::Index, is_hidden, listing::claims_page, phrase_match, recall::search_for_peer,
-    remote::statistics::report, secret_in, tags::tagged, task_key,
+    remote::statistics::report, secret_in, tags::tagged, task_key, term_corpus::TermCorpus,
 };
 use crate::{
     phrases::Haystack,
     search::{
-        index::{
-            SlotSet,
-            lexical::{Corpus, Statistics},
-        },
+        index::{SlotSet, lexical::Statistics},
         recall::TASK_KINDS,
     },
 };
@@ -157,16 +154,7 @@ fn survey(index: &Index, query: &Query, options: &Wish, kinds: &[LessonKind]) ->
     let mut eligible = group.clone();
     eligible.keep(&inner.eligible(options, &BTreeSet::new()));
     let words = inner.ranker.words();
-    // Count over the smaller of the group and its complement.
-    let counted = match words.len().saturating_sub(group.len()) {
-        0 => words.statistics(terms, Corpus::All),
-        rest if rest > group.len() => words.statistics(terms, Corpus::Only(&group)),
-        _ => {
-            let mut rest = inner.of_kinds(&LessonKind::ALL);
-            rest.subtract(&group);
-            words.statistics(terms, Corpus::Without(&rest))
-        }
-    };
+    let counted = words.statistics(terms, TermCorpus::of(&inner, group).borrowed());
     let best = words.search_bounded(&words.weigh(terms, &[]), 1, Some(&eligible));
     let best = best.first().and_then(|(slot, _)| inner.entries.id(*slot));
     (report(terms, &Statistics { eligible: eligible.len(), ..counted }), best)

@@ -1,25 +1,39 @@
-//! Chooses the hits of a search that the [re-ranker](super::reranking) reads, and ranks them by its answer.
+//! Chooses the hits of a search that the [re-ranker](super::reranking) scores, and ranks them by its answer.
 
 use std::sync::Arc;
 
-use folklore_protocol::{Lesson, LessonId, LessonKind};
+use folklore_protocol::{Lesson, LessonKind};
+use ndarray::ArrayView1;
 
 use super::{
-    Query, Wish,
-    reranking::{Cell, Request, Reranker},
+    RerankError, Wish,
+    reranking::{Request, Reranker, Vectors},
     search::Search,
 };
-use crate::search::recall::{Ranked, TASK_KINDS, is_foreign};
+use crate::search::recall::{Ranked, TASK_KINDS, is_decisive, is_foreign};
 
-/// The number of hits that the model reads.
+/// The number of hits that the model scores.
 const CANDIDATES: usize = 10;
+/// A query waits for the vectors of lessons that have just arrived, but not for those of an import.
+const MAX_AWAITED_BACKLOG: usize = 16;
 
-/// The ungated ranking of a query's task lessons, and the first of them for the model to read.
+struct Candidate {
+    lesson: Lesson,
+    /// `None` for a peer's lesson.
+    slot: Option<u32>,
+    vectors: Option<Vectors>,
+}
+
+/// The ungated ranking of a query's task lessons, and the first of them for the model to score.
 pub(super) struct Shortlist {
     reranker: Arc<Reranker>,
     request: Arc<Request>,
     ranked: Ranked,
-    lessons: Vec<(Lesson, Cell)>,
+    candidates: Vec<Candidate>,
+    /// What the model reads of the query.
+    excerpts: Vec<String>,
+    /// Whether a stored candidate lacks its vectors, and so do too many other lessons to wait for them.
+    is_far_behind: bool,
 }
 
 impl Shortlist {
@@ -32,48 +46,96 @@ impl Shortlist {
         if !is_for_task || has_own_order || query.passages.is_foreign() || request.error.get().is_some() {
             return None;
         }
+        let [remote_tasks, _] = &search.remote.statistics;
+        if inner.searched(options, TASK_KINDS).len().max(remote_tasks.documents) > reranker.max_lessons {
+            return None;
+        }
         let kinds = if options.kinds.is_empty() { TASK_KINDS.to_vec() } else { options.kinds.clone() };
         let ranked =
             search.rank(&Wish { k: options.k.max(CANDIDATES), min_score: Some(0.0), kinds, ..Wish::clone(options) });
-        let lessons = ranked.hits.iter().take(CANDIDATES).map(|scored| search.lesson(scored.source));
-        let lessons: Vec<Lesson> = lessons.collect::<Option<_>>()?;
-        if is_foreign(&lessons.first()?.text()) {
+        if is_decisive(&ranked.hits) {
             return None;
         }
-        let lessons = lessons.into_iter().map(|lesson| reranker.with_cell(lesson)).collect();
-        Some(Self { reranker, request, ranked, lessons })
+        let mut candidates = Vec::new();
+        for scored in ranked.hits.iter().take(CANDIDATES) {
+            let vectors = scored.slot().and_then(|slot| reranker.stored_vectors(inner, slot));
+            candidates.push(Candidate { lesson: search.lesson(scored.source)?, slot: scored.slot(), vectors });
+        }
+        let texts: Vec<[String; 2]> = candidates.iter().map(|it| [it.lesson.task.clone(), it.lesson.text()]).collect();
+        let [task, text] = texts.first()?;
+        if is_foreign(text) || query.passages.are_keywords_of(&format!("{task}\n{text}")) {
+            return None;
+        }
+        let excerpts = inner.ranker.excerpts(&query.passages, &texts);
+        let is_far_behind = !unembedded(&candidates).is_empty() && reranker.backlog(inner).len() > MAX_AWAITED_BACKLOG;
+        Some(Self { reranker, request, ranked, candidates, excerpts, is_far_behind })
     }
 
     /// Waits for the model, so no lock may be held. A failure is noted in the query.
-    pub fn compare(self, query: &Query) -> Option<Compared> {
-        let passages = query.passages.external_texts().into_iter().map(str::to_owned).collect();
-        match self.reranker.cosines(self.request.clone(), passages, self.lessons.clone()) {
-            Ok(cosines) => {
-                let ids = self.lessons.iter().map(|(lesson, _)| lesson.id()).collect();
-                Some(Compared { ranked: self.ranked, ids, cosines })
-            }
+    pub fn embed(mut self) -> Option<Embedded> {
+        match self.await_vectors() {
+            Ok(query) => Some(Embedded { shortlist: self, query }),
             Err(error) => {
-                self.request.error.get_or_init(|| error);
+                self.reranker.fall_back(&self.request, error);
                 None
             }
         }
     }
-}
 
-/// A shortlist with the model's cosines.
-pub(super) struct Compared {
-    ranked: Ranked,
-    ids: Vec<LessonId>,
-    cosines: Vec<f32>,
-}
-
-impl Compared {
-    /// The final ranking. `None` if one of its lessons went away while the catalogue was unlocked.
-    pub fn into_ranking(self, search: &Search<'_>) -> Option<Ranked> {
-        let eligible = search.inner.eligible(search.options, &search.excluded_tasks);
-        let sources = || self.ranked.hits.iter().map(|scored| scored.source);
-        let are_eligible = sources().all(|source| source.slot().is_none_or(|slot| eligible.contains(slot)));
-        let are_same = sources().zip(&self.ids).all(|(source, id)| search.id(source) == Some(*id));
-        if are_eligible && are_same { Some(search.rescore(self.ranked, &self.cosines)) } else { None }
+    /// Returns the query's vectors.
+    fn await_vectors(&mut self) -> Result<Vectors, RerankError> {
+        let deadline = self.reranker.deadline(&self.request);
+        if self.is_far_behind {
+            return Err(RerankError::Indexing);
+        }
+        let query = self.reranker.query_vectors(&self.request, &self.excerpts)?;
+        for candidate in self.candidates.iter_mut().filter(|it| it.slot.is_none()) {
+            candidate.vectors = Some(self.reranker.remote_vectors(&self.request, &candidate.lesson)?);
+        }
+        let missing = unembedded(&self.candidates);
+        if !missing.is_empty() {
+            self.reranker.indexer.wait_for(missing, deadline);
+        }
+        Ok(query)
     }
+}
+
+/// The slots of the stored candidates without vectors.
+fn unembedded(candidates: &[Candidate]) -> Vec<u32> {
+    candidates.iter().filter(|it| it.vectors.is_none()).filter_map(|it| it.slot).collect()
+}
+
+/// A shortlist with the vectors of its query.
+pub(super) struct Embedded {
+    shortlist: Shortlist,
+    query: Vectors,
+}
+
+impl Embedded {
+    /// The final ranking. `None` if one of its lessons went away while the catalogue was unlocked, or has no vectors.
+    pub fn into_ranking(self, search: &Search<'_>) -> Option<Ranked> {
+        let Shortlist { reranker, request, ranked, candidates, .. } = self.shortlist;
+        let eligible = search.inner.eligible(search.options, &search.excluded_tasks);
+        let sources = || ranked.hits.iter().map(|scored| scored.source);
+        let are_eligible = sources().all(|source| source.slot().is_none_or(|slot| eligible.contains(slot)));
+        let are_same = sources().zip(&candidates).all(|(source, it)| search.id(source) == Some(it.lesson.id()));
+        if !are_eligible || !are_same {
+            return None;
+        }
+        let mut cosines = Vec::new();
+        for Candidate { slot, vectors, .. } in candidates {
+            let Some(vectors) = vectors.or_else(|| reranker.stored_vectors(search.inner, slot?)) else {
+                reranker.fall_back(&request, RerankError::Indexing);
+                return None;
+            };
+            cosines.push(largest_cosine(&self.query, &vectors));
+        }
+        Some(search.rescore(ranked, &cosines))
+    }
+}
+
+fn largest_cosine(query: &[Vec<f32>], lesson: &[Vec<f32>]) -> f32 {
+    let pairs = query.iter().flat_map(|a| lesson.iter().map(move |b| (a, b)));
+    let pairs = pairs.filter(|(a, b)| a.len() == b.len());
+    pairs.map(|(a, b)| ArrayView1::from(a).dot(&ArrayView1::from(b))).fold(0.0, f32::max)
 }

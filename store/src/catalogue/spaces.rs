@@ -93,7 +93,8 @@ impl VectorSpaces {
         let _alone = self.lock();
         let mut inner = self.index.write();
         let current = inner.embedders.current.as_ref().filter(|current| self.may_take_over(&inner, current))?;
-        let kept = [current.embedder.identity().clone(), self.builtin.clone()];
+        let mut kept = vec![current.embedder.identity().clone(), self.builtin.clone()];
+        kept.extend(inner.reranker.as_ref().map(|reranker| reranker.identity().clone()));
         if let Some(previous) = inner.embedders.previous.take() {
             inner.ranker.close_other(previous.embedder.identity());
         }
@@ -114,8 +115,9 @@ impl VectorSpaces {
 
     pub fn embedders(&self) -> Vec<EmbedderIdentity> {
         let inner = self.index.read();
-        let others = inner.embedders.iter();
-        others.map(|other| other.embedder.identity().clone()).chain([self.builtin.clone()]).collect()
+        let others = inner.embedders.iter().map(|other| other.embedder.identity());
+        let reranker = inner.reranker.as_ref().map(|reranker| reranker.identity());
+        others.chain([&self.builtin]).chain(reranker).cloned().collect()
     }
 
     pub fn embedding(&self) -> Option<Embedding> {

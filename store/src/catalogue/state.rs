@@ -220,6 +220,9 @@ impl Inner {
             bank_state.listed.set(slot, live.is_some_and(|state| !is_hidden(state)));
         }
         self.shown.set(slot, anywhere);
+        if let Some(reranker) = &self.reranker {
+            reranker.indexer.wake();
+        }
     }
 
     /// Whether any lesson is of this kind.
@@ -237,6 +240,18 @@ impl Inner {
     /// The slots that are recallable in `bank`, or in any bank. `None` for an unknown bank.
     pub fn recallable(&self, bank: Option<&BankId>) -> Option<&SlotSet> {
         bank.map_or(Some(&self.shown), |bank| Some(&self.bank_state(bank)?.shown))
+    }
+
+    /// The recallable slots of some kinds in the banks that `options` names, whatever its other filters.
+    pub fn searched(&self, options: &Wish, kinds: &[LessonKind]) -> SlotSet {
+        let unfiltered = Wish { bank: options.bank, kinds: kinds.to_vec(), ..Wish::default() };
+        self.eligible(&unfiltered, &BTreeSet::new()).into_owned()
+    }
+
+    /// The multiplier of a slot's score in the banks with the numbers `only`, or in any bank.
+    pub fn weight(&self, slot: u32, only: Option<&[u16]>) -> f32 {
+        let Some(view) = self.entries.get(slot as usize).and_then(|entry| entry.best_view(only)) else { return 0.0 };
+        self.bank_states[usize::from(view.bank_number)].ranking_weight(view.state, view.weight)
     }
 
     /// The recallable slots that pass the filters of `options` and whose task key is not `excluded`.

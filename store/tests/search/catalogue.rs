@@ -1,5 +1,7 @@
 //! The catalogue over a real bank on disk: what is shown, what is kept back, and why an answer is empty.
 
+mod keywords;
+mod order;
 mod reranking;
 
 use folklore_protocol::{

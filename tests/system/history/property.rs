@@ -23,6 +23,7 @@ const VERSIONS_DIFFER: &str = "current versions differ from the expected ones";
 const CONFLICTS_DIFFER: &str = "conflicts differ between nodes";
 const REPLACED_IS_GIVEN: &str = "a replaced or removed lesson is given";
 const LOST_SILENTLY: &str = "a lesson is neither given nor explained";
+const HITS_DIFFER: &str = "a search gives other hits or scores than at the owner";
 
 struct Random(blake3::OutputReader);
 
@@ -53,6 +54,8 @@ struct Trial {
     lessons: BTreeMap<String, Taught>,
     /// In the order of teaching, because ids differ between runs.
     order: Vec<String>,
+    /// A member's own rating outweighs those of others, so these lessons may score differently at its node.
+    rated: BTreeSet<String>,
 }
 
 fn project(topic: usize) -> String {
@@ -70,7 +73,13 @@ fn ids(lessons: &Value) -> BTreeSet<String> {
 impl Trial {
     fn new(seed: u64) -> Self {
         let random = Random(blake3::Hasher::new().update(&seed.to_le_bytes()).finalize_xof());
-        Self { members: team(["owner", "ann", "bob", "late"]), random, lessons: BTreeMap::new(), order: Vec::new() }
+        Self {
+            members: team(["owner", "ann", "bob", "late"]),
+            random,
+            lessons: BTreeMap::new(),
+            order: Vec::new(),
+            rated: BTreeSet::new(),
+        }
     }
 
     fn act(&mut self) {
@@ -85,8 +94,8 @@ impl Trial {
                 self.members[by].call("lessons/remove", &json!({"ids": [id]}));
                 self.lessons.get_mut(id).unwrap().is_retired = true;
             }
-            (1, Some(id)) => drop(self.members[by].call("rate", &json!({"id": id, "verdict": "hurt"}))),
-            (2, Some(id)) => drop(self.members[by].call("rate", &json!({"id": id, "verdict": "helped"}))),
+            (1, Some(id)) => self.rate(by, id, "hurt"),
+            (2, Some(id)) => self.rate(by, id, "helped"),
             (3..=7, Some(_)) if has_room => {
                 known.truncate(1 + self.random.below(2));
                 self.teach(by, topic, &known);
@@ -94,6 +103,22 @@ impl Trial {
             _ if has_room => self.teach(by, topic, &[]),
             _ => {}
         }
+    }
+
+    fn rate(&mut self, by: usize, id: &str, verdict: &str) {
+        self.members[by].call("rate", &json!({"id": id, "verdict": verdict}));
+        self.rated.insert(id.to_owned());
+    }
+
+    /// The ids and scores of the unrated lessons, in the order of a search by similarity.
+    fn hits(&self, member: &Member) -> Vec<(String, Value)> {
+        let task = "How many rows may a batch for the ledger export have?";
+        let answer = member.call("recall", &json!({"task": task, "k": 100, "min_score": 0}));
+        let hits =
+            answer["hits"].as_array().unwrap().iter().map(|hit| (text(&hit["lesson"]["id"]), hit["score"].clone()));
+        let hits: Vec<_> = hits.filter(|(id, _)| !self.rated.contains(id)).collect();
+        assert!(hits.len() > TOPICS);
+        hits
     }
 
     fn teach(&mut self, author: usize, topic: usize, replaced: &[String]) {
@@ -151,6 +176,9 @@ impl Trial {
         if rivals(member) != rivals(&self.members[OWNER]) {
             failed.push(CONFLICTS_DIFFER);
         }
+        if self.hits(member) != self.hits(&self.members[OWNER]) {
+            failed.push(HITS_DIFFER);
+        }
         for topic in 0..TOPICS {
             let why = member.explain(&project(topic), &phrase(topic));
             let (given, set_aside) = (ids(&why["given"]), ids(&why["set_aside"]));
@@ -177,7 +205,10 @@ fn equal_records_in_any_order_give_equal_versions_and_no_replaced_text() {
 #[test]
 fn a_node_that_overlooks_corrections_fails_each_check() {
     let failed = Trial::new(0).run(|record| record.contains("superseded by") || record.contains("supersedes:"));
-    assert_eq!(failed, BTreeSet::from([VERSIONS_DIFFER, CONFLICTS_DIFFER, REPLACED_IS_GIVEN, LOST_SILENTLY]));
+    assert_eq!(
+        failed,
+        BTreeSet::from([VERSIONS_DIFFER, CONFLICTS_DIFFER, REPLACED_IS_GIVEN, LOST_SILENTLY, HITS_DIFFER])
+    );
 }
 
 #[test]

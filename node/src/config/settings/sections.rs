@@ -184,6 +184,8 @@ section! {
         /// [Re-rank](../guides/embedders.md#re-ranking) the best hits with a small transformer, which is downloaded
         /// once. By default this is on, except in a home that release 0.1.1 or an earlier one made.
         pub rerank: Option<bool>,
+        /// A bank with more lessons is not embedded for re-ranking, and keeps the built-in embedder's order.
+        pub rerank_max_lessons: usize = folklore_store::catalogue::DEFAULT_RERANKED_LESSONS,
     }
 }
 

@@ -55,7 +55,7 @@ impl Admin {
         checks.extend(check_limits(&info.limit_hits, self.network.time_since_full()));
         checks.extend(self.check_embedder());
         checks.push(self.check_vectors());
-        checks.push(self.reranker.check());
+        checks.push(self.reranker.check(&self.banks.catalogue));
         checks.extend(self.check_jobs());
         checks.extend(self.check_load());
         checks.extend(self.induction.withheld_from_client().map(|detail| Check::new("client", true, detail)));

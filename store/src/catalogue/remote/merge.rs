@@ -71,6 +71,7 @@ pub(super) fn add_remote(
     let inner = index.read();
     let assessed = inner.number(bank).map(|number| inner.assess_with(&index.store, number, &lesson, &records));
     let Some((Some(assessment), true)) = assessed else { return };
+    let Some(assessment) = inner.bank_state(bank).map(|state| state.as_ranked(assessment)) else { return };
     let is_best = hits.get(&id).is_none_or(|other| other.assessment.weight < assessment.weight);
     if let Some(&author) = assessment.standing.authors.first().filter(|_| is_best && !is_hidden(assessment.state)) {
         let offer = Offered { lesson, author, peer };

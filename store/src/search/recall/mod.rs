@@ -10,10 +10,13 @@
 //! is relevant. In the catalogue's searches, its threshold also [rises](LeadRule) if no lesson stands out.
 
 mod calibration;
+mod excerpts;
 pub mod gate;
+mod keywords;
 mod language;
 mod lead;
 mod passages;
+mod pool;
 mod procedures;
 mod ranker;
 mod rescoring;
@@ -31,9 +34,10 @@ pub(crate) use passages::Passages;
 pub use procedures::{TASK_KINDS, beside};
 pub(crate) use ranker::{Document, erase_in_closed_spaces, has_space, list_spaces, remove_unused_spaces};
 pub use ranker::{Ranker, RankerError};
+pub(crate) use rescoring::is_decisive;
 pub use shared::SharedRanker;
-pub(crate) use types::ExternalVectors;
 pub use types::{External, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Source};
+pub(crate) use types::{ExternalVectors, Lookups};
 
 use serde::{Deserialize, Serialize};
 

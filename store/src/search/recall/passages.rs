@@ -15,7 +15,7 @@ use super::{
 use crate::search::{
     embed::{EmbedError, Embedder, EmbedderIdentity},
     index::{
-        lexical::{FUNCTION_SPECIFICITY, LexicalQuery, specificity},
+        lexical::{FUNCTION_SPECIFICITY, LexicalQuery, TermCounts, specificity},
         tokens::is_unspaced_alphabet,
     },
 };
@@ -26,6 +26,10 @@ const MAX_SENTENCES: usize = 48;
 const MIN_SENTENCE_MASS: f32 = 1.2;
 /// A comma ends a clause of at least this many words.
 const MIN_CLAUSE_WORDS: usize = 8;
+/// A query of at most this many words may be a search for [keywords](super::keywords).
+const MAX_KEYWORDS: usize = 3;
+/// Unless one of them is an identifier, they must say as much as one topic word, which "fix bug" does not.
+const MIN_KEYWORD_MASS: f32 = 1.0;
 /// An external embedder is slow, so it gets at most this many sentences of at most this total size.
 const EXTERNAL_SENTENCES: usize = 20;
 const EXTERNAL_BYTES: usize = 1536;
@@ -60,6 +64,7 @@ pub(crate) struct Passages {
     pub(super) all: Vec<Passage>,
     /// The vectors from the first embedder that was asked. One search ranks its query several times.
     embedded: OnceLock<(EmbedderIdentity, Vectors)>,
+    is_keyword_search: bool,
 }
 
 impl Passages {
@@ -71,7 +76,7 @@ impl Passages {
     fn unsplit(text: &str, votes: Votes) -> Self {
         let terms = LexicalQuery::new(text);
         let all = vec![Passage::new(text, terms.words(), votes.language())];
-        Self { terms, all, embedded: OnceLock::new() }
+        Self { terms, all, embedded: OnceLock::new(), is_keyword_search: false }
     }
 
     /// The query and its informative sentences.
@@ -83,7 +88,7 @@ impl Passages {
     /// would miss a secret that was cut off from its label.
     pub fn split_redacted(text: &str, redacted: &str) -> Self {
         let context = Votes::count(text);
-        let Self { terms, mut all, embedded } = Self::unsplit(text, context);
+        let Self { terms, mut all, embedded, is_keyword_search } = Self::unsplit(text, context);
         let sentences = sentences(redacted);
         if sentences.len() > 1 {
             let positions: HashMap<&str, usize> = terms.words().map(|(at, term)| (term, at)).collect();
@@ -96,7 +101,7 @@ impl Passages {
             });
             all.extend(passages.filter(|passage| passage.mass >= MIN_SENTENCE_MASS).take(MAX_SENTENCES));
         }
-        Self { terms, all, embedded }.with_stop_words()
+        Self { terms, all, embedded, is_keyword_search }.with_stop_words()
     }
 
     fn with_stop_words(mut self) -> Self {
@@ -106,6 +111,38 @@ impl Passages {
             words.filter(|word| found.contains(&word.term)).for_each(|word| word.prior = Prior::STOP_WORD);
         }
         self
+    }
+
+    /// Sets whether the query is matched literally, if it is only a few [keywords](super::keywords).
+    pub fn with_literal_matching(mut self, is_allowed: bool) -> Self {
+        let is_short = self.text().split_whitespace().nth(MAX_KEYWORDS).is_none();
+        let has_identifier = self.terms.words().count() < self.terms.len();
+        let is_specific = has_identifier || self.all.first().is_some_and(|whole| whole.mass >= MIN_KEYWORD_MASS);
+        self.is_keyword_search = is_allowed && is_short && is_specific;
+        self
+    }
+
+    /// Whether this is a search for keywords that all occur in `text`.
+    pub fn are_keywords_of(&self, text: &str) -> bool {
+        if !self.is_keyword_search {
+            return false;
+        }
+        let terms = TermCounts::new(&[text]);
+        let joined = |text: &str| text.to_lowercase().replace(['_', '-'], "");
+        let text = joined(text);
+        self.text().split_whitespace().all(|keyword| {
+            let wanted = LexicalQuery::new(keyword);
+            let present = wanted.present(&wanted.counts_in(&terms));
+            // `page_limit` is no term of `options.page_limit`, although both of its words are.
+            let is_part_of_a_path = wanted.words().all(|(at, _)| present[at])
+                && text.contains(&joined(keyword.trim_matches(|c: char| !c.is_alphanumeric())));
+            is_part_of_a_path || !present.contains(&false)
+        })
+    }
+
+    /// A cheap precondition of [`Self::are_keywords_of`], given which of the query's terms a lesson has.
+    pub(super) fn may_be_keywords_of(&self, present: &[bool]) -> bool {
+        self.is_keyword_search && self.terms.words().all(|(at, _)| present.get(at) == Some(&true))
     }
 
     /// The whole query.

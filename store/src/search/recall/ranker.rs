@@ -12,11 +12,12 @@ use super::gate::Gate;
 use super::language::{EnglishTerms, has_english_terms};
 use super::lead::{EXAMINED, LeadRule, Versions, unmet_rise};
 use super::passages::Passages;
-use super::rescoring;
 use super::scoring::{Candidate, Pair, Scorer, cosines};
 use super::select::{Similarity, choose};
-use super::types::{External, ExternalVectors, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Source};
-use super::{EmptyReason, is_gated};
+use super::types::{
+    External, ExternalVectors, Keys, Lookups, Prepared, QueryReading, RankOptions, Ranked, Scored, Source,
+};
+use super::{EmptyReason, excerpts, is_gated, keywords, pool, rescoring};
 use crate::parallel;
 use crate::search::embed::{EmbedError, Embedder, EmbedderIdentity};
 use crate::search::index::SlotSet;
@@ -220,6 +221,11 @@ impl Ranker {
         self.others.iter().any(|space| space.identity == *identity && space.dense.is_kept())
     }
 
+    /// The vectors of an external embedder, if its space is open.
+    pub(crate) fn other_vectors(&self, identity: &EmbedderIdentity) -> Option<&DenseIndex> {
+        self.others.iter().find(|space| space.identity == *identity).map(|space| &space.dense)
+    }
+
     /// Stores a lesson's task and text vectors from the embedder `identity`. Returns false if its space is not open.
     ///
     /// # Errors
@@ -400,11 +406,10 @@ impl Ranker {
         options: &RankOptions<'_>,
         externals: &[External<'_>],
     ) -> Ranked {
-        self.rank_across(query, prepared, options, externals, &Statistics::default(), None)
+        self.rank_across(query, prepared, options, externals, &Statistics::default(), Lookups::default())
     }
 
-    /// Like [`Ranker::rank_passages`], as if the lessons that `remote` describes were indexed here too. With
-    /// `versions`, a gated ranking also abstains if the first hit's [lead](super::LeadRule) is too small.
+    /// Like [`Ranker::rank_passages`], as if the lessons that `remote` describes were indexed here too.
     pub(crate) fn rank_across(
         &self,
         query: &Passages,
@@ -412,7 +417,7 @@ impl Ranker {
         options: &RankOptions<'_>,
         externals: &[External<'_>],
         remote: &Statistics,
-        versions: Option<Versions<'_>>,
+        lookups: Lookups<'_>,
     ) -> Ranked {
         if remote.documents == 0 && self.is_empty() && externals.is_empty() {
             return Ranked { reason: Some(EmptyReason::BankEmpty), ..Ranked::default() };
@@ -438,7 +443,7 @@ impl Ranker {
         let candidates = external_candidates(&probe.scorer, query, externals, &counts, &vectors);
         let outside = ExternalCandidates { counts, vectors, candidates };
         let held = self.gather(&probe, options);
-        let selected = self.select(&probe, options, &held, &outside, versions);
+        let selected = self.select(&probe, options, &held, &outside, lookups);
         let blames_filter = options.blames_filter && !selected.lacks_lead;
         let reason = if !selected.hits.is_empty() {
             None
@@ -459,6 +464,11 @@ impl Ranker {
         let nearest = selected.nearest.filter(|_| selected.hits.is_empty());
         let Selection { hits, folded, pool, .. } = selected;
         Ranked { hits, folded, pool, nearest, reason, embedder_error, query }
+    }
+
+    /// What a transformer should read of `query`, given the task and the text of its best hits.
+    pub(crate) fn excerpts(&self, query: &Passages, lessons: &[[String; 2]]) -> Vec<String> {
+        excerpts::choose(&*self.embedder, &self.space.gate, query, lessons)
     }
 
     /// Reorders and gates an ungated ranking among `externals`, given a transformer's cosines for its leading hits.
@@ -539,32 +549,34 @@ impl Ranker {
         }
     }
 
-    /// The union of the best `pool` slots of each index, ascending.
-    fn search_indexes(&self, probe: &Probe<'_>, pool: usize, filter: Option<&SlotSet>) -> Vec<u32> {
+    /// The union of the best `size` slots of each index, ascending.
+    fn search_indexes(&self, probe: &Probe<'_>, size: usize, options: &RankOptions<'_>) -> Vec<u32> {
+        let filter = options.filter;
         let search_vectors = || {
             let vectors = probe.scorer.vectors.iter().flatten().take(1 + SEARCHED_SENTENCES).enumerate();
-            let nearest = vectors.flat_map(|(at, vector)| {
-                let pool = if at == 0 { pool } else { POOL_PER_SENTENCE };
-                match filter {
-                    Some(open) => probe.space.dense.search_in(vector, pool, open),
-                    None => probe.space.dense.search(vector, pool, None),
-                }
-            });
-            BTreeSet::from_iter(nearest.map(|(slot, _)| slot))
+            Vec::from_iter(vectors.map(|(at, vector)| {
+                let size = if at == 0 { size } else { POOL_PER_SENTENCE };
+                let nearest = pool::fetch(size, |count| match filter {
+                    Some(open) => probe.space.dense.search_in(vector, count, open),
+                    None => probe.space.dense.search(vector, count, None),
+                });
+                (nearest, size)
+            }))
         };
         let mut by_words = Vec::new();
         let words = &probe.scorer.words;
-        let search_words = || by_words = self.lexical.search_bounded(words, pool, filter);
-        let mut slots = parallel::both(self.len() >= CONCURRENT_SEARCH, search_words, search_vectors);
-        slots.extend(by_words.iter().map(|(slot, _)| *slot));
-        slots.into_iter().collect()
+        let search_words = || by_words = pool::fetch(size, |count| self.lexical.search_bounded(words, count, filter));
+        let mut pools = parallel::both(self.len() >= CONCURRENT_SEARCH, search_words, search_vectors);
+        pools.push((by_words, size));
+        let slots = pools.into_iter().flat_map(|(found, size)| pool::cut(found, size, options.tie));
+        BTreeSet::from_iter(slots).into_iter().collect()
     }
 
     /// The candidates from both indexes, ordered by slot.
     fn gather(&self, probe: &Probe<'_>, options: &RankOptions<'_>) -> Vec<Candidate> {
         let pool = options.k.saturating_mul(POOL_PER_HIT).max(POOL_MIN);
         let Some(few) = options.filter.filter(|open| open.len() <= pool) else {
-            return self.candidates(probe, options, &self.search_indexes(probe, pool, options.filter));
+            return self.candidates(probe, options, &self.search_indexes(probe, pool, options));
         };
         // The searches would return every slot that has a vector or a term to compare.
         let mut candidates = self.candidates(probe, options, &Vec::from_iter(few.iter()));
@@ -600,7 +612,7 @@ impl Ranker {
         options: &RankOptions<'_>,
         held: &[Candidate],
         outside: &ExternalCandidates,
-        versions: Option<Versions<'_>>,
+        lookups: Lookups<'_>,
     ) -> Selection {
         let competing = || held.iter().chain(&outside.candidates).filter(|candidate| candidate.weight > 0.0);
         let best = best_bm25(competing().map(|candidate| candidate.bm25));
@@ -609,11 +621,17 @@ impl Ranker {
         let lessons = options.filter.map_or(self.len(), SlotSet::len) + given.max(probe.remote_lessons);
         let score = |candidate| probe.scorer.score(candidate, best, lessons, probe.space.is_asynchronous);
         let mut all: Vec<Scored> = competing().map(score).collect();
+        let text_of = |source| lookups.text?(source);
+        let is_literal = |source| text_of(source).is_some_and(|text| probe.scorer.query.are_keywords_of(&text));
+        let literal: Vec<Source> =
+            competing().filter(|it| it.may_be_literal && is_literal(it.source)).map(|it| it.source).collect();
         let mut rise = None;
-        if let Some(versions) = versions
+        if !literal.is_empty() {
+            keywords::promote(&mut all, &literal);
+        } else if let Some(versions) = lookups.versions
             && is_gated(options.min_score)
         {
-            all.sort_by(|a, b| b.fused.total_cmp(&a.fused));
+            all.sort_by(|a, b| b.fused.total_cmp(&a.fused).then_with(|| better_first(a, b, options.tie)));
             let leading = &all[..all.len().min(EXAMINED)];
             let mut features = CandidateFeatures::new(self, probe.space, outside, leading);
             rise = unmet_rise(LeadRule::FUSED, leading, versions, &mut features);
@@ -667,7 +685,7 @@ impl Ranker {
         let held: Vec<Candidate> = if refused { self.gather(probe, &open) } else { unweighted(held) };
         let outside =
             ExternalCandidates { candidates: unweighted(&outside.candidates), ..ExternalCandidates::default() };
-        !self.select(probe, &open, &held, &outside, None).hits.is_empty()
+        !self.select(probe, &open, &held, &outside, Lookups::default()).hits.is_empty()
     }
 }
 

@@ -11,12 +11,22 @@ use super::{
 /// Maps the model's cosines to the built-in embedder's scale, so that `min_score` and the weights keep their meaning.
 const SPREAD: Spread = Spread { unrelated: 0.55, related: 0.75 };
 /// The normalised BM25's part of the fused score.
-const LEXICAL_SHARE: f32 = 0.15;
+const LEXICAL_SHARE: f32 = 0.2;
 /// The weight of the first gate's reading, which knows the shared words and the size of the bank.
 const FIRST_GATE_SHARE: f32 = 0.5;
 /// The model's part of the threshold.
 const BAR: f32 = 0.2;
 pub(super) const LEAD_RULE: LeadRule = LeadRule::new(0.2, 2.0, 0.25);
+/// A first hit with this lead over the second, and this far above the gate's threshold, needs no second opinion.
+const DECISIVE_LEAD: f32 = 0.1;
+const DECISIVE_MARGIN: f32 = 0.25;
+
+/// Whether an ungated first ranking is so clear that the model would hardly ever change its first hit.
+pub(crate) fn is_decisive(hits: &[Scored]) -> bool {
+    let Some(first) = hits.first() else { return true };
+    let second = hits.get(1).map_or(0.0, |scored| scored.score);
+    first.gate.margin() >= DECISIVE_MARGIN && first.score - second >= DECISIVE_LEAD
+}
 
 /// A lesson's scores, given the model's cosine.
 fn rescored(first: &Scored, cosine: f32) -> Scored {

@@ -43,6 +43,8 @@ pub(super) struct Candidate {
     pub weight: f32,
     /// That of the passage which does best at the gate.
     pub evidence: Evidence,
+    /// Whether the query is a few keywords, and the lesson has all of their words.
+    pub may_be_literal: bool,
 }
 
 /// A query, weighted for one bank.
@@ -94,7 +96,16 @@ impl<'q> Scorer<'q> {
             similarity = similarity.into_iter().chain(self.similarity(&next)).reduce(f32::max);
         }
         let bm25 = self.words.bm25(&pair.counts, pair.length);
-        Candidate { source, dense: pair.cosine(), similarity, bm25, weight, evidence }
+        let may_be_literal = self.query.may_be_keywords_of(&present);
+        Candidate { source, dense: pair.cosine(), similarity, bm25, weight, evidence, may_be_literal }
+    }
+
+    /// For each passage, how far the lesson is above the gate's threshold.
+    pub fn margins(&self, pair: &Pair) -> Vec<f32> {
+        let present = self.query.terms.present(&pair.counts);
+        let evidence =
+            self.query.all.iter().enumerate().map(|(at, passage)| self.evidence(at, passage, pair, &present));
+        evidence.map(|evidence| self.gate.assess(&evidence, self.bank_size).margin()).collect()
     }
 
     fn evidence(&self, at: usize, passage: &Passage, pair: &Pair, present: &[bool]) -> Evidence {
@@ -171,7 +182,7 @@ impl<'q> Scorer<'q> {
 
     /// Scores a candidate among `lessons` eligible ones. If vectors `may_lag`, coverage replaces a missing cosine.
     pub fn score(&self, candidate: &Candidate, best_bm25: f32, lessons: usize, may_lag: bool) -> Scored {
-        let Candidate { source, dense, similarity, bm25, weight, evidence } = *candidate;
+        let Candidate { source, dense, similarity, bm25, weight, evidence, .. } = *candidate;
         let (lexical, coverage) = (normalised(bm25, best_bm25), evidence.coverage());
         let fused = self.fuse(similarity.unwrap_or(if may_lag { coverage } else { 0.0 }), lexical);
         let gate = self.gate.assess(&evidence, lessons);

@@ -153,6 +153,15 @@ impl Default for RankOptions<'_> {
     }
 }
 
+/// What the ranker may ask its caller about a lesson.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Lookups<'a> {
+    /// With these, a gated ranking also abstains if the first hit's [lead](super::LeadRule) is too small.
+    pub versions: Option<super::Versions<'a>>,
+    /// Gives a lesson's task and text, in which [keywords](super::keywords) are matched literally.
+    pub text: Option<&'a dyn Fn(Source) -> Option<String>>,
+}
+
 /// The result of ranking.
 #[derive(Debug, Default)]
 pub struct Ranked {

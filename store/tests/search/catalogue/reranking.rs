@@ -1,20 +1,25 @@
 //! Re-ranking, with a model whose opinions and speed the test chooses.
 
 use std::{
+    fs,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex},
-    time::Duration,
+    thread,
+    time::{Duration, Instant},
 };
 
 use folklore_protocol::LessonId;
 use folklore_store::{
-    catalogue::{Query, RemoteHits, RerankError, Wish},
+    catalogue::{Catalogue, Query, RemoteHits, RerankError, Wish},
     embed::{EmbedError, Embedder, EmbedderIdentity},
 };
 
-use super::{Bench, CARD_ADVICE, bench_with, card_lessons};
+use super::{Bench, CARD_ADVICE, bench_with, card_lessons, key, lesson};
 
-const LOST_CARD: &str = "I lost my bank card";
+/// The first ranking prefers the first lesson, but not by much.
+const LOST_CARD: &str = "I lost my bank card, when does a new one come";
 const PATIENCE: Duration = Duration::from_secs(60);
+const SIMILAR: [f32; 2] = [0.96, 0.28];
 
 /// Finds the lessons that contain `favourite` similar to any query, and the others unrelated.
 #[derive(Default)]
@@ -23,6 +28,8 @@ struct Model {
     favourite: &'static str,
     /// The lessons that it has read. Holding the lock stalls it.
     read: Mutex<Vec<String>>,
+    /// Likewise for queries.
+    asked: Mutex<Vec<String>>,
 }
 
 impl Embedder for Model {
@@ -31,22 +38,61 @@ impl Embedder for Model {
     }
 
     fn embed(&self, texts: &[&str]) -> Result<Vec<Option<Vec<f32>>>, EmbedError> {
+        self.asked.lock().unwrap().extend(texts.iter().map(ToString::to_string));
         Ok(vec![Some(vec![1.0, 0.0]); texts.len()])
     }
 
     fn embed_documents(&self, texts: &[&str]) -> Result<Vec<Option<Vec<f32>>>, EmbedError> {
         self.read.lock().unwrap().extend(texts.iter().map(ToString::to_string));
         let vector =
-            |text: &&str| Some(if text.contains(self.favourite) { vec![0.96, 0.28] } else { vec![0.28, 0.96] });
+            |text: &&str| Some(if text.contains(self.favourite) { SIMILAR.to_vec() } else { vec![0.28, 0.96] });
         Ok(texts.iter().map(vector).collect())
     }
 }
 
+fn favouring(favourite: &'static str) -> Arc<Model> {
+    let identity = EmbedderIdentity { name: "scripted".into(), revision: "1".into(), dim: 2 };
+    Arc::new(Model { identity, favourite, ..Model::default() })
+}
+
 fn bench_favouring(favourite: &'static str) -> (Bench, Arc<Model>) {
     let bench = bench_with(&card_lessons());
-    let model = Arc::new(Model { favourite, ..Model::default() });
+    let model = favouring(favourite);
     bench.catalogue.rerank_with(model.clone());
+    await_vectors(&bench);
     (bench, model)
+}
+
+fn await_vectors(bench: &Bench) {
+    let deadline = Instant::now() + PATIENCE;
+    while bench.catalogue.rerank_progress().unwrap().waiting > 0 {
+        assert!(Instant::now() < deadline, "lessons still wait for their vectors");
+        thread::sleep(Duration::from_millis(5));
+    }
+}
+
+/// Opens the catalogue again with its vectors in `dir`, and returns the number of lessons that had to be embedded.
+fn restart(bench: &mut Bench, dir: &Path) -> usize {
+    bench.catalogue = Catalogue::load(bench.store.clone(), key(1).author()).unwrap();
+    bench.catalogue = Catalogue::open(bench.store.clone(), key(1).author(), dir).unwrap();
+    let model = favouring("arrives by post");
+    bench.catalogue.rerank_with(model.clone());
+    await_vectors(bench);
+    assert_eq!(best(bench, &patient(LOST_CARD)), Some(card_lessons()[1].id()));
+    model.read.lock().unwrap().len()
+}
+
+fn vector_files(bench: &Bench) -> Vec<PathBuf> {
+    let spaces = bench.catalogue.vectors_on_disk().unwrap();
+    let space = spaces.iter().find(|space| space.embedder.as_ref().is_some_and(|it| it.name == "scripted")).unwrap();
+    files_below(&space.dir)
+}
+
+fn files_below(path: &Path) -> Vec<PathBuf> {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flat_map(|entry| files_below(&entry.unwrap().path())).collect(),
+        Err(_) => vec![path.to_owned()],
+    }
 }
 
 fn best(bench: &Bench, query: &Query) -> Option<LessonId> {
@@ -59,10 +105,10 @@ fn patient(text: &str) -> Query {
 }
 
 #[test]
-fn the_model_decides_the_order_and_reads_each_lesson_once_when_first_needed() {
+fn the_model_decides_the_order_and_reads_each_lesson_once_before_any_query() {
     let (bench, model) = bench_favouring("arrives by post");
     assert_eq!(best(&bench, &Query::new(LOST_CARD)), Some(card_lessons()[0].id()));
-    assert!(model.read.lock().unwrap().is_empty());
+    assert_eq!(model.read.lock().unwrap().len(), CARD_ADVICE.len());
     for _ in 0..2 {
         assert_eq!(best(&bench, &patient(LOST_CARD)), Some(card_lessons()[1].id()));
     }
@@ -80,26 +126,30 @@ fn nothing_is_returned_if_the_model_finds_nothing_similar() {
 }
 
 #[test]
-fn a_stalled_model_costs_only_the_deadline_and_its_work_is_kept() {
+fn a_stalled_model_costs_only_the_deadline_and_the_miss_is_counted() {
     let (bench, model) = bench_favouring("arrives by post");
-    let stall = model.read.lock().unwrap();
+    let stall = model.asked.lock().unwrap();
     let hurried = Query::new(LOST_CARD).rerank_within(Duration::from_millis(10));
     assert_eq!(best(&bench, &hurried), Some(card_lessons()[0].id()));
     assert!(matches!(hurried.rerank_error(), Some(RerankError::Late)));
     bench.teach(&card_lessons()[0]);
     drop(stall);
     assert_eq!(best(&bench, &patient(LOST_CARD)), Some(card_lessons()[1].id()));
-    assert_eq!(model.read.lock().unwrap().len(), CARD_ADVICE.len());
+    let progress = bench.catalogue.rerank_progress().unwrap();
+    assert_eq!((progress.queries, progress.fallbacks), (2, 1));
 }
 
 #[test]
-fn other_languages_and_errors_are_not_reranked() {
+fn other_languages_errors_keywords_and_clear_matches_are_not_reranked() {
     let (bench, model) = bench_favouring("arrives by post");
-    for text in
-        ["Ich habe meine bank card gestern Abend im Zug verloren und brauche Hilfe", "ValueError: lost bank card"]
-    {
+    for text in [
+        "Ich habe meine bank card gestern Abend im Zug verloren und brauche Hilfe",
+        "ValueError: lost bank card",
+        "bank card",
+        CARD_ADVICE[9],
+    ] {
         assert_eq!(best(&bench, &patient(text)), best(&bench, &Query::new(text)));
-        assert!(model.read.lock().unwrap().is_empty(), "{text}");
+        assert!(model.asked.lock().unwrap().is_empty(), "{text}");
     }
 }
 
@@ -110,7 +160,8 @@ fn erasing_a_lesson_drops_its_vector() {
     assert_eq!(best(&bench, &patient(LOST_CARD)), Some(lesson.id()));
     bench.store.forget(&[lesson.id()]).unwrap();
     bench.catalogue.forget(&[lesson.id()]).unwrap();
-    assert_eq!(best(&bench, &patient(LOST_CARD)), None);
+    assert_ne!(best(&bench, &patient(LOST_CARD)), Some(lesson.id()));
+    assert_eq!(bench.catalogue.rerank_progress().unwrap().embedded, CARD_ADVICE.len() - 1);
 
     let claim = folklore_protocol::Claim::Taught {
         lesson_id: lesson.id(),
@@ -121,4 +172,99 @@ fn erasing_a_lesson_drops_its_vector() {
     bench.catalogue.learn(&bench.bank.id, &Vec::from_iter(written.records().cloned()), std::slice::from_ref(lesson));
     assert_eq!(best(&bench, &patient(LOST_CARD)), Some(lesson.id()));
     assert_eq!(model.read.lock().unwrap().iter().filter(|text| *text == CARD_ADVICE[1]).count(), 2);
+}
+
+#[test]
+fn a_query_keeps_the_first_ranking_while_its_hits_wait_for_their_vectors() {
+    let bench = bench_with(&card_lessons());
+    for number in 0..20 {
+        let text = format!("Water the fern in room {number}.");
+        bench.teach(&lesson(&text, &text, &text));
+    }
+    let model = favouring("arrives by post");
+    let stall = model.read.lock().unwrap();
+    bench.catalogue.rerank_with(model.clone());
+    let early = patient(LOST_CARD);
+    assert_eq!(best(&bench, &early), Some(card_lessons()[0].id()));
+    assert!(matches!(early.rerank_error(), Some(RerankError::Indexing)));
+    drop(stall);
+    await_vectors(&bench);
+    assert_eq!(best(&bench, &patient(LOST_CARD)), Some(card_lessons()[1].id()));
+}
+
+#[test]
+fn vectors_survive_a_restart_and_damaged_or_missing_ones_are_made_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut bench = bench_with(&card_lessons());
+    assert_eq!(restart(&mut bench, dir.path()), CARD_ADVICE.len());
+    assert_eq!(restart(&mut bench, dir.path()), 0);
+    let flip_a_byte = |path: &Path| {
+        let mut bytes = fs::read(path).unwrap();
+        let middle = bytes.len() / 2;
+        if let Some(byte) = bytes.get_mut(middle) {
+            *byte ^= 0xff;
+        }
+        fs::write(path, bytes).unwrap();
+    };
+    let faults: [fn(&Path); 3] =
+        [flip_a_byte, |path| fs::write(path, "").unwrap(), |path| fs::remove_file(path).unwrap()];
+    for damage in faults {
+        let mut embedded_again = 0;
+        for number in 0..vector_files(&bench).len() {
+            let mut files = vector_files(&bench);
+            files.sort();
+            bench.catalogue = Catalogue::load(bench.store.clone(), key(1).author()).unwrap();
+            damage(&files[number]);
+            embedded_again += restart(&mut bench, dir.path());
+        }
+        assert!(embedded_again > 0);
+    }
+}
+
+#[test]
+fn erasing_a_lesson_overwrites_its_vector_on_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut bench = bench_with(&card_lessons());
+    restart(&mut bench, dir.path());
+    let vector = SIMILAR.map(f32::to_le_bytes).concat();
+    let has_vector = |path: &PathBuf| fs::read(path).unwrap().windows(vector.len()).any(|bytes| bytes == vector);
+    assert!(vector_files(&bench).iter().any(has_vector));
+    let erased = [card_lessons()[1].id()];
+    bench.store.forget(&erased).unwrap();
+    bench.catalogue.forget(&erased).unwrap();
+    assert!(!vector_files(&bench).iter().any(has_vector));
+}
+
+#[test]
+fn a_bank_that_is_too_large_keeps_the_first_ranking_and_is_named() {
+    let bench = bench_with(&card_lessons());
+    let model = favouring("arrives by post");
+    bench.catalogue.rerank_up_to(model.clone(), CARD_ADVICE.len() - 1);
+    assert_eq!(best(&bench, &patient(LOST_CARD)), Some(card_lessons()[0].id()));
+    let progress = bench.catalogue.rerank_progress().unwrap();
+    assert_eq!((progress.embedded, progress.waiting, progress.large_banks), (0, 0, vec!["home".to_owned()]));
+    bench.catalogue.rerank_up_to(model, CARD_ADVICE.len());
+    assert_eq!(best(&bench, &patient(LOST_CARD)), Some(card_lessons()[1].id()));
+}
+
+#[test]
+fn the_model_reads_a_bounded_part_of_a_long_prompt_that_has_its_question() {
+    let (bench, model) = bench_favouring("arrives by post");
+    let chat = |days: std::ops::Range<u32>| {
+        String::from_iter(days.map(|day| format!("We hiked up glacier {day} in dense fog. ")))
+    };
+    let prompt = format!("{}{LOST_CARD}. {}", chat(0..20), chat(20..40));
+    assert_eq!(best(&bench, &patient(&prompt)), Some(card_lessons()[1].id()));
+    let asked = model.asked.lock().unwrap().concat();
+    assert!(asked.contains(LOST_CARD) && asked.len() <= 400, "{asked}");
+}
+
+#[test]
+fn many_callers_at_once_all_get_the_models_answer() {
+    let (bench, _) = bench_favouring("arrives by post");
+    thread::scope(|scope| {
+        for _ in 0..32 {
+            scope.spawn(|| assert_eq!(best(&bench, &patient(LOST_CARD)), Some(card_lessons()[1].id())));
+        }
+    });
 }

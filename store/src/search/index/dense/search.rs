@@ -226,6 +226,19 @@ impl DenseIndex {
         }
     }
 
+    /// Whether a slot has a vector.
+    pub(crate) fn contains(&self, slot: u32) -> bool {
+        self.slots.rows(slot).next().is_some()
+    }
+
+    /// All vectors of a slot. `None` if it has none, or one is damaged.
+    pub(crate) fn vectors_of(&self, slot: u32) -> Option<Vec<Vec<f32>>> {
+        if !self.contains(slot) {
+            return None;
+        }
+        self.slots.rows(slot).map(|row| Some(self.checked_vector(row)?.into_owned())).collect()
+    }
+
     /// Prefetches the data that [`DenseIndex::similarity`] reads for a slot into the cache.
     pub(crate) fn prefetch(&self, slot: u32) {
         for row in self.slots.rows(slot) {

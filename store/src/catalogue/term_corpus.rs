@@ -1,0 +1,38 @@
+//! The lessons whose terms weight a query: those that can be recalled in the searched banks.
+//!
+//! The index also has withdrawn lessons and other banks. Both differ between the members of a bank, whose scores would
+//! then differ too.
+
+use folklore_protocol::LessonKind;
+
+use super::state::Inner;
+use crate::search::index::{SlotSet, lexical::Corpus};
+
+/// An owned [`Corpus`], in the form that is cheapest to count.
+pub(super) enum TermCorpus {
+    All,
+    Only(SlotSet),
+    Without(SlotSet),
+}
+
+impl TermCorpus {
+    pub fn of(inner: &Inner, slots: SlotSet) -> Self {
+        match inner.ranker.len().saturating_sub(slots.len()) {
+            0 => Self::All,
+            rest if rest > slots.len() => Self::Only(slots),
+            _ => {
+                let mut rest = inner.of_kinds(&LessonKind::ALL);
+                rest.subtract(&slots);
+                Self::Without(rest)
+            }
+        }
+    }
+
+    pub fn borrowed(&self) -> Corpus<'_> {
+        match self {
+            Self::All => Corpus::All,
+            Self::Only(slots) => Corpus::Only(slots),
+            Self::Without(slots) => Corpus::Without(slots),
+        }
+    }
+}
