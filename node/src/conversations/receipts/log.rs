@@ -39,7 +39,7 @@ pub(in crate::conversations) struct ReceiptLog {
 #[serde(rename_all = "kebab-case")]
 enum Line {
     Text { id: u64, lessons: Vec<LessonId>, text: String },
-    Receipt { keys: Vec<u64>, receipt: Receipt },
+    Receipt { keys: Vec<u64>, receipt: Box<Receipt> },
 }
 
 /// The place of a line in its segment.
@@ -83,7 +83,7 @@ impl ReceiptLog {
                 latest.append(line)?;
             }
         }
-        latest.append(Line::Receipt { keys, receipt })
+        latest.append(Line::Receipt { keys, receipt: Box::new(receipt) })
     }
 
     /// The latest receipt of the first key that has one.
@@ -99,7 +99,7 @@ impl ReceiptLog {
                     texts.insert(id, text);
                 }
             }
-            return Ok(Some(FoundReceipt { key: position, receipt, texts }));
+            return Ok(Some(FoundReceipt { key: position, receipt: *receipt, texts }));
         }
         Ok(None)
     }
