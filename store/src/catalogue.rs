@@ -32,6 +32,7 @@ mod recent_reads;
 mod refresh;
 mod remote;
 mod remote_cache;
+mod rerank_indexer;
 mod reranking;
 mod rescan;
 mod saving;
@@ -473,13 +474,13 @@ impl Catalogue {
     /// and the vectors are stored under the model's identity.
     pub fn rerank_up_to(&self, model: Arc<dyn Embedder>, max_lessons: usize) {
         let _alone = self.spaces.lock();
-        reranking::Reranker::install(&self.index, model, max_lessons);
+        rerank_indexer::install(&self.index, model, max_lessons);
     }
 
     /// The state of the re-ranker, if there is one.
     pub fn rerank_progress(&self) -> Option<RerankProgress> {
         let inner = self.index.read();
-        Some(inner.reranker.as_ref()?.progress(&inner))
+        Some(rerank_indexer::progress(inner.reranker.as_ref()?, &inner))
     }
 
     /// Answers a peer's query: the best lessons of `bank`, each with a record that teaches it.

@@ -1,10 +1,10 @@
 //! Re-ranks the best hits of a query with a slow model, if that answers before the query's deadline.
 //!
-//! The [`indexer`] embeds stored lessons in the background, into a vector space like that of any other embedder. A
+//! The indexer embeds stored lessons in the background, into a vector space like that of any other embedder. A
 //! query embeds only its own text, and those hits of peers that are new to this node. It does so in the [`queue`].
 
-mod indexer;
 mod queue;
+mod wakeups;
 
 use std::{
     collections::BTreeMap,
@@ -18,15 +18,11 @@ use std::{
 use folklore_protocol::{Lesson, LessonId};
 use parking_lot::Mutex;
 
-use self::{indexer::Indexer, queue::Queue};
-use super::{index::Index, state::Inner};
+use self::queue::Queue;
+pub(super) use self::wakeups::{Waiter, Wakeups};
 use crate::{
     memo::Memo,
-    search::{
-        embed::{EmbedError, Embedder, EmbedderIdentity},
-        index::SlotSet,
-        recall::{TASK_KINDS, gate::Gate},
-    },
+    search::embed::{EmbedError, Embedder, EmbedderIdentity},
 };
 
 /// By default, a bank with more lessons is not re-ranked. Embedding this many takes one core about half an hour.
@@ -87,42 +83,27 @@ impl Request {
 }
 
 pub(super) struct Reranker {
-    model: Arc<dyn Embedder>,
+    pub model: Arc<dyn Embedder>,
     /// A search among more lessons keeps its first ranking, and a larger bank is not embedded.
     pub max_lessons: usize,
-    pub indexer: Indexer,
+    pub indexer: Wakeups,
     queue: Arc<Queue>,
     remote_vectors: Memo<LessonId, Cell>,
-    queries: AtomicU64,
-    fallbacks: AtomicU64,
+    pub queries: AtomicU64,
+    pub fallbacks: AtomicU64,
 }
 
 impl Reranker {
-    /// Opens the model's vector space and starts to fill it. The caller holds the lock of the vector spaces.
-    pub fn install(index: &Arc<Index>, model: Arc<dyn Embedder>, max_lessons: usize) {
-        let reranker = Self {
+    pub fn new(model: Arc<dyn Embedder>, max_lessons: usize, indexer: Wakeups) -> Self {
+        Self {
             model,
             max_lessons,
-            indexer: Indexer::start(Arc::downgrade(index)),
+            indexer,
             queue: Arc::new(Queue::for_all_cores()),
             remote_vectors: Memo::new(CACHED_LESSONS),
             queries: AtomicU64::new(0),
             fallbacks: AtomicU64::new(0),
-        };
-        let mut inner = index.write();
-        if let Some(previous) = inner.reranker.take() {
-            inner.ranker.close_other(previous.identity());
         }
-        let (slots, _) = reranker.coverage(&inner);
-        let lessons: Vec<_> = slots.iter().filter_map(|slot| Some((slot, inner.entries.id(slot)?.0))).collect();
-        // The space is never searched, so its gate is unused.
-        let identity = reranker.identity().clone();
-        let (_, damage) = inner.ranker.open_other(identity, Gate::BUILTIN, index.dir.as_deref(), &lessons);
-        for note in damage {
-            tracing::warn!("{note}");
-        }
-        reranker.indexer.wake();
-        inner.reranker = Some(Arc::new(reranker));
     }
 
     pub fn identity(&self) -> &EmbedderIdentity {
@@ -131,46 +112,6 @@ impl Reranker {
 
     pub fn forget(&self, id: &LessonId) {
         self.remote_vectors.remove(id);
-    }
-
-    /// The slots that should have vectors, and the names of the banks that are too large for that.
-    fn coverage(&self, inner: &Inner) -> (SlotSet, Vec<String>) {
-        let mut covered = SlotSet::default();
-        let mut large_banks = Vec::new();
-        for (_, bank) in inner.banks() {
-            let mut slots = inner.of_kinds(TASK_KINDS);
-            slots.keep(&bank.shown);
-            if slots.len() > self.max_lessons {
-                large_banks.push(bank.info.name.clone());
-            } else {
-                covered.add(&slots);
-            }
-        }
-        (covered, large_banks)
-    }
-
-    /// The slots that wait for their vectors. This is derived from the catalogue, so a crash loses no work.
-    pub fn backlog(&self, inner: &Inner) -> Vec<u32> {
-        let Some(vectors) = inner.ranker.other_vectors(self.identity()) else { return Vec::new() };
-        let (covered, _) = self.coverage(inner);
-        covered.iter().filter(|slot| !vectors.contains(*slot)).collect()
-    }
-
-    /// A stored lesson's vectors. `None` if they are missing or damaged.
-    pub fn stored_vectors(&self, inner: &Inner, slot: u32) -> Option<Vectors> {
-        inner.ranker.other_vectors(self.identity())?.vectors_of(slot)
-    }
-
-    pub fn progress(&self, inner: &Inner) -> RerankProgress {
-        let (covered, large_banks) = self.coverage(inner);
-        let waiting = self.backlog(inner).len();
-        RerankProgress {
-            embedded: covered.len() - waiting,
-            waiting,
-            large_banks,
-            queries: self.queries.load(Ordering::Relaxed),
-            fallbacks: self.fallbacks.load(Ordering::Relaxed),
-        }
     }
 
     /// The request's deadline. The first call counts its query.
@@ -218,7 +159,7 @@ impl Reranker {
 /// Embeds the whole lesson, and its task alone: a long text would otherwise hide that the task matches a query.
 ///
 /// The vectors are stored, so a change of these texts needs a new revision in the model's identity.
-fn embed_lesson(model: &dyn Embedder, lesson: &Lesson) -> Result<Vectors, EmbedError> {
+pub(super) fn embed_lesson(model: &dyn Embedder, lesson: &Lesson) -> Result<Vectors, EmbedError> {
     let document = document(lesson);
     let mut texts = vec![document.as_str()];
     if !lesson.task.is_empty() && lesson.task != document {

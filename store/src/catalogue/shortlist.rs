@@ -7,6 +7,7 @@ use ndarray::ArrayView1;
 
 use super::{
     RerankError, Wish,
+    rerank_indexer::{backlog, stored_vectors},
     reranking::{Request, Reranker, Vectors},
     search::Search,
 };
@@ -58,7 +59,7 @@ impl Shortlist {
         }
         let mut candidates = Vec::new();
         for scored in ranked.hits.iter().take(CANDIDATES) {
-            let vectors = scored.slot().and_then(|slot| reranker.stored_vectors(inner, slot));
+            let vectors = scored.slot().and_then(|slot| stored_vectors(&reranker, inner, slot));
             candidates.push(Candidate { lesson: search.lesson(scored.source)?, slot: scored.slot(), vectors });
         }
         let texts: Vec<[String; 2]> = candidates.iter().map(|it| [it.lesson.task.clone(), it.lesson.text()]).collect();
@@ -67,7 +68,8 @@ impl Shortlist {
             return None;
         }
         let excerpts = inner.ranker.excerpts(&query.passages, &texts);
-        let is_far_behind = !unembedded(&candidates).is_empty() && reranker.backlog(inner).len() > MAX_AWAITED_BACKLOG;
+        let is_far_behind =
+            !unembedded(&candidates).is_empty() && backlog(&reranker, inner).len() > MAX_AWAITED_BACKLOG;
         Some(Self { reranker, request, ranked, candidates, excerpts, is_far_behind })
     }
 
@@ -124,7 +126,7 @@ impl Embedded {
         }
         let mut cosines = Vec::new();
         for Candidate { slot, vectors, .. } in candidates {
-            let Some(vectors) = vectors.or_else(|| reranker.stored_vectors(search.inner, slot?)) else {
+            let Some(vectors) = vectors.or_else(|| stored_vectors(&reranker, search.inner, slot?)) else {
                 reranker.fall_back(&request, RerankError::Indexing);
                 return None;
             };

@@ -6,7 +6,7 @@
 
 use super::{
     select::Similarity,
-    types::{Scored, Source},
+    types::{Scored, Versions},
 };
 
 /// This many lessons after the first may be right too, so they do not count against it.
@@ -56,9 +56,6 @@ impl LeadRule {
         (self.slope * (self.enough - lead)).max(0.0).min(self.max_rise)
     }
 }
-
-/// Gives the other versions of a lesson, including its rivals.
-pub(crate) type Versions<'a> = &'a dyn Fn(Source) -> Vec<Source>;
 
 /// The rise of the gate's threshold, if no candidate clears it. `candidates` are sorted by fused score, best first.
 pub(super) fn unmet_rise(

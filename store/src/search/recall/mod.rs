@@ -29,7 +29,6 @@ mod types;
 
 pub(crate) use language::is_foreign;
 pub use lead::LeadRule;
-pub(crate) use lead::Versions;
 pub(crate) use passages::Passages;
 pub use procedures::{TASK_KINDS, beside};
 pub(crate) use ranker::{Document, erase_in_closed_spaces, has_space, list_spaces, remove_unused_spaces};
@@ -37,7 +36,7 @@ pub use ranker::{Ranker, RankerError};
 pub(crate) use rescoring::is_decisive;
 pub use shared::SharedRanker;
 pub use types::{External, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Source};
-pub(crate) use types::{ExternalVectors, Lookups};
+pub(crate) use types::{ExternalVectors, Lookups, Versions};
 
 use serde::{Deserialize, Serialize};
 

@@ -10,12 +10,12 @@ use ndarray::ArrayView1;
 
 use super::gate::Gate;
 use super::language::{EnglishTerms, has_english_terms};
-use super::lead::{EXAMINED, LeadRule, Versions, unmet_rise};
+use super::lead::{EXAMINED, LeadRule, unmet_rise};
 use super::passages::Passages;
 use super::scoring::{Candidate, Pair, Scorer, cosines};
 use super::select::{Similarity, choose};
 use super::types::{
-    External, ExternalVectors, Keys, Lookups, Prepared, QueryReading, RankOptions, Ranked, Scored, Source,
+    External, ExternalVectors, Keys, Lookups, Prepared, QueryReading, RankOptions, Ranked, Scored, Source, Versions,
 };
 use super::{EmptyReason, excerpts, is_gated, keywords, pool, rescoring};
 use crate::parallel;
