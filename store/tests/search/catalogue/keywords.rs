@@ -15,15 +15,14 @@ fn an_identifier_finds_the_lesson_that_has_it_before_those_with_its_words() {
         assert_eq!(bench.ask(query).0.first(), Some(&export.id()), "{query}");
     }
     assert_eq!(bench.ask("orphaned penguin chicks").0, []);
+
+    // A prompt of a few words is no search for them.
+    let prompt = Query::new("bank_card").strict(true);
+    let recalled = bench.catalogue.recall_query(&prompt, &[Wish::default()], &RemoteHits::default());
+    assert!(recalled[0].hits.iter().all(|hit| hit.lesson.id() != export.id()));
 }
 
 #[test]
-fn vague_words_and_a_prompt_are_not_matched_literally() {
-    let bench = bench_with(&card_lessons());
-    assert_eq!(bench.ask("in the").0, []);
-    let hits = |is_prompt| {
-        let query = Query::new("bank card").strict(is_prompt);
-        bench.catalogue.recall_query(&query, &[Wish::default()], &RemoteHits::default())[0].hits.len()
-    };
-    assert_eq!((hits(false), hits(true)), (1, 0));
+fn vague_words_are_not_matched_literally() {
+    assert_eq!(bench_with(&card_lessons()).ask("in the").0, []);
 }

@@ -251,7 +251,7 @@ fn a_bank_that_is_too_large_keeps_the_first_ranking_and_is_named() {
 fn the_model_reads_a_bounded_part_of_a_long_prompt_that_has_its_question() {
     let (bench, model) = bench_favouring("arrives by post");
     let chat = |days: std::ops::Range<u32>| {
-        String::from_iter(days.map(|day| format!("We hiked up glacier {day} in dense fog. ")))
+        String::from_iter(days.map(|day| format!("We hiked up glacier {day} despite fog. ")))
     };
     let prompt = format!("{}{LOST_CARD}. {}", chat(0..20), chat(20..40));
     assert_eq!(best(&bench, &patient(&prompt)), Some(card_lessons()[1].id()));
