@@ -8,7 +8,7 @@ use std::{
     thread,
 };
 
-use folklore_protocol::{AuthorId, Lesson, LessonId, LessonKind, Standing, State};
+use folklore_protocol::{AuthorId, Lesson, LessonId, LessonKind, Standing, State, Voice};
 
 use super::{
     Explained, Hit, Listed, Offered, Query, RemoteHits, RemoteLesson, Wish,
@@ -35,7 +35,7 @@ use crate::search::{
 
 /// The newest slots of one topic in which versions are looked for. A whole corpus may share one title and task.
 pub(super) const MAX_TOPIC_SLOTS: usize = 1024;
-/// Outside private banks, unproven lessons by one set of other authors get at most this many hits while others remain.
+/// Unproven lessons by one set of other authors get at most this many hits while other candidates remain.
 pub(super) const MAX_HITS_PER_AUTHOR_SET: usize = 8;
 /// Over-fetch factor for the case that the per-author cap drops hits.
 const RANKED_PER_HIT: usize = 2;
@@ -306,7 +306,7 @@ impl Search<'_> {
             let count = counts.entry(hit.standing.authors.clone()).or_default();
             *count += 1;
             let is_own = hit.standing.authors.contains(&self.index.me);
-            let is_capped = hit.state == State::Unproven && !is_own && !self.is_in_private_bank(&hit.lesson.id());
+            let is_capped = hit.state == State::Unproven && !is_own && !self.is_by_member(&hit);
             let list = if is_capped && *count > MAX_HITS_PER_AUTHOR_SET { &mut overflow } else { &mut hits };
             list.push((rank, hit));
             if hits.len() == k {
@@ -319,10 +319,15 @@ impl Search<'_> {
         hits.into_iter().map(|(_, hit)| hit).collect()
     }
 
-    fn is_in_private_bank(&self, id: &LessonId) -> bool {
+    /// Whether a vouched member of a private bank taught the hit. Its own node does not cap it, so no other may.
+    fn is_by_member(&self, hit: &Hit) -> bool {
+        let id = &hit.lesson.id();
         let stored = self.inner.entry(id).and_then(|entry| entry.best_view(self.only)).map(|view| view.bank_number);
         let number = stored.or_else(|| self.inner.number(&self.remote.judged(id)?.bank));
-        number.is_some_and(|number| !self.inner.bank_states[usize::from(number)].info.is_public())
+        let Some(number) = number else { return false };
+        let bank = &self.inner.bank_states[usize::from(number)];
+        let is_vouched = |author: &AuthorId| bank.trust.roster.role(author).voice != Voice::Unvouched;
+        !bank.info.is_public() && hit.standing.authors.iter().any(is_vouched)
     }
 
     pub fn hit(&self, scored: &Scored) -> Option<Hit> {
