@@ -146,7 +146,8 @@ fn serve(stream: TcpStream, shared: &Shared) -> Option<()> {
                     thread::sleep(THINKS);
                 }
                 let content = (shared.script.lock().ok()?)(&request);
-                json!({"choices": [{"message": {"content": content}, "finish_reason": "stop"}]}).to_string()
+                let message = json!({"role": "assistant", "content": content});
+                json!({"choices": [{"message": message, "finish_reason": "stop"}]}).to_string()
             }
         };
         let head =
