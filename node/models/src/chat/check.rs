@@ -14,6 +14,7 @@ const DATE_BYTES: usize = "2000-01-01".len();
 
 /// What a check has found against a model.
 #[derive(Debug)]
+#[non_exhaustive]
 pub enum ModelProblem {
     /// The server refuses the key, or its account.
     Key(CallError),

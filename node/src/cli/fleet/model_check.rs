@@ -74,7 +74,7 @@ impl Finding {
             // A running daemon may have a key that this shell lacks.
             ModelProblem::Key(_) => self.key_source.is_some(),
             ModelProblem::Url(_) | ModelProblem::Unknown { .. } | ModelProblem::Retired { .. } => true,
-            ModelProblem::Retiring(_) | ModelProblem::Unchecked(_) => false,
+            _ => false,
         }
     }
 
@@ -131,6 +131,7 @@ impl Finding {
                  set' checks again, and '{set_model} --model-url URL' corrects the address",
                 cause(error)
             ),
+            (problem, _) => format!("the check of the model {model} at {url} found a problem: {problem:?}"),
         }
     }
 
