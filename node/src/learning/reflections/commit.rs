@@ -280,6 +280,7 @@ pub(super) fn project_lesson(Digest { source, transcript }: &Digest, note: &Note
     if source.is_graders_case() {
         let correction = source.correction.as_ref().map(|it| it.texts().join("\n")).unwrap_or_default();
         lesson.supplied.read_correction(caller, &correction);
+        lesson.supplied.set_judgement(note.judgement.clone());
     }
     let steps = transcript.steps.iter().flat_map(|step| [&step.think, &step.action, &step.observation]);
     let texts = steps.chain([&transcript.task, &source.instructions]).map(String::as_str);

@@ -1,7 +1,9 @@
 //! The ordinary words and codes of a correction, which a lesson keeps if its bank says so.
 //!
-//! The team writes its corrections, but it also names customers in them. So a word stays unless the run shows it to
-//! [identify someone](identities), or it is written and placed as a name is. Words with digits are left to [`codes`].
+//! The team writes its corrections, but it also names customers in them. A frequent word stays unless the run shows it
+//! to [identify someone](identities), or it is written and placed as a name is. A rare word stays only if something
+//! vouches for it: the application, its [usage], its form, or the writer's [`WordJudgement`]. Words with digits are left to
+//! [`codes`].
 
 mod codes;
 mod fields;
@@ -10,6 +12,7 @@ mod lexicon;
 mod sentence;
 #[cfg(test)]
 mod tests;
+mod usage;
 
 use std::{collections::BTreeSet, ops::Range};
 
@@ -18,10 +21,12 @@ use folklore_store::index::tokens::tokenize;
 use self::{
     codes::{RECORDS, RunCodes},
     identities::Identities,
-    lexicon::{Lexicon, WordClass},
+    lexicon::{Lexicon, WordClass, has_english_form},
     sentence::{Article, Case, PERSONS, Sentence, Word, sentences, tokens},
+    usage::Usage,
 };
 use super::{
+    judgement::WordJudgement,
     names::mentions_login,
     operator::Operator,
     placeholder,
@@ -44,54 +49,61 @@ pub(super) struct CorrectionWords {
     exact: BTreeSet<String>,
     /// The stems of the words that stay, so that a lesson may inflect them.
     stems: BTreeSet<String>,
+    /// All words of the correction that are not frequent English ones, in lower case.
+    rare: BTreeSet<String>,
     identities: Identities,
 }
 
 impl CorrectionWords {
-    pub fn of(sources: &Sources, operator: &Operator) -> Self {
+    /// `is_applications` knows the words in lower case that the bank's readers have already.
+    pub fn of(sources: &Sources, operator: &Operator, is_applications: &dyn Fn(&str) -> bool) -> Self {
         let correction = plain(&sources.correction);
         let mut run = RunReader::default();
         let corrected = sentences(&correction, &mut run.lexicon);
         run.read_prompts(operator, &corrected);
-        for task in &sources.tasks {
-            run.read(task, Side::Customer);
-        }
-        for step in sources.steps.iter().filter(|step| !operator.reads_documentation(step)) {
-            run.read(&step.think, Side::Agent);
-            run.read(step.words().unwrap_or(&step.action), Side::Agent);
-            run.read(&step.observation, Side::Customer);
-        }
+        run.read_conversation(sources, operator);
+        run.accept_terms(&sources.judgement, &corrected);
         run.read(&correction, Side::Grader);
         run.identities.forget(|word| operator.defines(word));
 
         let mut words = Self::default();
         let mut lower_case_names = Vec::new();
-        let mut placed_names = Vec::new();
+        let mut names = Vec::new();
         let secrets = possible_secrets(&correction);
         let is_about_login = mentions_login(&correction);
+        let is_known = |word: &str| is_applications(word) || operator.defines(word) || operator.has_prompted(word);
         for sentence in &corrected {
             for (at, word) in sentence.words.iter().enumerate() {
                 let may_be_secret = is_within(&range_in(&correction, word.text), &secrets)
                     || is_made_like_password(sentence, at)
                     || (is_about_login || is_in_entered_phrase(sentence, at)) && may_be_password(sentence, at);
                 let is_label = operator.has_label(word.text) && !run.identities.suspects(word.text);
-                if !is_label && run.may_name_customer(sentence, at, operator) {
-                    placed_names.push(word.text);
-                } else if is_label || !may_be_secret && run.keeps(sentence, at) {
+                let mut possible_names = run.possible_names(sentence, at);
+                possible_names.retain(|name| !is_known(&name.to_lowercase()));
+                if is_label || possible_names.is_empty() && !may_be_secret && run.keeps(sentence, at) {
                     words.add(word);
                 } else if word.case == Case::Lower && run.identities.suspects(word.text) {
                     lower_case_names.push(word.text);
+                }
+                names.extend(possible_names);
+                if word.class != WordClass::Common {
+                    words.rare.extend(segments(&word.lower).map(String::from));
                 }
             }
         }
         // The other rules take any word in lower case for a common noun.
         run.identities.confirm(&lower_case_names);
-        for name in placed_names {
-            words.exact.remove(name);
-            run.identities.add_name(name);
-        }
         run.identities.forget(|word| operator.defines(word));
+        names.extend(sources.judgement.names());
+        names.extend(segments(&correction).filter(|word| sources.judgement.is_name(word)));
+        for name in names {
+            run.identities.add_name(name, run.lexicon.class(name));
+        }
         Self { identities: run.identities, ..words }
+    }
+
+    pub fn is_rare(&self, lower: &str) -> bool {
+        self.rare.contains(lower)
     }
 
     fn add(&mut self, word: &Word) {
@@ -152,10 +164,9 @@ struct RunReader {
     lexicon: Lexicon,
     identities: Identities,
     codes: RunCodes,
-    /// The stems of the words that follow an article, or that are in lower case in a sentence with capitals.
-    nouns: BTreeSet<String>,
-    /// The stems of the words that name a kind of thing, as in "a chargeback".
-    kinds: BTreeSet<String>,
+    usage: Usage,
+    /// The words of the correction that stay on the writer's word, in lower case.
+    terms: BTreeSet<String>,
 }
 
 impl RunReader {
@@ -173,6 +184,28 @@ impl RunReader {
         }
     }
 
+    fn read_conversation(&mut self, sources: &Sources, operator: &Operator) {
+        for task in &sources.tasks {
+            self.read(task, Side::Customer);
+        }
+        for step in sources.steps.iter().filter(|step| !operator.reads_documentation(step)) {
+            self.read(&step.think, Side::Agent);
+            self.read(step.words().unwrap_or(&step.action), Side::Agent);
+            self.read(&step.observation, Side::Customer);
+        }
+    }
+
+    /// Accepts the writer's terms, except for frequent names and what the conversation shows as a possible name.
+    fn accept_terms(&mut self, judgement: &WordJudgement, correction: &[Sentence]) {
+        for word in correction.iter().flat_map(|sentence| &sentence.words) {
+            let is_word = matches!(word.case, Case::Lower | Case::Capitalised | Case::Upper);
+            let may_be_name = word.class == WordClass::Name || self.identities.suspects(word.text);
+            if is_word && !may_be_name && judgement.is_term(&word.lower) {
+                self.terms.insert(word.lower.clone());
+            }
+        }
+    }
+
     fn read(&mut self, text: &str, side: Side) {
         let text = plain(text);
         for field in fields::identifying(&text) {
@@ -182,34 +215,48 @@ impl RunReader {
         for sentence in sentences(&text, &mut self.lexicon) {
             self.identities.read(&sentence);
             self.codes.read(&sentence, side);
-            let has_capitals = sentence.words[0].text.starts_with(char::is_uppercase);
-            let is_noun = |word: &&Word| match word.case {
-                Case::Lower => has_capitals || word.follows_article,
-                _ => word.follows_article && side != Side::Grader,
-            };
-            self.nouns.extend(sentence.words.iter().filter(is_noun).map(|word| stem(&word.lower)));
-            let kinds = sentence.words.iter().filter(|word| word.article == Article::Generic);
-            self.kinds.extend(kinds.map(|word| stem(&word.lower)));
+            self.usage.read(&sentence, side);
         }
     }
 
-    /// Whether an uncommon word stands where a customer's name would, and nothing else shows it to be ordinary.
-    fn may_name_customer(&self, sentence: &Sentence, at: usize, operator: &Operator) -> bool {
+    /// The parts of a word that may be names, although another rule would keep them.
+    fn possible_names<'t>(&mut self, sentence: &Sentence<'t>, at: usize) -> Vec<&'t str> {
         let word = &sentence.words[at];
-        let is_word = matches!(word.case, Case::Lower | Case::Capitalised) && !word.is_grammatical();
-        if !sentence.is_english || !is_word || word.is(PERSONS) || pieces(&word.lower).all(is_listed) {
+        let is_word = matches!(word.case, Case::Lower | Case::Capitalised | Case::Upper) && !word.text.contains('.');
+        // In another language, nearly every word is rare.
+        if !sentence.is_english || !is_word || word.is(PERSONS) || self.terms.contains(&word.lower) {
+            return Vec::new();
+        }
+        if pieces(&word.lower).all(is_listed) {
+            let is_acronym = word.case == Case::Upper && word.text.len() <= MAX_ACRONYM_BYTES;
+            let is_ordinary = word.class == WordClass::Common || is_acronym || self.usage.is_ordinary(&word.lower);
+            return if is_ordinary { Vec::new() } else { segments(word.text).collect() };
+        }
+        let mut parts: Vec<&str> = segments(word.text).filter(|part| !is_listed(&part.to_lowercase())).collect();
+        if !self.is_in_customers_place(sentence, at) {
+            let needs_evidence = word.case == Case::Lower && word.class != WordClass::Common;
+            parts.retain(|part| needs_evidence && self.lacks_evidence(part));
+        }
+        parts
+    }
+
+    /// Whether a word in lower case is rare, and neither its usage nor its form shows it to be ordinary.
+    fn lacks_evidence(&mut self, word: &str) -> bool {
+        self.lexicon.class(word) == WordClass::Unknown && !self.usage.is_ordinary(word) && !has_english_form(word)
+    }
+
+    /// Whether a word stands where a customer's name would. Even a frequent word may be a name there.
+    fn is_in_customers_place(&self, sentence: &Sentence, at: usize) -> bool {
+        let word = &sentence.words[at];
+        if word.case == Case::Upper || word.is_grammatical() || word.is_derived() || self.usage.is_kind(&word.lower) {
             return false;
         }
-        let is_rare = word.class != WordClass::Common && !word.is_derived();
         let precedes_record = sentence.next(at).is_some_and(|next| next.is(RECORDS) || next.is("account"));
-        let is_owner = is_rare && word.article == Article::Definite && precedes_record;
+        let is_owner = word.class != WordClass::Common && word.article == Article::Definite && precedes_record;
         // A common noun in the singular would have an article.
-        let is_recipient = sentence.is_recipient(at) && !word.lower.ends_with('s') && !word.is_derived();
-        let is_ordinary = || {
-            let is_operators = operator.defines(&word.lower) || operator.has_prompted(&word.lower);
-            is_operators || self.kinds.contains(&stem(&word.lower))
-        };
-        (is_owner || is_recipient) && !is_ordinary()
+        let is_recipient = sentence.is_recipient(at) && !word.lower.ends_with('s');
+        let is_subject = at == 0 && sentence.next(0).is_some() && sentence.starts_with_singular_subject();
+        is_owner || is_recipient || is_subject && word.case == Case::Lower && !self.usage.is_ordinary(&word.lower)
     }
 
     /// Whether a lesson keeps the word at `at` in a sentence of the correction.
@@ -228,6 +275,9 @@ impl RunReader {
         if self.identities.identifies(word.text) {
             // The customer may be Mrs Baker, and the correction about "a baker".
             return word.case == Case::Lower && word.class == WordClass::Common && word.article == Article::Generic;
+        }
+        if self.terms.contains(&word.lower) {
+            return true;
         }
         let is_suspected = self.identities.suspects(word.text);
         match word.case {
@@ -261,7 +311,8 @@ impl RunReader {
         if self.identities.is_proper_name(&word.lower) || self.identities.suspects(word.text) {
             return !may_be_name && word.is_derived();
         }
-        !may_be_name || is_common && word.is_derived() || self.nouns.contains(&stem(&word.lower))
+        let has_form = if is_common { word.is_derived() } else { has_english_form(&word.lower) };
+        !may_be_name || has_form || self.usage.is_ordinary(&word.lower)
     }
 
     /// Whether a capitalised word inside a sentence names a thing, as in "a Schengen visa" and "the Network team".
@@ -282,7 +333,7 @@ impl RunReader {
         }
         let is_means = sentence.previous(range.start).is_some_and(|word| word.is("on via use using"));
         let is_suspected = name.iter().any(|word| self.identities.suspects(word.text));
-        let is_noun = name.len() == 1 && (is_means || self.nouns.contains(&stem(&first.lower)));
+        let is_noun = name.len() == 1 && (is_means || self.usage.is_ordinary(&first.lower));
         first.article == Article::Generic || !is_suspected && (first.follows_article || is_noun)
     }
 }

@@ -16,6 +16,7 @@ mod conversation;
 mod correction;
 mod documentation;
 mod injected;
+mod judgement;
 mod labels;
 mod lists;
 mod marker;
@@ -48,6 +49,7 @@ pub(crate) use self::{
     caller::{Caller, GATEWAY_AGENT, is_local_work},
     conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
     injected::{INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
+    judgement::WordJudgement,
     operator::{Operator, OperatorText},
     passages::redacted_passages,
     redactions::{Redactions, SUPPLIED_VALUE, redact_run, redacted},

@@ -4,12 +4,15 @@ use std::collections::BTreeSet;
 
 use folklore_store::run::Step;
 
+use super::judgement::WordJudgement;
+
 /// The texts that a vocabulary is made from, once the lesson's bank and so its operator are known.
 #[derive(Debug, Default, Clone)]
 pub(super) struct Sources {
     pub tasks: Vec<String>,
     pub steps: Vec<Step>,
     pub correction: String,
+    pub judgement: WordJudgement,
     /// Whether a grader has judged the run, with or without a correction.
     pub is_graded: bool,
     /// Whether it is a graded run in which no customer spoke.

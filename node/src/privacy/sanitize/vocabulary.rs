@@ -92,17 +92,24 @@ impl Vocabulary {
             tools_in(sentence).for_each(|name| vocabulary.add_identifier(name.as_str()));
         }
         vocabulary.labels = Labels::of(sources, operator, &vocabulary.data, strictness);
-        if strictness == Strictness::CorrectionWords && !sources.correction.is_empty() {
-            vocabulary.correction = CorrectionWords::of(sources, operator);
-        }
-        if sources.is_program {
-            let answers = sources.steps.iter().filter_map(Step::words);
-            for text in sources.tasks.iter().chain([&sources.correction]).map(String::as_str).chain(answers) {
-                vocabulary.add_subject(text);
-            }
-        }
         for text in &sources.published {
             vocabulary.add_text(text);
+        }
+        let keeps_correction = strictness == Strictness::CorrectionWords && !sources.correction.is_empty();
+        if keeps_correction {
+            let is_applications = |word: &str| vocabulary.has(word) || !vocabulary.labels.find(word).is_empty();
+            vocabulary.correction = CorrectionWords::of(sources, operator, &is_applications);
+        }
+        if sources.is_program {
+            vocabulary.add_subject(&sources.correction);
+            if keeps_correction {
+                // A name of the correction must not pass because a lesson writes it in lower case.
+                vocabulary.common_nouns.retain(|word| !vocabulary.correction.is_rare(word));
+            }
+            let answers = sources.steps.iter().filter_map(Step::words);
+            for text in sources.tasks.iter().map(String::as_str).chain(answers) {
+                vocabulary.add_subject(text);
+            }
         }
         vocabulary
     }

@@ -2,14 +2,16 @@
 
 use std::{collections::HashSet, sync::LazyLock};
 
-/// Words of grammar in English, German, French, Spanish, Portuguese, Italian and Dutch. None is a value.
+/// Words of grammar in English. None is a value.
 const FUNCTION_WORDS: &str = "a about above after again against all already also an and another are as at be because \
     been before being below between both but by can cannot comes could did do does during each either else even every \
     for from given goes had has have here how if in inside instead into is it its itself just lives may might more \
     most must no none nor not now of off on one only or other our out over own per please rather shall should since \
     so some still such than that the their them then there these they this those through to too under unless until up \
     us used via was we were what when whenever where whether which while who whose why will with within without would \
-    yes yet you your argument flag option parameter value variable \
+    yes yet you your argument flag option parameter value variable";
+/// The same in German, French, Spanish, Portuguese, Italian and Dutch.
+const FOREIGN_FUNCTION_WORDS: &str = "\
     aber aus bei bitte das dem den der des die ein eine einen für immer ist kann mit muss nicht niemals oder sich und \
     von werden wird wir zum avec dans de doit du est et jamais la le les par pas pour sur toujours un une con cuando \
     debe del desde el en es los nunca para por que siempre una com deve do não sempre che della deve il altijd het \
@@ -39,13 +41,15 @@ const TECHNICAL_WORDS: &str = include_str!("common_words.txt");
 const EVERYDAY_WORDS: &str = include_str!("everyday_words.txt");
 
 static COMMON: LazyLock<HashSet<&str>> = LazyLock::new(|| {
-    [TECHNICAL_WORDS, EVERYDAY_WORDS, FUNCTION_WORDS].iter().flat_map(|it| it.split_whitespace()).collect()
+    let lists = [TECHNICAL_WORDS, EVERYDAY_WORDS, FUNCTION_WORDS, FOREIGN_FUNCTION_WORDS];
+    lists.into_iter().flat_map(|it| it.split_whitespace()).collect()
 });
 
 /// For each letter, the letters that follow it in some technical or function word, as bits.
 static PAIRS: LazyLock<[u32; 26]> = LazyLock::new(|| {
     let mut pairs = [0; 26];
-    for (first, second) in [TECHNICAL_WORDS, FUNCTION_WORDS].into_iter().flat_map(letter_pairs) {
+    for (first, second) in [TECHNICAL_WORDS, FUNCTION_WORDS, FOREIGN_FUNCTION_WORDS].into_iter().flat_map(letter_pairs)
+    {
         pairs[first] |= 1 << second;
     }
     pairs
@@ -115,8 +119,19 @@ const fn filter_hash(word: &[u8]) -> usize {
 }
 
 pub(crate) fn is_function_word(word: &str) -> bool {
-    static WORDS: LazyLock<HashSet<&str>> = LazyLock::new(|| FUNCTION_WORDS.split(' ').collect());
+    static WORDS: LazyLock<HashSet<&str>> =
+        LazyLock::new(|| FUNCTION_WORDS.split(' ').chain(FOREIGN_FUNCTION_WORDS.split(' ')).collect());
     word.len() <= 10 && WORDS.contains(word.to_lowercase().as_str())
+}
+
+pub(super) fn is_english_function_word(word: &str) -> bool {
+    static WORDS: LazyLock<HashSet<&str>> = LazyLock::new(|| FUNCTION_WORDS.split(' ').collect());
+    WORDS.contains(word.to_lowercase().as_str())
+}
+
+/// Whether the vocabulary has a word in lower case in this very form.
+pub(super) fn is_headword(word: &str) -> bool {
+    COMMON.contains(word)
 }
 
 /// Whether a run of letters is an abbreviation, a common word, a regular form of one, or two of them joined.

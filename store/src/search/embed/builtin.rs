@@ -46,6 +46,8 @@ struct Table {
     scales: Vec<f32>,
     rows: &'static [u8],
     pieces: Pieces,
+    /// One piece on each line.
+    vocabulary: &'static str,
 }
 
 impl Table {
@@ -69,6 +71,7 @@ impl Table {
             scales: scales.iter().map(|scale| f32::from_le_bytes(*scale)).collect(),
             rows,
             pieces: Pieces::new(tokens.split('\n')),
+            vocabulary: tokens,
         })
     }
 
@@ -137,6 +140,16 @@ impl BuiltinEmbedder {
         let mut tokens = 0;
         Table::get()?.pieces.for_each(text, |_| tokens += 1);
         Ok(tokens)
+    }
+
+    /// The whole words of the vocabulary that have this ending.
+    ///
+    /// # Errors
+    ///
+    /// If the table is malformed.
+    pub fn words_ending_in(&self, ending: &str) -> Result<Vec<&'static str>, EmbedError> {
+        let pieces = Table::get()?.vocabulary.lines();
+        Ok(pieces.filter(|piece| piece.ends_with(ending) && !piece.starts_with("##")).collect())
     }
 }
 

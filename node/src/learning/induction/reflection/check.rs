@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     learning::induction::{answer, quotation::single_spaced, render::QUOTE},
-    privacy::sanitize::{brief, placeholder},
+    privacy::sanitize::{WordJudgement, brief, placeholder},
     recall::triggers::reflected_phrases,
     scope::{Os, PathPattern, StatedScope, split_patterns},
     service::chat::Prompt,
@@ -84,6 +84,7 @@ struct Checker<'a> {
     reflection: &'a Reflection,
     /// The conversation as the model saw it, in [`masked_line`] form.
     texts: Vec<(Voice, String)>,
+    judgement: WordJudgement,
 }
 
 impl Reflection {
@@ -102,7 +103,8 @@ impl Reflection {
             .into_iter()
             .chain(corrections)
             .map(|(voice, text)| (voice, masked_line(&sent(text))));
-        let checker = Checker { reflection: self, texts: texts.collect() };
+        let judgement = WordJudgement::new(&strings(&lists, "names"), &strings(&lists, "terms"));
+        let checker = Checker { reflection: self, texts: texts.collect(), judgement };
         let mut checked = Checked { report: checker.report(&lists), ..Checked::default() };
         for (value, number) in operations.iter().take(self.max_operations()).zip(1..) {
             match checker.operation(value) {
@@ -119,6 +121,15 @@ impl Reflection {
             }
         }
         checked
+    }
+}
+
+/// The strings in one of an answer's lists. A model without a schema may give a single string instead.
+fn strings<'a>(lists: &'a BTreeMap<String, Value>, name: &str) -> Vec<&'a str> {
+    match lists.get(name) {
+        Some(Value::Array(items)) => items.iter().filter_map(Value::as_str).collect(),
+        Some(Value::String(item)) => vec![item.as_str()],
+        _ => Vec::new(),
     }
 }
 
@@ -235,6 +246,7 @@ impl Checker<'_> {
             risky: written.risky.unwrap_or_default(),
             safety: written.safety.unwrap_or_default(),
             personal: written.personal.unwrap_or_default(),
+            judgement: self.judgement.clone(),
             scope: StatedScope {
                 paths: shown_paths(&written.paths.unwrap_or_default(), &searched),
                 os: written.os.filter(|name| Os::named(name).is_some()),

@@ -13,7 +13,7 @@ use folklore_protocol::LessonId;
 use serde::Deserialize;
 
 pub(crate) use self::digest::{Correction, Digest, Inquiry, Remark, Source, Transcript, is_bare_message};
-use crate::{api::ReportVerdict, scope::StatedScope};
+use crate::{api::ReportVerdict, privacy::sanitize::WordJudgement, scope::StatedScope};
 
 /// The most operations that one reflection may ask for.
 const MAX_OPERATIONS: usize = 3;
@@ -97,6 +97,8 @@ pub(crate) struct Note {
     pub safety: bool,
     pub personal: bool,
     pub scope: StatedScope,
+    /// What the model says about the words of the run's correction.
+    pub judgement: WordJudgement,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]

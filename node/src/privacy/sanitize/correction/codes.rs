@@ -137,7 +137,9 @@ fn is_written_as_code(sentence: &Sentence, at: usize) -> bool {
         let is_cased = piece.chars().all(|c| c.is_ascii_digit() || c.is_uppercase() || c.is_lowercase());
         is_cased && (piece.len() <= MAX_PREFIX_BYTES || !piece.contains(char::is_lowercase))
     };
-    let is_mixed = word.text.split(['-', '.', '_']).any(|part| pieces(part).count() > 2 && part.len() > 5);
+    let is_hexadecimal = word.text.strip_prefix("0x").is_some_and(|digits| u16::from_str_radix(digits, 16).is_ok());
+    let is_mixed =
+        !is_hexadecimal && word.text.split(['-', '.', '_']).any(|part| pieces(part).count() > 2 && part.len() > 5);
     let is_date = pieces(word.text).filter(|piece| is_digits(piece)).count() > 2;
     !is_group && !is_mixed && !is_date && !word.gap.ends_with(['#', '+']) && pieces(word.text).all(is_code_piece)
 }

@@ -21,7 +21,7 @@ const STREETS: &str = "street st road rd avenue ave lane drive boulevard blvd co
 /// A shorter number or foreign word equals a part of someone's data by chance.
 const MIN_DISTINCT_BYTES: usize = 3;
 
-/// All in lower case.
+/// All in lower case, except for `removed`.
 #[derive(Debug, Default, Clone)]
 pub(super) struct Identities {
     /// The words that a field or a sentence gives as a person's.
@@ -32,6 +32,8 @@ pub(super) struct Identities {
     suspected: BTreeSet<String>,
     /// The words that are capitalised inside a sentence and have no article.
     proper_names: BTreeSet<String>,
+    /// The words that go wherever they stand. One in lower case goes in any case, and another only as it is written.
+    removed: BTreeSet<String>,
 }
 
 impl Identities {
@@ -83,8 +85,11 @@ impl Identities {
         }
     }
 
-    pub fn add_name(&mut self, name: &str) {
-        self.certain.extend(distinct_words(name));
+    /// Removes a word from lessons. The name Mark does not remove the verb.
+    pub fn add_name(&mut self, word: &str, class: WordClass) {
+        let lower = word.to_lowercase();
+        let is_everyday = class == WordClass::Common && is_listed(&lower);
+        self.removed.insert(if is_everyday { word.to_owned() } else { lower });
     }
 
     /// Makes the suspected parts of these words certain.
@@ -95,6 +100,7 @@ impl Identities {
 
     pub fn forget(&mut self, is_harmless: impl Fn(&str) -> bool) {
         self.certain.retain(|word| !is_harmless(word));
+        self.removed.retain(|word| !is_harmless(&word.to_lowercase()));
     }
 
     /// Whether a part of `token` is certainly a person's.
@@ -113,10 +119,14 @@ impl Identities {
 
     /// The places where `text` certainly identifies someone. A word that `is_ordinary` counts only beside another one.
     pub fn find(&self, text: &str, is_ordinary: impl Fn(&str) -> bool) -> Vec<Range<usize>> {
-        if self.certain.is_empty() {
+        if self.certain.is_empty() && self.removed.is_empty() {
             return Vec::new();
         }
-        let is_certain = |range: &Range<usize>| self.certain.contains(&text[range.clone()].to_lowercase());
+        let is_removed = |word: &str| self.removed.contains(word) || self.removed.contains(&word.to_lowercase());
+        let is_certain = |range: &Range<usize>| {
+            let word = &text[range.clone()];
+            is_removed(word) || self.certain.contains(&word.to_lowercase())
+        };
         let words: Vec<Range<usize>> = word_ranges(text).filter(is_certain).collect();
         let counts_alone = |range: &Range<usize>| {
             let word = &text[range.clone()];
@@ -126,7 +136,7 @@ impl Identities {
             let begins_other_name =
                 text[range.end..].strip_prefix(' ').is_some_and(|it| it.starts_with(char::is_uppercase));
             let is_distinct = !is_listed(&lower) || self.full_names.contains(&lower) && !begins_other_name;
-            is_distinct && !is_suffix && !is_ordinary(word)
+            is_removed(word) || is_distinct && !is_suffix && !is_ordinary(word)
         };
         let groups = words.chunk_by(|one, next| next.start - one.end == 1);
         let names = groups.filter(|group| group.len() > 1 || counts_alone(&group[0]));

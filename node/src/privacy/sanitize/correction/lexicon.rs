@@ -7,7 +7,7 @@ use std::{collections::HashMap, sync::LazyLock};
 
 use folklore_store::embed::{BuiltinEmbedder, Embedder};
 
-use crate::privacy::sanitize::words::{is_digits, is_listed, pieces};
+use crate::privacy::sanitize::words::{is_digits, is_headword, is_listed, pieces};
 
 /// Points in the embedder's space around which given names and surnames lie.
 const EXEMPLARS: &str = "john david peter michael kevin maria sarah anna emma jessica linda ahmed ali olga ivan hans \
@@ -15,9 +15,21 @@ const EXEMPLARS: &str = "john david peter michael kevin maria sarah anna emma je
     rossi cohen nguyen wang liu kim sato";
 /// The mean cosine to the nearest exemplars from which a token is a name. Many names below it are words too.
 const MIN_NAME_SIMILARITY: f32 = 0.18;
+/// The same for a token that looks like a form of a listed word, as Porter does.
+const MIN_LISTED_NAME_SIMILARITY: f32 = 0.22;
 const NEAREST_EXEMPLARS: usize = 5;
 /// Without its ending, a name is too often some short token.
 const MIN_STEM_BYTES: usize = 5;
+const PREFIXES: [&str; 6] = ["", "un", "re", "non", "over", "pre"];
+/// Endings, each with what it replaces.
+const ENDINGS: [(&str, &str); 9] =
+    [("", ""), ("s", ""), ("ies", "y"), ("ed", ""), ("ed", "e"), ("ing", ""), ("ing", "e"), ("ers", ""), ("able", "")];
+const MIN_ROOT_BYTES: usize = 4;
+/// Names often share a shorter ending with words.
+const SHARED_ENDING_BYTES: usize = 6;
+/// Few names are so long, so one frequent word with the same ending is enough. A shorter word needs two.
+const LONG_WORD_BYTES: usize = 11;
+const MAX_COMPARED_WORDS: usize = 8;
 
 static EXEMPLAR_VECTORS: LazyLock<Vec<Vec<f32>>> = LazyLock::new(|| EXEMPLARS.split(' ').filter_map(vector).collect());
 
@@ -42,12 +54,39 @@ impl Lexicon {
     }
 }
 
+/// Whether a rare word in lower case is formed as English words are, and as few names are.
+pub(super) fn has_english_form(word: &str) -> bool {
+    word.is_ascii() && (has_frequent_root(word) || ends_like_frequent_words(word))
+}
+
+/// As "rebook" and "refundable" have.
+fn has_frequent_root(word: &str) -> bool {
+    let is_frequent = |root: String| root.len() >= MIN_ROOT_BYTES && classify(&root) == WordClass::Common;
+    PREFIXES.iter().filter_map(|prefix| word.strip_prefix(prefix)).any(|rest| {
+        let mut roots =
+            ENDINGS.iter().filter_map(|(ending, replaced)| Some(format!("{}{replaced}", rest.strip_suffix(ending)?)));
+        roots.any(is_frequent)
+    })
+}
+
+/// As "cardiology" ends like "biology" and "sociology", and like no frequent name.
+fn ends_like_frequent_words(word: &str) -> bool {
+    let Some(start) = word.len().checked_sub(SHARED_ENDING_BYTES) else { return false };
+    let others = BuiltinEmbedder::new().words_ending_in(&word[start..]).unwrap_or_default();
+    let needed = if word.len() >= LONG_WORD_BYTES { 1 } else { 2 };
+    others.len() >= needed && others.iter().take(MAX_COMPARED_WORDS).all(|other| classify(other) == WordClass::Common)
+}
+
 fn classify(word: &str) -> WordClass {
     if is_digits(word) {
         return WordClass::Unknown;
     }
-    if word.len() == 1 || is_listed(word) {
+    if word.len() == 1 || is_headword(word) {
         return WordClass::Common;
+    }
+    if is_listed(word) {
+        let is_name = vector(word).is_some_and(|vector| name_similarity(&vector) >= MIN_LISTED_NAME_SIMILARITY);
+        return if is_name { WordClass::Name } else { WordClass::Common };
     }
     let stems = ["s", "es", "d", "ed", "ing"].into_iter().filter_map(|ending| word.strip_suffix(ending));
     let mut forms = [word].into_iter().chain(stems.filter(|stem| stem.len() >= MIN_STEM_BYTES));

@@ -8,7 +8,7 @@ use super::lexicon::{Lexicon, WordClass};
 use crate::privacy::sanitize::{
     terms::is_term,
     text::range_in,
-    words::{among, is_function_word, pieces},
+    words::{among, is_english_function_word, is_function_word, pieces},
 };
 
 /// Nouns that a person's name may follow, in a sentence or as the key of a field.
@@ -110,6 +110,11 @@ impl Word<'_> {
     pub fn is_grammatical(&self) -> bool {
         let is_negated = ["'t ", "’t "].iter().any(|ending| self.rest.starts_with(ending));
         is_negated || self.is("he she") || is_function_word(self.text)
+    }
+
+    /// Whether it is a function word of another language. In English, "Della" and "van" are not grammar.
+    pub fn is_foreign_grammar(&self) -> bool {
+        self.text.len() > 2 && is_function_word(self.text) && !is_english_function_word(self.text)
     }
 
     pub fn is_possessive(&self) -> bool {
@@ -226,6 +231,9 @@ pub(super) fn sentences<'t>(text: &'t str, lexicon: &mut Lexicon) -> Vec<Sentenc
     let mut current: Vec<Word> = Vec::new();
     for mut word in words {
         word.opens_noun_phrase = Article::of(&word.lower, is_english) != Article::None;
+        if is_english && word.is_foreign_grammar() {
+            word.class = WordClass::Unknown;
+        }
         match current.last() {
             Some(previous) if word.starts_sentence(previous) => sentences.push(std::mem::take(&mut current)),
             Some(previous) => word.follow(previous, is_english),

@@ -6,7 +6,8 @@ use folklore_protocol::{Evidence, LessonDraft, LessonKind};
 use folklore_store::run::Step;
 
 use crate::privacy::sanitize::{
-    Caller, Operator, OperatorText, Reason, Redactions, Strictness, Supplied, mask_message, private_values_of,
+    Caller, Operator, OperatorText, Reason, Redactions, Strictness, Supplied, WordJudgement, mask_message,
+    private_values_of,
 };
 
 #[derive(Clone, Copy)]
@@ -18,6 +19,9 @@ struct Case<'a> {
     /// The result of the run's only call. Empty for a run without tools.
     record: &'a str,
     correction: &'a str,
+    /// The lists in the writer's answer.
+    names: &'a [&'a str],
+    terms: &'a [&'a str],
 }
 
 const NEW_BANK: Case = Case {
@@ -27,6 +31,8 @@ const NEW_BANK: Case = Case {
     task: "Please help.",
     record: r#"{"ok": true}"#,
     correction: "That was wrong.",
+    names: &[],
+    terms: &[],
 };
 
 impl Case<'_> {
@@ -44,6 +50,7 @@ impl Case<'_> {
         let mut supplied = Supplied::of_work(self.caller, &task, [&step]);
         supplied.read_correction(self.caller, &correction);
         supplied.set_writers_input([&task, self.record, &correction]);
+        supplied.set_judgement(WordJudgement::new(self.names, self.terms));
         supplied.set_strictness(self.strictness);
         supplied.set_operator(Arc::new(operator));
         supplied.keep_vocabulary();
@@ -163,6 +170,90 @@ fn an_uncommon_word_in_a_customers_place_needs_other_evidence() {
     let case = Case { correction: "Book it to the chargeback account.", ..NEW_BANK };
     assert_eq!(Case { task: "I want a chargeback.", ..case }.copy(), case.correction);
     assert_eq!(Case { prompt: "You handle chargeback requests.", ..case }.copy(), case.correction);
+}
+
+const PLACES: [&str; 10] = [
+    "Waive the fee for NAME.",
+    "Refund NAME first.",
+    "NAME needed a refund.",
+    "Offer NAME a voucher.",
+    "Close the NAME account.",
+    "Book NAME's parcel to the reserve.",
+    "Explain to NAME the reason.",
+    "Return the fee NAME was charged.",
+    "The buyer (NAME) gets a voucher.",
+    "Wrong buyer: NAME",
+];
+
+/// Asserts that a name goes from each of the places, as it is given and in lower case.
+fn assert_name_goes(case: Case, name: &str) {
+    for place in PLACES {
+        for name in [name, &name.to_lowercase()] {
+            Case { correction: &place.replace("NAME", name), ..case }.assert_loses(name);
+        }
+    }
+}
+
+#[test]
+fn a_name_that_only_the_correction_has_goes_from_every_place() {
+    // Rare, frequent, with an English ending, like a listed word, foreign grammar, compound, double and accented.
+    for name in ["Brandvold", "Jennifer", "Zhaoling", "Porter", "Della", "Fairweather", "Okoro-Vik", "Sævarsson"] {
+        assert_name_goes(NEW_BANK, name);
+    }
+}
+
+#[test]
+fn a_name_that_is_also_a_word_goes_if_the_writer_lists_it() {
+    for name in ["Summers", "Frost", "Mark Page", "IKE"] {
+        assert_name_goes(Case { names: &[name], terms: &[name], ..NEW_BANK }, name);
+    }
+}
+
+#[test]
+fn a_listed_name_does_not_take_the_words_that_resemble_it() {
+    let case = Case { correction: "Refund Will Page.", names: &["Will Page", "the Page family"], ..NEW_BANK };
+    let lesson = "A family will need the first page.";
+    assert_eq!(case.stored(lesson).content, lesson);
+}
+
+#[test]
+fn a_lesson_cannot_keep_a_name_by_changing_its_case() {
+    for caller in [Caller::Customer, Caller::Program] {
+        for (correction, lesson) in [("Pay Okoro.", "Pay okoro."), ("Pay okoro.", "Pay OKORO.")] {
+            assert_eq!(Case { caller, correction, ..NEW_BANK }.stored(lesson).content, "Pay [REDACTED:value].");
+        }
+    }
+}
+
+#[test]
+fn a_rare_word_stays_only_if_something_vouches_for_it() {
+    let case = Case { correction: "Order a blood test for patients on warfarin.", ..NEW_BANK };
+    case.assert_loses("warfarin");
+    for case in [
+        Case { terms: &["Warfarin"], ..case },
+        Case { task: "I take warfarin.", ..case },
+        Case { task: "my warfarin ran out", ..case },
+        Case { prompt: "You answer questions on warfarin.", ..case },
+        Case { correction: "Never change a warfarin dose.", ..case },
+        Case { correction: "Refer them to cardiology, and waive the fee for rebooking.", ..case },
+        Case { correction: "Wipe it with Intune, and restart Outlook.", terms: &["Intune", "Outlook"], ..case },
+        Case { correction: "Error 0x80AF needs a restart.", ..case },
+    ] {
+        assert_eq!(case.copy(), case.correction);
+    }
+}
+
+#[test]
+fn the_writer_cannot_vouch_for_a_known_name_an_id_or_a_password() {
+    for (task, correction, private) in [
+        ("It is for Brandvold.", "Refund brandvold first.", "brandvold"),
+        ("Help.", "Refund Mrs Brandvold first.", "Brandvold"),
+        ("Help.", "Refund jennifer first.", "jennifer"),
+        ("Help.", "Refund order W2378.", "W2378"),
+        ("Help.", "Log in with walrus.", "walrus"),
+    ] {
+        Case { task, correction, terms: &[private], ..NEW_BANK }.assert_loses(private);
+    }
 }
 
 #[test]

@@ -12,6 +12,7 @@ use folklore_store::run::Run;
 use super::Supplied;
 use crate::privacy::sanitize::{
     audit::TRACKED_TAG,
+    judgement::WordJudgement,
     marker::Fingerprint,
     names::{mentions_credential, mentions_login},
     placeholder,
@@ -46,6 +47,11 @@ impl Supplied {
         }
     }
 
+    /// Gives what the lesson's writer says about the words of the correction.
+    pub fn set_judgement(&mut self, judgement: WordJudgement) {
+        Arc::make_mut(&mut self.context_mut().vocabulary_sources).judgement = judgement;
+    }
+
     /// The words of a draft that would count as credentials, and are none.
     pub(super) fn false_credentials(&self, draft: &LessonDraft, is_wary: bool) -> Vec<String> {
         // A lesson that has waited lost its credentials then, while its run was known.
@@ -78,7 +84,7 @@ impl Supplied {
             return false;
         }
         let was_read = input.contains(&lower) || segments(&lower).any(|word| !is_listed(word) && input.contains(word));
-        // Where nobody speaks of logging in, a phrase is a part of a sentence.
+        // "Phrase" means a passphrase only if the lesson or its run mentions a login.
         let is_about_language = || lesson.contains("phrase") && !mentions_login(lesson) && !mentions_login(input);
         !was_read || is_about_language()
     }
