@@ -13,9 +13,6 @@ use folklore_protocol::{
 use super::claim_keys::{Claims, author_prefix};
 use crate::{search::index::SlotSet, storage::bank::BankInfo};
 
-/// What an unproven lesson's weight is of a trusted one's. A lesson that is offered without claims has it too.
-pub(super) const UNPROVEN_WEIGHT: f32 = 0.95;
-
 /// The catalogue's state for one bank.
 pub(super) struct BankState {
     pub info: BankInfo,
@@ -84,7 +81,7 @@ impl BankState {
     /// The multiplier of a lesson's score. A lesson is trusted at its author's node while it is unproven elsewhere. The
     /// members of a private bank rank it as its author does, or each site would prefer its own lessons.
     pub fn ranking_weight(&self, state: State, weight: f32) -> f32 {
-        if state == State::Unproven && !self.info.is_public() { weight / UNPROVEN_WEIGHT } else { weight }
+        if state == State::Unproven && !self.info.is_public() { weight / Assessment::UNPROVEN_FACTOR } else { weight }
     }
 
     /// `assessment` with its [ranking weight](Self::ranking_weight).

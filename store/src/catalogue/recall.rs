@@ -21,7 +21,8 @@ use super::{
     rescan::{apply_scan_results, find_secrets, matching_rule},
     search::{MAX_HITS_PER_AUTHOR_SET, RemoteLessons, Search},
     secret_in,
-    shortlist::{Embedded, Shortlist},
+    shortlist::{Embedded, FirstStage},
+    term_corpus::TermCorpora,
     versions::{is_taught_directly, latest_first},
 };
 use crate::{
@@ -195,19 +196,22 @@ fn answer(
             only: inner.only(options),
             excluded_tasks: excluded_tasks(&options.exclude_tasks),
             prepared,
+            corpora: TermCorpora::default(),
         };
         if let Some(recalled) = by_signature_alone(&search) {
             return recalled;
         }
-        if std::mem::take(&mut may_rerank)
-            && let Some(shortlist) = Shortlist::of(&search)
-        {
-            drop(inner);
-            embedded = shortlist.embed();
-            continue;
-        }
-        let reranked = embedded.take().and_then(|embedded| embedded.into_ranking(&search));
-        let ranked = reranked.unwrap_or_else(|| search.rank(widened.as_ref().unwrap_or(options)));
+        let first_stage = if std::mem::take(&mut may_rerank) { FirstStage::of(&search) } else { None };
+        let ranked = match first_stage {
+            Some(FirstStage::Open(shortlist)) => {
+                drop(inner);
+                embedded = shortlist.embed();
+                continue;
+            }
+            Some(FirstStage::Decided(ranked)) => Some(ranked),
+            None => embedded.take().and_then(|embedded| embedded.into_ranking(&search)),
+        };
+        let ranked = ranked.unwrap_or_else(|| search.rank(widened.as_ref().unwrap_or(options)));
         let chosen = ranked.hits.iter().chain(&ranked.nearest).filter_map(Scored::slot);
         let mut to_hide = find_secrets(index, &inner.pending_rescan(chosen));
         if to_hide.is_empty() {

@@ -40,6 +40,7 @@ impl Inner {
             dependent.extend(alike.map(|it| it.id));
         }
         self.refresh_all(store, number, dependent, &mut effects);
+        self.wake_indexer();
     }
 
     fn refresh_all(&mut self, store: &Store, number: u16, lessons: BTreeSet<LessonId>, effects: &mut Effects) {

@@ -70,9 +70,13 @@ fn coverage(reranker: &Reranker, inner: &Inner) -> (SlotSet, Vec<String>) {
 
 /// The slots that wait for their vectors. This is derived from the catalogue, so a crash loses no work.
 pub(super) fn backlog(reranker: &Reranker, inner: &Inner) -> Vec<u32> {
-    let Some(vectors) = inner.ranker.other_vectors(reranker.identity()) else { return Vec::new() };
     let (covered, _) = coverage(reranker, inner);
-    covered.iter().filter(|slot| !vectors.contains(*slot)).collect()
+    without_vectors(reranker, inner, &covered)
+}
+
+fn without_vectors(reranker: &Reranker, inner: &Inner, slots: &SlotSet) -> Vec<u32> {
+    let Some(vectors) = inner.ranker.other_vectors(reranker.identity()) else { return Vec::new() };
+    slots.iter().filter(|slot| !vectors.contains(*slot)).collect()
 }
 
 /// A stored lesson's vectors. `None` if they are missing or damaged.
@@ -82,7 +86,7 @@ pub(super) fn stored_vectors(reranker: &Reranker, inner: &Inner, slot: u32) -> O
 
 pub(super) fn progress(reranker: &Reranker, inner: &Inner) -> RerankProgress {
     let (covered, large_banks) = coverage(reranker, inner);
-    let waiting = backlog(reranker, inner).len();
+    let waiting = without_vectors(reranker, inner, &covered).len();
     RerankProgress {
         embedded: covered.len() - waiting,
         waiting,

@@ -8,11 +8,10 @@ use std::{
     thread,
 };
 
-use folklore_protocol::{AuthorId, Lesson, LessonId, LessonKind, Standing, State, Voice};
+use folklore_protocol::{Assessment, AuthorId, Lesson, LessonId, LessonKind, Standing, State, Voice};
 
 use super::{
     Explained, Hit, Listed, Offered, Query, RemoteHits, RemoteLesson, Wish,
-    bank_state::UNPROVEN_WEIGHT,
     command_match::names_command,
     entries::Entry,
     index::Index,
@@ -21,7 +20,7 @@ use super::{
     state::Inner,
     tags::{support, tagged},
     task_key,
-    term_corpus::TermCorpus,
+    term_corpus::{Group, TermCorpora},
     tool_match::for_tool_error,
 };
 use crate::sameness::is_same_text;
@@ -29,7 +28,7 @@ use crate::search::{
     index::{SlotSet, lexical::Statistics},
     recall::{
         EmptyReason, External, ExternalVectors, Keys, Lookups, RankOptions, Ranked, Scored, Source, TASK_KINDS,
-        Versions, beside, is_gated,
+        Versions, beside, gate_decided, is_gated,
     },
 };
 
@@ -69,34 +68,31 @@ pub(super) struct Search<'a> {
     pub excluded_tasks: BTreeSet<u64>,
     /// The vectors of an external embedder, if one is in use.
     pub prepared: Option<&'a ExternalVectors>,
+    pub corpora: TermCorpora,
 }
 
 impl Search<'_> {
     /// Ranks by similarity. Procedures can far outnumber task lessons, so each group has its own term statistics and
     /// threshold.
     pub fn rank(&self, options: &Wish) -> Ranked {
-        const PROCEDURES: &[LessonKind] = &[LessonKind::Procedure];
         if !self.has_procedures() {
-            return self.rank_in(options, &LessonKind::ALL, true);
+            return self.rank_in(options, Group::All, true);
         }
         if options.kinds.is_empty() {
             let of =
-                |kinds: &[LessonKind]| self.rank_in(&Wish { kinds: kinds.to_vec(), ..options.clone() }, kinds, false);
-            let both = beside(of(TASK_KINDS), of(PROCEDURES), rank_limit(options), is_gated(options.min_score));
+                |group: Group| self.rank_in(&Wish { kinds: group.kinds().to_vec(), ..options.clone() }, group, false);
+            let both =
+                beside(of(Group::Tasks), of(Group::Procedures), rank_limit(options), is_gated(options.min_score));
             // The split by kind is not the caller's filter, so it must not be reported as `Filtered`.
-            let whole = |_| self.rank_in(options, &LessonKind::ALL, true).reason.unwrap_or(EmptyReason::BelowThreshold);
+            let whole = |_| self.rank_in(options, Group::All, true).reason.unwrap_or(EmptyReason::BelowThreshold);
             Ranked { reason: both.reason.map(whole), ..both }
         } else if options.kinds.iter().all(|kind| TASK_KINDS.contains(kind)) {
-            self.rank_in(options, TASK_KINDS, true)
+            self.rank_in(options, Group::Tasks, true)
         } else if options.kinds.iter().all(|kind| *kind == LessonKind::Procedure) {
-            self.rank_in(options, PROCEDURES, true)
+            self.rank_in(options, Group::Procedures, true)
         } else {
-            self.rank_in(options, &LessonKind::ALL, true)
+            self.rank_in(options, Group::All, true)
         }
-    }
-
-    fn term_corpus(&self, kinds: &[LessonKind]) -> TermCorpus {
-        TermCorpus::of(self.inner, self.inner.searched(self.options, kinds))
     }
 
     fn has_procedures(&self) -> bool {
@@ -110,16 +106,33 @@ impl Search<'_> {
         let options = self.options;
         let versions: Versions<'_> = &|source| self.all_versions(source);
         let externals = self.remote.externals(|_| true);
-        let mut ranked = self.inner.ranker.rescore(lessons, cosines, options.min_score, &externals, versions);
-        if options.kinds.is_empty() && self.has_procedures() {
-            let procedures = self.rank(&Wish { kinds: vec![LessonKind::Procedure], ..options.clone() });
-            ranked = beside(ranked, procedures, rank_limit(options), is_gated(options.min_score));
-        }
+        let rescored = self.inner.ranker.rescore(lessons, cosines, options.min_score, &externals, versions);
+        let mut ranked = self.with_procedures(rescored);
         if ranked.hits.is_empty() {
+            let eligible = self.inner.eligible(options, &self.excluded_tasks);
+            let may_be_filtered = eligible.len() < self.inner.ranker.len() || !externals.is_empty();
             // Only a gated ranking finds out whether a filter is to blame.
-            ranked.reason = self.rank(options).reason.or(Some(EmptyReason::BelowThreshold));
+            let reason = if may_be_filtered { self.rank(options).reason } else { None };
+            ranked.reason = reason.or(Some(EmptyReason::BelowThreshold));
         }
         ranked
+    }
+
+    /// Like [`Search::rank`], from an ungated ranking of the task lessons that needs no re-ranker.
+    pub fn gate(&self, lessons: Ranked) -> Ranked {
+        let gated = gate_decided(lessons, self.options.min_score);
+        // An empty result needs its reason and its nearest miss.
+        if gated.hits.is_empty() { self.rank(self.options) } else { self.with_procedures(gated) }
+    }
+
+    /// Adds the procedures to a ranking of the task lessons, unless the caller has chosen the kinds.
+    fn with_procedures(&self, lessons: Ranked) -> Ranked {
+        let options = self.options;
+        if !options.kinds.is_empty() || !self.has_procedures() {
+            return lessons;
+        }
+        let procedures = self.rank(&Wish { kinds: vec![LessonKind::Procedure], ..options.clone() });
+        beside(lessons, procedures, rank_limit(options), is_gated(options.min_score))
     }
 
     /// The lessons with the title and task of `source`, and its rivals. Reads no lesson but that one.
@@ -137,8 +150,7 @@ impl Search<'_> {
     }
 
     /// Ranks with the term statistics of the lessons of the kinds in `group`.
-    fn rank_in(&self, options: &Wish, group: &[LessonKind], blames_filter: bool) -> Ranked {
-        let corpus = self.term_corpus(group);
+    fn rank_in(&self, options: &Wish, group: Group, blames_filter: bool) -> Ranked {
         let inner = self.inner;
         // If the query names an error, recovery lessons are found by signature only.
         let skip_recoveries = self.query.may_contain_error() && is_gated(self.options.min_score);
@@ -156,7 +168,7 @@ impl Search<'_> {
             k: rank_limit(options),
             min_score: options.min_score,
             filter: (eligible.len() < inner.ranker.len()).then_some(&*eligible),
-            corpus: corpus.borrowed(),
+            corpus: self.corpora.get(inner, self.options, group),
             weight: Some(&|slot| if eligible.contains(slot) { self.weight(slot) } else { 0.0 }),
             tie: Some(&|source| self.id(source).map_or([0; 32], |id| id.0)),
             diversity: options.diversity,
@@ -196,8 +208,8 @@ impl Search<'_> {
 
     fn rank_all_kinds(&self, options: &RankOptions<'_>, externals: &[External<'_>]) -> Ranked {
         let remote = self.remote.statistics_of(&[]);
-        let corpus = self.term_corpus(&LessonKind::ALL);
-        let options = RankOptions { corpus: corpus.borrowed(), ..*options };
+        let corpus = self.corpora.get(self.inner, self.options, Group::All);
+        let options = RankOptions { corpus, ..*options };
         self.inner.ranker.rank_across(
             &self.query.passages,
             self.prepared,
@@ -399,7 +411,7 @@ impl RemoteLessons<'_> {
     /// The lessons as ranker input. Those that are not admitted keep their position but get weight 0.
     pub fn externals(&self, admits: impl Fn(&Lesson) -> bool) -> Vec<External<'_>> {
         let pairs = self.offers.iter().zip(&self.texts).map(|(Offered { lesson, .. }, text)| {
-            let weight = self.judged(&lesson.id()).map_or(UNPROVEN_WEIGHT, |it| it.assessment.weight);
+            let weight = self.judged(&lesson.id()).map_or(Assessment::UNPROVEN_FACTOR, |it| it.assessment.weight);
             External { task: &lesson.task, text, weight: if admits(lesson) { weight } else { 0.0 } }
         });
         pairs.collect()
@@ -446,7 +458,7 @@ fn unrated_hit(offer: &Offered) -> Hit {
     };
     new_hit(
         Listed { lesson: offer.lesson.clone(), state: State::Unproven, standing },
-        UNPROVEN_WEIGHT,
+        Assessment::UNPROVEN_FACTOR,
         Some(offer.peer),
     )
 }

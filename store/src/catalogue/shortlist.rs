@@ -37,7 +37,14 @@ pub(super) struct Shortlist {
     is_far_behind: bool,
 }
 
-impl Shortlist {
+/// The first ranking of a search that may be re-ranked.
+pub(super) enum FirstStage {
+    /// The final ranking, because the first hit is clear.
+    Decided(Ranked),
+    Open(Shortlist),
+}
+
+impl FirstStage {
     /// `None` if the search is not to be re-ranked. The model reads only English, and errors are matched by their text.
     pub fn of(search: &Search<'_>) -> Option<Self> {
         let Search { inner, query, options, .. } = search;
@@ -48,13 +55,19 @@ impl Shortlist {
             return None;
         }
         let [remote_tasks, _] = &search.remote.statistics;
-        if inner.searched(options, TASK_KINDS).len().max(remote_tasks.documents) > reranker.max_lessons {
+        let lessons = inner.searched(options, TASK_KINDS).len().max(remote_tasks.documents);
+        if lessons > reranker.max_lessons || search.has_nothing_in_scope() {
             return None;
         }
         let kinds = if options.kinds.is_empty() { TASK_KINDS.to_vec() } else { options.kinds.clone() };
         let ranked =
             search.rank(&Wish { k: options.k.max(CANDIDATES), min_score: Some(0.0), kinds, ..Wish::clone(options) });
-        if is_decisive(&ranked.hits) {
+        let first = search.lesson(ranked.hits.first()?.source)?;
+        let text = first.text();
+        if is_decisive(&ranked.hits) || query.passages.are_keywords_of(&format!("{}\n{text}", first.task)) {
+            return Some(Self::Decided(search.gate(ranked)));
+        }
+        if is_foreign(&text) {
             return None;
         }
         let mut candidates = Vec::new();
@@ -62,17 +75,15 @@ impl Shortlist {
             let vectors = scored.slot().and_then(|slot| stored_vectors(&reranker, inner, slot));
             candidates.push(Candidate { lesson: search.lesson(scored.source)?, slot: scored.slot(), vectors });
         }
-        let texts: Vec<[String; 2]> = candidates.iter().map(|it| [it.lesson.task.clone(), it.lesson.text()]).collect();
-        let [task, text] = texts.first()?;
-        if is_foreign(text) || query.passages.are_keywords_of(&format!("{task}\n{text}")) {
-            return None;
-        }
-        let excerpts = inner.ranker.excerpts(&query.passages, &texts);
+        let externals = search.remote.externals(|_| true);
+        let excerpts = inner.ranker.excerpts(&query.passages, &ranked.hits[..candidates.len()], &externals);
         let is_far_behind =
             !unembedded(&candidates).is_empty() && backlog(&reranker, inner).len() > MAX_AWAITED_BACKLOG;
-        Some(Self { reranker, request, ranked, candidates, excerpts, is_far_behind })
+        Some(Self::Open(Shortlist { reranker, request, ranked, candidates, excerpts, is_far_behind }))
     }
+}
 
+impl Shortlist {
     /// Waits for the model, so no lock may be held. A failure is noted in the query.
     pub fn embed(mut self) -> Option<Embedded> {
         match self.await_vectors() {

@@ -220,6 +220,10 @@ impl Inner {
             bank_state.listed.set(slot, live.is_some_and(|state| !is_hidden(state)));
         }
         self.shown.set(slot, anywhere);
+    }
+
+    /// Tells the re-ranker's indexer that other lessons may be recallable now.
+    pub(super) fn wake_indexer(&self) {
         if let Some(reranker) = &self.reranker {
             reranker.indexer.wake();
         }
@@ -364,6 +368,8 @@ impl Inner {
             self.entries.set(slot, Entry { gone: true, ..entry });
         }
         self.show(slot);
+        // Its bank may now be small enough to be embedded.
+        self.wake_indexer();
         self.embedders.remove(slot);
         // The catalogue file's claims are looked up by slot, so move them to the in-memory set.
         for (number, keys) in claims {

@@ -3,10 +3,43 @@
 //! The index also has withdrawn lessons and other banks. Both differ between the members of a bank, whose scores would
 //! then differ too.
 
+use std::sync::OnceLock;
+
 use folklore_protocol::LessonKind;
 
-use super::state::Inner;
-use crate::search::index::{SlotSet, lexical::Corpus};
+use super::{Wish, state::Inner};
+use crate::search::{
+    index::{SlotSet, lexical::Corpus},
+    recall::TASK_KINDS,
+};
+
+/// The kinds of lessons that share term statistics.
+#[derive(Clone, Copy)]
+pub(super) enum Group {
+    Tasks,
+    Procedures,
+    All,
+}
+
+impl Group {
+    pub fn kinds(self) -> &'static [LessonKind] {
+        match self {
+            Self::Tasks => TASK_KINDS,
+            Self::Procedures => &[LessonKind::Procedure],
+            Self::All => &LessonKind::ALL,
+        }
+    }
+}
+
+/// One search's corpus for each [`Group`], built at its first use.
+#[derive(Default)]
+pub(super) struct TermCorpora([OnceLock<TermCorpus>; 3]);
+
+impl TermCorpora {
+    pub fn get(&self, inner: &Inner, options: &Wish, group: Group) -> Corpus<'_> {
+        self.0[group as usize].get_or_init(|| TermCorpus::of(inner, inner.searched(options, group.kinds()))).borrowed()
+    }
+}
 
 /// An owned [`Corpus`], in the form that is cheapest to count.
 pub(super) enum TermCorpus {

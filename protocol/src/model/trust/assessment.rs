@@ -155,6 +155,8 @@ pub(super) struct Testimony {
 impl Assessment {
     /// The limit on [`Assessment::key_records`].
     pub const MAX_KEY_RECORDS: usize = 64;
+    /// The factor in the [weight](Assessment::weight) of every unproven lesson.
+    pub const UNPROVEN_FACTOR: f32 = 0.95;
 
     /// The records from which another node can assess the lesson, most important first.
     ///

@@ -15,7 +15,6 @@ const HELPED_STEP: f32 = 0.05;
 /// Applied once per net opposing voice, for up to eight voices.
 const HURT_FACTOR: f32 = 0.8;
 const DISPUTED_FACTOR: f32 = 0.5;
-const UNPROVEN_FACTOR: f32 = 0.95;
 /// All that unvouched opposition can do to a vouched lesson. It still ranks above an unvouched one.
 const CONTESTED_FACTOR: f32 = 0.98;
 const UNVOUCHED_FACTOR: f32 = 0.97;
@@ -30,7 +29,7 @@ pub(crate) fn score(net: i64, disputed: bool, corroborated: bool) -> (State, f32
     } else if corroborated || net > 0 {
         (State::Trusted, weight)
     } else {
-        (State::Unproven, weight * UNPROVEN_FACTOR)
+        (State::Unproven, weight * Assessment::UNPROVEN_FACTOR)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Literal matching of a query that is an identifier or a few keywords, such as `page_limit`.
 //!
-//! So short a query has too little meaning for a cosine, and too few words for the gate. Whoever sends it wants the
+//! So short a query has too little meaning for a cosine, and too few words for the gate. Its sender wants the
 //! lessons that contain it.
 
 use super::{Scored, Source};

@@ -33,7 +33,7 @@ pub(crate) use passages::Passages;
 pub use procedures::{TASK_KINDS, beside};
 pub(crate) use ranker::{Document, erase_in_closed_spaces, has_space, list_spaces, remove_unused_spaces};
 pub use ranker::{Ranker, RankerError};
-pub(crate) use rescoring::is_decisive;
+pub(crate) use rescoring::{gate_decided, is_decisive};
 pub use shared::SharedRanker;
 pub use types::{External, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Source};
 pub(crate) use types::{ExternalVectors, Lookups, Versions};

@@ -22,7 +22,7 @@ use crate::parallel;
 use crate::search::embed::{EmbedError, Embedder, EmbedderIdentity};
 use crate::search::index::SlotSet;
 use crate::search::index::dense::{DenseError, DenseIndex, Key, SpaceOnDisk, VectorFileError};
-use crate::search::index::lexical::{LexicalIndex, Statistics, Strangers, TermCounts, WeightedBag};
+use crate::search::index::lexical::{Corpus, LexicalIndex, Statistics, Strangers, TermCounts, WeightedBag};
 
 /// The minimum number of candidates from each index. Generous, because fusion and weights reorder them.
 const POOL_MIN: usize = 64;
@@ -466,9 +466,35 @@ impl Ranker {
         Ranked { hits, folded, pool, nearest, reason, embedder_error, query }
     }
 
-    /// What a transformer should read of `query`, given the task and the text of its best hits.
-    pub(crate) fn excerpts(&self, query: &Passages, lessons: &[[String; 2]]) -> Vec<String> {
-        excerpts::choose(&*self.embedder, &self.space.gate, query, lessons)
+    /// What a transformer should read of `query`, given its best `hits` among the indexed lessons and `externals`.
+    pub(crate) fn excerpts(&self, query: &Passages, hits: &[Scored], externals: &[External<'_>]) -> Vec<String> {
+        excerpts::choose(query, || {
+            let vectors = query.embed(&*self.embedder).unwrap_or_default();
+            // Without a bank's statistics, a word weighs by its rarity in the language.
+            let words = self.lexical.weigh_by(&query.terms, &[], Corpus::Only(&SlotSet::default()));
+            let scorer = Scorer::new(&self.space.gate, query, &vectors, words, hits.len());
+            excerpts::margins(&scorer, hits.iter().filter_map(|hit| self.compare(&scorer, hit.source, externals)))
+        })
+    }
+
+    /// Compares an English lesson with a query, in the ranker's own space. Only an external lesson is embedded.
+    fn compare(&self, scorer: &Scorer<'_>, source: Source, externals: &[External<'_>]) -> Option<Pair> {
+        let mut pair = Pair { is_english: true, ..Pair::default() };
+        match source {
+            Source::Slot(slot) => {
+                pair.length = self.lexical.count_terms(&scorer.words, slot, &mut pair.counts);
+                self.space.dense.similarities(scorer.vectors, slot, &mut pair.cosines);
+            }
+            Source::External(at) => {
+                let external = externals.get(at)?;
+                let texts = [external.task, external.text];
+                let terms = TermCounts::new(&texts);
+                pair.length = terms.length();
+                pair.counts = scorer.query.terms.counts_in(&terms);
+                pair.cosines = cosines(scorer.vectors, &self.embedder.embed(&texts).unwrap_or_default());
+            }
+        }
+        Some(pair)
     }
 
     /// Reorders and gates an ungated ranking among `externals`, given a transformer's cosines for its leading hits.

@@ -19,13 +19,25 @@ const BAR: f32 = 0.2;
 pub(super) const LEAD_RULE: LeadRule = LeadRule::new(0.2, 2.0, 0.25);
 /// A first hit with this lead over the second, and this far above the gate's threshold, needs no second opinion.
 const DECISIVE_LEAD: f32 = 0.1;
-const DECISIVE_MARGIN: f32 = 0.25;
+const DECISIVE_MARGIN: f32 = LeadRule::FUSED.max_rise;
 
 /// Whether an ungated first ranking is so clear that the model would hardly ever change its first hit.
 pub(crate) fn is_decisive(hits: &[Scored]) -> bool {
     let Some(first) = hits.first() else { return true };
     let second = hits.get(1).map_or(0.0, |scored| scored.score);
     first.gate.margin() >= DECISIVE_MARGIN && first.score - second >= DECISIVE_LEAD
+}
+
+/// Applies the gate to an ungated ranking whose first hit is decisive or literal, and so meets the lead rule.
+pub(crate) fn gate_decided(first: Ranked, min_score: Option<f32>) -> Ranked {
+    let mut hits: Vec<(Scored, Vec<Source>)> = first.hits.into_iter().zip(first.folded).collect();
+    hits.retain(|(scored, _)| passes(scored, min_score));
+    let (hits, folded) = hits.into_iter().unzip();
+    Ranked { hits, folded, ..first }
+}
+
+fn passes(scored: &Scored, min_score: Option<f32>) -> bool {
+    !is_gated(min_score) || (scored.relevant && min_score.is_none_or(|min| scored.score >= min))
 }
 
 /// A lesson's scores, given the model's cosine.
@@ -74,9 +86,7 @@ pub(super) fn rescore(
     hits.extend(
         rest.into_iter().map(|(scored, folded)| (Scored { score: scored.score.min(lowest), ..scored }, folded)),
     );
-    if is_gated(min_score) {
-        hits.retain(|(scored, _)| scored.relevant && min_score.is_none_or(|min| scored.score >= min));
-    }
+    hits.retain(|(scored, _)| passes(scored, min_score));
     let nearest = nearest.filter(|_| hits.is_empty());
     let (hits, folded) = hits.into_iter().unzip();
     Ranked { hits, folded, nearest, ..first }

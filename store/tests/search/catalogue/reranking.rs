@@ -154,6 +154,21 @@ fn other_languages_errors_keywords_and_clear_matches_are_not_reranked() {
 }
 
 #[test]
+fn a_clear_match_has_the_same_hits_and_reason_as_without_the_model() {
+    let (bench, _) = bench_favouring("arrives by post");
+    for text in ["bank card", CARD_ADVICE[9]] {
+        for min_score in [None, Some(0.0), Some(0.6), Some(2.0)] {
+            let [with_model, without] = [patient(text), Query::new(text)].map(|query| {
+                let options = Wish { k: 5, min_score, ..Wish::default() };
+                let recalled = bench.catalogue.recall_query(&query, &[options], &RemoteHits::default()).remove(0);
+                (Vec::from_iter(recalled.hits.iter().map(|hit| (hit.lesson.id(), hit.score))), recalled.reason)
+            });
+            assert_eq!(with_model, without, "{text}, {min_score:?}");
+        }
+    }
+}
+
+#[test]
 fn erasing_a_lesson_drops_its_vector() {
     let (bench, model) = bench_favouring("arrives by post");
     let lesson = &card_lessons()[1];
