@@ -7,7 +7,7 @@
 //! conversation's lock.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     fs,
     io::{BufRead, BufReader},
     path::{Path, PathBuf},
@@ -59,6 +59,8 @@ pub(super) struct Journals {
     /// The journals that were created since the start, and after the first search all others.
     names: Mutex<NameIndex>,
     are_all_named: Mutex<bool>,
+    /// The ids of all journals, from the first search on. No other lock is taken while this one is held.
+    ids: Mutex<Option<BTreeSet<String>>>,
 }
 
 /// What the file system says about a journal.
@@ -71,7 +73,13 @@ pub(crate) struct JournalFile {
 
 impl Journals {
     pub fn new(dir: PathBuf) -> Self {
-        Self { dir, slots: Mutex::default(), names: Mutex::default(), are_all_named: Mutex::new(false) }
+        Self {
+            dir,
+            slots: Mutex::default(),
+            names: Mutex::default(),
+            are_all_named: Mutex::new(false),
+            ids: Mutex::default(),
+        }
     }
 
     /// Runs `work` with exclusive access to a journal, which may not exist yet.
@@ -89,9 +97,32 @@ impl Journals {
             (true, false) => self.names.lock().remove(origin),
             _ => {}
         }
+        // A listing may miss a file that is being renamed, so every use of a journal notes its id.
+        self.note_id(id, journal.exists());
         let result = result?;
         *cached = Some(journal).filter(|journal| journal.exists() && !journal.ended);
         Ok(result)
+    }
+
+    fn note_id(&self, id: &str, exists: bool) {
+        let mut ids = self.ids.lock();
+        let Some(ids) = ids.as_mut() else { return };
+        if exists {
+            ids.insert(id.to_owned());
+        } else {
+            ids.remove(id);
+        }
+    }
+
+    /// Whether the id of any journal starts with `prefix`. Only the first call lists the directory.
+    pub fn has_prefix(&self, prefix: &str) -> Result<bool, FileError> {
+        let mut known = self.ids.lock();
+        let ids = match known.take() {
+            Some(ids) => ids,
+            None => self.files()?.into_iter().map(|file| file.id).collect(),
+        };
+        let next = known.insert(ids).range(prefix.to_owned()..).next();
+        Ok(next.is_some_and(|id| id.starts_with(prefix)))
     }
 
     /// The conversations that have this name. The first call reads the first line of every journal.

@@ -39,8 +39,11 @@ impl Conversations {
         }
         // The hook of the latest step may have given up on the daemon.
         self.replay(None)?;
-        let files = self.journals.files()?;
         let key = project_key(projects);
+        if !self.journals.has_prefix(&key)? {
+            return Ok(None);
+        }
+        let files = self.journals.files()?;
         let names = names_in(text);
         for file in files.iter().filter(|file| file.id.starts_with(&key) && file.idle < REMEMBERED_FOR) {
             let visit = self.trace(&file.id)?;
@@ -69,7 +72,7 @@ impl Conversations {
             return Ok(false);
         }
         let start = project_key(&origin.projects()) + &origin.session_key();
-        Ok(origin.visit.is_some() || self.journals.files()?.iter().any(|file| file.id.starts_with(&start)))
+        Ok(origin.visit.is_some() || self.journals.has_prefix(&start)?)
     }
 
     /// The conversation from which a visit was made.
