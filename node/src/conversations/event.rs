@@ -1,6 +1,6 @@
 //! The request and response of `POST /v1/hook`, which are the same for every agent.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Instant};
 
 use folklore_formats::task;
 use folklore_protocol::Outcome;
@@ -88,6 +88,9 @@ pub(crate) struct Event {
     /// How many events a client on another machine has dropped since it last said so. The daemon adds them to its health.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) dropped: Option<u64>,
+    /// When the client stops waiting for the reply. It travels in [`Event::WAIT_HEADER`], which older daemons ignore.
+    #[serde(skip)]
+    pub(crate) deadline: Option<Instant>,
 }
 
 /// A checkout that a call works in from a folder above it.
@@ -199,6 +202,8 @@ pub(crate) struct Reply {
 }
 
 impl Event {
+    pub(crate) const WAIT_HEADER: &str = "Folklore-Wait-Ms";
+
     pub(crate) fn new(id: String, origin: Origin, kind: Kind) -> Self {
         Self {
             id,
@@ -220,6 +225,7 @@ impl Event {
             files: Vec::new(),
             checkouts: Vec::new(),
             dropped: None,
+            deadline: None,
         }
     }
 

@@ -1,6 +1,9 @@
 //! Describes the conversation that lessons are selected for.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
 use folklore_protocol::BankId;
 
@@ -45,6 +48,8 @@ pub(crate) struct Audience<'a> {
     pub is_hook: bool,
     /// The agent asked for lessons, and so gets the weaker matches that are not injected unasked.
     pub is_explicit: bool,
+    /// When the caller goes on without the lessons, if it has said so.
+    pub deadline: Option<Instant>,
 }
 
 impl Audience<'_> {
@@ -65,6 +70,12 @@ impl Audience<'_> {
             is_limited: false,
             is_hook: false,
             is_explicit: false,
+            deadline: None,
         }
+    }
+
+    /// How much longer the caller waits.
+    pub fn time_left(&self) -> Duration {
+        self.deadline.map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(Instant::now()))
     }
 }

@@ -208,15 +208,15 @@ impl Selector<'_> {
 
     fn task_matches(&mut self, task: &str, with_project: bool) -> Vec<Candidate> {
         let task = self.without_boilerplate(task);
-        let query = self.task_query(&task);
+        let query = self.refine(Query::new(&task));
         self.ask_holders(&query, with_project, None);
-        self.best_for_task(&task, &query)
+        self.best_for_task(&task, &self.reranked(query))
     }
 
     /// Like [`Self::task_matches`], but no holder is asked.
     fn stored_matches(&self, task: &str) -> Vec<Candidate> {
         let task = self.without_boilerplate(task);
-        self.best_for_task(&task, &self.task_query(&task))
+        self.best_for_task(&task, &self.reranked(self.refine(Query::new(&task))))
     }
 
     fn without_boilerplate(&self, task: &str) -> String {
@@ -224,9 +224,11 @@ impl Selector<'_> {
         if may_have_boilerplate { self.state.boilerplate.strip(task) } else { task.to_owned() }
     }
 
-    fn task_query(&self, task: &str) -> Query {
-        let time = if self.eligibility.audience.is_explicit { RERANK_EXPLICIT } else { RERANK_UNASKED };
-        self.refine(Query::new(task)).rerank_within(timing::wait(time))
+    /// Gives the re-ranker at most half of the caller's remaining time, so that the first ranking can still reach it.
+    fn reranked(&self, query: Query) -> Query {
+        let audience = &self.eligibility.audience;
+        let usual = if audience.is_explicit { RERANK_EXPLICIT } else { RERANK_UNASKED };
+        query.rerank_within(timing::wait(usual).min(audience.time_left() / 2))
     }
 
     fn best_for_task(&self, task: &str, query: &Query) -> Vec<Candidate> {
@@ -298,6 +300,7 @@ impl Selector<'_> {
         if with_project {
             plan.add_ranking_searches(self.eligibility.projects());
         }
+        plan.fit_into(audience.time_left());
         let responses = tokio::runtime::Handle::current().block_on(plan.ask(&self.library.engine));
         let gathered = responses.judge(catalogue, query);
         self.selection.note = gathered.note();

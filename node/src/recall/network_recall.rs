@@ -144,6 +144,15 @@ impl Plan {
         self.0.extend(added);
     }
 
+    /// Waits for the holders no longer than a caller can who has only `time_left`. A fifth stays for the reply.
+    pub fn fit_into(&mut self, time_left: Duration) {
+        let limit_ms = u64::try_from((time_left - time_left / 5).as_millis()).unwrap_or(u64::MAX);
+        for search in &mut self.0 {
+            // With 0, the answer would not say that the holders were silent.
+            search.within_ms = search.within_ms.min(limit_ms.max(1));
+        }
+    }
+
     /// Adds the searches of another query.
     pub fn append(&mut self, other: Self) {
         self.0.extend(other.0);

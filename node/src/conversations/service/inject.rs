@@ -38,6 +38,7 @@ impl Conversations {
             os: event.origin.os,
             tools: &event.tools,
             loaded: &event.loaded,
+            deadline: event.deadline,
             ..self.audience(session)
         };
         // A sandbox may have one prompt, which can come before its hooks start or its first fetch ends.

@@ -137,6 +137,16 @@ impl Client {
         self.exchange(self.request(Method::POST, route).json(body)).await
     }
 
+    /// Like [`Self::try_post`], with one more header.
+    pub async fn try_post_with<T: DeserializeOwned>(
+        &self,
+        route: &str,
+        body: &impl Serialize,
+        (name, value): (&str, String),
+    ) -> Result<T, CallError> {
+        self.exchange(self.request(Method::POST, route).header(name, value).json(body)).await
+    }
+
     /// Like [`Self::try_post`], for a `GET` route.
     pub async fn try_get<T: DeserializeOwned>(&self, route: &str) -> Result<T, CallError> {
         self.exchange(self.request(Method::GET, route)).await

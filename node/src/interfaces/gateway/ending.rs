@@ -58,14 +58,14 @@ impl Tracker {
     fn runs_to_end(&self, labels: &Labels, latest: Option<&Receipt>) -> Vec<Receipt> {
         let mut table = self.table.lock();
         if let Some(receipt) = latest {
-            let is_known = table.open.values().any(|it| it.is_named_in(receipt));
+            let is_known = table.open.values().rev().any(|it| it.is_named_in(receipt));
             if !is_known && labels.project.as_ref().is_none_or(|project| *project == receipt.project) {
                 let id = table.next_id();
-                table.open.insert(id, Conversation::from_receipt(labels, &self.recorder.scope, receipt));
+                table.insert(id, Conversation::from_receipt(labels, &self.recorder.scope, receipt));
             }
         }
         let mut runs: Vec<Receipt> = Vec::new();
-        for conversation in conversations_of_run(&mut table, labels) {
+        for conversation in conversations_of_run(&table, labels) {
             if !runs.iter().any(|run| conversation.is_in_run_of(run)) {
                 runs.push(conversation.receipt());
             }
@@ -103,6 +103,9 @@ impl Tracker {
                 let origin = &conversation.channel.origin;
                 runs.entry(origin.session.clone()).or_default().entry(origin.branch.clone()).or_default();
             }
+        }
+        if runs.is_empty() {
+            return;
         }
         for conversation in table.open.values_mut() {
             let origin = &conversation.channel.origin;
@@ -163,8 +166,10 @@ impl Tracker {
     /// Forgets the conversation that was idle longest, and returns its size.
     pub fn evict(&self, table: &mut Table) -> usize {
         let Some(oldest) = table.oldest() else { return 0 };
-        self.end_here(table, |id, _| id == oldest);
-        table.open.remove(&oldest).map_or(0, |conversation| conversation.size_bytes())
+        if table.open[&oldest].is_running() {
+            self.end_here(table, |id, _| id == oldest);
+        }
+        table.remove(oldest).map_or(0, |conversation| conversation.size_bytes())
     }
 }
 
@@ -184,9 +189,9 @@ fn conclude(conversations: &mut [&mut Conversation], outcome: Option<Outcome>) -
 /// The conversations that the end of a named run applies to.
 ///
 /// If the name was used before, those are the ones without an outcome. If all have one, it is the latest.
-fn conversations_of_run<'a>(table: &'a mut Table, labels: &Labels) -> Vec<&'a mut Conversation> {
-    let mut named: Vec<_> =
-        table.open.values_mut().filter(|it| it.is_reported && labels.continues(&it.labels)).collect();
+fn conversations_of_run<'a>(table: &'a Table, labels: &'a Labels) -> Vec<&'a Conversation> {
+    let mut named: Vec<_> = table.continued_by(labels).map(|(_, it)| it).filter(|it| it.is_reported).collect();
+    named.reverse();
     if named.iter().all(|it| it.has_outcome) {
         return Vec::from_iter(named.pop());
     }
@@ -241,9 +246,10 @@ mod tests {
             let mut table = Table::default();
             for (id, &(run, has_outcome)) in (0..).zip(&runs) {
                 let conversation = conversation(&labels(&[("folklore-run", run)]));
-                table.open.insert(id, Conversation { has_outcome, latest_request: id, ..conversation });
+                table.insert(id, Conversation { has_outcome, latest_request: id, ..conversation });
             }
-            let ending = conversations_of_run(&mut table, &labels(&[("folklore-run", "run")]));
+            let named = labels(&[("folklore-run", "run")]);
+            let ending = conversations_of_run(&table, &named);
             assert_eq!(ending.iter().map(|it| it.latest_request).collect::<Vec<u64>>(), expected, "{runs:?}");
         }
     }

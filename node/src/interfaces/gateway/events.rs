@@ -1,7 +1,7 @@
 //! The events of a conversation on their way to the daemon, and the order in which they must arrive.
 
 use folklore_protocol::Outcome;
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, time::Instant};
 
 use crate::{
     api::Grade,
@@ -120,11 +120,12 @@ impl Batch {
         self.events.push((event, None));
     }
 
-    /// Adds an event whose reply the request waits for.
-    pub fn push_awaited(&mut self, id: String, kind: Kind, tools: impl FnOnce() -> Vec<String>) -> PendingText {
+    /// Adds an event whose reply the request waits for until `deadline`.
+    pub fn push_awaited(&mut self, id: String, kind: Kind, tools: Vec<String>, deadline: Instant) -> PendingText {
         let mut event = self.event(id, kind);
+        event.deadline = Some(deadline.into_std());
         // Any reply may carry the briefing, if an earlier one was late.
-        event.tools = tools();
+        event.tools = tools;
         let (sender, text) = oneshot::channel();
         self.events.push((event, Some(sender)));
         text

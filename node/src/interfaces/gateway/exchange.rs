@@ -115,7 +115,7 @@ impl Exchange {
         }
         if !is_action && !self.receipt.is_reported {
             // The call was not an agent's, so the table need not keep it.
-            self.tracker.table.lock().open.remove(&self.conversation);
+            self.tracker.table.lock().remove(self.conversation);
             return None;
         }
         let outline = ReplyOutline::new(&reply, self.marks.len(), self.chain);

@@ -118,7 +118,7 @@ impl Tracker {
         let channel = if may_join { Some(self.join_run(labels, deadline).await) } else { None };
         let (mut exchange, unreported, treatment) = self.begin(&call, anchor.as_ref(), channel, is_task);
         if let Some(unreported) = unreported {
-            exchange.await_texts(report::send(self, &call, unreported), deadline).await;
+            exchange.await_texts(report::send(self, &call, unreported, deadline), deadline).await;
         }
         let additions = spots(&call, &exchange.additions);
         exchange.prompt = call.prompt;
@@ -203,7 +203,7 @@ impl Tracker {
         let request = table.next_id();
         let position = table.locate(call, anchor);
         let continued = match position.known {
-            Some(id) if !position.is_branch => table.open.remove_entry(&id),
+            Some(id) if !position.is_branch => table.remove(id).map(|conversation| (id, conversation)),
             _ => None,
         };
         let (id, mut conversation) = match continued {
@@ -238,7 +238,7 @@ impl Tracker {
             conversation.opening = Some(shortened(text));
         }
         let exchange = Exchange::new(self.clone(), id, &conversation, call);
-        table.open.insert(id, conversation);
+        table.insert(id, conversation);
         (exchange, unreported, treatment)
     }
 

@@ -17,8 +17,8 @@ impl Tracker {
         let open = match self.receipts.join(keys, first.receipt(), deadline).await {
             Ok(open) => open,
             Err(NoAnswer) => {
-                let is_open = |it: &&Conversation| it.is_running() && labels.continues(&it.labels);
-                self.table.lock().open.values().rfind(is_open).map(Conversation::receipt)
+                let table = self.table.lock();
+                table.continued_by(labels).find(|(_, it)| it.is_running()).map(|(_, it)| it.receipt())
             }
         };
         let Some(run) = open else { return first.channel };

@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::{
     sync::{Semaphore, oneshot},
     time::{Instant, timeout_at},
@@ -46,8 +47,9 @@ pub(super) struct Recorder {
     calls: Semaphore,
     endings: Semaphore,
     tasks: TaskTracker,
-    /// The daemon has missed a deadline and answered nothing since, so requests do not wait for it.
+    /// The daemon has answered no event for a whole wait and none since, so requests do not wait for it.
     is_stalled: AtomicBool,
+    last_answer: Mutex<Instant>,
 }
 
 impl Recorder {
@@ -62,6 +64,7 @@ impl Recorder {
             endings: Semaphore::new(MAX_ENDINGS),
             tasks: TaskTracker::new(),
             is_stalled: AtomicBool::new(false),
+            last_answer: Mutex::new(Instant::now()),
         }
     }
 
@@ -109,16 +112,21 @@ impl Recorder {
             let was_awaited = sender.is_some();
             if let Some(sender) = sender.filter(|sender| !sender.is_closed()) {
                 let Some(text) = self.relay.ask(event.clone()).await else { continue };
-                self.is_stalled.store(false, Ordering::Relaxed);
+                self.note_answer();
                 // Sending the event again tells the daemon that the model has not seen the text.
                 if sender.send(text).is_ok() {
                     continue;
                 }
             }
             if self.relay.tell(event, was_awaited).await {
-                self.is_stalled.store(false, Ordering::Relaxed);
+                self.note_answer();
             }
         }
+    }
+
+    fn note_answer(&self) {
+        *self.last_answer.lock() = Instant::now();
+        self.is_stalled.store(false, Ordering::Relaxed);
     }
 
     /// When a request that arrives now stops waiting for lessons.
@@ -132,7 +140,9 @@ impl Recorder {
         if let Ok(reply) = timeout_at(deadline, &mut text).await {
             return reply.ok().flatten();
         }
-        if !self.is_stalled.swap(true, Ordering::Relaxed) {
+        // A daemon that answers others is only busy, and one late reply must not cost further requests their lessons.
+        let is_silent = self.last_answer.lock().elapsed() >= self.settings.wait;
+        if is_silent && !self.is_stalled.swap(true, Ordering::Relaxed) {
             tracing::warn!("the daemon has not replied within --wait-ms; requests go on without new lessons");
         }
         text.close();

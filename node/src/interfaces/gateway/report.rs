@@ -1,6 +1,7 @@
 //! Turns the new turns of a call into events for the daemon.
 
 use folklore_fixes::step::call_action;
+use tokio::time::Instant;
 
 use super::{
     call::Call,
@@ -38,7 +39,12 @@ pub(super) struct Unreported {
 }
 
 /// Sends the events. Returns the replies that may have text, each with the position of the turn that would get it.
-pub(super) fn send(tracker: &Tracker, call: &Call<'_>, unreported: Unreported) -> Vec<(usize, PendingText)> {
+pub(super) fn send(
+    tracker: &Tracker,
+    call: &Call<'_>,
+    unreported: Unreported,
+    deadline: Instant,
+) -> Vec<(usize, PendingText)> {
     let Unreported { mut batch, new_from, is_first, opening, is_branch, is_compacted, referenced } = unreported;
     let fresh_from = call.outline.fresh_from();
     let end = call.outline.marks.len();
@@ -47,7 +53,7 @@ pub(super) fn send(tracker: &Tracker, call: &Call<'_>, unreported: Unreported) -
     // The daemon's text for the event would go to the turn at `target`.
     let mut report = |batch: &mut Batch, id: String, kind: Kind, target: usize| {
         if target >= fresh_from && call.spot(target).is_some() {
-            awaited.push((target, batch.push_awaited(id, kind, || call.request.tools.closed_set())));
+            awaited.push((target, batch.push_awaited(id, kind, call.request.tools.closed_set(), deadline)));
         } else {
             batch.push(id, kind);
         }

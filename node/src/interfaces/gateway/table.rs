@@ -2,7 +2,10 @@
 //!
 //! The table is a cache. Whatever it does not know for certain is looked up in the daemon's receipts.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use super::{
     call::{Call, Earlier},
@@ -19,8 +22,10 @@ const MAX_COMPARED_STEPS: usize = 512;
 
 #[derive(Default)]
 pub(super) struct Table {
-    /// By id. A conversation has the id of its first request.
+    /// By id. A conversation has the id of its first request. Use [`Table::insert`] and [`Table::remove`].
     pub open: BTreeMap<u64, Conversation>,
+    /// The hash of each conversation's run name, and its id.
+    by_run: BTreeSet<(u64, u64)>,
     last_id: u64,
 }
 
@@ -61,6 +66,30 @@ impl Table {
         self.last_id
     }
 
+    pub fn insert(&mut self, id: u64, conversation: Conversation) {
+        self.by_run.insert((conversation.labels.run_hash(), id));
+        self.open.insert(id, conversation);
+    }
+
+    pub fn remove(&mut self, id: u64) -> Option<Conversation> {
+        let conversation = self.open.remove(&id)?;
+        self.by_run.remove(&(conversation.labels.run_hash(), id));
+        Some(conversation)
+    }
+
+    /// The conversations that a request with these labels can continue, with their ids, the newest first.
+    pub fn continued_by<'a>(&'a self, labels: &'a Labels) -> impl Iterator<Item = (u64, &'a Conversation)> {
+        // Conversations without a name may fill the table, and are found faster by a scan.
+        let candidates: Box<dyn Iterator<Item = (&'a u64, &'a Conversation)> + 'a> = if labels.run.is_some() {
+            let run = labels.run_hash();
+            let ids = self.by_run.range((run, 0)..=(run, u64::MAX)).rev();
+            Box::new(ids.filter_map(move |(_, id)| self.open.get_key_value(id)))
+        } else {
+            Box::new(self.open.iter().rev())
+        };
+        candidates.filter(move |(_, it)| labels.continues(&it.labels)).map(|(id, it)| (*id, it))
+    }
+
     /// The history of a response that the server keeps.
     pub fn stored_response(&self, id: &str, labels: &Labels) -> Option<Earlier> {
         self.open.iter().rev().filter(|(_, it)| labels.is_caller_of(&it.labels)).find_map(|(conversation, it)| {
@@ -75,12 +104,11 @@ impl Table {
         let Some(prompt) = &call.prompt else { return };
         let is_named = call.labels.run.is_some();
         let is_waiting = |it: &Conversation| {
-            let is_recent = is_named || it.touched.elapsed() < MAX_STEP_TIME;
-            it.step.is_some() && is_recent && !it.has_outcome && call.labels.continues(&it.labels)
+            it.step.is_some() && !it.has_outcome && (is_named || it.touched.elapsed() < MAX_STEP_TIME)
         };
-        let steps = self.open.iter().rev().filter(|(_, it)| is_waiting(it)).take(MAX_COMPARED_STEPS);
+        let steps = self.continued_by(call.labels).filter(|(_, it)| is_waiting(it)).take(MAX_COMPARED_STEPS);
         let likeness = |it: &Conversation| it.step.as_ref()?.likeness(prompt, is_named);
-        let Some((_, id)) = steps.filter_map(|(id, it)| Some((likeness(it)?, *id))).max() else { return };
+        let Some((_, id)) = steps.filter_map(|(id, it)| Some((likeness(it)?, id))).max() else { return };
         let Conversation { step: Some(step), history, .. } = &self.open[&id] else { return };
         if let Some(marks) = history.marks.get(..step.turns) {
             call.continue_step(id, marks.to_vec(), step);
@@ -96,9 +124,7 @@ impl Table {
         let failure = |it: &Conversation| {
             let open_call = it.open_call.as_ref()?;
             let known = &it.history.marks;
-            if !call.labels.continues(&it.labels) {
-                None
-            } else if known.len() == marks.len() && known[..last] == marks[..last] {
+            if known.len() == marks.len() && known[..last] == marks[..last] {
                 // The client has left out the whole reply.
                 open_call.failure_after(text)
             } else if ends_with_prompt && known.len() + 2 == marks.len() && marks.starts_with(known) {
@@ -108,7 +134,8 @@ impl Table {
                 None
             }
         };
-        if let Some((id, failure)) = self.open.iter().rev().find_map(|(id, it)| Some((*id, failure(it)?))) {
+        let found = self.continued_by(call.labels).find_map(|(id, it)| Some((id, failure(it)?)));
+        if let Some((id, failure)) = found {
             call.conversation = Some(id);
             call.dropped = Some(failure);
             call.prompt = None;
@@ -117,7 +144,10 @@ impl Table {
 
     /// The conversation that is most like the call's.
     pub fn closest(&self, call: &Call<'_>) -> Option<Candidate> {
-        self.open.iter().filter_map(|(id, conversation)| Candidate::of(call, *id, conversation)).max()
+        match call.conversation {
+            Some(id) => Candidate::of(call, id, self.open.get(&id)?),
+            None => self.continued_by(call.labels).filter_map(|(id, it)| Candidate::of(call, id, it)).max(),
+        }
     }
 
     /// Whether the call's conversation has offered tools. `None` if it has no earlier request.
@@ -195,19 +225,15 @@ impl Table {
 
     /// The conversation that was idle longest.
     pub fn oldest(&self) -> Option<u64> {
-        self.open.iter().min_by_key(|(_, it)| it.latest_request).map(|(id, _)| *id)
+        // A conversation that began after the first one's latest request cannot have been idle for longer.
+        let (first_id, first) = self.open.first_key_value()?;
+        let candidates = self.open.range(..=first.latest_request.max(*first_id));
+        candidates.min_by_key(|(_, it)| it.latest_request).map(|(id, _)| *id)
     }
 }
 
 impl Candidate {
     fn of(call: &Call<'_>, id: u64, conversation: &Conversation) -> Option<Self> {
-        let may_belong = match call.conversation {
-            Some(known) => known == id,
-            None => call.labels.continues(&conversation.labels),
-        };
-        if !may_belong {
-            return None;
-        }
         if call.dropped.is_some() {
             return Some(Self { is_certain: true, relation: Relation::Repeated, shared_turns: 0, id });
         }
@@ -260,7 +286,9 @@ mod tests {
         known.history = history("a B c", "D");
         known.opening_turns = 1;
         known.requests = 2;
-        Table { open: [(1, known)].into(), last_id: 2 }
+        let mut table = Table { last_id: 2, ..Table::default() };
+        table.insert(1, known);
+        table
     }
 
     fn locate(table: &Table, turns: &str, labels: &Labels, anchor: Option<&Anchor>) -> Position {
@@ -299,6 +327,25 @@ mod tests {
         for labels in [labels(&[("folklore-run", "other")]), labels(&[("folklore-project", "other")]), other_caller] {
             assert_eq!(placed(&locate(&table(), "a B c D e", &labels, None)), Placed::New, "{labels:?}");
         }
+    }
+
+    #[test]
+    fn conversations_are_found_by_their_run_and_evicted_by_their_latest_request() {
+        let named = |run| labels(&[("folklore-run", run)]);
+        let ids = |table: &Table, labels: Labels| Vec::from_iter(table.continued_by(&labels).map(|(id, _)| id));
+        let mut table = Table::default();
+        for (id, labels, latest_request) in
+            [(1, named("a"), 5), (2, named("b"), 6), (3, named("a"), 3), (4, labels(&[]), 4)]
+        {
+            table.insert(id, Conversation { latest_request, ..conversation(&labels) });
+        }
+        assert_eq!(ids(&table, named("a")), [3, 1]);
+        assert_eq!(ids(&table, labels(&[])), [4]);
+        for expected in [3, 4, 1, 2] {
+            assert_eq!(table.oldest(), Some(expected));
+            assert!(table.remove(expected).is_some());
+        }
+        assert!(table.by_run.is_empty());
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! Such a daemon refuses events with fields that it does not know, and deletes them from its spool.
 
-use std::path::Path;
+use std::{path::Path, time::Instant};
 
 use reqwest::StatusCode;
 use serde_json::json;
@@ -18,7 +18,13 @@ use crate::{
 /// Posts `event`. If the daemon refuses its format, posts it without the newest fields, and then what the first format
 /// can carry of it.
 pub(super) async fn post(client: &Client, event: &Event) -> Result<Reply, CallError> {
-    let mut answer = client.try_post("hook", event).await;
+    let mut answer = match event.deadline {
+        Some(deadline) => {
+            let wait_ms = deadline.saturating_duration_since(Instant::now()).as_millis();
+            client.try_post_with("hook", event, (Event::WAIT_HEADER, wait_ms.to_string())).await
+        }
+        None => client.try_post("hook", event).await,
+    };
     if answer.as_ref().is_err_and(is_unknown_format) {
         let released = Event { operator: None, ..event.without_workplace() };
         if json!(released) != json!(event) {

@@ -3,7 +3,10 @@
 //! A row names the action that a caller must be permitted, and the service method that it calls. The functions below
 //! the table are for rows that read a header, or whose options need a further permission.
 
-use std::sync::{Arc, LazyLock};
+use std::{
+    sync::{Arc, LazyLock},
+    time::{Duration, Instant},
+};
 
 use axum::{
     body::Body,
@@ -132,7 +135,10 @@ fn runs() -> Vec<Route> {
         post("/v1/episodes/request", RecordRuns, "Ask a run's agent for a lesson", |s, q| {
             s.attempts.lesson_request(&q)
         }),
-        post("/v1/hook", RecordRuns, "Record a coding agent's event", hook).body_limit(MAX_EVENT_BYTES).in_turn(),
+        post_input::<conversations::Event, _, _>("/v1/hook", RecordRuns, "Record a coding agent's event", hook)
+            .body_limit(MAX_EVENT_BYTES)
+            .header(conversations::Event::WAIT_HEADER, "How long the caller waits. Slow searches are cut short to fit.")
+            .in_turn(),
         post("/v1/hook/end", RecordRuns, "End a conversation with its outcome", hook_end).body_limit(MAX_EVENT_BYTES),
         post("/v1/hook/receipts/save", RecordRuns, "Save what a gateway added to a request", save_receipt),
         post("/v1/hook/receipts/find", RecordRuns, "Find what a gateway added to a request", find_receipt),
@@ -360,8 +366,23 @@ fn context(s: &Authorized, mut request: api::ContextRequest) -> Answer<api::Cont
     s.contexts.select(&request)
 }
 
-fn hook(s: &Authorized, event: conversations::Event) -> Answer<conversations::Reply> {
-    s.conversations.handle(s.confine(event)?)
+async fn hook(s: Authorized, input: Input) -> Answer<conversations::Reply> {
+    let deadline = reply_deadline(&input.headers)?;
+    s.blocking(move |s| {
+        let mut event = s.confine(parse_json(&input.body)?)?;
+        event.deadline = deadline;
+        s.conversations.handle(event)
+    })
+    .await
+}
+
+fn reply_deadline(headers: &HeaderMap) -> Answer<Option<Instant>> {
+    let name = conversations::Event::WAIT_HEADER;
+    let Some(value) = headers.get(name) else { return Ok(None) };
+    match value.to_str().ok().and_then(|text| text.parse().ok()) {
+        Some(wait_ms) => Ok(Instant::now().checked_add(Duration::from_millis(wait_ms))),
+        None => Err(ApiError::bad_request(format!("{name} must be a whole number of milliseconds"))),
+    }
 }
 
 fn hook_end(s: &Authorized, ending: conversations::Ending) -> Answer<conversations::Ended> {
