@@ -2,6 +2,7 @@
 
 mod documents;
 mod notes;
+mod tables;
 mod undo;
 
 use std::{

@@ -13,7 +13,7 @@ pub(super) const SOCRATIC: Format = Format {
     shape: "JSON lines of {question, answer}, the answer in lines 'subquestion ** step' and '#### n'; procedures",
     gives: Gives::Lessons,
     from_description: false,
-    detect: Detect::Fields(|item| item.0.len() == 2 && item.all(&["question", "answer"])),
+    detect: Detect::Fields(is_socratic),
     read: Read::Several(socratic),
 };
 
@@ -30,6 +30,11 @@ pub(super) const SOLUTIONS: Format = Format {
 struct Pair {
     question: String,
     answer: String,
+}
+
+/// Plain questions and answers are a [table](crate::table).
+fn is_socratic(item: &Fields<'_>) -> bool {
+    item.0.len() == 2 && item.all(&["question"]) && item.raw("answer").is_some_and(|answer| answer.contains(" ** "))
 }
 
 fn socratic(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {

@@ -67,9 +67,12 @@ mod skillrl;
 mod spans;
 mod spelling;
 mod split;
+mod spreadsheet;
 #[doc(hidden)]
 pub mod steps;
 mod swe_agent;
+#[doc(hidden)]
+pub mod table;
 #[doc(hidden)]
 pub mod task;
 mod tau2;
@@ -214,7 +217,7 @@ pub fn formats() -> &'static [Format] {
 
 /// The format of this name.
 pub fn by_name(name: &str) -> Result<&'static Format, FileError> {
-    let known = || formats().iter().map(|format| format.name).collect::<Vec<_>>().join(", ");
+    let known = || formats().iter().map(|format| format.name).chain([table::NAME]).collect::<Vec<_>>().join(", ");
     let found = formats().iter().find(|format| format.name == name);
     found.ok_or_else(|| FileError::NoSuchFormat { name: name.to_owned(), known: known() })
 }

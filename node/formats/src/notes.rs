@@ -32,6 +32,12 @@ pub enum NoteKind {
     /// Triggers that a note file declares, and that its lessons lack. It is sent only as `exact_kind`.
     #[schemars(skip)]
     UnusedTrigger,
+    /// Tables whose rows became examples. The reason names the columns. It is sent only as `exact_kind`.
+    #[schemars(skip)]
+    Table,
+    /// Rows of such tables that have no right answer. It is sent only as `exact_kind`.
+    #[schemars(skip)]
+    UnusedRow,
 }
 
 /// Occurrences with the same kind and reason.

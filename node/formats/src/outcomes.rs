@@ -128,6 +128,9 @@ impl Outcomes {
                     row["reward"] =
                         label.reward_milli.map_or(json!(label.status), |milli| json!(f64::from(milli) / 1000.0));
                     row["reason"] = json!(label.reason);
+                    if let Some(expected) = &label.expected {
+                        row["expected"] = json!(expected);
+                    }
                 }
                 if corrections.is_empty() {
                     rows.push(row.clone());
@@ -192,6 +195,13 @@ impl Outcomes {
         self.find(&self.corrections, run).map_or(&[], Vec::as_slice)
     }
 
+    /// The right answer of a labelled run, if the table has one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn expected(&self, run: &Run) -> Option<&str> {
+        self.find(&self.labels, run)?.expected.as_deref()
+    }
+
     fn find<'a, T>(&self, rows: &'a BTreeMap<String, BTreeMap<String, T>>, run: &Run) -> Option<&'a T> {
         let find = |id: &str| rows.get(id).or_else(|| rows.get(self.folded.get(&id.to_lowercase())?.as_ref()?));
         // A session's verdict says nothing about the tasks that it gave to subagents.
@@ -217,6 +227,7 @@ impl Outcomes {
                 return Err(TableError::Conflict(id));
             }
             known.reason = known.reason.take().or(label.reason);
+            known.expected = label.expected.or(known.expected.take());
         }
         Ok(())
     }

@@ -194,7 +194,7 @@ fn is_candidate(path: &Path) -> bool {
 }
 
 /// The path without a compressor's extension.
-fn uncompressed(path: &Path) -> PathBuf {
+pub(super) fn uncompressed(path: &Path) -> PathBuf {
     if has_extension(path, &["gz", "zst", "zstd"]) { path.with_extension("") } else { path.to_owned() }
 }
 

@@ -109,7 +109,7 @@ pub(crate) struct ShardHealth {
 }
 
 /// Request body of `import`.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ShardedImportRequest {
     #[serde(flatten)]
@@ -122,4 +122,7 @@ pub(crate) struct ShardedImportRequest {
     /// Otherwise they go to the node's local bank.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,
+    /// Read the files as tables of tasks and answers, whose examples only this project gets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
 }

@@ -37,6 +37,9 @@ pub(crate) struct UploadManifest {
     /// Import personal notes too. Otherwise they are left out.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,
+    /// Read the files as tables of tasks and answers, whose examples only this project gets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
 }
 
 impl Default for UploadManifest {
@@ -52,6 +55,7 @@ impl Default for UploadManifest {
             dry_run: false,
             shard: None,
             personal: false,
+            project: None,
         }
     }
 }

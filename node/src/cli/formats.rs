@@ -25,7 +25,13 @@ pub(super) fn run(context: &mut Context) -> Answer<u8> {
         let formats::Format { name, shape, gives, from_description, .. } = *f;
         Shown { name, shape, gives, from_description }
     };
-    let known = Known { formats: formats::formats().iter().map(shown).collect() };
+    let tables = Shown {
+        name: formats::table::NAME,
+        shape: formats::table::SHAPE,
+        gives: formats::Gives::Lessons,
+        from_description: false,
+    };
+    let known = Known { formats: formats::formats().iter().map(shown).chain([tables]).collect() };
     context.show_own(&known, text)
 }
 

@@ -37,8 +37,8 @@ const SHOWN_REASONS: usize = 5;
 
 #[derive(Debug, Args)]
 pub(super) struct ImportArgs {
-    /// Runs, transcripts or notes (CLAUDE.md, AGENTS.md, rules, skills, memory): files or directories, plain or as
-    /// gzip, zstd or zip; '-' reads standard input
+    /// Runs, transcripts, notes (CLAUDE.md, AGENTS.md, rules, skills, memory) or tables of tasks and answers: files or
+    /// directories, plain or as gzip, zstd or zip; '-' reads standard input
     #[arg(required_unless_present_any = ["undo", "list"], value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// Format of all files; see 'folklore formats' [default: detected from the content]
@@ -66,6 +66,10 @@ pub(super) struct ImportArgs {
     /// checkout are offered to the team]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
+    /// Read the files as tables of tasks and answers, whose examples only this project gets [default: a table's
+    /// examples are for every project]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["undo", "list"])]
+    project: Option<String>,
     /// Import only part I of N (1/4 to 4/4), to split a corpus over several banks. Parts are assigned by content
     #[arg(long, value_name = "I/N")]
     shard: Option<Shard>,
@@ -100,6 +104,7 @@ impl ImportArgs {
             max_tokens: None,
             dry_run: false,
             bank: Some(bank),
+            project: None,
             shard: Some(shard),
             events: false,
             personal: false,
@@ -120,6 +125,7 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
     let ImportArgs { events: events_wanted, dry_run, shard, personal, yes, .. } = args;
     let _spool = spool_stdin(&mut args, context)?;
     let mut notes = ImportNotes::default();
+    let project = args.project.take();
     let (request, mut unsent) = request(args)?;
     if request.paths.is_empty() {
         return Err(ApiError::bad_request("none of the paths is UTF-8 text: rename the files"));
@@ -128,7 +134,7 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
     let mut target = resolve_target(&client, request.bank.clone(), shard).await;
     let is_other = |team: &ResolvedBank| target.as_ref().is_some_and(|it| it.bank.bank != team.bank.bank);
     let mut team = team::of_paths(&client, &request, context).await.filter(is_other);
-    let mut request = ShardedImportRequest { request, shard, personal };
+    let mut request = ShardedImportRequest { request, shard, personal, project };
     // Any other caller gets the line once the request is accepted, so that a refusal stays its only output.
     let is_watched = prompt::is_interactive(context);
     let mut has_agreed = yes;
@@ -279,6 +285,8 @@ fn note_line(note: &ImportNote) -> String {
         NoteKind::Outdated => ("found", "outdated lesson"),
         NoteKind::Respelled => ("changed", "item"),
         NoteKind::UnusedTrigger => ("left out", "trigger"),
+        NoteKind::Table => ("read examples from", "table"),
+        NoteKind::UnusedRow => ("left out", "row"),
         _ => ("noted", "item"),
     };
     // A file may have several lessons.

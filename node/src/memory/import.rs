@@ -4,6 +4,7 @@ mod decided;
 mod notes;
 mod reflections;
 mod screen;
+mod tables;
 mod tidied;
 mod undo;
 
@@ -24,6 +25,7 @@ use self::{
     notes::{NoteFile, Notes},
     reflections::ImportedConversations,
     screen::LazyWorkplace,
+    tables::TableTarget,
 };
 use super::jobs::Jobs;
 use crate::{
@@ -63,6 +65,8 @@ pub(crate) struct ImportOptions {
     pub shard: Option<api::Shard>,
     /// Sends everything to the import's bank, even what would otherwise be withheld from its readers.
     pub personal: bool,
+    /// The name of the project that gets the examples. With one, every file is read as a table.
+    pub project: Option<String>,
     /// For an upload, where its notes came from, by staged path.
     pub uploaded: Option<BTreeMap<PathBuf, NoteOrigin>>,
 }
@@ -108,7 +112,9 @@ impl Importer {
         check_client(&backend, &self.induction, self.jobs.banks.view, request.dry_run)?;
         check_paths(request)?;
         self.ingest.check_may_write(&bank)?;
-        let format = request.format.as_deref().map(formats::by_name).transpose();
+        let only_tables = is_only_tables(request, options)?;
+        let format = if only_tables { None } else { request.format.as_deref() };
+        let format = format.map(formats::by_name).transpose();
         let format = format.map_err(|error| ApiError::bad_request(error.to_string()))?;
         let mut notes = ImportNotes::default();
         let outcomes = request.outcomes.as_deref().map(|path| Outcomes::read_with_notes(path, &mut notes)).transpose();
@@ -134,6 +140,12 @@ impl Importer {
             conversations,
             notes,
             note_files: Notes::new(self, &log, bank, request.dry_run),
+            tables: TableTarget {
+                ingest: &ingest,
+                bank,
+                log: (!request.dry_run).then_some(&log),
+                is_forced: only_tables,
+            },
             readers,
             withheld: None,
             total_bytes: 0,
@@ -217,6 +229,18 @@ fn input_names(request: &api::ImportRequest, options: &ImportOptions) -> String 
     shorten(&redacted(&one_line(&names.join(", "))), MAX_INPUT_BYTES)
 }
 
+/// Whether every file is to be read as a table of examples. Nothing else takes its project from the request.
+fn is_only_tables(request: &api::ImportRequest, options: &ImportOptions) -> Answer<bool> {
+    match (request.format.as_deref(), options.project.as_deref()) {
+        (_, Some(name)) if name.trim().is_empty() => Err(ApiError::bad_request("the project's name is empty")),
+        (Some(formats::table::NAME), _) | (None, Some(_)) => Ok(true),
+        (Some(_), Some(_)) => {
+            Err(ApiError::bad_request("--project is only for tables of examples: omit it or --format"))
+        }
+        (_, None) => Ok(false),
+    }
+}
+
 fn check_paths(request: &api::ImportRequest) -> Answer<()> {
     let [first, others @ ..] = &request.paths[..] else {
         return Err(ApiError::bad_request("name at least one file or directory"));
@@ -246,6 +270,7 @@ struct Reader<'a> {
     response: api::ImportResponse,
     notes: ImportNotes,
     note_files: Notes<'a>,
+    tables: TableTarget<'a>,
     readers: Readers,
     /// The import into the local bank of what `readers` may not see.
     withheld: Option<Bulk<'a>>,
@@ -271,7 +296,7 @@ impl Reader<'_> {
             if self.progress(&file, 0).is_break() {
                 break;
             }
-            let is_note = entry.problem.is_none() && self.is_note(&entry.path);
+            let is_note = entry.problem.is_none() && !self.tables.is_forced && self.is_note(&entry.path);
             if is_note {
                 bulk.begin_note(&entry.path);
             }
@@ -285,7 +310,7 @@ impl Reader<'_> {
                         continue;
                     }
                 },
-                None => self.read_file(&entry.path, bulk, &mut file)?,
+                None => self.read_file_or_table(entry, bulk, &mut file)?,
             };
             match error.as_ref().or(entry.problem.as_ref()) {
                 Some(error) if entry.passes_over(error) => {
@@ -381,6 +406,7 @@ impl Reader<'_> {
     fn add_run(&mut self, mut run: Run, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
         let from_table = self.count_label(&run);
         let corrections = self.read.outcomes.map(|table| table.corrections(&run)).filter(|all| !all.is_empty());
+        let expected = self.read.outcomes.and_then(|table| table.expected(&run));
         if self.options.private {
             run.source = Run::recorded(&run.source, false);
         }
@@ -400,6 +426,9 @@ impl Reader<'_> {
                 self.notes.add(api::NoteKind::PassedOver, reason, &brief(&redacted(&run.task_key)));
             }
             (None, None) => {}
+        }
+        if let Some(expected) = expected {
+            bulk.expect(expected.to_owned());
         }
         bulk.add_run(run, from_table)
     }
@@ -449,12 +478,19 @@ impl Reader<'_> {
                 ApiError::new(error.code, format!("{error}. {remedy}"))
             })?;
         }
-        if file.lessons.len() >= EVENT_LESSONS && !report.lessons.is_empty() {
-            let rest = ImportedFile { path: file.path.clone(), ..ImportedFile::default() };
-            self.publish(std::mem::replace(file, rest));
+        if !report.lessons.is_empty() {
+            self.publish_if_long(file);
         }
         self.add_report(report, file);
         Ok(())
+    }
+
+    /// Reports a file's results so far, if they fill an event.
+    fn publish_if_long(&mut self, file: &mut ImportedFile) {
+        if file.lessons.len() >= EVENT_LESSONS {
+            let rest = ImportedFile { path: file.path.clone(), ..ImportedFile::default() };
+            self.publish(std::mem::replace(file, rest));
+        }
     }
 
     fn add_report(&mut self, report: Report, file: &mut ImportedFile) {

@@ -4,6 +4,7 @@ use super::MAX_CORRECTION_BYTES;
 use crate::{
     error::TableError,
     json::same_name,
+    spreadsheet::is_missing,
     value::{id, list},
     verdict::from_reward,
 };
@@ -33,11 +34,12 @@ pub(crate) struct Label {
     pub reward_milli: Option<i32>,
     pub reason: Option<String>,
     pub correction: Option<String>,
+    pub expected: Option<String>,
 }
 
 impl Label {
     pub(super) fn new(status: RunStatus) -> Self {
-        Self { status, reward_milli: None, reason: None, correction: None }
+        Self { status, reward_milli: None, reason: None, correction: None, expected: None }
     }
 
     /// Parses a Boolean, a reward or a word. `None` for a missing value.
@@ -90,10 +92,14 @@ impl Row {
         let reasons = [failing_tests_reason(failing_tests(row)), text(&["reason", "explanation"])];
         let reason = reasons.into_iter().flatten().reduce(|tests, reason| format!("{tests}\n{reason}"));
         // A grader may give the right calls as JSON.
-        let correction = columns(row, &["correction"]).find_map(|(_, value)| match value {
-            Value::Null | Value::String(_) => self::id(value),
-            _ => Some(value.to_string()),
-        });
+        let text_or_json = |names| {
+            columns(row, names).find_map(|(_, value)| match value {
+                Value::Null | Value::String(_) => self::id(value),
+                _ => Some(value.to_string()),
+            })
+        };
+        let correction = text_or_json(&["correction"]);
+        let expected = text_or_json(&["expected"]).filter(|text| !is_missing(text));
         if let Some(text) = &correction
             && text.len() > MAX_CORRECTION_BYTES
         {
@@ -101,7 +107,7 @@ impl Row {
         }
         let agent = text(&["model", "agent"]).unwrap_or_default();
         let label = label.or_else(|| correction.is_some().then(|| Label::new(RunStatus::Unknown)));
-        Ok(label.map(|label| Self { id, agent, label: Label { reason, correction, ..label } }))
+        Ok(label.map(|label| Self { id, agent, label: Label { reason, correction, expected, ..label } }))
     }
 }
 

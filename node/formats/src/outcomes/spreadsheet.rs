@@ -1,20 +1,19 @@
 //! Label tables in CSV, as spreadsheets save it.
 
 use super::row::{ID_COLUMNS, Row, is_verdict_column};
-use crate::{error::TableError, json::same_name};
-use csv::{ReaderBuilder, StringRecord, Trim};
+use crate::{
+    error::TableError,
+    json::same_name,
+    spreadsheet::{self, MAX_TITLE_ROWS, SEPARATORS},
+};
+use csv::StringRecord;
 use serde_json::Value;
-
-/// Rows searched for the header, which may follow a title.
-const MAX_TITLE_ROWS: usize = 32;
 
 /// The separator is the one under which some row names an id column and a verdict column.
 pub(super) fn rows(text: &str) -> Result<Vec<Row>, TableError> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
-    for separator in *b",;\t|" {
-        let mut builder = ReaderBuilder::new();
-        builder.delimiter(separator).has_headers(false).flexible(true).trim(Trim::All);
-        let mut records = builder.from_reader(text.as_bytes()).into_records();
+    for separator in SEPARATORS {
+        let mut records = spreadsheet::reader(&text, separator).into_records();
         let Some(header) = records.by_ref().take(MAX_TITLE_ROWS).flatten().find(is_header) else { continue };
         let rows = records.map(|record| {
             let record = record?;

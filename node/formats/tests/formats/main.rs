@@ -17,6 +17,7 @@ mod real;
 mod samples;
 mod shapes;
 mod skillbooks;
+mod tables;
 mod telemetry;
 mod traps;
 

@@ -69,7 +69,7 @@ pub(super) async fn preview(
     context: &Context,
 ) -> Answer<Option<(Vec<ImportedFile>, ImportReport)>> {
     let trial =
-        ShardedImportRequest { request: ImportRequest { dry_run: true, ..request.request.clone() }, ..*request };
+        ShardedImportRequest { request: ImportRequest { dry_run: true, ..request.request.clone() }, ..request.clone() };
     let mut events = start(client, trial, context, &mut Vec::new(), &mut ImportNotes::default()).await?;
     let mut files = Vec::new();
     while let Some((event, json)) = events.next_event().await? {

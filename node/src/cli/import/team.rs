@@ -41,7 +41,7 @@ pub(super) async fn ask(
     let for_team = ImportRequest { bank: Some(team.bank.clone()), ..request.request.clone() };
     // A member who may not write to the team's bank is not asked.
     let Ok(Some((mut files, report))) =
-        preview(client, &ShardedImportRequest { request: for_team, ..*request }, context).await
+        preview(client, &ShardedImportRequest { request: for_team, ..request.clone() }, context).await
     else {
         return Ok(false);
     };

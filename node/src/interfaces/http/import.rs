@@ -105,8 +105,9 @@ async fn import(
     uploaded: Option<BTreeMap<PathBuf, NoteOrigin>>,
     events: Events,
 ) -> Answer<ImportReport> {
-    let options = ImportOptions { shard: request.shard, personal: request.personal, uploaded, ..Default::default() };
-    s.blocking(move |s| s.importer.import(&request.request, &options, Some(&events))).await
+    let ShardedImportRequest { request, shard, personal, project } = request;
+    let options = ImportOptions { shard, personal, project, uploaded, ..Default::default() };
+    s.blocking(move |s| s.importer.import(&request, &options, Some(&events))).await
 }
 
 /// Starts an import and streams its events. A failure before the first event is an ordinary error response; after that,

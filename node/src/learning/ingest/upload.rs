@@ -84,8 +84,19 @@ impl Upload {
 
     /// The import of the staged files.
     pub(crate) fn request(&self) -> ShardedImportRequest {
-        let UploadManifest { files, outcomes, format, induce, bank, max_calls, max_tokens, dry_run, shard, personal } =
-            self.manifest.clone();
+        let UploadManifest {
+            files,
+            outcomes,
+            format,
+            induce,
+            bank,
+            max_calls,
+            max_tokens,
+            dry_run,
+            shard,
+            personal,
+            project,
+        } = self.manifest.clone();
         let [outcomes_dir, files_dir] = self.directories();
         let mut seen = BTreeSet::new();
         let roots = files.iter().filter_map(|file| file.name.split('/').next()).filter(|root| seen.insert(*root));
@@ -102,7 +113,7 @@ impl Upload {
             max_tokens,
             dry_run,
         };
-        ShardedImportRequest { request, shard, personal }
+        ShardedImportRequest { request, shard, personal, project }
     }
 
     /// Where the staged notes came from.

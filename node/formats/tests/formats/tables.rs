@@ -1,0 +1,102 @@
+//! Tables of tasks and answers.
+
+use folklore_formats::table::{self, Table};
+
+use super::*;
+
+/// Reads a file as `import` does: the other formats must refuse it first.
+fn table_of(name: &str, bytes: impl AsRef<[u8]>) -> Result<Table, String> {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join(name);
+    fs::write(&path, bytes).unwrap();
+    table::read_refused(&path, read(&path).0.unwrap_err()).map_err(|error| error.to_string())
+}
+
+fn pairs(table: &Table) -> Vec<(&str, &str)> {
+    table.solved.iter().map(|row| (row.task.as_str(), row.answer.as_str())).collect()
+}
+
+fn bad_places(table: &Table) -> Vec<&str> {
+    table.bad_rows.iter().map(|row| row.place.as_str()).collect()
+}
+
+#[test]
+fn usual_column_names_are_found() {
+    for text in [
+        "text,category\nCold kiln,heron\n",
+        "id,Question,Answer,Category\n1,Cold kiln,heron,repairs\n",
+        "text,label,label_text\nCold kiln,7,heron\n",
+        "text,prediction,label\nCold kiln,otter,heron\n",
+        "User Input,Response,Ground Truth\nCold kiln,otter,heron\n",
+        r#"{"question":"Cold kiln","answer":"heron"}"#,
+        r#"{"id":1,"prompt":"Cold kiln","completion":"heron","passed":true}"#,
+        r#"[{"instruction":"Cold kiln","input":"","output":"heron"}]"#,
+        r#"{"inputs":{"question":"Cold kiln"},"outputs":{"answer":"heron"}}"#,
+        r#"{"input":[{"role":"system","content":"Route."},{"role":"user","content":"Cold kiln"}],"ideal":"heron"}"#,
+    ] {
+        assert_eq!(pairs(&table_of("stdin", text).unwrap()), [("Cold kiln", "heron")], "{text}");
+    }
+}
+
+#[test]
+fn encodings_and_separators_of_spreadsheets_are_read() {
+    let utf16: Vec<u8> =
+        "\u{feff}input\tanswer\r\nCafé, cold\t007\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for bytes in [
+        &utf16[..],
+        b"sep=;\r\nHistory;\r\n;\r\ninput;answer\r\nCaf\xe9, cold;007\r\n\x1a",
+        "\u{feff}input,answer\r\"Café, cold\",007\rinput,answer\r".as_bytes(),
+    ] {
+        assert_eq!(pairs(&table_of("a.csv", bytes).unwrap()), [("Café, cold", "007")]);
+    }
+    let damaged = table_of("a.csv", b"input,answer\nCaf\xc3\xa9,a\nCaf\xc3,b\n").unwrap();
+    assert_eq!(pairs(&damaged), [("Café", "a")]);
+    assert_eq!(bad_places(&damaged), ["line 3"]);
+}
+
+#[test]
+fn only_the_last_passed_or_expected_answer_of_a_task_is_kept() {
+    let text = "input,answer,grade,expected\na,1,pass,N/A\nb,2,fail,3\nc,4,0.5,\nd,5,,\n\
+                e,6,TRUE,\ne,7,1,\ne,7,yes,\nf,8,pass,\nf,8,fail,\na,9,fail,\n";
+    let table = table_of("a.csv", text).unwrap();
+    assert_eq!(pairs(&table), [("a", "1"), ("b", "3"), ("e", "7")]);
+    assert_eq!(table.unsolved, ["line 4", "line 5", "line 10", "line 11"]);
+    assert_eq!(table.overruled, ["line 6", "line 9"]);
+    assert_eq!(table.repeats, 1);
+}
+
+#[test]
+fn bad_rows_are_reported_by_line() {
+    let text = "grade,input,answer\n1,\"two\nlines\",a\n\n1,,b\n1,c,d,e\nmaybe,f,g\n1,12\" pot,h\n1,i,\"open\n1,j,k\n";
+    let table = table_of("a.csv", text).unwrap();
+    assert_eq!(pairs(&table), [("two\nlines", "a"), ("12\" pot", "h")]);
+    assert_eq!(bad_places(&table), ["line 5", "line 6", "line 7", "line 9"]);
+
+    let text = r#"{"input":"a","output":{"z":1.50,"a":2},"grade":true}
+
+{"input":"cut
+{"input":"b","output":"c","grade":false,"expected":"d"}"#;
+    let table = table_of("a.jsonl", text).unwrap();
+    assert_eq!(pairs(&table), [("a", r#"{"z":1.50,"a":2}"#), ("b", "d")]);
+    assert_eq!(bad_places(&table), ["line 3"]);
+}
+
+#[test]
+fn an_unclear_table_is_refused_with_the_remedy() {
+    let cases: [(&str, &[u8], &str); 10] = [
+        ("a.csv", b"Title\nFrage;Antwort\na;b\n", "its columns are 'Frage', 'Antwort'; to import"),
+        ("a.jsonl", br#"{"input":"a","desk":"b"}"#, "name the column of the answers 'answer'"),
+        ("a.csv", b"input,output,label\na,b,0\n", "rename it to 'expected' or 'grade'"),
+        ("a.csv", b"input,answer,Answer\na,b,c\n", "two columns are named 'answer'"),
+        ("a.csv", b"input,answer,score\na,b,1\nc,d,5\n", "line 3: the grade in 'score' is 5"),
+        ("a.csv", b"input,answer,status\na,b,closed\n", "none of its rows can be read; line 2"),
+        ("a.csv", b"input,answer\n", "no rows"),
+        ("a.csv", b"input,answer\n\xcf\xf0\xe8\xe2\xe5\xf2,a\n", "save it as CSV in UTF-8"),
+        ("a.txt", b"Dear diary, hello", "it is not JSON"),
+        ("a.json", br#"[{"instance_id":"a","resolved":true}]"#, "--outcomes"),
+    ];
+    for (name, bytes, remedy) in cases {
+        let error = table_of(name, bytes).unwrap_err();
+        assert!(error.starts_with(name) && error.contains(remedy), "{error}");
+    }
+}

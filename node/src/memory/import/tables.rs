@@ -1,0 +1,110 @@
+//! Stores the rows of a table of tasks and answers as examples.
+
+use std::path::Path;
+
+use folklore_protocol::BankId;
+
+use super::{Reader, skip_items};
+use crate::{
+    api::{self, Answer, ImportedFile, NoteKind},
+    formats::{
+        FileError, Found, file_name,
+        table::{self, BadRow, SolvedTask, Table},
+    },
+    learning::ingest::{Bulk, ExampleRow, ImportLog, Ingest, Rejected},
+    privacy::sanitize::redacted,
+    workspace::project,
+};
+
+/// The most rows in one commit.
+const BATCH_ROWS: usize = 1024;
+const UNSOLVED: &str = "no answer passed, and none was expected";
+const OVERRULED: &str = "a later row for the same task replaces or fails the answer";
+
+/// Where the examples of an import go.
+#[derive(Clone, Copy)]
+pub(super) struct TableTarget<'a> {
+    pub ingest: &'a Ingest,
+    pub bank: BankId,
+    /// `None` in a dry run.
+    pub log: Option<&'a ImportLog<'a>>,
+    /// The request says that every file is a table.
+    pub is_forced: bool,
+}
+
+impl Reader<'_> {
+    /// Reads a file in its format, or else as a table if the user named it. Returns why it was not read to its end.
+    pub(super) fn read_file_or_table(
+        &mut self,
+        entry: &Found,
+        bulk: &mut Bulk<'_>,
+        file: &mut ImportedFile,
+    ) -> Answer<Option<FileError>> {
+        let table = if self.tables.is_forced {
+            table::read(&entry.path)
+        } else {
+            match self.read_file(&entry.path, bulk, file)? {
+                Some(refusal) if !entry.walked && self.read.format.is_none() => {
+                    table::read_refused(&entry.path, refusal)
+                }
+                other => return Ok(other),
+            }
+        };
+        match table {
+            Ok(table) if self.tables.ingest.library().has_examples(&self.tables.bank) => {
+                self.store_table(table, &entry.path, bulk, file)?;
+                Ok(None)
+            }
+            Ok(_) => {
+                let reason = format!("it is a table of tasks and answers, but {}", api::EXAMPLES_OFF);
+                Ok(Some(FileError::Broken { file: file_name(&entry.path), reason }))
+            }
+            Err(error) => Ok(Some(error)),
+        }
+    }
+
+    fn store_table(&mut self, table: Table, path: &Path, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<()> {
+        self.note_table(&table, &file_name(path));
+        file.duplicates += table.repeats;
+        let rejected = |BadRow { place, reason, .. }: BadRow| Rejected { source: place, reason };
+        skip_items(file, table.bad_rows.into_iter().map(rejected));
+        let mut solved = table.solved;
+        if let Some(shard) = self.options.shard {
+            solved.retain(|row| shard.contains(&[&row.task]));
+        }
+
+        let TableTarget { ingest, bank, log, .. } = self.tables;
+        let project = self.options.project.as_deref().and_then(|name| project::tags(name, &[]).into_iter().next());
+        let example = |row: &SolvedTask| ExampleRow {
+            project: project.clone(),
+            task: row.task.clone(),
+            answer: row.answer.clone(),
+        };
+        let file_bytes = path.metadata().map_or(0, |metadata| metadata.len());
+        // A template is recognised among the rows of a batch, so the last batch must not be a small one.
+        let batches = solved.len().div_ceil(BATCH_ROWS).max(1);
+        for (at, batch) in solved.chunks(solved.len().div_ceil(batches).max(1)).enumerate() {
+            let report = ingest.import_examples(&bank, batch.iter().map(example).collect(), log)?;
+            self.publish_if_long(file);
+            file.lessons.extend(report.stored.iter().map(ToString::to_string));
+            file.duplicates += report.known;
+            for (row, reason) in report.skipped {
+                skip_items(file, [Rejected { source: batch[row].place.clone(), reason: reason.to_owned() }]);
+            }
+            bulk.note_redactions(report.redactions);
+            if self.progress(file, file_bytes * (at as u64 + 1) / batches as u64).is_break() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn note_table(&mut self, table: &Table, name: &str) {
+        self.notes.add(NoteKind::Table, &redacted(&table.reading), name);
+        for (places, reason) in [(&table.unsolved, UNSOLVED), (&table.overruled, OVERRULED)] {
+            for place in places {
+                self.notes.add(NoteKind::UnusedRow, reason, &format!("{name} {place}"));
+            }
+        }
+    }
+}
