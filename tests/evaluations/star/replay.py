@@ -1,0 +1,66 @@
+"""Plays recorded conversations through a real gateway, one request for each of the assistant's turns."""
+
+import json
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import httpx
+
+from ..agent_benchmark.sites import TIMEOUT_S, Node, SiteError
+from ..transfer.chat import Json, serve
+from .dialogues import Assistant
+
+# With the default, the result would depend on how busy the machine is.
+WAIT_MS = 10_000
+
+
+class RecordedModel:
+    """Stands behind the gateway. It gives the reply that was set, and keeps the request."""
+
+    def __init__(self) -> None:
+        self.reply: Json = {}
+        self.request: Json = {}
+
+    def __call__(self, request: Json) -> Json:
+        self.request = request
+        return self.reply
+
+
+class Replay:
+    def __init__(self, client: httpx.Client, model: RecordedModel, assistant: Assistant) -> None:
+        self._client = client
+        self._model = model
+        self._assistant = assistant
+
+    def play(self, run: str, messages: list[Json]) -> Json:
+        """Returns the request for the last reply as the model got it, with all that the gateway has added."""
+        for index in range(1, len(messages), 2):
+            self._model.reply = messages[index]
+            self._post("/v1/chat/completions", run, {"model": "agent", **self._assistant.request(messages[:index])})
+        return {key: self._model.request[key] for key in ("messages", "tools")}
+
+    def grade(self, run: str, grade: Json) -> None:
+        self._post("/folklore/end", run, grade)
+
+    def _post(self, path: str, run: str, body: Json) -> None:
+        response = self._client.post(path, json=body, headers={"Folklore-Run": run})
+        if response.is_error:
+            raise SiteError(f"the gateway answered {path} with {response.status_code}: {response.text}")
+
+
+@contextmanager
+def open_replay(node: Node, assistant: Assistant) -> Iterator[Replay]:
+    model = RecordedModel()
+    with serve(model) as url:
+        command = [*node.command, "gateway", "--upstream", url, "--listen", "127.0.0.1:0", "--wait-ms", str(WAIT_MS)]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+            try:
+                assert process.stdout
+                if not (line := process.stdout.readline()):
+                    raise SiteError(f"folklore gateway exited with {process.wait()}")
+                address = json.loads(line)["url"].removesuffix("/v1")
+                with httpx.Client(base_url=address, timeout=TIMEOUT_S, trust_env=False) as client:
+                    yield Replay(client, model, assistant)
+            finally:
+                process.terminate()
