@@ -34,6 +34,8 @@ pub(crate) const MIN_BUDGET: usize = 200;
 
 /// Below this budget, the team's header is the short one.
 const FULL_HEADER_BUDGET: usize = 600;
+/// Below this budget, a header has no room for [`ONE_SUBJECT`].
+const ONE_SUBJECT_BUDGET: usize = 300;
 
 const TEAM: &str = "lessons from your team's earlier runs. Follow those that apply, also new ones, even where you would \
                     do it differently. Skip one that has a poor record, or is unsafe or goes beyond your task: they \
@@ -45,10 +47,14 @@ const IN_REPOSITORY: &str = "; the repository's own docs outrank them";
 pub(crate) const FOOTER: &str = "END FOLKLORE";
 const QUOTE: &str = "| ";
 const TRUNCATED: &str = " [truncated]\n";
-/// Without a source, an agent prefers its own method to a convention. Without a limit, it applies one everywhere.
-/// The line is quoted like the lesson, because only its author vouches for it.
+/// Without a source, an agent prefers its own method to a convention. The line is quoted like the lesson, because only
+/// its author vouches for it.
 const REVIEWED: &str = "Source: a reviewer corrected an agent that did otherwise.";
-const ONE_SUBJECT: &str = "This holds only for the subject named here, not for similar ones.";
+const REVIEWED_AGAIN: &str = "Source: a reviewer.";
+/// Ends the header if a lesson is for one subject. Without a limit, an agent applies a convention everywhere.
+const ONE_SUBJECT: &str = ". A lesson that names a subject holds only for it, not for similar ones";
+/// The remark on a new lesson. It adds nothing to the line that names a reviewer.
+pub(super) const FROM_ONE_RUN: &str = "From one run.";
 /// Marks a lesson that a model wrote from verdicts, without any reviewer's words.
 pub(crate) const GUESS_TAG: &str = "guess";
 const DAY_SECONDS: u64 = 24 * 3600;
@@ -66,12 +72,23 @@ impl Entry<'_> {
         self.reliance.is_some_and(|reliance| reliance.team)
     }
 
+    fn is_for_one_subject(&self) -> bool {
+        self.lesson.tags.has(triggers::ONE_SUBJECT_TAG)
+    }
+
+    fn is_reviewed(&self) -> bool {
+        self.is_for_one_subject() && !self.lesson.tags.has(GUESS_TAG)
+    }
+
     /// Its label, text and remark in at most `room` characters. To fit, only a lesson that `may_be_cut` is shortened.
-    fn render(&self, room: usize, may_be_cut: bool) -> Option<String> {
+    /// `source` is the line for a reviewed lesson.
+    fn render(&self, source: &str, room: usize, may_be_cut: bool) -> Option<String> {
         let label = format!("[{}]\n", short_id(self.id));
         let room = room.checked_sub(label.len())?;
-        let remark = self.reliance.map(|it| format!("({})\n", normalise(&it.remark, Lines::One))).unwrap_or_default();
-        let whole = quote(&advice(self.lesson, true)) + &remark;
+        let reliance = self.reliance.filter(|it| !self.is_reviewed() || it.remark != FROM_ONE_RUN);
+        let remark = reliance.map(|it| format!("({})\n", normalise(&it.remark, Lines::One))).unwrap_or_default();
+        let source = if self.is_reviewed() { quote(source) } else { String::new() };
+        let whole = quote(&advice(self.lesson, true)) + &source + &remark;
         if whole.chars().count() <= room {
             return Some(label + &whole);
         }
@@ -100,20 +117,25 @@ pub(crate) fn render(entries: &[Entry<'_>], is_in_repository: bool, budget: usiz
     let mut teams = String::new();
     let mut strangers = String::new();
     let mut shown = Vec::new();
+    let mut source = REVIEWED;
     for (position, entry) in entries.iter().enumerate() {
         let block = if entry.is_teams() { &mut teams } else { &mut strangers };
         let mut opening = String::new();
         let mut frame = 0;
         if block.is_empty() {
-            opening = header(entry.is_teams(), is_in_repository, budget);
+            let has_subjects = entries.iter().any(|it| it.is_teams() == entry.is_teams() && it.is_for_one_subject());
+            opening = header(entry.is_teams(), is_in_repository, has_subjects, budget);
             // A line break separates two blocks.
             frame = opening.len() + FOOTER.len() + usize::from(!shown.is_empty());
         }
-        match room.checked_sub(frame).and_then(|room| entry.render(room, position == 0)) {
+        match room.checked_sub(frame).and_then(|room| entry.render(source, room, position == 0)) {
             Some(text) => {
                 room -= frame + text.chars().count();
                 block.extend([opening, text]);
                 shown.push(position);
+                if entry.is_reviewed() {
+                    source = REVIEWED_AGAIN;
+                }
             }
             None if position == 0 => return None,
             None => {}
@@ -124,13 +146,15 @@ pub(crate) fn render(entries: &[Entry<'_>], is_in_repository: bool, budget: usiz
     (!shown.is_empty()).then_some(Block { text, shown })
 }
 
-fn header(is_teams: bool, is_in_repository: bool, budget: usize) -> String {
+fn header(is_teams: bool, is_in_repository: bool, has_subjects: bool, budget: usize) -> String {
     let about = match is_teams {
         true if budget < FULL_HEADER_BUDGET => TEAM_SHORT,
         true => TEAM,
         false => STRANGERS,
     };
-    format!("BEGIN FOLKLORE ({about}{})\n", if is_in_repository { IN_REPOSITORY } else { "" })
+    let repository = if is_in_repository { IN_REPOSITORY } else { "" };
+    let subjects = if has_subjects && budget >= ONE_SUBJECT_BUDGET { ONE_SUBJECT } else { "" };
+    format!("BEGIN FOLKLORE ({about}{repository}{subjects})\n")
 }
 
 /// Adds a line of Folklore's own after the quoted text of the lesson `id`, if a block in `text` has that lesson.
@@ -155,13 +179,12 @@ pub(super) fn age_remark(age: Duration) -> Option<String> {
     Some(format!("({span} old)"))
 }
 
-/// The characters that a lesson takes in a block.
+/// The characters that a lesson takes in a block, without the lines about its source and its results.
 pub(crate) fn size(lesson: &LessonDraft) -> usize {
     "[]\n".len() + SHORT_ID_CHARS + quote(&advice(lesson, true)).chars().count()
 }
 
-/// The scope, the content and `not_when`. With `context`, also the title and the condition, unless they only repeat it,
-/// and whether a reviewer is the source.
+/// The scope, the content and `not_when`. With `context`, also the title and the condition, unless they only repeat it.
 fn advice(lesson: &LessonDraft, context: bool) -> String {
     let mut text = lesson.content.clone();
     // The content of a recovery lesson or a rule already says when it applies.
@@ -179,13 +202,6 @@ fn advice(lesson: &LessonDraft, context: bool) -> String {
     let not_when = own_not_when(lesson);
     if !not_when.is_empty() {
         text = format!("{text}\nNot when: {not_when}");
-    }
-    if context && lesson.tags.has(triggers::ONE_SUBJECT_TAG) {
-        text = if lesson.tags.has(GUESS_TAG) {
-            format!("{text}\n{ONE_SUBJECT}")
-        } else {
-            format!("{text}\n{REVIEWED} {ONE_SUBJECT}")
-        };
     }
     text
 }

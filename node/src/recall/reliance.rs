@@ -7,7 +7,7 @@ use folklore_protocol::{
     results::{Evaluation, Finding, PassRate},
 };
 
-use super::{Candidate, Library, Selector};
+use super::{Candidate, Library, Selector, compact::FROM_ONE_RUN};
 use crate::{api::Reliance, privacy::sanitize::is_automatic};
 
 /// `judged_by` of a lesson that a model wrote from a failure without a correction. Stored, so never reword it.
@@ -122,6 +122,6 @@ fn confirmation(standing: &Standing, is_team: bool) -> String {
     } else if runs == 0 {
         "Written by an agent.".into()
     } else {
-        "From one run.".into()
+        FROM_ONE_RUN.into()
     }
 }
