@@ -77,6 +77,9 @@ pub(crate) struct Event {
     /// The system prompt and the tools of a gateway's conversation. Lessons keep their words. It is never recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operator: Option<OperatorText>,
+    /// The tag of the agent's kind of work, which the daemon derives from `operator`.
+    #[serde(skip)]
+    pub(crate) work: Option<String>,
     /// The files that the call reads or edits, and its working directory, from the project's root. They bring the
     /// lessons for their paths, and are never recorded. Without these and `origin.os`, they are read from the action.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -222,6 +225,7 @@ impl Event {
             said: Vec::new(),
             instructions: String::new(),
             operator: None,
+            work: None,
             files: Vec::new(),
             checkouts: Vec::new(),
             dropped: None,

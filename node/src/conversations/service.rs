@@ -59,7 +59,7 @@ use crate::{
         reflections::Reflections,
     },
     privacy::personal,
-    recall::{Approvals, Audience, redacted},
+    recall::{Approvals, Audience, kind_of_work::work_tag, redacted},
     sharing::mailbox::{Link, Mailboxes},
     stats::run_ledger::RunKey,
 };
@@ -162,6 +162,9 @@ impl Conversations {
         }
         if let Some(operator) = event.operator.take() {
             self.ingest.note_operator(self.bank_of(&event.origin), &operator);
+            if self.is_fleet_agent(&event.origin) {
+                event.work = work_tag(&operator);
+            }
         }
         if let Some(events) = event.dropped.take() {
             self.losses.add_dropped(DropCause::Remote, events);
@@ -360,8 +363,19 @@ impl Conversations {
             missing: &session.missing,
             os: session.origin.os,
             is_hook: true,
+            is_fleet: self.is_fleet_agent(&session.origin),
+            work: session.work.clone(),
             ..Audience::new(bank, other_banks)
         }
+    }
+
+    /// A team's bank is closed like a fleet's, but has a mailbox.
+    fn is_fleet_agent(&self, origin: &Origin) -> bool {
+        if !origin.unattended {
+            return false;
+        }
+        let bank = self.bank_of(origin);
+        self.ingest.library().is_fleet_bank(&bank) && self.mailboxes.of_bank(&bank).is_none()
     }
 
     fn chosen_bank(&self, origin: &Origin) -> Answer<Option<BankInfo>> {

@@ -66,6 +66,9 @@ pub(super) struct Session {
     pub unlearned: usize,
     /// The project's instruction files, as the client last sent them.
     pub instructions: String,
+    /// In a fleet, the tags of its agents' [kinds of work](crate::recall::kind_of_work).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub work: Vec<String>,
     /// The assistant's recent messages, each with the number of steps before it.
     said: VecDeque<(u32, String)>,
     /// The recent steps of all agents.
@@ -252,6 +255,10 @@ pub(super) enum Entry {
     Instructions {
         text: String,
     },
+    /// An agent of another kind of work has taken part.
+    Work {
+        tag: String,
+    },
     /// An entry that belongs to a subagent.
     Subagent {
         id: String,
@@ -401,6 +408,7 @@ impl Session {
                 self.answer = Some(text);
             }
             Entry::Instructions { text } => self.instructions = text,
+            Entry::Work { tag } => self.work.push(tag),
             Entry::OutageReported => self.outage_reported = true,
             Entry::RepeatedError => {
                 if let Some(counts) = &mut self.counts {
@@ -539,7 +547,7 @@ impl Session {
             agent: self.origin.agent.clone(),
             source: Run::recorded("hook", false),
             steps: steps.into_iter().cloned().collect(),
-            tags: self.projects().into_iter().take(1).collect(),
+            tags: self.projects().into_iter().take(1).chain(self.work.iter().cloned()).collect(),
             injected: injected.map(|offer| offer.lesson.to_string()).collect(),
             ..Run::default()
         }

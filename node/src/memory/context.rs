@@ -18,6 +18,7 @@ use crate::{
     learning::{episodes::Episodes, ingest::Ingest},
     privacy::{
         personal,
+        run_policy::CODING,
         sanitize::{brief, is_local_work},
     },
     recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun},
@@ -107,6 +108,9 @@ impl Contexts {
             None if request.matches_only => vec![advisor.give(advisor.selector().for_query(query))],
             None => {
                 let task = folklore_formats::task::unescaped(query);
+                if advisor.audience.is_fleet {
+                    self.episodes.note_prompt(&task);
+                }
                 let briefing = Some((Briefing::Whole, task.as_str()));
                 advisor.advise(&Occasion { briefing, prompt: Some(&task), ..Occasion::default() })
             }
@@ -132,7 +136,12 @@ impl Contexts {
         let may_leak = run.is_some() && !local_bank::is_local(&bank) && request.other_banks.reads_private();
         let is_confined = self.banks.view.bank.is_some() || may_leak;
         let is_runs_task = (run.is_some() || request.upcoming_run.is_some()) && request.budget.is_none();
+        let domain = run.map(|run| &run.domain).or(request.upcoming_run.as_ref().map(|run| &run.begin.domain));
+        let is_coding = domain.is_some_and(|domain| domain == CODING) || self.mailboxes.of_bank(&bank.id).is_some();
         Ok(Audience {
+            is_fleet: !request.explicit && !is_coding && self.ingest.library().is_fleet_bank(&bank.id),
+            nearest: request.k.unwrap_or(recall::NEAREST_LESSONS),
+            work: run.iter().flat_map(|run| recall::kind_of_work::work_tags(&run.tags)).cloned().collect(),
             gets_personal: self.gets_personal(&bank, run.is_some())?,
             projects,
             missing: &request.missing,

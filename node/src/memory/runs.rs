@@ -44,7 +44,7 @@ use crate::{
         reflections::{Conversation, Reflections},
     },
     privacy::sanitize::{OperatorText, Redactions, brief, redacted},
-    recall::{Recipients, deliveries::Deliveries, results::TrialRun},
+    recall::{Recipients, deliveries::Deliveries, kind_of_work::work_tag, results::TrialRun},
     stats::{errors::Source, run_ledger::RunKey},
 };
 
@@ -65,9 +65,12 @@ impl Runs {
     pub fn begin_prompted(&self, request: api::PromptedBeginRequest, key: Option<&str>) -> Answer<api::BeginResponse> {
         let api::PromptedBeginRequest { begin, system_prompt, tools } = request;
         let bank = self.banks.resolve(begin.bank.as_deref())?;
-        let begun = self.begin(begin, key)?;
         let tools: Vec<String> = tools.into_iter().map(|tool| serde_json::Value::Object(tool).to_string()).collect();
-        if let Some(text) = OperatorText::new(&system_prompt, tools.iter().map(String::as_str)) {
+        let operator = OperatorText::new(&system_prompt, tools.iter().map(String::as_str));
+        let is_fleet = self.ingest.library().is_fleet_bank(&bank.id);
+        let work = if is_fleet { operator.as_ref().and_then(work_tag) } else { None };
+        let begun = self.begin_tagged(begin, key, work)?;
+        if let Some(text) = operator {
             self.ingest.note_operator(bank.id, &text);
         }
         Ok(begun)
@@ -75,6 +78,16 @@ impl Runs {
 
     /// With an idempotency `key`, the run's id is derived from the request, so a retry finds the run that it began.
     pub fn begin(&self, request: api::BeginRequest, key: Option<&str>) -> Answer<api::BeginResponse> {
+        self.begin_tagged(request, key, None)
+    }
+
+    /// The tag `work` is no part of the request, because an upcoming run's id is derived without it.
+    fn begin_tagged(
+        &self,
+        request: api::BeginRequest,
+        key: Option<&str>,
+        work: Option<String>,
+    ) -> Answer<api::BeginResponse> {
         let shared = request.bank.is_some();
         let bank = self.banks.resolve(request.bank.as_deref())?;
         self.ingest.check_may_write(&bank.id)?;
@@ -87,6 +100,7 @@ impl Runs {
             tags: request.tags,
             ..Run::default()
         };
+        run.tags.extend(work);
         // Clean first: a zero-width character could hide a secret from the rules.
         run.tidy();
         if run.task.is_empty() {

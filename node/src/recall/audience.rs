@@ -9,6 +9,9 @@ use folklore_protocol::BankId;
 
 use crate::{api::OtherBanks, scope::Os};
 
+/// The nearest lessons that a fleet's task gets, unless its caller asks for another number.
+pub(crate) const NEAREST_LESSONS: usize = 4;
+
 /// How a lesson came up earlier in a conversation.
 #[derive(Clone, PartialEq)]
 pub(crate) enum Seen {
@@ -48,6 +51,12 @@ pub(crate) struct Audience<'a> {
     pub is_hook: bool,
     /// The agent asked for lessons, and so gets the weaker matches that are not injected unasked.
     pub is_explicit: bool,
+    /// The agent belongs to a fleet, so a task gets its nearest lessons even if none stands out.
+    pub is_fleet: bool,
+    /// The maximum number of those.
+    pub nearest: usize,
+    /// The tags of the agent's [kind of work](super::kind_of_work). Empty if that is unknown.
+    pub work: Vec<String>,
     /// When the caller goes on without the lessons, if it has said so.
     pub deadline: Option<Instant>,
 }
@@ -70,6 +79,9 @@ impl Audience<'_> {
             is_limited: false,
             is_hook: false,
             is_explicit: false,
+            is_fleet: false,
+            nearest: NEAREST_LESSONS,
+            work: Vec::new(),
             deadline: None,
         }
     }

@@ -13,6 +13,7 @@ use folklore_protocol::Lesson;
 
 use super::{
     Candidate, Selector, compact,
+    eligibility::Status,
     folding::Wordings,
     ranked::Ranked,
     ranking::Section,
@@ -27,11 +28,15 @@ use crate::{
 };
 
 /// The size of a briefing's lessons in characters. With its frame and remarks, that is about 470 tokens.
-const BRIEFING_CHARS: usize = 1_450;
+pub(super) const BRIEFING_CHARS: usize = 1_450;
 /// The part of that size which is reserved for pitfalls, if there are any.
 const PITFALL_CHARS: usize = BRIEFING_CHARS / 2;
 /// The part for unconfirmed lessons with phrases, in a project with many lessons: about one of the usual length.
 const UNCONFIRMED_CHARS: usize = 400;
+/// The part that a fleet's nearest lessons leave to those that hold for any task, if there are any.
+const STANDING_CHARS: usize = 400;
+/// In a fleet, routine lessons that are not near the task only fill a briefing up to this many lessons.
+const FILLED_LESSONS: usize = 3;
 /// The room for rules of all projects, on top of a project's briefing.
 const GENERAL_RULE_CHARS: usize = 1_000;
 /// The rules that are examined for a list of those that do not fit.
@@ -39,19 +44,21 @@ const MAX_LISTED_RULES: usize = 100;
 
 impl Selector<'_> {
     /// Selects the project's pins, its rules, the lessons for the task, and what has mattered most often. The lessons
-    /// for the task are those that have a phrase in it, or else its best `matches`.
+    /// for the task are those that have a phrase in it, or else its best `matches`. A fleet's task gets its nearest.
     ///
     /// Matches that do not belong to the project, and the rules of all projects, come on top of the briefing's size.
     pub(super) fn brief(&mut self, task: &str, mut matches: Vec<Candidate>) {
         matches.retain(|it| self.eligibility.has_tool_of(&it.lesson));
         let rules = self.in_order(&self.of_project(Section::Rules, CANDIDATES), |it| support(&it.standing));
         let mut rules: Vec<Candidate> = rules.into_iter().map(|(_, rule)| rule).collect();
-        let pitfalls = self.facts();
+        let mut pitfalls = self.facts();
         let reserved = pitfalls.iter().map(|it| compact::size(it.lesson.fields())).sum::<usize>().min(PITFALL_CHARS);
         let mut used = self.take_pinned();
         used += self.fill(&mut rules, (BRIEFING_CHARS - reserved).saturating_sub(used));
         let before = self.selection.injected.len();
-        if !self.take_triggered_by_task(task) {
+        if self.eligibility.audience.is_fleet {
+            self.brief_fleet(task, &mut pitfalls, BRIEFING_CHARS.saturating_sub(used));
+        } else if !self.take_triggered_by_task(task) {
             self.take(matches, self.eligibility.audience.matches);
         }
         let known = self.selection.injected[before..].iter().filter(|it| self.eligibility.is_of_project(&it.lesson));
@@ -61,6 +68,25 @@ impl Selector<'_> {
             used += self.fill(&mut candidates, BRIEFING_CHARS.saturating_sub(used));
         }
         self.take_general_rules();
+    }
+
+    /// Selects the nearest lessons, and leaves in `facts` those that may follow them. A fleet's model writes hundreds
+    /// of routine lessons, and few of them apply to any one task.
+    fn brief_fleet(&mut self, task: &str, facts: &mut Vec<Candidate>, room: usize) {
+        let standing = facts.iter().filter(|it| !it.is_routine()).map(|it| compact::size(it.lesson.fields()));
+        self.take_nearest(task, room.saturating_sub(standing.sum::<usize>().min(STANDING_CHARS)));
+        let (mut routine, others): (Vec<_>, Vec<_>) =
+            std::mem::take(facts).into_iter().partition(Candidate::is_routine);
+        // A stopped or held lesson takes no place, but the selection still notes it.
+        let mut places = FILLED_LESSONS.saturating_sub(self.selection.injected.len());
+        routine.retain(|it| {
+            let has_place = places > 0;
+            if has_place && self.is_new(&it.lesson) && self.eligibility.status(it) == Status::Eligible {
+                places -= 1;
+            }
+            has_place
+        });
+        *facts = [others, routine].concat();
     }
 
     /// The rules that a briefing has no room for, even without a task.
@@ -128,7 +154,7 @@ impl Selector<'_> {
     }
 
     fn may_brief(&self, Candidate { lesson, .. }: &Candidate) -> bool {
-        !repeats_client_tool(lesson) && self.eligibility.has_tool_of(lesson) && self.eligibility.is_valid(lesson)
+        !repeats_client_tool(lesson) && self.eligibility.is_for_agent(lesson) && self.eligibility.is_valid(lesson)
     }
 
     /// The project's best facts and pitfalls, and the lessons for the errors that this node meets most often.

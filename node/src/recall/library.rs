@@ -131,6 +131,10 @@ impl Library {
         if is_closed || has_customers { BankUse::Fleet } else { BankUse::General }
     }
 
+    pub fn is_fleet_bank(&self, bank: &BankId) -> bool {
+        self.bank_use(bank) == BankUse::Fleet
+    }
+
     /// Whether a bank's declaration about customers' data counts here. A public bank's owner speaks only for itself.
     pub fn may_relax_redaction(&self, bank: &BankInfo) -> bool {
         let is_owner = || self.catalogue.roster(&bank.id).is_some_and(|roster| roster.owners().contains(&self.me));

@@ -10,12 +10,14 @@
 //! | the lesson describes the error, or shares rare names with it | if it quotes an error | yes | no | the catalogue |
 //! | the lesson is similar, or fixes a command that the text names | yes | no | no | the catalogue |
 //! | the lesson stands out as similar, and the conversation has room | yes | no | a command or a plan | [`similar`] |
+//! | the lesson is among the nearest, in a fleet | yes | no | no | [`nearest`] |
 //!
 //! [`search`] makes the queries to the catalogue. The first prompt also gets the project's
 //! [briefing](super::briefing). Whatever is found must then be [eligible](super::eligibility).
 
 mod activity;
 mod files;
+mod nearest;
 mod phrases;
 mod search;
 mod similar;
@@ -33,6 +35,7 @@ use folklore_store::catalogue::{Query, Wish};
 use self::search::Matches;
 pub(crate) use self::{activity::Activity, phrases::Place};
 use super::{
+    briefing::BRIEFING_CHARS,
     eligibility::Eligibility,
     network_recall::{Plan, Policy, RERANK_EXPLICIT, RERANK_UNASKED},
     results::Recipients,
@@ -49,7 +52,12 @@ const MAX_CAUSES: usize = 3;
 impl Selector<'_> {
     /// The project's briefing, and the best matches for the task, which may be empty.
     pub fn for_task(mut self, task: &str) -> Selection {
-        let matches = self.task_matches(task, true);
+        let matches = if self.eligibility.audience.is_fleet {
+            self.ask_for_nearest(task, true);
+            Vec::new()
+        } else {
+            self.task_matches(task, true)
+        };
         self.brief(task, matches);
         self.finish()
     }
@@ -63,6 +71,13 @@ impl Selector<'_> {
         // Only a holder knows all phrases of a query-only bank. It gets every prompt only if the user opted in.
         let may_ask =
             self.eligibility.trusted.iter().any(|bank| catalogue.query_only(bank).is_some_and(|it| it.hook_queries));
+        if self.eligibility.audience.is_fleet {
+            if may_ask {
+                self.ask_for_nearest(prompt, false);
+            }
+            self.take_nearest_later(prompt, BRIEFING_CHARS);
+            return self.finish();
+        }
         let asked = may_ask.then(|| self.task_matches(prompt, false));
         if !self.take_triggered(prompt, Place::Prompt) && (may_ask || self.eligibility.projects.iter().any(has_any)) {
             let mut matches = asked.unwrap_or_else(|| self.stored_matches(prompt));
@@ -77,6 +92,11 @@ impl Selector<'_> {
 
     /// Only the best matches for a task or an error.
     pub fn for_query(mut self, query: &str) -> Selection {
+        if self.eligibility.audience.is_fleet {
+            self.ask_for_nearest(query, false);
+            self.take_nearest(query, BRIEFING_CHARS);
+            return self.finish();
+        }
         let matches = self.task_matches(query, false);
         self.take_triggered(query, Place::Prompt);
         self.take(matches, self.matches_left());
@@ -213,6 +233,10 @@ impl Selector<'_> {
         self.best_for_task(&task, &self.reranked(query))
     }
 
+    fn ask_for_nearest(&mut self, task: &str, with_project: bool) {
+        self.ask_holders(&self.refine(Query::new(task)), with_project, None);
+    }
+
     /// Like [`Self::task_matches`], but no holder is asked.
     fn stored_matches(&self, task: &str) -> Vec<Candidate> {
         let task = self.without_boilerplate(task);
@@ -293,7 +317,12 @@ impl Selector<'_> {
         }
         let project = if with_project { audience.projects.first() } else { None };
         let policy = Policy::Injection { project, is_hook: audience.is_hook };
-        let mut plan = Plan::new(catalogue, banks, query, &Wish { k: audience.matches, ..Wish::default() }, policy);
+        let options = if audience.is_fleet && output.is_none() {
+            Wish { k: audience.nearest, min_score: Some(0.0), ..Wish::default() }
+        } else {
+            Wish { k: audience.matches, ..Wish::default() }
+        };
+        let mut plan = Plan::new(catalogue, banks, query, &options, policy);
         if let Some(output) = output {
             plan.add_phrase_searches(output, audience.projects.first());
         }

@@ -24,6 +24,7 @@ mod freshness;
 #[cfg(test)]
 mod growth_tests;
 mod guidance;
+pub(crate) mod kind_of_work;
 mod lesson_use;
 mod library;
 mod local_pins;
@@ -57,7 +58,7 @@ mod validity;
 
 pub(crate) use self::{
     approval::{Approval, Approvals, ApproveRequest, HeldLesson, given_text, redacted, shown_text},
-    audience::{Audience, Seen},
+    audience::{Audience, NEAREST_LESSONS, Seen},
     danger::{Danger, Harm, is_hold_tag, ran, recommended},
     eligibility::Eligibility,
     findings::Finding,

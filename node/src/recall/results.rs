@@ -18,7 +18,7 @@ use folklore_store::{
 };
 
 pub(crate) use super::result_index::BankView;
-use super::{Candidate, Library, Selection, Selector, danger, triggers::ONE_SUBJECT_TAG};
+use super::{Candidate, Library, Selection, Selector, compact::GUESS_TAG, danger, triggers::ONE_SUBJECT_TAG};
 use crate::{
     api::{Answer, short_id},
     privacy::sanitize::is_automatic,
@@ -186,6 +186,22 @@ impl Library {
 
     pub fn bank_info(&self, bank: &BankId) -> Option<BankInfo> {
         self.store.banks().into_iter().find(|info| info.id == *bank)
+    }
+}
+
+impl Candidate {
+    /// Whether a model drew the lesson from a run by itself, with no correction, verdict, error or warning behind it.
+    pub(super) fn is_routine(&self) -> bool {
+        let tags = &self.lesson.tags;
+        let is_reflected = |evidence: &Evidence| {
+            is_automatic(evidence)
+                && evidence.attempts > 0
+                && evidence.induced_by != TIDY_AUTHOR
+                && evidence.judged_by != FROM_CORRECTION
+        };
+        let is_marked =
+            tags.is_users_word() || tags.has(SAFETY_TAG) || tags.has(GUESS_TAG) || tags.errors().next().is_some();
+        !is_marked && self.standing.evidence.iter().all(is_reflected)
     }
 }
 

@@ -8,7 +8,10 @@ use folklore_fixes::{
 };
 use folklore_protocol::Lesson;
 
-use super::{Candidate, Eligibility};
+use super::{
+    Candidate, Eligibility,
+    kind_of_work::{Fit, tagged_tools},
+};
 use crate::{
     api::SetAsideReason,
     scope::{Scope, TEAM_TAG, exception_tag, exception_tags, os_of},
@@ -48,14 +51,35 @@ impl Eligibility<'_> {
         found
     }
 
-    /// False for a lesson about the failure of a tool or program that the agent cannot call.
+    /// False for a lesson about another agent's tools or kind of work.
+    pub(super) fn is_for_agent(&self, lesson: &Lesson) -> bool {
+        self.has_tool_of(lesson) && self.fit(lesson) != Fit::Other
+    }
+
+    /// Agents of different kinds may share tools, and then the lessons about those.
+    pub(super) fn fit(&self, lesson: &Lesson) -> Fit {
+        let named = tagged_tools(&lesson.tags);
+        match Fit::of(&self.audience.work, &lesson.tags) {
+            Fit::Other if !named.is_empty() && named.iter().all(|name| self.has_tool(name)) => Fit::Unknown,
+            fit => fit,
+        }
+    }
+
+    fn has_tool(&self, name: &str) -> bool {
+        self.audience.tools.iter().any(|tool| tool == name)
+    }
+
+    /// False for a lesson that is only about tools or programs that the agent cannot call.
     pub(super) fn has_tool_of(&self, lesson: &Lesson) -> bool {
-        let tools = self.audience.tools;
-        if tools.is_empty() || !lesson.tags.has(RECOVERY) {
+        if self.audience.tools.is_empty() {
             return true;
         }
+        if !lesson.tags.has(RECOVERY) {
+            let named = tagged_tools(&lesson.tags);
+            return named.is_empty() || named.iter().any(|name| self.has_tool(name));
+        }
         let program = leading_code(&lesson.applies_when).and_then(|command| command.split(' ').next());
-        program.is_none_or(|program| tools.iter().any(|tool| tool == program))
+        program.is_none_or(|program| self.has_tool(program))
     }
 
     /// The system or team that a lesson is for, if that is known not to be the audience's.

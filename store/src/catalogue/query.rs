@@ -67,6 +67,7 @@ pub struct Query {
     /// The lessons that the caller knows to answer it.
     pub(super) answers: Vec<LessonId>,
     pub(super) is_strict: bool,
+    pub(super) keeps_scores: bool,
     /// Whether a peer asks. It judges the best hit's lead itself, among the answers of all holders.
     pub(super) is_from_peer: bool,
     pub(super) reranking: Option<Arc<reranking::Request>>,
@@ -143,6 +144,7 @@ impl Query {
             tool_error: OnceLock::new(),
             answers: Vec::new(),
             is_strict: false,
+            keeps_scores: false,
             is_from_peer: false,
             reranking: None,
         }
@@ -166,6 +168,12 @@ impl Query {
         // A prompt of a few words is a request, and no search for those words.
         let is_search = !is_strict && self.output_error().is_none();
         Self { is_strict, passages: self.passages.with_literal_matching(is_search), ..self }
+    }
+
+    /// Gives each similar hit its [scores](super::Explained::scored). Unlike [`Wish::explain`], this embeds no lesson.
+    #[must_use]
+    pub fn with_scores(self) -> Self {
+        Self { keeps_scores: true, ..self }
     }
 
     /// Lets the catalogue's [re-ranker](super::Catalogue::rerank_with) take this long for all searches of the query
@@ -253,6 +261,7 @@ impl Query {
             tool_error: OnceLock::new(),
             answers: Vec::new(),
             is_strict: false,
+            keeps_scores: false,
             is_from_peer: true,
             reranking: None,
         }

@@ -350,7 +350,8 @@ impl Search<'_> {
                 new_hit(Listed { lesson: self.lesson(scored.source)?, state, standing }, scored.score, None)
             }
         };
-        let explained = self.options.explain.then_some(Explained { scored: *scored, keys: Keys::default() });
+        let has_scores = self.options.explain || self.query.keeps_scores;
+        let explained = has_scores.then_some(Explained { scored: *scored, keys: Keys::default() });
         Some(Hit { score: scored.score, dense: scored.dense, lexical: scored.lexical, explained, ..hit })
     }
 

@@ -23,7 +23,7 @@ use crate::{
     },
     learning::episodes::{Deferred, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
     privacy::run_policy::RunPolicy,
-    recall::Audience,
+    recall::{Audience, kind_of_work::adds_work},
     stats::usage::Row,
 };
 
@@ -35,6 +35,12 @@ impl Conversations {
             self.begin(journal, &event.origin, &follow_up.writes)?;
         }
         self.record_context(journal, event)?;
+        if let Some(tag) = &event.work
+            && journal.exists()
+            && adds_work(&journal.session().work, tag)
+        {
+            append(journal, event, vec![Entry::Work { tag: tag.clone() }])?;
+        }
         if let Some(outcome) = event.outcome
             && outcome != Outcome::Unknown
             && journal.exists()

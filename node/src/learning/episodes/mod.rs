@@ -148,6 +148,11 @@ impl Episodes {
         self.0.selection.boilerplate.note(prompt, self.0.ingest.now_ms());
     }
 
+    /// The tag that tells other sites which sentences of `task` belong to a template.
+    pub fn template_tag(&self, task: &str) -> Option<String> {
+        self.0.selection.boilerplate.tag(task)
+    }
+
     pub fn history(&self) -> &ErrorHistory {
         &self.0.history
     }

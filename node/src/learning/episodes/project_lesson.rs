@@ -19,7 +19,7 @@ use crate::{
     api::{Answer, ApiError, ClosestLesson, SupersedeResponse, TeachResponse},
     banks::shards::Shards,
     privacy::sanitize::{Supplied, is_automatic},
-    recall::{Candidate, Selector, redacted, triggers},
+    recall::{Candidate, Selector, kind_of_work::Fit, redacted, results::FROM_CORRECTION, triggers},
     scope::{Scope, TEAM_TAG},
 };
 
@@ -206,9 +206,12 @@ impl Episodes {
         let new_phrases: Vec<String> = triggers::phrases(&lesson.fields).filter(is_new).map(str::to_owned).collect();
         let is_new_mark =
             |tag: &String| [DECISION, TEMPORARY, TEAM_TAG].contains(&tag.as_str()) && !known.lesson.tags.has(tag);
-        let adds_something = !new_phrases.is_empty() || lesson.fields.tags.iter().any(is_new_mark);
+        let is_for_further_agent = lesson.evidence.judged_by == FROM_CORRECTION
+            && Fit::of(&lesson.fields.tags, &known.lesson.tags) == Fit::Other;
+        let adds_something =
+            is_for_further_agent || !new_phrases.is_empty() || lesson.fields.tags.iter().any(is_new_mark);
         if adds_something && known.lesson.content == lesson.fields.content {
-            // The same words with another phrase or mark can only be meant to add that.
+            // The same words with another phrase, mark or agent can only be meant to add that.
             lesson.supersedes.push(Replaced { id: known.lesson.id(), bank: known.bank });
             return self.add(lesson);
         }

@@ -27,7 +27,7 @@ use crate::{
         personal::{self, PERSONAL_TAG},
         readers::PRIVATE_TAG,
     },
-    recall::{is_hold_tag, results::SAFETY_TAG, support, triggers},
+    recall::{is_hold_tag, kind_of_work, results::SAFETY_TAG, support, triggers},
     scope::{self, Scope, StatedScope, TEAM_TAG},
     workspace::notes,
 };
@@ -351,6 +351,12 @@ fn inherit_marks(fields: &mut LessonDraft, old: &[&Lesson]) {
     }
     marks.retain(|mark| old.iter().any(|old| old.tags.has(mark)));
     fields.tags.extend(marks.into_iter().map(str::to_owned));
+    for tag in old.iter().flat_map(|old| kind_of_work::work_tags(&old.tags)) {
+        // The history needs a tag for each old lesson, and the role and the expiry may be added later.
+        if kind_of_work::adds_work(&fields.tags, tag) && fields.tags.len() + old.len() + 3 < MAX_TAGS {
+            fields.tags.push(tag.clone());
+        }
+    }
 }
 
 /// Comes for the phrases, errors and tasks that brought an old lesson.

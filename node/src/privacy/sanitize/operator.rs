@@ -57,9 +57,23 @@ impl OperatorText {
         }
     }
 
+    pub fn prompt(&self) -> &str {
+        &self.prompt
+    }
+
+    pub fn tool_names(&self) -> Vec<String> {
+        let definitions = within_limit(self.tools.iter().map(String::as_str));
+        let parsed = definitions.filter_map(|definition| serde_json::from_str::<Json>(definition).ok());
+        parsed.filter_map(|json| tool_field(&json, "name").map(str::to_owned)).collect()
+    }
+
     pub fn bytes(&self) -> usize {
         self.prompt.len() + self.tools.iter().map(String::len).sum::<usize>()
     }
+}
+
+fn tool_field<'j>(definition: &'j Json, key: &str) -> Option<&'j str> {
+    [definition, &definition["function"], &definition["custom"]].into_iter().find_map(|it| it[key].as_str())
 }
 
 fn within_limit<'t>(texts: impl Iterator<Item = &'t str>) -> impl Iterator<Item = &'t str> {
@@ -195,7 +209,7 @@ impl Operator {
 
     fn note_tool(&mut self, definition: &str) {
         let Ok(json) = serde_json::from_str::<Json>(definition) else { return };
-        let field = |key: &str| [&json, &json["function"], &json["custom"]].into_iter().find_map(|it| it[key].as_str());
+        let field = |key: &str| tool_field(&json, key);
         let Some(name) = field("name") else { return };
         let tool = self.tools.entry(name.to_owned()).or_default();
         let searches_documentation = field("description").is_some_and(describes_search);

@@ -55,7 +55,19 @@ impl Selector<'_> {
     /// one, even if it was given before, so that no weaker match takes its place.
     pub(in crate::recall) fn take_triggered(&mut self, text: &str, place: Place) -> bool {
         let limit = if self.eligibility.audience.is_limited { self.eligibility.audience.matches } else { MAX_FIRED };
-        self.take_fired(&self.triggered(text, place), limit)
+        self.take_fired(&self.triggered_for_agent(text, place), limit)
+    }
+
+    /// Like [`Self::triggered`], without the lessons of a fleet's other agents. Any agent gets the lesson for a failure.
+    pub(super) fn triggered_for_agent(&self, text: &str, place: Place) -> Vec<Fired> {
+        let mut hits = self.triggered(text, place);
+        if self.eligibility.audience.is_fleet && place != Place::Failure {
+            hits.retain(|hit| self.eligibility.is_for_agent(&hit.candidate.lesson));
+        }
+        if place == Place::Command {
+            hits.retain(|hit| self.may_follow_call(&hit.candidate));
+        }
+        hits
     }
 
     /// Like [`Self::take_triggered`], for the task of a briefing. A project's briefing is the same with or without
@@ -67,7 +79,7 @@ impl Selector<'_> {
         self.take_fired(&self.triggered(task, Place::Prompt), MAX_FIRED.max(self.eligibility.audience.matches))
     }
 
-    fn take_fired(&mut self, hits: &[Fired], limit: usize) -> bool {
+    pub(super) fn take_fired(&mut self, hits: &[Fired], limit: usize) -> bool {
         let groups = self.wordings_of(hits);
         let further = groups.iter().flat_map(Wordings::further).copied();
         for Fired { candidate, phrase } in groups.iter().map(Wordings::latest).chain(further).map(|at| &hits[at]) {

@@ -7,7 +7,10 @@ use folklore_fixes::{
     tags::{RECOVERY, Tags},
 };
 use folklore_protocol::BankId;
-use folklore_store::catalogue::{Hit, Listed, Query, RemoteHits, Wish};
+use folklore_store::{
+    catalogue::{Hit, Listed, Query, RemoteHits, Wish},
+    recall::Scored,
+};
 
 use super::covered_error;
 use crate::{
@@ -25,6 +28,14 @@ pub(super) struct Matches {
     /// Those with the tag or the line of one of its errors.
     pub exact: Vec<Candidate>,
     pub similar: Vec<Candidate>,
+}
+
+/// A hit from a trusted source.
+pub(super) struct TrustedHit {
+    pub candidate: Candidate,
+    score: f32,
+    /// The parts of its similarity, if the query asked for them.
+    pub scored: Option<Scored>,
 }
 
 impl Selector<'_> {
@@ -110,8 +121,7 @@ impl Selector<'_> {
     }
 
     /// Runs `recall` for each bank and for the remote lessons, and merges the trusted hits by score.
-    fn matches(&self, errors: Option<&Analysis>, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Matches {
-        let k = CANDIDATES.max(self.eligibility.audience.matches);
+    pub(super) fn trusted_hits(&self, k: usize, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Vec<TrustedHit> {
         let mut hits = Vec::new();
         let known = self.library.store.banks();
         let no_remote = RemoteHits::default();
@@ -131,7 +141,8 @@ impl Selector<'_> {
                 found = search(CROWDED_CANDIDATES);
             }
             for hit in found.into_iter().filter(is_trusted) {
-                hits.push((hit.score, Candidate { bank: shard_of(&hit), lesson: hit.lesson, standing: hit.standing }));
+                let candidate = Candidate { bank: shard_of(&hit), lesson: hit.lesson, standing: hit.standing };
+                hits.push(TrustedHit { candidate, score: hit.score, scored: hit.explained.map(|it| it.scored) });
             }
         }
         if let Some(first) = self.eligibility.remote.iter().next() {
@@ -139,14 +150,21 @@ impl Selector<'_> {
             let bank = Shards::among(&known, &first.bank).whole_id();
             let found = recall(Wish { k, bank: Some(bank), ..Wish::default() }, &self.eligibility.remote);
             let candidate = |hit: &Hit| {
-                Some((hit.score, self.eligibility.remote_candidate(self.eligibility.remote.get(&hit.lesson.id())?)?))
+                let candidate = self.eligibility.remote_candidate(self.eligibility.remote.get(&hit.lesson.id())?)?;
+                Some(TrustedHit { candidate, score: hit.score, scored: hit.explained.map(|it| it.scored) })
             };
             hits.extend(found.iter().filter_map(candidate));
         }
-        hits.sort_by(|(a, _), (b, _)| b.total_cmp(a));
+        hits.sort_by(|a, b| b.score.total_cmp(&a.score));
+        hits
+    }
+
+    /// Divides the trusted hits of `recall` into those for one of `errors` and the others.
+    fn matches(&self, errors: Option<&Analysis>, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Matches {
+        let hits = self.trusted_hits(CANDIDATES.max(self.eligibility.audience.matches), recall);
         let is_exact =
             |found: &Candidate| errors.is_some_and(|errors| covered_error(found.lesson.fields(), errors).is_some());
-        let (mut exact, similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|(_, found)| found).partition(is_exact);
+        let (mut exact, similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|hit| hit.candidate).partition(is_exact);
         // A fix that could not be run on this node is given only if there is no other.
         if exact.iter().any(|found| !self.counts(found).is_blocked) {
             exact.retain(|found| !self.counts(found).is_blocked);

@@ -18,7 +18,7 @@ const COMPARED_SCORES: usize = 24;
 /// The lead over that median.
 const MIN_LEAD: f32 = 0.15;
 /// The multiple of the gate's threshold for a prompt, as in the briefing, and for a bank with too few scores to compare.
-const STRICT_FACTOR: f32 = 1.35;
+pub(super) const STRICT_FACTOR: f32 = 1.35;
 /// The best lessons for one text. Those that were given earlier count, so a repeated command brings no weaker ones.
 const MAX_PER_TEXT: usize = 3;
 /// The start of a text that is searched.
@@ -28,6 +28,8 @@ impl Selector<'_> {
     /// The lessons that stand out for what the agent is doing, in at most `room` characters.
     pub fn for_activity(mut self, activity: &Activity, room: usize) -> Selection {
         let texts = match activity {
+            // A fleet's prompt has had its nearest lessons.
+            Activity::Prompt(_) if self.eligibility.audience.is_fleet => Vec::new(),
             // The matcher has stricter rules for errors.
             Activity::Prompt(prompt) if Analysis::of_prompt(prompt).is_some() => Vec::new(),
             Activity::Prompt(prompt) => vec![self.state.boilerplate.strip(prompt)],
@@ -82,6 +84,8 @@ impl Selector<'_> {
         let lesson = &candidate.lesson;
         lesson.tags.errors().next().is_none()
             && self.eligibility.applies(lesson)
+            && self.eligibility.is_for_agent(lesson)
+            && self.may_follow_call(candidate)
             && (lesson.tags.has(DECISION) || !self.library.is_mostly_irrelevant(candidate))
     }
 }

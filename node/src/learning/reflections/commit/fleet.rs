@@ -1,0 +1,58 @@
+//! Records which of a fleet's agents a lesson is for.
+
+use folklore_fixes::tags::{DECISION, TEMPORARY, Tags};
+use folklore_protocol::{LessonDraft, LessonId, LessonKind};
+
+use crate::{
+    api::Answer,
+    learning::{
+        induction::reflection::{Digest, Note, NoteKind, Source},
+        reflections::Reflections,
+    },
+    privacy::sanitize::WordJudgement,
+    recall::{
+        kind_of_work::{Fit, tool_tags},
+        results::SAFETY_TAG,
+        triggers,
+    },
+    scope::StatedScope,
+};
+
+/// A draft gets no more tags than this here. The others are needed for its project, its role and its history.
+const MAX_DRAFT_TAGS: usize = 8;
+
+impl Reflections {
+    /// Tags a fleet's lesson with its run's kind of work, the tools that it names, and its task's template.
+    pub(super) fn tag_for_fleet(&self, Digest { source, transcript }: &Digest, lesson: &mut LessonDraft) {
+        if !source.serves_callers || !self.ingest.library().is_fleet_bank(&source.bank) {
+            return;
+        }
+        let mut tags = source.work.clone();
+        tags.extend(tool_tags(&lesson.content, &transcript.steps));
+        tags.extend(self.episodes.template_tag(&transcript.task));
+        tags.truncate(MAX_DRAFT_TAGS.saturating_sub(lesson.tags.len()));
+        lesson.tags.extend(tags);
+    }
+
+    /// The lesson `id` as a note, if a correction has confirmed it for an agent that does not get it. The note
+    /// replaces the lesson, and is then for both agents.
+    pub(super) fn note_for_further_agent(&self, source: &Source, id: &LessonId) -> Answer<Option<Note>> {
+        let catalogue = self.ingest.catalogue();
+        if source.correction.is_none() || !catalogue.teaches(&self.ingest.shard_of(&source.bank, id), id) {
+            return Ok(None);
+        }
+        let lesson = catalogue.lesson(id)?.filter(|lesson| Fit::of(&source.work, &lesson.tags) == Fit::Other);
+        Ok(lesson.map(|lesson| Note {
+            kind: if lesson.kind == LessonKind::Pitfall { NoteKind::Pitfall } else { NoteKind::Convention },
+            text: lesson.content.clone(),
+            when: triggers::phrases(&lesson).map(str::to_owned).collect(),
+            always: !lesson.tags.has(DECISION),
+            temporary: lesson.tags.has(TEMPORARY),
+            risky: lesson.tags.has("risky"),
+            safety: lesson.tags.has(SAFETY_TAG),
+            personal: false,
+            scope: StatedScope::default(),
+            judgement: WordJudgement::default(),
+        }))
+    }
+}

@@ -1,0 +1,191 @@
+//! Tells the agents of a fleet apart, although they share a gateway, a bank and a project.
+//!
+//! Similar words cannot do that: a bank's customers and a shop's both ask for refunds. So a run is tagged with
+//! sketches of its system prompt and its tools' names, and its lessons inherit the tag. The sketches are b-bit minwise
+//! hashes (Li and König, 2010), so they stay alike when a prompt is edited or a tool is added.
+//!
+//! The tags are stored in lessons. Never change how they are computed.
+
+use std::collections::BTreeSet;
+
+use folklore_store::{recall::gate::Reading, run::Step};
+
+use crate::privacy::sanitize::OperatorText;
+
+/// The agents that one run or lesson names.
+pub(crate) const MAX_WORK_TAGS: usize = 3;
+
+const WORK_PREFIX: &str = "work:";
+const TOOL_PREFIX: &str = "for-tool:";
+const MAX_TOOL_TAGS: usize = 2;
+/// The hashes of a sketch. Each keeps four bits, and is written as a letter.
+const SKETCH_HASHES: usize = 28;
+/// Two sets with this many equal hashes have a Jaccard similarity of about 0.4.
+const MIN_EQUAL_HASHES: usize = 12;
+/// A system prompt begins with what the agent is for. Retrieved text and a caller's details usually follow.
+const PROMPT_WORDS: usize = 64;
+/// A shorter prompt, such as "You are a helpful assistant", says less about an agent than its tools do.
+const MIN_WORDS_BESIDE_TOOLS: usize = 12;
+
+/// Whether a lesson comes from the kind of work that an agent does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fit {
+    Same,
+    /// The lesson or the agent has no work tag.
+    Unknown,
+    Other,
+}
+
+impl Fit {
+    /// Compares the work tags among an agent's tags and a lesson's.
+    pub fn of(agent: &[String], lesson: &[String]) -> Self {
+        let mut fit = Self::Unknown;
+        for own in agent.iter().filter_map(|tag| Sketches::parse(tag)) {
+            for other in lesson.iter().filter_map(|tag| Sketches::parse(tag)) {
+                if are_alike(own.prompt, other.prompt) || are_alike(own.tools, other.tools) {
+                    return Self::Same;
+                }
+                fit = Self::Other;
+            }
+        }
+        fit
+    }
+
+    /// Whether a lesson is near enough to a task. Another agent's lesson still comes for a very similar task, because
+    /// that agent may be this one before its prompt was rewritten.
+    pub fn admits(self, gate: Reading) -> bool {
+        let factor = match self {
+            Self::Same => 0.7,
+            Self::Unknown => 1.0,
+            Self::Other => 1.6,
+        };
+        gate.reached >= factor * gate.bar
+    }
+}
+
+/// The parts of a work tag. One of them may be empty.
+struct Sketches<'t> {
+    prompt: &'t str,
+    tools: &'t str,
+}
+
+impl<'t> Sketches<'t> {
+    fn parse(tag: &'t str) -> Option<Self> {
+        let (prompt, tools) = tag.strip_prefix(WORK_PREFIX)?.split_once(':')?;
+        (prompt.len().max(tools.len()) == SKETCH_HASHES).then_some(Self { prompt, tools })
+    }
+}
+
+/// The tag for the runs of an agent. `None` if nothing describes the agent.
+pub(crate) fn work_tag(operator: &OperatorText) -> Option<String> {
+    let tools = operator.tool_names();
+    let mut words: Vec<&str> = plain_words(operator.prompt()).take(PROMPT_WORDS).collect();
+    if !tools.is_empty() && words.len() < MIN_WORDS_BESIDE_TOOLS {
+        words.clear();
+    }
+    let pairs: Vec<String> = words.windows(2).map(|pair| pair.join(" ")).collect();
+    if pairs.is_empty() && tools.is_empty() {
+        return None;
+    }
+    Some(format!("{WORK_PREFIX}{}:{}", sketch(&pairs), sketch(&tools)))
+}
+
+/// The work tags among `tags`.
+pub(crate) fn work_tags(tags: &[String]) -> impl Iterator<Item = &String> {
+    tags.iter().filter(|tag| Sketches::parse(tag).is_some()).take(MAX_WORK_TAGS)
+}
+
+/// Whether `tag` describes an agent that `tags` lack and have room for.
+pub(crate) fn adds_work(tags: &[String], tag: &str) -> bool {
+    work_tags(tags).count() < MAX_WORK_TAGS && Fit::of(&[tag.to_owned()], tags) != Fit::Same
+}
+
+/// The tags for the tools that `steps` call and `advice` names. A name that is also a word, such as "refund", counts
+/// only in backticks.
+pub(crate) fn tool_tags(advice: &str, steps: &[Step]) -> Vec<String> {
+    let words: BTreeSet<&str> = advice.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).collect();
+    let mut tags = BTreeSet::new();
+    for (tool, _) in steps.iter().filter(|step| step.is_call()).filter_map(|step| step.action.split_once(" {")) {
+        let is_identifier = !tool.chars().skip(1).all(char::is_lowercase) || advice.contains(&format!("`{tool}`"));
+        let tag = format!("{TOOL_PREFIX}{tool}");
+        if is_identifier && words.contains(tool) && tag.len() <= folklore_protocol::lesson::MAX_TAG_BYTES {
+            tags.insert(tag);
+        }
+    }
+    tags.into_iter().take(MAX_TOOL_TAGS).collect()
+}
+
+/// The tools that a lesson with these tags is about.
+pub(super) fn tagged_tools(tags: &[String]) -> Vec<&str> {
+    tags.iter().filter_map(|tag| tag.strip_prefix(TOOL_PREFIX)).collect()
+}
+
+/// The words in lower case. Names, numbers and addresses are left out, so that a sketch confirms no guess about them.
+fn plain_words(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split_whitespace().map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()));
+    words.filter(|word| !word.is_empty() && word.chars().all(|c| c.is_lowercase() || "_-'".contains(c)))
+}
+
+fn sketch(items: &[String]) -> String {
+    if items.is_empty() {
+        return String::new();
+    }
+    let mut minima = [u32::MAX; SKETCH_HASHES];
+    for item in items {
+        let mut hashes = [[0u8; 4]; SKETCH_HASHES];
+        blake3::Hasher::new().update(item.as_bytes()).finalize_xof().fill(hashes.as_flattened_mut());
+        for (minimum, hash) in minima.iter_mut().zip(hashes) {
+            *minimum = u32::from_le_bytes(hash).min(*minimum);
+        }
+    }
+    minima.iter().map(|minimum| char::from(b'a' + (minimum % 16) as u8)).collect()
+}
+
+fn are_alike(one: &str, other: &str) -> bool {
+    one.bytes().zip(other.bytes()).filter(|(a, b)| a == b).count() >= MIN_EQUAL_HASHES
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ROUTER: &str =
+        "You route the messages of a bank to its queues. Reply with the name of one queue, and no more.";
+    const HELPER: &str = "You are a helpful assistant.";
+
+    fn agent(prompt: &str, tools: &str) -> Vec<String> {
+        let tools: Vec<String> = tools.split_whitespace().map(|name| format!(r#"{{"name":"{name}"}}"#)).collect();
+        let operator = OperatorText::new(prompt, tools.iter().map(String::as_str));
+        operator.as_ref().and_then(work_tag).into_iter().collect()
+    }
+
+    #[test]
+    fn an_agent_is_recognised_by_its_prompt_or_its_tools() {
+        for (one, other, expected) in [
+            (agent(ROUTER, ""), agent(&format!("{ROUTER} Be very brief."), ""), Fit::Same),
+            (agent(ROUTER, "route"), agent(ROUTER, "escalate"), Fit::Same),
+            (agent(ROUTER, "find book cancel"), agent(HELPER, "find book cancel pay"), Fit::Same),
+            (agent(ROUTER, ""), agent("You book refunds for a shop.", ""), Fit::Other),
+            (agent(HELPER, "find book cancel"), agent(HELPER, "refund"), Fit::Other),
+            (agent(ROUTER, ""), agent("", ""), Fit::Unknown),
+            (agent(ROUTER, ""), vec!["work:night:shift".to_owned()], Fit::Unknown),
+        ] {
+            assert_eq!(Fit::of(&one, &other), expected, "{one:?} and {other:?}");
+        }
+    }
+
+    #[test]
+    fn a_callers_name_and_numbers_do_not_enter_the_tag() {
+        let serving = |caller: &str| agent(&format!("You serve {caller} today. {ROUTER}"), "route");
+        assert_eq!(serving("Ida Berg, ida@example.com, 4471"), serving("Tom Okafor, tom_7@example.org, 902"));
+        assert!(serving("Ida")[0].len() <= folklore_protocol::lesson::MAX_TAG_BYTES);
+    }
+
+    #[test]
+    fn a_lesson_is_tagged_with_the_called_tools_that_it_names() {
+        let call = |tool: &str| Step { action: format!("{tool} {{}}"), ..Step::default() };
+        let steps = [call("get_user"), call("get_order"), call("refund")];
+        assert_eq!(tagged_tools(&tool_tags("Call get_order before any refund.", &steps)), ["get_order"]);
+        assert_eq!(tagged_tools(&tool_tags("Give `refund` the get_user_id.", &steps)), ["refund"]);
+    }
+}

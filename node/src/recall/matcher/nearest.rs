@@ -1,0 +1,194 @@
+//! Selects the nearest few lessons for the task of a fleet's agent.
+//!
+//! A fleet's lessons are all alike, so the right one seldom stands out. The question is instead whether they come from
+//! the agent's [kind of work](crate::recall::kind_of_work). The re-ranker and this node's history play no part, so
+//! sites with equal records select the same lessons.
+
+use folklore_fixes::tags::{RECOVERY, Tags};
+use folklore_protocol::LessonKind;
+use folklore_store::{
+    catalogue::{Query, Wish},
+    recall::{Scored, TASK_KINDS},
+    sameness::identity,
+};
+
+use super::{Place, phrases::Fired, similar::STRICT_FACTOR};
+use crate::recall::{
+    Candidate, Seen, Selector,
+    audience::NEAREST_LESSONS,
+    boilerplate, compact,
+    kind_of_work::Fit,
+    tag_cache::CANDIDATES,
+    triggers::{self, ONE_SUBJECT_TAG},
+};
+
+/// A lesson with less than this share of the best one's score is seldom the right one.
+const MIN_SHARE_OF_BEST: f32 = 0.75;
+/// The size of a second search, if other agents' lessons filled the first.
+const CROWDED_CANDIDATES: usize = 192;
+/// The lessons for a later prompt, in a conversation that has had its nearest ones.
+const LATER_LESSONS: usize = 2;
+
+/// A lesson that the agent may be given, with its similarity to a prompt.
+struct Neighbor {
+    candidate: Candidate,
+    scored: Scored,
+    fit: Fit,
+}
+
+/// What the searches have found for a prompt.
+struct Nearest {
+    /// The prompt without its template.
+    task: String,
+    /// Best first.
+    neighbors: Vec<Neighbor>,
+}
+
+impl Selector<'_> {
+    /// Ranks the stored lessons, and those that holders have sent.
+    fn nearest(&self, prompt: &str) -> Nearest {
+        let mut neighbors = self.neighbors(prompt);
+        let own: Vec<_> =
+            neighbors.iter().filter(|it| it.fit != Fit::Other).map(|it| it.candidate.lesson.fields()).collect();
+        let task = boilerplate::without_template(prompt, &own);
+        if task != prompt {
+            neighbors = self.neighbors(&task);
+        }
+        Nearest { neighbors: self.shortlist(neighbors, &task), task }
+    }
+
+    /// Selects the lessons for a task. Apart from the first and those with a phrase in it, they must fit `room`.
+    pub(in crate::recall) fn take_nearest(&mut self, prompt: &str, room: usize) {
+        let Nearest { task, neighbors } = self.nearest(prompt);
+        let before = self.selection.injected.len();
+        let count = self.eligibility.audience.nearest;
+        // Fixes, procedures and strangers' lessons keep their threshold.
+        let mut matches = self.best_for_task(&task, &self.refine(Query::new(&task)));
+        matches.retain(|it| self.eligibility.is_for_agent(&it.lesson));
+        matches.retain(|it| !self.is_ranked(it) || it.lesson.tags.errors().next().is_some());
+        self.take(matches, 1);
+        self.take_neighbors(prompt, neighbors, count.saturating_sub(self.selection.injected.len() - before), room);
+    }
+
+    /// A conversation may open with a greeting, so any prompt counts as its task until it has had its few lessons.
+    /// After that, only a close match is added: all added text is sent again with each later request.
+    pub(super) fn take_nearest_later(&mut self, prompt: &str, room: usize) {
+        let mut neighbors = self.nearest(prompt).neighbors;
+        let mut count = self.eligibility.audience.nearest;
+        if self.has_had_nearest() {
+            neighbors.retain(|it| it.scored.gate.reached >= STRICT_FACTOR * it.scored.gate.bar);
+            count = count.min(LATER_LESSONS);
+        }
+        self.take_neighbors(prompt, neighbors, count, room);
+    }
+
+    /// False for a routine lesson after a call, if a fleet's conversation has had its few lessons.
+    pub(super) fn may_follow_call(&self, candidate: &Candidate) -> bool {
+        !(self.eligibility.audience.is_fleet && self.has_had_nearest() && candidate.is_routine())
+    }
+
+    fn has_had_nearest(&self) -> bool {
+        self.eligibility.audience.seen.values().filter(|seen| **seen != Seen::Held).count() >= NEAREST_LESSONS
+    }
+
+    /// Many routine lessons share a phrase, such as a tool's name, so their phrases count only after similarity.
+    fn take_neighbors(&mut self, prompt: &str, neighbors: Vec<Neighbor>, count: usize, room: usize) {
+        let before = self.selection.injected.len();
+        let (routine, stated): (Vec<Fired>, Vec<Fired>) =
+            self.triggered_for_agent(prompt, Place::Prompt).into_iter().partition(|it| it.candidate.is_routine());
+        // One place stays free for the nearest lesson.
+        self.take_fired(&stated, if count > 1 { count - 1 } else { count });
+        // A lesson that was given earlier keeps its place, so that a repeated prompt brings no weaker ones.
+        let mut places = count;
+        for Neighbor { candidate, .. } in neighbors {
+            let taken = &self.selection.injected[before..];
+            if taken.len() >= places {
+                break;
+            }
+            let size: usize = taken.iter().chain([&candidate]).map(|it| compact::size(it.lesson.fields())).sum();
+            if self.eligibility.audience.seen.contains_key(&identity(&candidate.lesson)) {
+                places -= 1;
+            } else if taken.is_empty() || size <= room {
+                self.take(vec![candidate], 1);
+            }
+        }
+        if self.selection.injected.len() - before < places {
+            self.take_fired(&routine, self.selection.phrases.len() + 1);
+        }
+    }
+
+    /// The lessons that are near enough to `task`, for their kind of work and beside the best one.
+    fn shortlist(&self, mut neighbors: Vec<Neighbor>, task: &str) -> Vec<Neighbor> {
+        let has_near = |fit: Fit| neighbors.iter().any(|it| it.fit == fit && fit.admits(it.scored.gate));
+        let is_same_work = has_near(Fit::Same);
+        let is_similar_work = has_near(Fit::Unknown);
+        neighbors.retain(|Neighbor { candidate, scored, fit }| match fit {
+            Fit::Same => is_same_work,
+            Fit::Unknown => is_similar_work,
+            Fit::Other if triggers::has_phrase_in(&candidate.lesson, task) => Fit::Unknown.admits(scored.gate),
+            Fit::Other => fit.admits(scored.gate),
+        });
+        let best = neighbors.first().map_or(0.0, |it| it.scored.fused);
+        neighbors.retain(|it| it.scored.fused >= MIN_SHARE_OF_BEST * best);
+        drop_other_subjects(&mut neighbors, task);
+        self.without_further_wordings(neighbors)
+    }
+
+    /// Keeps the nearest and the latest wording of each fact.
+    fn without_further_wordings(&self, neighbors: Vec<Neighbor>) -> Vec<Neighbor> {
+        let candidates: Vec<&Candidate> = neighbors.iter().take(CANDIDATES).map(|it| &it.candidate).collect();
+        let mut kept = Vec::new();
+        for fact in self.eligibility.wordings(&candidates) {
+            kept.push(fact.latest());
+            kept.extend(fact.all().iter().min().copied());
+        }
+        neighbors.into_iter().enumerate().filter(|(at, _)| kept.contains(at)).map(|(_, it)| it).collect()
+    }
+
+    /// By similarity alone: among lessons that are all alike, a popular one would otherwise displace the right one.
+    fn neighbors(&self, text: &str) -> Vec<Neighbor> {
+        let mut neighbors: Vec<Neighbor> = Vec::new();
+        if text.trim().is_empty() {
+            return neighbors;
+        }
+        let query = Query::new(text).strict(true).with_scores();
+        for k in [CANDIDATES, CROWDED_CANDIDATES] {
+            let hits = self.trusted_hits(k, |options, remote| {
+                let options = Wish { min_score: Some(0.0), kinds: TASK_KINDS.to_vec(), ..options };
+                self.library.catalogue.recall_query(&query, &[options], remote).pop().unwrap_or_default().hits
+            });
+            let last = hits.get(k - 1).and_then(|hit| hit.scored);
+            let may_have_more = last.is_some_and(|scored| Fit::Same.admits(scored.gate));
+            neighbors = hits.into_iter().filter_map(|hit| self.neighbor(hit.candidate, hit.scored?)).collect();
+            if !may_have_more || neighbors.iter().filter(|it| it.fit != Fit::Other).count() >= NEAREST_LESSONS {
+                break;
+            }
+        }
+        let id = |neighbor: &Neighbor| neighbor.candidate.lesson.id();
+        neighbors.sort_by(|a, b| b.scored.fused.total_cmp(&a.scored.fused).then(id(a).cmp(&id(b))));
+        neighbors
+    }
+
+    fn neighbor(&self, candidate: Candidate, scored: Scored) -> Option<Neighbor> {
+        let lesson = &candidate.lesson;
+        if !self.is_ranked(&candidate) || !self.eligibility.has_tool_of(lesson) || !self.eligibility.applies(lesson) {
+            return None;
+        }
+        let fit = self.eligibility.fit(lesson);
+        Some(Neighbor { candidate, scored, fit })
+    }
+
+    fn is_ranked(&self, Candidate { lesson, bank, .. }: &Candidate) -> bool {
+        lesson.kind != LessonKind::Procedure && !lesson.tags.has(RECOVERY) && !self.eligibility.public.contains(bank)
+    }
+}
+
+/// After the lesson for a subject that `task` names, those for similar subjects could only mislead.
+fn drop_other_subjects(neighbors: &mut Vec<Neighbor>, task: &str) {
+    let mut has_subject = false;
+    neighbors.retain(|neighbor| {
+        let lesson = &neighbor.candidate.lesson;
+        has_subject |= lesson.tags.has(ONE_SUBJECT_TAG) && triggers::has_phrase_in(lesson, task);
+        !has_subject || !triggers::is_for_another_subject(lesson, task)
+    });
+}
