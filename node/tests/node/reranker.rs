@@ -26,6 +26,7 @@ const REPOSITORY: &str = "models--ibm-granite--granite-embedding-30m-english";
 const COMMIT: &str = "9b5b096411652ec1189c68fcfb90d0a82c5b45af";
 const WEIGHTS_SHA256: &str = "3b1fcdc9c5eb954f603bc386474e321505ff29c6c67f21e3aa8db3d2d1a533cf";
 const READY: &str = "re-ranks the best hits";
+const MISLEADING_TASK: &str = "docker has filled up the ssd on my desk";
 
 fn set(node: &mut Node, name: &str, value: impl AsRef<std::ffi::OsStr>) {
     node.env.push((name.into(), value.as_ref().into()));
@@ -60,7 +61,7 @@ fn hits(node: &Node) -> Value {
     ] {
         node.teach(&json!({"kind": "strategy", "title": title, "content": content}));
     }
-    let answer = node.recall(&json!({"task": "docker has filled up the ssd on my desk", "k": 2, "min_score": 0.0}));
+    let answer = node.recall(&json!({"task": MISLEADING_TASK, "k": 2, "min_score": 0.0}));
     assert_eq!(answer["note"], json!(null));
     answer["hits"].clone()
 }
@@ -119,6 +120,16 @@ async fn a_hook_that_creates_the_home_announces_the_download_once() {
     assert!(!second.contains("downloads"), "{second}");
 }
 
+/// Sends a prompt as a gateway does that has no time left for the model.
+async fn prompt_without_waiting(node: &Node) {
+    let (address, token) = node.notice().unwrap();
+    let origin = json!({"agent": "gateway", "session": "hurried", "project": "desk", "bank": null});
+    let event = json!({"id": "1", "origin": origin, "kind": {"type": "prompt", "text": MISLEADING_TASK}});
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let request = client.post(format!("http://{address}/v1/hook")).bearer_auth(token).header("Folklore-Wait-Ms", "0");
+    assert_eq!(request.json(&event).send().await.unwrap().status(), StatusCode::OK);
+}
+
 /// Sends `bytes`, and breaks off once they are in the file `partial`.
 fn breaks_after(bytes: Vec<u8>, partial: PathBuf) -> Response<Body> {
     let sent = bytes.len() as u64;
@@ -149,6 +160,8 @@ async fn the_real_model_is_downloaded_resumed_and_finds_a_lesson_by_its_meaning(
     assert_eq!(found[0]["lesson"]["title"], "Free disk space");
     // The score for the best BM25 and a cosine of 0.5753, which a forward pass in NumPy gives with the hub's tokenizer.
     assert!((found[1]["score"].as_f64().unwrap() - 0.2625).abs() < 0.001, "{found}");
+    prompt_without_waiting(&first).await;
+    assert_eq!(first.status()["reranking"]["fallbacks"], 1);
     first.stop();
 
     let snapshot = cache.join(REPOSITORY).join("snapshots").join(COMMIT);
