@@ -57,10 +57,15 @@ class Upstream(BaseHTTPRequestHandler):
         """Requests are not logged."""
 
 
+class Server(ThreadingHTTPServer):
+    # Many agents connect at once.
+    request_queue_size = 256
+
+
 @contextmanager
-def upstream() -> Iterator[str]:
+def upstream(model: type[BaseHTTPRequestHandler] = Upstream) -> Iterator[str]:
     """Runs the model, and gives its address."""
-    with ThreadingHTTPServer(("127.0.0.1", 0), Upstream) as server:
+    with Server(("127.0.0.1", 0), model) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
             yield f"127.0.0.1:{server.server_port}"
@@ -69,16 +74,18 @@ def upstream() -> Iterator[str]:
 
 
 @contextmanager
-def gateway(program: Path, home: Path, model: str) -> Iterator[str]:
-    """Runs a gateway that never gives up waiting for lessons, and gives its address."""
-    options = ["--listen=127.0.0.1:0", f"--upstream=http://{model}", f"--project={PROJECT}", "--wait-ms=60000"]
+def gateway(program: Path, home: Path, model: str, wait_ms: int | None = 60_000) -> Iterator[tuple[str, int]]:
+    """Runs a gateway, and gives its address and process id. Without `wait_ms`, it has its default wait."""
+    options = ["--listen=127.0.0.1:0", f"--upstream=http://{model}", f"--project={PROJECT}"]
+    if wait_ms is not None:
+        options.append(f"--wait-ms={wait_ms}")
     command = [str(program), "--data", str(home), "gateway", *options]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=QUIET) as process:
         try:
             url = next((line for line in process.stdout or () if line.startswith("http://")), None)
             if url is None:
                 raise SystemExit("the gateway did not start")
-            yield url.strip().removeprefix("http://")
+            yield url.strip().removeprefix("http://"), process.pid
         finally:
             process.terminate()
 
@@ -157,7 +164,7 @@ def main() -> int:
         fill(options.programs[0].resolve(), original, bank)
         for number, program in enumerate(options.programs):
             home = Path(shutil.copytree(original, f"{original}-{number}"))
-            with daemon(program.resolve(), home), gateway(program.resolve(), home, model) as proxy:
+            with daemon(program.resolve(), home), gateway(program.resolve(), home, model) as (proxy, _):
                 times, missed = measure(model, proxy, bank, options.conversations)
             report(program, times, missed)
             all_missed += missed

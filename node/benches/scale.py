@@ -130,8 +130,10 @@ def disk_bytes(directory: Path) -> int:
     return sum(path.stat().st_blocks * 512 for path in directory.rglob("*"))
 
 
-def measure_search(corpus: Corpus, size: int, count: int, search: Callable[[str], list[int]]) -> Figures:
-    """Latency, and how often the lesson behind a query is first and among the first ten.
+def measure_search(
+    corpus: Corpus, size: int, count: int, search: Callable[[str], list[int]], cpu: Callable[[], float]
+) -> Figures:
+    """Latency, mean CPU time, and how often the lesson behind a query is first and among the first ten.
 
     Each query is then repeated. That is the time with a warm cache.
     """
@@ -139,7 +141,12 @@ def measure_search(corpus: Corpus, size: int, count: int, search: Callable[[str]
     for name, sentences in (("short", 1), ("long", 4)):
         numbers = random.Random(size + sentences).sample(range(size), count + count // 2)
         # The first third warms the caches.
-        runs = [(n, *timed(partial(search, corpus.query(n, sentences)))) for n in numbers][count // 2 :]
+        for number in numbers[: count // 2]:
+            search(corpus.query(number, sentences))
+        queries = {number: corpus.query(number, sentences) for number in numbers[count // 2 :]}
+        cpu_start = cpu()
+        runs = [(number, *timed(partial(search, query))) for number, query in queries.items()]
+        figures[f"{name}_cpu_ms"] = 1e3 * (cpu() - cpu_start) / count
         p50, p99 = np.percentile([1e3 * seconds for _, _, seconds in runs], [50, 99])
         figures |= {f"{name}_p50_ms": p50, f"{name}_p99_ms": p99}
         again = [1e3 * timed(partial(search, corpus.query(n, sentences)))[1] for n, _, _ in runs]
@@ -236,6 +243,7 @@ class Daemon:
             "import_cpu_us": 1e6 * (cpu_end - cpu_start) / lessons,
             "background_s": busy - end,
             "background_cpu_us": 1e6 * (self.cpu() - cpu_end) / lessons,
+            "load_cpu_s": self.cpu() - cpu_start,
             "peak_heap_mib": peak,
         }
 
@@ -244,7 +252,7 @@ class Daemon:
         stored = sum(bank["lessons"] for bank in json.loads(self.call("/v1/status"))["banks"])
         if stored != size:
             raise RuntimeError(f"{stored} of {size} lessons were stored")
-        figures = measure_search(corpus, size, queries, self.search)
+        figures = measure_search(corpus, size, queries, self.search, self.cpu)
         for name, call in {
             "status": partial(self.call, "/v1/status"),
             "metrics": partial(self.call, "/metrics"),
@@ -295,6 +303,7 @@ class Lance:
         self.directory, self.database, self.embedder = directory, lancedb.connect(directory), Embedder()
         self.table: Any = None
         self.corpus, self.add_seconds = corpus, 0.0
+        self.add_cpu_seconds = 0.0
         ids = {word: at for at, word in enumerate(set(corpus.words))}
         self.word_ids = np.array([ids[word] for word in corpus.words])
         self.word_vectors = np.stack([self.embedder.total(word) for word in ids])
@@ -317,13 +326,15 @@ class Lance:
             batch = pa.table({"id": numbers, "text": list(self.corpus.lessons(numbers)), "vector": column})
             if self.table is None:
                 self.table = self.database.create_table("lessons", schema=batch.schema)
+            cpu = time.process_time()
             self.add_seconds += timed(partial(self.table.add, batch))[1]
+            self.add_cpu_seconds += time.process_time() - cpu
         cpu = time.process_time()
         seconds = timed(partial(self.table.create_index, "vector", config=IvfPq(distance_type="cosine")))[1]
         seconds += timed(partial(self.table.create_index, "text", config=FTS(), replace=True))[1]
         return {
             "load_s": self.add_seconds + seconds,
-            "index_cpu_s": time.process_time() - cpu,
+            "load_cpu_s": self.add_cpu_seconds + time.process_time() - cpu,
             "disk_bytes": disk_bytes(self.directory) / size,
         }
 
@@ -338,10 +349,11 @@ class Lance:
         yield "hybrid", lambda query: ids(hybrid(query))
         yield "hybrid, refined", lambda query: ids(hybrid(query).nprobes(50).refine_factor(10))
 
-    def compare(self, first: int, size: int, queries: int) -> None:
+    def compare(self, first: int, size: int, queries: int, only_refined: bool) -> None:
         report("lancedb", size, self.load(first, size))
         for name, search in self.searches():
-            report(f"lancedb {name}", size, measure_search(self.corpus, size, queries, search))
+            if name.endswith("refined") or not only_refined:
+                report(f"lancedb {name}", size, measure_search(self.corpus, size, queries, search, time.process_time))
 
 
 def report(system: str, size: int, figures: Figures) -> None:
@@ -361,6 +373,7 @@ def main() -> None:
     parser.add_argument("work", type=Path, help="a new directory; the home stays there")
     parser.add_argument("--sizes", type=int, nargs="+", default=[20_000, 200_000, 2_000_000])
     parser.add_argument("--lancedb-up-to", type=int, default=2_000_000, help="0 to run without LanceDB")
+    parser.add_argument("--only-refined", action="store_true", help="skip LanceDB's other two kinds of search")
     parser.add_argument("--queries", type=int, default=300)
     parser.add_argument("--minutes", type=float, help="then grow until the run is this old or the disk is nearly full")
     parser.add_argument("--procedures", action="store_true", help="load and recall subquestions with subroutines")
@@ -382,7 +395,7 @@ def main() -> None:
         for first, size in zip([0, *sizes], sizes, strict=False):
             grow(daemon, corpus, chunks(first, size), args.queries)
             if lance and size <= args.lancedb_up_to:
-                lance.compare(first, size, args.queries)
+                lance.compare(first, size, args.queries, args.only_refined)
             if size >= min(args.lancedb_up_to, sizes[-1]):
                 lance = None
                 shutil.rmtree(work / "lancedb", ignore_errors=True)

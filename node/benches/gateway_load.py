@@ -1,0 +1,214 @@
+#!/usr/bin/env python3
+"""The gateway's CPU time for a request, beside LiteLLM's proxy, and what busy agents get from it. Linux only.
+
+A run is a customer's question, some tool calls and an answer, and is then graded. Folklore's time is that of the
+gateway and the daemon together, with default settings. Exits with 1 if fewer than 99 % of the busy agents' first
+requests get their lessons.
+"""
+
+import argparse
+import json
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from dataclasses import dataclass
+from http.client import HTTPConnection
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+from typing import Any
+
+from events import Json, cpu_seconds, daemon, quantile
+from gateway import gateway, upstream
+from support_bank import RULE, await_reranker, call, make_home, tasks
+
+SYSTEM_PROMPT = "You answer the customers of a bank. Look up their account before you reply. " * 25
+PARAMETERS = {"type": "object", "properties": {"page": {"type": "integer"}}}
+TOOLS = [{"type": "function", "function": {"name": "get_account", "parameters": PARAMETERS}}]
+ACCOUNT = json.dumps({"status": "active", "payments": [{"amount": 10 * n, "state": "settled"} for n in range(10)]})
+WARM_UP_RUNS = 5
+# Lets the work that follows a reply count too.
+SETTLE_SECONDS = 0.5
+START_SECONDS = 300
+BRIEFED_SHARE = 0.99
+
+
+class Model(BaseHTTPRequestHandler):
+    """Makes `tool_calls` calls, and then answers. A header of its response says whether it has seen the briefing."""
+
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    tool_calls = 0
+
+    def do_POST(self) -> None:
+        request = self.rfile.read(int(self.headers["Content-Length"]))
+        results = sum(message["role"] == "tool" for message in json.loads(request)["messages"])
+        unique = os.urandom(8).hex()
+        choice: Json = {"message": {"role": "assistant", "content": "I have filed your case."}, "finish_reason": "stop"}
+        if results < self.tool_calls:
+            function = {"name": "get_account", "arguments": json.dumps({"page": results})}
+            calls = [{"id": f"call_{unique}", "type": "function", "function": function}]
+            choice = {"message": {"role": "assistant", "tool_calls": calls}, "finish_reason": "tool_calls"}
+        usage = {"prompt_tokens": 500, "completion_tokens": 10, "total_tokens": 510}
+        head = {"id": unique, "object": "chat.completion", "created": 0, "model": "gpt-4o", "usage": usage}
+        body = json.dumps(head | {"choices": [choice | {"index": 0}]}).encode()
+        self.send_response(200)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(body)))
+        self.send_header("Briefed", str(RULE.encode() in request))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, *_: Any) -> None:
+        """Requests are not logged."""
+
+
+@dataclass
+class Request:
+    milliseconds: float
+    is_briefed: bool
+
+
+@dataclass
+class Proxy:
+    name: str
+    address: str
+    pids: list[int]
+    tasks: list[str]
+    takes_grades: bool
+    runs: int = 0
+
+    def run(self, number: int) -> list[Request]:
+        task = self.tasks[number % len(self.tasks)]
+        messages = [{"role": "system", "content": SYSTEM_PROMPT}, {"role": "user", "content": task}]
+        headers = {"Content-Type": "application/json", "Folklore-Run": f"case-{number}"}
+        requests = []
+        with closing(HTTPConnection(self.address)) as connection:
+            while messages[-1]["role"] != "assistant":
+                body = {"model": "gpt-4o", "messages": messages, "tools": TOOLS}
+                reply, request = post(connection, "/v1/chat/completions", body, headers)
+                requests.append(request)
+                message = reply["choices"][0]["message"]
+                messages.append(message)
+                for tool_call in message.get("tool_calls") or []:
+                    messages.append({"role": "tool", "tool_call_id": tool_call["id"], "content": ACCOUNT})
+            if self.takes_grades:
+                post(connection, "/folklore/end", {"outcome": "success"}, headers)
+        return requests
+
+    def play(self, count: int, agents: int) -> list[list[Request]]:
+        numbers = range(self.runs, self.runs + count)
+        self.runs = numbers.stop
+        with ThreadPoolExecutor(agents) as pool:
+            runs = list(pool.map(self.run, numbers))
+        time.sleep(SETTLE_SECONDS)
+        return runs
+
+    def measure(self, count: int, agents: int) -> float:
+        """Prints a row of the table, and returns the share of first requests with lessons."""
+        earlier = self.runs
+        before = sum(map(cpu_seconds, self.pids))
+        runs = self.play(count, agents)
+        cpu_ms = 1000 * (sum(map(cpu_seconds, self.pids)) - before) / sum(map(len, runs))
+        first_ms = [run[0].milliseconds for run in runs]
+        briefed = sum(run[0].is_briefed for run in runs)
+        times = f"{cpu_ms:.1f} ms | {quantile(first_ms, 0.5):.0f} / {quantile(first_ms, 0.99):.0f} ms"
+        print(f"| {self.name} | {agents} | {earlier} | {times} | {briefed} of {count} |", flush=True)
+        return briefed / count
+
+
+def post(connection: HTTPConnection, path: str, body: Json, headers: dict[str, str]) -> tuple[Json, Request]:
+    start = time.perf_counter()
+    connection.request("POST", path, json.dumps(body).encode(), headers)
+    response = connection.getresponse()
+    reply = response.read()
+    milliseconds = 1000 * (time.perf_counter() - start)
+    if response.status != 200:
+        raise SystemExit(f"{path}: status {response.status}: {reply.decode()}")
+    return json.loads(reply), Request(milliseconds, response.getheader("Briefed") == "True")
+
+
+def is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+@contextmanager
+def litellm(program: Path, model: str, scratch: Path) -> Iterator[tuple[str, int]]:
+    """Runs LiteLLM's proxy with one worker and no database, and gives its address and process id."""
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    route = {"model": "openai/gpt-4o", "api_base": f"http://{model}/v1", "api_key": "unused"}
+    config = scratch / "litellm.yaml"
+    config.write_text(json.dumps({"model_list": [{"model_name": "gpt-4o", "litellm_params": route}]}))
+    command = [str(program), f"--config={config}", "--host=127.0.0.1", f"--port={port}", "--telemetry=False"]
+    # It would otherwise download these.
+    local = {f"LITELLM_LOCAL_{name}": "True" for name in ("MODEL_COST_MAP", "ANTHROPIC_BETA_HEADERS", "BLOG_POSTS")}
+    environment = os.environ | local | {"LITELLM_LOG": "ERROR"}
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, env=environment) as process:
+        try:
+            deadline = time.monotonic() + START_SECONDS
+            while not is_listening(port):
+                if process.poll() is not None or time.monotonic() > deadline:
+                    raise SystemExit("LiteLLM's proxy did not start")
+                time.sleep(0.2)
+            yield f"127.0.0.1:{port}", process.pid
+        finally:
+            process.terminate()
+
+
+def measure_folklore(options: argparse.Namespace, home: Path, model: str) -> float:
+    """Returns the share of the busy agents' first requests that got their lessons."""
+    program = options.program
+    with daemon(program, home) as daemon_pid, gateway(program, home, model, options.wait_ms) as (address, pid):
+        await_reranker(home)
+        proxy = Proxy("Folklore", address, [daemon_pid, pid], tasks(options.data), takes_grades=True)
+        proxy.play(WARM_UP_RUNS, agents=1)
+        proxy.measure(options.runs, agents=1)
+        briefed = proxy.measure(options.busy_runs, options.agents)
+        progress = call(home, "status").get("reranking")
+        for total in sorted(options.after):
+            proxy.play(max(0, total - proxy.runs), options.agents)
+            proxy.measure(options.runs, agents=1)
+    if progress:
+        print(f"\n{progress['fallbacks']} of {progress['queries']} queries for the re-ranker kept their first ranking")
+    return briefed
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", type=Path)
+    parser.add_argument("data", type=Path, help="the folder with Banking77's train.csv and test.csv")
+    parser.add_argument("home", type=Path, help="made unless it exists; the runs go to a copy")
+    parser.add_argument("--litellm", type=Path, help="the `litellm` program of litellm[proxy]")
+    parser.add_argument("--lessons", type=int, default=2_000, help="in a new home [default: 2000]")
+    parser.add_argument("--tool-calls", type=int, default=2, help="in each run [default: 2]")
+    parser.add_argument("--runs", type=int, default=100, help="of a single agent [default: 100]")
+    parser.add_argument("--agents", type=int, default=32, help="that never pause [default: 32]")
+    parser.add_argument("--busy-runs", type=int, default=640, help="of these agents together [default: 640]")
+    parser.add_argument("--after", type=int, nargs="+", default=[], help="measure again after so many runs")
+    parser.add_argument("--wait-ms", type=int, help="replaces the gateway's default")
+    options = parser.parse_args()
+    Model.tool_calls = options.tool_calls
+    make_home(options.program, options.home, options.data, options.lessons)
+    print("| proxy | agents | earlier runs | CPU for a request | first request, p50 / p99 | with lessons |")
+    print("| --- | --- | --- | --- | --- | --- |")
+    with tempfile.TemporaryDirectory() as scratch, upstream(Model) as model:
+        if options.litellm:
+            with litellm(options.litellm, model, Path(scratch)) as (address, pid):
+                proxy = Proxy("LiteLLM", address, [pid], tasks(options.data), takes_grades=False)
+                proxy.play(WARM_UP_RUNS, agents=1)
+                proxy.measure(options.runs, agents=1)
+                proxy.measure(options.runs, options.agents)
+        briefed = measure_folklore(options, Path(shutil.copytree(options.home, Path(scratch, "home"))), model)
+    return int(briefed < BRIEFED_SHARE)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

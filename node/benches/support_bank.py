@@ -1,0 +1,76 @@
+"""A bank of real English for the benchmarks in which the re-ranker matters: one lesson for each question of Banking77."""
+
+import csv
+import json
+import random
+import subprocess
+import time
+from contextlib import closing
+from http.client import HTTPConnection
+from pathlib import Path
+from typing import Any
+
+from events import PROJECT, Json, daemon, import_lines
+
+# A rule of the project, which every briefing has.
+RULE = "Never promise a refund before the ledger shows it."
+POLL_SECONDS = 0.5
+
+
+def read_questions(path: Path) -> list[tuple[str, str]]:
+    """Each question with its intent, in a fixed random order."""
+    with path.open(newline="") as file:
+        rows = [(" ".join(row["text"].split()), row["category"]) for row in csv.DictReader(file)]
+    random.Random(0).shuffle(rows)
+    return rows
+
+
+def lessons(data: Path, count: int) -> list[Json]:
+    made = []
+    for number, (question, intent) in enumerate(read_questions(data / "train.csv")[:count]):
+        subject = intent.replace("_", " ")
+        content = f"Look up the account first. Then file the case under {subject}, with form {number}."
+        made.append({"kind": "strategy", "title": f"Handle {subject}", "task": question, "content": content})
+    return made
+
+
+def tasks(data: Path) -> list[str]:
+    """Questions that no lesson has."""
+    return [question for question, _ in read_questions(data / "test.csv")]
+
+
+def call(home: Path, route: str, body: Json | None = None) -> Any:
+    notice = json.loads((home / "daemon.json").read_text())
+    headers = {"Authorization": f"Bearer {notice['token']}", "Content-Type": "application/json"}
+    with closing(HTTPConnection(notice["http"])) as connection:
+        connection.request("POST" if body else "GET", f"/v1/{route}", json.dumps(body) if body else None, headers)
+        response = connection.getresponse()
+        reply = response.read()
+    if response.status >= 300:
+        raise SystemExit(f"{route}: status {response.status}: {reply.decode()}")
+    return json.loads(reply)
+
+
+def await_reranker(home: Path) -> None:
+    """Waits until the model is loaded and has embedded every lesson, unless it is switched off."""
+    while True:
+        checks = call(home, "doctor", {"verify": False})["checks"]
+        state = next(check["detail"] for check in checks if check["name"] == "re-ranking")
+        if state.startswith("cannot") or "HF_HUB_OFFLINE" in state:
+            raise SystemExit(state)
+        if not state.startswith("downloading"):
+            break
+        time.sleep(POLL_SECONDS)
+    while (progress := call(home, "status").get("reranking")) and progress["waiting"]:
+        time.sleep(POLL_SECONDS)
+
+
+def make_home(program: Path, home: Path, data: Path, count: int) -> None:
+    """Fills a new home. One that exists is kept, so that several benchmarks can share its vectors."""
+    if home.exists():
+        return
+    subprocess.run([program, "--data", home, "init"], check=True, capture_output=True)
+    rule = {"kind": "strategy", "title": RULE, "content": RULE, "tags": [f"project:{PROJECT}", "project-fact"]}
+    with daemon(program, home):
+        import_lines(program, home, [rule, *lessons(data, count - 1)])
+        await_reranker(home)
