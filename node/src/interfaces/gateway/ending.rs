@@ -28,6 +28,8 @@ use crate::{
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.
 const MAX_BYTES: usize = 128 * 1024 * 1024;
+/// Every request searches the table, and a conversation that has had its outcome seldom goes on.
+const MAX_GRADED: usize = 512;
 /// A run that waits for a tool, or for the outcome of its `Folklore-Run`, may be idle this many times longer.
 const PATIENCE: u32 = 60;
 
@@ -157,6 +159,7 @@ impl Tracker {
         let mut table = self.table.lock();
         let idle = self.recorder.settings.idle;
         self.end_here(&mut table, |_, it| idle_limit(it, idle).is_some_and(|limit| it.touched.elapsed() >= limit));
+        forget_old_graded(&mut table);
         let mut bytes: usize = table.open.values().map(Conversation::size_bytes).sum();
         while bytes > MAX_BYTES {
             bytes -= self.evict(&mut table);
@@ -170,6 +173,16 @@ impl Tracker {
             self.end_here(table, |id, _| id == oldest);
         }
         table.remove(oldest).map_or(0, |conversation| conversation.size_bytes())
+    }
+}
+
+/// Forgets all but the latest graded conversations. A late request or grade finds them by their receipts.
+fn forget_old_graded(table: &mut Table) {
+    let graded = table.open.iter().filter(|(_, it)| it.is_ended && it.has_outcome);
+    let mut by_age: Vec<(u64, u64)> = graded.map(|(id, it)| (it.latest_request, *id)).collect();
+    by_age.sort_unstable();
+    for (_, id) in by_age.iter().rev().skip(MAX_GRADED) {
+        table.open.remove(id);
     }
 }
 
@@ -231,6 +244,17 @@ mod tests {
             change(&mut conversation);
             assert_eq!(idle_limit(&conversation, Duration::from_secs(10)), seconds.map(Duration::from_secs), "{name}");
         }
+    }
+
+    #[test]
+    fn old_graded_conversations_leave_the_table_and_those_without_a_grade_stay() {
+        let mut table = Table::default();
+        for id in 0..MAX_GRADED as u64 + 3 {
+            let ended = Conversation { is_ended: true, latest_request: id, ..conversation(&labels(&[])) };
+            table.open.insert(id, Conversation { has_outcome: id > 0, ..ended });
+        }
+        forget_old_graded(&mut table);
+        assert_eq!(table.open.keys().copied().take(2).collect::<Vec<_>>(), [0, 3]);
     }
 
     #[test]

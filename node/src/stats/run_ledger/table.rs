@@ -153,6 +153,7 @@ impl Table {
             Line::Run(row) => {
                 let (earlier, counted) = self.store(row.clone());
                 match earlier.filter(|earlier| earlier.grade.is_some()) {
+                    Some(earlier) if counts_alike(&earlier, &row) => {}
                     Some(earlier) => self.recount(&earlier.arms.into_keys().chain(row.arms.into_keys()).collect()),
                     None => count(&mut self.totals, &row, &self.recovered, |_| true),
                 }
@@ -248,6 +249,12 @@ impl Table {
             count(&mut self.totals, row, &self.recovered, |lesson| lessons.contains(lesson));
         }
     }
+}
+
+/// Whether two versions of a row add the same to the totals. These name only the runs that have failed.
+fn counts_alike(one: &Row, other: &Row) -> bool {
+    let names_same_run = one.digest == other.digest || one.grade != Some(Grade::Failed);
+    names_same_run && one.grade == other.grade && one.serial == other.serial && one.arms == other.arms
 }
 
 /// Adds an ended run to the totals of its lessons, unless their `recovered` totals include it.
