@@ -404,6 +404,9 @@ impl Reader<'_> {
     }
 
     fn add_run(&mut self, mut run: Run, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
+        if let Some(conversations) = &self.conversations {
+            conversations.check_evaluations(&mut run, &mut self.notes);
+        }
         let from_table = self.count_label(&run);
         let corrections = self.read.outcomes.map(|table| table.corrections(&run)).filter(|all| !all.is_empty());
         let expected = self.read.outcomes.and_then(|table| table.expected(&run));

@@ -75,6 +75,21 @@ fn a_home_with_a_model_rejects_evaluations_and_names_the_setting() {
 }
 
 #[test]
+fn an_import_gives_evaluations_to_a_model_only_with_the_setting() {
+    let author = Model::scripted(|_| json!({"lessons": []}).to_string());
+    let mut graded = answer("a1");
+    graded["events"] = json!([{"name": EVENT, "attributes": evaluation("a1", 1, "correctness", "fail")["attributes"]}]);
+    let export = json!({"resourceSpans": [{"scopeSpans": [{"spans": [graded]}]}]});
+    for (settings, jobs) in [("judge = false\n", 0), ("judge = false\n[hooks]\nevaluations = true\n", 1)] {
+        let node = node_with_model(&author, settings);
+        let path = node.scratch().join("traces.json");
+        std::fs::write(&path, export.to_string()).unwrap();
+        let report = node.json(["import", path.to_str().unwrap(), "--induce", "openai", "--yes"]);
+        assert_eq!(report["queued"], jobs, "{report}");
+    }
+}
+
+#[test]
 fn a_trace_passes_once_the_latest_evaluation_of_each_name_does() {
     let node = node();
     evaluate(&node, "", &evaluation("a1", 1, "correctness", "FAIL"));

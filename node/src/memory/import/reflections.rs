@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::Path};
 
 use folklore_protocol::{BankId, RunDigest};
-use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run};
+use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome};
 
 use crate::{
     api::{self, Answer},
@@ -18,6 +18,10 @@ use crate::{
     privacy::sanitize::{Redactions, Strictness, brief, redacted},
     workspace::{coding_agents::Survey, notes, project::Project},
 };
+
+/// The judge of a trace that its evaluations have labelled.
+const EVALUATION_EVENT: &str = "gen_ai.evaluation.result";
+const EVALUATIONS_OFF: &str = "a model gets a trace's evaluations only with hooks.evaluations = true";
 
 /// What is known about the conversations of one file.
 #[derive(Default)]
@@ -92,6 +96,17 @@ impl<'a> ImportedConversations<'a> {
             let project = Project::of(&folder);
             self.file.project = Some(project.tag());
             self.file.instructions = redacted(&notes::instructions(&project));
+        }
+    }
+
+    /// Removes the label that OpenTelemetry evaluations gave a run, unless the node's owner lets the model read those.
+    pub fn check_evaluations(&self, run: &mut Run, notes: &mut api::ImportNotes) {
+        if run.outcome.judged_by.as_deref() != Some(EVALUATION_EVENT) {
+            return;
+        }
+        if !self.jobs.banks.home.config().hooks.as_ref().is_ok_and(|hooks| hooks.evaluations == Some(true)) {
+            run.outcome = RunOutcome::default();
+            notes.add(api::NoteKind::PassedOver, EVALUATIONS_OFF, &brief(&redacted(&run.task_key)));
         }
     }
 
