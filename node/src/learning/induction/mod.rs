@@ -16,10 +16,12 @@
 //! The same queue serves reflection, which reads a finished conversation and needs no label.
 
 pub mod answer;
+mod breaks;
 pub mod budget;
 pub mod check;
 pub mod compared;
 mod fetched;
+pub(crate) mod obstacle;
 mod placeholder;
 pub mod prompt;
 mod quotation;
@@ -45,6 +47,8 @@ pub const AGENT: &str = "agent";
 const DIGEST_PREFIX: &str = "digest:";
 /// Ends the id of a digest that has a correction.
 pub(crate) const CORRECTION_SUFFIX: &str = "-correction";
+/// Ends the id of the digest of a routine run that is in the sample.
+pub(crate) const SAMPLE_SUFFIX: &str = "-sample";
 
 /// What a reflection reads, by its id.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -115,6 +119,11 @@ impl Work {
     /// Whether a job reads a correction. Its subject is encoded last, so most jobs need not be decoded.
     pub(crate) fn is_correction(bytes: &[u8]) -> bool {
         bytes.ends_with(CORRECTION_SUFFIX.as_bytes()) && Self::subject(bytes).is_some()
+    }
+
+    /// Whether a job reads a routine run of the sample.
+    fn is_sample(bytes: &[u8]) -> bool {
+        bytes.ends_with(SAMPLE_SUFFIX.as_bytes()) && Self::subject(bytes).is_some()
     }
 
     fn with_subject(bytes: &[u8]) -> Option<(Self, String)> {

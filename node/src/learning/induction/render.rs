@@ -7,6 +7,8 @@
 use folklore_store::run::{Run, Step};
 use std::{fmt::Write as _, ops::Range};
 
+use super::breaks::{word_end, word_start};
+
 /// The prefix of each quoted line.
 pub const QUOTE: &str = "> ";
 /// Limits on each text of a step, which are tried in turn until the run fits.
@@ -19,8 +21,6 @@ const MIN_STEPS: usize = 1;
 const OMISSION_BYTES: usize = 64;
 /// No text is shortened below this.
 const MIN_TEXT_BYTES: usize = 96;
-/// The length of the marker that stands for a secret in a conversation.
-const MARKER_BYTES: usize = 21;
 
 /// A step of a prompt, by the numbers that the prompt gives it. Both start at 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -169,7 +169,7 @@ fn end_of_head(text: &str, mut at: usize) -> usize {
     while !text.is_char_boundary(at) {
         at -= 1;
     }
-    at
+    word_start(text, at)
 }
 
 fn start_of_tail(text: &str, mut at: usize) -> usize {
@@ -177,11 +177,7 @@ fn start_of_tail(text: &str, mut at: usize) -> usize {
         at += 1;
     }
     // The digits of a secret's marker must not be sent without the word that identifies them.
-    at + text[at..]
-        .bytes()
-        .take(MARKER_BYTES)
-        .take_while(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(byte))
-        .count()
+    word_end(text, at)
 }
 
 #[cfg(test)]

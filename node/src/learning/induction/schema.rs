@@ -10,6 +10,8 @@ use serde_json::{Map, Value, json};
 
 use super::{
     Ask,
+    breaks::pieces,
+    obstacle::has_obstacle,
     prompt::RunPrompt,
     quotation::{self, single_spaced},
     render::{QUOTE, StepNumber},
@@ -61,7 +63,7 @@ fn answer(ask: Ask, evidence: Value, bounded: bool) -> Value {
 }
 
 /// Evidence limited to the lines that `prompt` shows. A contrast cites a failure and then a success. A lesson from a
-/// success cites an obstacle and then an action, or a small model would make up its own remedy.
+/// recovery cites its obstacle and then an action, or a small model would make up its own remedy.
 fn listed_evidence(ask: Ask, prompt: &RunPrompt, runs: &[&Run]) -> Option<Value> {
     let mut quotes: BTreeMap<StepNumber, Vec<String>> = BTreeMap::new();
     let numbered = |number: usize| runs.get(number.checked_sub(1)?);
@@ -81,7 +83,7 @@ fn listed_evidence(ask: Ask, prompt: &RunPrompt, runs: &[&Run]) -> Option<Value>
     };
     let pair = match ask {
         Ask::Contrast => any_of(&|run, _, _| !succeeded(run)).zip(any_of(&|run, _, _| succeeded(run))),
-        Ask::Lessons if succeeded(runs.first()?) => {
+        Ask::Lessons if runs.first().is_some_and(|run| succeeded(run) && has_obstacle(&run.steps)) => {
             let obstacle = any_of(&|run, step, quote| step < run.steps.len() && !is_action(run, step, quote));
             obstacle.zip(any_of(&|run, step, quote| step > 1 && is_action(run, step, quote)))
         }
@@ -105,7 +107,7 @@ fn quotable_pieces(RunPrompt { prompt, line_steps }: &RunPrompt) -> Option<Vec<(
     let mut found = Vec::new();
     for (line, step) in sent.lines().zip(line_steps) {
         if let Some((step, quoted)) = step.zip(line.strip_prefix(QUOTE)) {
-            found.extend(pieces(quoted).map(|piece| (step, piece.to_owned())));
+            found.extend(pieces(quoted, MAX_QUOTE_CHARS).map(|piece| (step, piece.to_owned())));
         }
     }
     (found.len() <= MAX_LISTED_QUOTES).then_some(found)
@@ -114,17 +116,6 @@ fn quotable_pieces(RunPrompt { prompt, line_steps }: &RunPrompt) -> Option<Vec<(
 /// Whether a verified quotation of a step comes from its action.
 fn is_action(run: &Run, step: usize, quote: &str) -> bool {
     single_spaced(&run.steps[step - 1].action).contains(quote)
-}
-
-/// Splits a long line into quotable pieces, at spaces where possible.
-fn pieces(mut line: &str) -> impl Iterator<Item = &str> {
-    std::iter::from_fn(move || {
-        let limit = line.char_indices().nth(MAX_QUOTE_CHARS);
-        let end = limit.map_or(line.len(), |(end, _)| line[..end].rfind(' ').map_or(end, |space| space + 1));
-        let (piece, rest) = line.split_at(end);
-        line = rest;
-        (!piece.is_empty()).then_some(piece)
-    })
 }
 
 fn one_of(values: &[impl serde::Serialize]) -> Value {

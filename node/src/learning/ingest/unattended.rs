@@ -8,7 +8,7 @@ use folklore_store::{
 };
 
 use crate::{
-    learning::induction::reflection::is_bare_message,
+    learning::induction::obstacle::{is_bare_message, is_refusal, tool_of},
     privacy::sanitize::{
         placeholder,
         words::{is_function_word, pieces},
@@ -24,9 +24,6 @@ const MAX_RETRY_STEPS: usize = 4;
 /// A shorter word occurs in a message and a tool's name by chance.
 const MIN_SHARED_WORD_BYTES: usize = 3;
 const MAX_ACKNOWLEDGEMENT_WORDS: usize = 2;
-/// Words by which a sentence says that a request was not carried out.
-const REFUSAL_WORDS: &str = "no not cannot unable must needs required requires missing lacks invalid insufficient \
-    exceeds exceeded denied rejected refused failed forbidden unauthorized expired locked blocked closed disabled suspended";
 
 /// Adds a caveat to a fix that its run does not establish. A fix for an unmarked error also gets a trigger phrase.
 pub(super) fn as_observation(lesson: &Lesson) -> Option<Lesson> {
@@ -100,21 +97,11 @@ pub(super) fn unmarked_fixes(run: &Run, given: Given<'_>) -> Vec<Draft> {
     drafts
 }
 
-fn is_refusal(result: &str) -> bool {
-    let is_listed = |word: &str| REFUSAL_WORDS.split(' ').any(|listed| listed.eq_ignore_ascii_case(word));
-    result.contains("n't ") || pieces(result).any(is_listed)
-}
-
 /// Whether a result is JSON or a mere acknowledgement. A tool that answers like this uses sentences for its errors.
 fn is_plain_result(result: &str) -> bool {
     let result = result.trim();
     result.starts_with(['{', '['])
         || result.split_whitespace().count() <= MAX_ACKNOWLEDGEMENT_WORDS && !is_refusal(result)
-}
-
-fn tool_of(step: &Step) -> Option<&str> {
-    let (tool, _) = step.action.split_once(" {")?;
-    Some(tool).filter(|tool| !tool.contains([' ', '\n']) && !tool.ends_with(':'))
 }
 
 fn is_lookup(tool: &str) -> bool {
