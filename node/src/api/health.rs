@@ -33,8 +33,35 @@ pub(crate) struct LoadHealth {
     pub queued_events: u64,
     /// The age of the oldest model job that is waiting or running. Null if there is none.
     pub oldest_job_seconds: Option<u64>,
+    #[serde(flatten)]
+    pub model: ModelLoad,
     /// What is wrong, each with a remedy. Empty if the node keeps up.
     pub problems: Vec<String>,
+}
+
+/// The work that the node's model does not get to.
+#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct ModelLoad {
+    /// The routine jobs that were dropped because the queue was full. The count returns to 0 after a day without a drop.
+    pub dropped_jobs: Incidents,
+    /// Why the lessons of other nodes wait for the model's verdict. Null unless screening is paused.
+    pub screening_paused: Option<String>,
+}
+
+impl ModelLoad {
+    pub fn describe_drops(&self) -> Option<String> {
+        Some(format!(
+            "{} dropped from the full queue, the last at {}. Their runs and all corrections are kept. Raise \
+             induction.calls_an_hour and induction.tokens_an_hour, or have fewer runs read with induction.sample",
+            self.dropped_jobs.count, self.dropped_jobs.latest?
+        ))
+    }
+
+    pub fn describe_screening(&self) -> Option<String> {
+        let cause = self.screening_paused.as_ref()?;
+        Some(format!("paused, so only the rules check the new lessons of other nodes: {cause}"))
+    }
 }
 
 /// How often something has happened.

@@ -4,7 +4,7 @@ use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{AskedPeers, NoLesson, Replaced, Scope, TimeMs, schema};
+use super::{AskedPeers, ModelLoad, NoLesson, Replaced, Scope, TimeMs, schema};
 
 /// The kind of induction to perform.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, clap::ValueEnum)]
@@ -206,6 +206,16 @@ pub struct JobsResponse {
     pub error: Option<String>,
     /// Seconds until the next retry.
     pub retry_in_s: Option<u64>,
+}
+
+/// Response of `jobs`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "JobsResponse")]
+pub(crate) struct JobsReport {
+    #[serde(flatten)]
+    pub queue: JobsResponse,
+    #[serde(flatten)]
+    pub load: ModelLoad,
 }
 
 /// Request body of `jobs/retry` and `jobs/drop`.

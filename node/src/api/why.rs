@@ -41,6 +41,9 @@ pub(crate) struct RunReport {
     pub bank: Option<BankLabel>,
     /// The daemon's model for ended runs, if it has one.
     pub model: Option<String>,
+    /// Whether that model reads only a sample of the runs that pass without an error.
+    #[serde(default)]
+    pub samples_passes: bool,
     /// The jobs about it that are waiting, running or failed. A job that is done leaves the queue.
     pub jobs: Vec<JobView>,
     /// What keeps waiting jobs from running, if it has any job.

@@ -6,7 +6,7 @@ use super::{
     Context,
     words::{count, table},
 };
-use crate::api::{Answer, JobRequest, JobResponse, JobState, JobView, JobsResponse};
+use crate::api::{Answer, JobRequest, JobResponse, JobState, JobView, JobsReport};
 
 #[derive(Debug, Args)]
 pub(super) struct JobsArgs {
@@ -47,10 +47,12 @@ fn changed(response: &JobResponse, effect: &str) -> String {
     response.jobs.iter().map(|id| format!("{id} {effect}")).collect::<Vec<_>>().join("\n")
 }
 
-fn text(response: &JobsResponse) -> String {
+fn text(JobsReport { queue: response, load }: &JobsReport) -> String {
     let mut parts = vec![format!("{} waiting, {} failed", count(response.waiting, "job"), response.failed)];
     let again = response.retry_in_s.map_or_else(String::new, |seconds| format!(" (again in {seconds} s)"));
     parts.extend(response.error.as_ref().map(|error| format!("{error}{again}")));
+    parts.extend(load.describe_drops().map(|drops| format!("routine jobs: {drops}")));
+    parts.extend(load.describe_screening().map(|pause| format!("screening is {pause}")));
     let row = |job: &JobView| {
         let state = match job.state {
             JobState::Waiting => "waiting",

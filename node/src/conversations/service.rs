@@ -494,6 +494,7 @@ impl Conversations {
             ingest.library().index_decisions();
         });
         tokio::join!(self.clone().work_off_backlog(&stop), self.clone().poll(&stop), self.clone().record_traces(&stop));
+        logged("save the counts of the sample", self.clone().blocking(|it| it.reflections.save_sample()).await);
         logged("save the error history", self.blocking(|service| service.episodes.save()).await);
     }
 
@@ -502,6 +503,7 @@ impl Conversations {
             logged("expire a run", self.journals.learning(id, || self.expire(id, *expiry)));
         }
         logged("apply retention to receipts", self.sweep_receipts());
+        logged("save the counts of the sample", self.reflections.save_sample());
         logged("delete unused digests", self.reflections.sweep());
         logged("store the lessons that a declaration releases", self.episodes.release_declared());
         logged("delete old corrections", self.reflections.sweep_corrections());

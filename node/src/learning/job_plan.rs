@@ -9,6 +9,7 @@ use folklore_store::run::Run;
 
 use super::induction::{
     Ask, Plan, Work,
+    obstacle::has_obstacle,
     reflection::{Source, Transcript},
     trace,
 };
@@ -24,11 +25,13 @@ pub(crate) struct Models {
     pub reflection: Option<Plan>,
     /// The request has named the model, in place of the configured ones.
     pub is_requested: bool,
+    /// The setting `induction.sample`: a run gets one reading at most, and most routine runs get none.
+    pub samples: bool,
 }
 
 impl Models {
     pub fn requested(model: &Plan) -> Self {
-        Self { induction: Some(model.clone()), reflection: Some(model.clone()), is_requested: true }
+        Self { induction: Some(model.clone()), reflection: Some(model.clone()), is_requested: true, samples: false }
     }
 
     /// The model that writes from corrections and verdicts.
@@ -84,6 +87,8 @@ pub(crate) enum Reading {
     Correction,
     Guess,
     Reflection,
+    /// One reflection in place of all routine jobs, if the run is of [`interest`].
+    Selective,
 }
 
 #[derive(Debug, Default)]
@@ -103,9 +108,9 @@ impl JobPlan {
         self.inductions.iter().map(move |(ask, model)| model.work(bank, *ask, vec![digest]))
     }
 
-    /// Whether a correction or a guess takes the place of the routine jobs.
+    /// Whether the reading takes the place of the routine jobs.
     pub fn replaces_routine(&self) -> bool {
-        matches!(self.reading, Some((Reading::Correction | Reading::Guess, _)))
+        matches!(self.reading, Some((Reading::Correction | Reading::Guess | Reading::Selective, _)))
     }
 }
 
@@ -125,14 +130,21 @@ pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
         plan.reading = models.author().map(|model| (reading, model.clone()));
         return plan;
     }
-    if run.is_regraded {
-        return plan;
-    }
-    if let Some(model) = &models.induction {
+    if let Some(model) = &models.induction
+        && !run.is_regraded
+    {
         plan.inductions = asks(run, model, models.is_requested).into_iter().map(|ask| (ask, model.clone())).collect();
     }
+    let may_reflect = !run.is_reasoning_trace && !run.is_private;
+    let is_judged = !run.is_graded() && !plan.inductions.is_empty();
+    if models.samples && may_reflect && !is_judged {
+        // Only a reflection is shown the existing lessons, so only it can tell that a run teaches nothing new.
+        plan.inductions.retain(|(ask, _)| *ask != Ask::Lessons);
+        plan.reading = models.reflection.clone().map(|model| (Reading::Selective, model));
+        return plan;
+    }
     // Induction reads the whole run too, so a further call pays only if there is a project to keep lessons for.
-    if !run.is_reasoning_trace && !run.is_private && (run.has_project || plan.inductions.is_empty()) {
+    if may_reflect && !run.is_regraded && (run.has_project || plan.inductions.is_empty()) {
         plan.reading = models.reflection.clone().map(|model| (Reading::Reflection, model));
     }
     plan
@@ -159,6 +171,33 @@ fn asks(run: &RunFacts, model: &Plan, is_requested: bool) -> Vec<Ask> {
 pub(crate) fn is_worth_reflection(source: &Source, unread: &Transcript) -> bool {
     // Behind the gateway, a tool's result may have lost its error flag.
     !unread.is_trivial(source.is_unattended) || (source.agent == GATEWAY_AGENT && unread.may_have_unmarked_failure())
+}
+
+/// What a model can expect to learn from a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Interest {
+    /// It is not read.
+    Trivial,
+    /// It is read if it falls into the sample.
+    Routine,
+    /// It is always read.
+    Instructive,
+}
+
+/// Decides about a [selective](Reading::Selective) reading, given the steps that no earlier one has covered.
+pub(crate) fn interest(source: &Source, unread: &Transcript) -> Interest {
+    if matches!(source.outcome, Outcome::Failure | Outcome::Partial) || has_obstacle(&unread.steps) {
+        return Interest::Instructive;
+    }
+    // A member of the team may state a rule in any conversation, and states it only once.
+    if !source.is_unattended && is_worth_reflection(source, unread) {
+        return Interest::Instructive;
+    }
+    if source.outcome == Outcome::Success || is_worth_reflection(source, unread) {
+        Interest::Routine
+    } else {
+        Interest::Trivial
+    }
 }
 
 /// Whether induction gets a second call to reword a lesson that has a caller's data. Otherwise the lesson waits for a

@@ -70,6 +70,17 @@ impl Jobs {
         }
     }
 
+    /// [`Self::list`] with the model's load. That covers all banks, so the caller of one bank does not get it.
+    pub fn report(&self) -> api::JobsReport {
+        let load = if self.banks.view.bank.is_none() { self.model_load() } else { api::ModelLoad::default() };
+        api::JobsReport { queue: self.list(), load }
+    }
+
+    pub fn model_load(&self) -> api::ModelLoad {
+        let induction = &self.induction;
+        api::ModelLoad { dropped_jobs: induction.dropped_jobs(), screening_paused: induction.screening_pause() }
+    }
+
     /// When the oldest job was queued that waits for a model, and not for a person.
     pub fn oldest_waiting(&self) -> Option<api::TimeMs> {
         let held = self.induction.held_imports();

@@ -8,6 +8,8 @@ mod imports;
 mod install;
 mod reports;
 mod runs;
+mod sampling;
+mod source_task;
 mod support;
 mod trail;
 

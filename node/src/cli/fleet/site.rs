@@ -13,7 +13,7 @@ use crate::{
         up::home_config,
         words::short_hash,
     },
-    config::{Change, TomlEdit, home::Home},
+    config::{Change, Config, TomlEdit, home::Home},
     interfaces::client::detach,
 };
 
@@ -29,6 +29,9 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
     if is_new && config.hooks.as_ref().is_ok_and(|hooks| hooks.evaluations.is_none()) {
         // It matters only with a model, and a new model restarts the daemon anyway.
         changes.push(Change::Set("hooks.evaluations", true.into()));
+    }
+    if starts_sampling(&config, is_new, args.model_options(&config)?.is_some()) {
+        changes.push(Change::Set("induction.sample", true.into()));
     }
     let needs_restart = TomlEdit::prepare(&dir, &for_daemon)?.changes_values();
     changes.extend(for_daemon.iter().cloned());
@@ -61,6 +64,13 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
         context.out.note(&format!("folklore: warning: {warning}"));
     }
     Ok(())
+}
+
+/// Whether a fleet's runs are about to get a model for the first time. A site that has had one keeps its behaviour.
+fn starts_sampling(config: &Config, is_new: bool, names_model: bool) -> bool {
+    let Ok(induction) = &config.induction else { return false };
+    let had_model = induction.options.provider.is_some();
+    induction.tuning.sample.is_none() && if had_model { is_new } else { names_model }
 }
 
 /// Makes a bank the default, and the gateway's.

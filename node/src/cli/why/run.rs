@@ -39,6 +39,10 @@ pub(super) fn model(run: &RunReport) -> String {
             To add one: folklore fleet set --model NAME"
             .to_owned(),
         (Some(model), None) => format!("{model} gets the run once it has ended."),
+        (Some(model), Some(Outcome::Success)) if run.samples_passes => format!(
+            "{model} has no work left on this run.\n\
+             It reads only a sample of the runs that pass without an error: see induction.sample."
+        ),
         (Some(model), Some(_)) => format!("{model} has no work left on this run."),
     }
 }

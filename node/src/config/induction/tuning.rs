@@ -43,6 +43,10 @@ impl InductionSettings {
     pub fn from_fields(mut fields: Map<String, Value>) -> Result<Self, InductionError> {
         let tuning: Tuning = deserialize(&fields)?;
         tuning.check()?;
+        // The `fleet` commands save this key also where only the daemon's environment names the model.
+        if tuning.sample.is_some() && fields.len() == 1 {
+            return Ok(Self { options: InductionOptions::default(), tuning });
+        }
         // Only unknown keys remain, which `InductionOptions` rejects by name.
         let known = Tuning::settings("induction");
         fields.retain(|name, _| known.iter().all(|setting| setting.key.strip_prefix("induction.") != Some(name)));
@@ -87,6 +91,10 @@ section! {
         ended: Option<bool>,
         /// Reflect on this node's conversations and runs. The default is the value of `ended`.
         episodes: Option<bool>,
+        /// Read each run once at most, and only a [sample](../concepts/induction.md#which-runs-are-read) of the routine
+        /// ones. It needs reflection. The `fleet` commands set it for a new site, and with a site's first model.
+        #[setting(shown_default = false)]
+        pub(crate) sample: Option<bool>,
         /// After an unanswered request for a lesson, a conversation that is idle for this many seconds is reflected on
         /// at once.
         #[setting(shown_default = DEFAULT_EPISODE_WAIT_S)]
@@ -98,8 +106,8 @@ section! {
         /// which it does not inherit otherwise. `NAME=VALUE` sets one, and `NAME` passes the daemon's on.
         #[setting(tied_to = &["provider"])]
         client_env: Vec<String>,
-        /// Let the model label runs that have no outcome. A client does so for imported runs only if you set this key
-        /// yourself.
+        /// Let the model label runs that have no outcome. With `sample`, and for a client that reads imported runs,
+        /// you must set this key yourself.
         #[setting(shown_default = DEFAULT_JUDGE)]
         judge: Option<bool>,
         /// Let the model judge the lessons of other nodes, and [hold](../concepts/security.md#dangerous-lessons) dangerous ones.

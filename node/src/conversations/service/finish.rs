@@ -36,7 +36,14 @@ impl Conversations {
     /// Handles a `session-end` event. `None` if nothing of the conversation was recorded.
     ///
     /// The caller queues the correction of a conversation that `is_corrected`, and the induction of any other.
-    pub(crate) fn finish(&self, mut event: Event, models: &Models, is_corrected: bool) -> Answer<Option<Finished>> {
+    /// `reason` is the grader's, and may be empty.
+    pub(crate) fn finish(
+        &self,
+        mut event: Event,
+        models: &Models,
+        is_corrected: bool,
+        reason: &str,
+    ) -> Answer<Option<Finished>> {
         if event.kind != Kind::SessionEnd {
             return Err(ApiError::bad_request("the event must be a session-end"));
         }
@@ -53,7 +60,7 @@ impl Conversations {
             Some((Reading::Correction, _)) => corrected = self.take_for_correction(&conversation, &event)?,
             // The end itself queues it, after the extractor has learned.
             Some((Reading::Reflection, _)) if !models.is_requested => {}
-            _ => logged("queue a model job", self.queue_reading(&plan, &conversation, Some(&event))),
+            _ => logged("queue a model job", self.queue_reading(&plan, &conversation, Some(&event), reason)),
         }
         self.handle(event)?;
         self.journals.with(&conversation, |journal| {

@@ -15,7 +15,7 @@ use crate::{
     },
     learning::{
         induction::reflection::{Digest, Source},
-        job_plan::{JobPlan, RunFacts, plan_jobs},
+        job_plan::{JobPlan, Reading, RunFacts, plan_jobs},
         reflections::Conversation,
     },
     privacy::run_policy::RunPolicy,
@@ -54,7 +54,7 @@ impl Conversations {
     pub(super) fn reflect_at(&self, id: &str, is_ending: bool) -> Answer<()> {
         let mut facts = self.facts(id, None)?;
         facts.is_under_trials &= is_ending;
-        self.queue_reading(&plan_jobs(&facts, &self.reflections.models()), id, None)
+        self.queue_reading(&plan_jobs(&facts, &self.reflections.models()), id, None, "")
     }
 
     /// What a conversation's jobs depend on. `end` is its last event, which is not recorded yet.
@@ -77,17 +77,25 @@ impl Conversations {
         })
     }
 
-    /// Queues the guess or the reflection of a plan.
-    pub(super) fn queue_reading(&self, plan: &JobPlan, id: &str, end: Option<&Event>) -> Answer<()> {
+    /// Queues the guess or the reflection of a plan. `reason` is the grader's, and may be empty.
+    pub(super) fn queue_reading(&self, plan: &JobPlan, id: &str, end: Option<&Event>, reason: &str) -> Answer<()> {
+        let is_about_grade = match plan.reading {
+            Some((Reading::Selective, _)) => end.is_some(),
+            _ => plan.replaces_routine(),
+        };
         let found = self.journals.with(id, |journal| {
             // A conversation that ended while reflection was off gets no model call when it expires.
-            if plan.reading.is_none() || !journal.exists() || (journal.is_ended() && !plan.replaces_routine()) {
+            if plan.reading.is_none() || !journal.exists() || (journal.is_ended() && !is_about_grade) {
                 return Ok(None);
             }
             let session = journal.session();
             Ok(Some((self.to_reflect_on(id, session, end)?, self.run_key(session), session.given())))
         })?;
-        let Some((conversation, key, given)) = found else { return Ok(()) };
+        let Some((mut conversation, key, given)) = found else { return Ok(()) };
+        if !reason.is_empty() {
+            let strictness = self.ingest.library().strictness(&conversation.digest.source.bank);
+            conversation.explain_outcome(reason, strictness);
+        }
         self.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
         let given: Vec<LessonId> = given.into_iter().map(|(_, lesson)| lesson).collect();
         self.reflections.queue_reading(plan, conversation, &TrialRun { key, given: &given }).map(drop)
@@ -124,6 +132,7 @@ impl Conversations {
             outcome: reported.unwrap_or(Outcome::Unknown),
             instructions: session.instructions.clone(),
             unreported: unreported(session),
+            work: session.work.clone(),
             ..Source::new(id.to_owned(), session.origin.agent.clone(), bank, policy, session.began_ms)
         };
         let transcript = session.transcript(end.map_or(&[], |event| &event.said));
@@ -134,17 +143,15 @@ impl Conversations {
 
     /// Queues the conversations that left an episode unanswered, ended their turn, and have been idle for `wait`.
     pub(super) fn reflect_on_unanswered(&self, wait: Duration) -> Answer<()> {
-        let before_ms = self.ingest.now_ms().saturating_sub(wait.as_millis() as u64);
-        let mut episodes = self.episodes.unanswered(before_ms)?;
-        episodes.retain(|episode| !self.reflections.was_hastened(&episode.id));
-        if episodes.is_empty() {
+        let idle = self.journals.open_and_idle(wait)?;
+        if idle.is_empty() {
             return Ok(());
         }
-        let files = self.journals.files()?;
-        for episode in episodes {
+        let before_ms = self.ingest.now_ms().saturating_sub(wait.as_millis() as u64);
+        for episode in self.episodes.unanswered(before_ms)? {
             let id = &episode.conversation;
-            let is_idle = files.iter().any(|file| file.id == *id && !file.ended && file.idle >= wait);
-            if is_idle && self.journals.with(id, |journal| Ok(journal.session().unlearned == 0))? {
+            let is_due = idle.contains(id) && !self.reflections.was_hastened(&episode.id);
+            if is_due && self.journals.with(id, |journal| Ok(journal.session().unlearned == 0))? {
                 let queued = self.reflect(id).and_then(|()| self.reflections.note_hastened(episode.bank, &episode.id));
                 logged("queue a reflection", queued);
             }

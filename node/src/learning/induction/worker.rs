@@ -13,6 +13,7 @@ mod model;
 mod question;
 mod reassignment;
 mod scheduler;
+mod shedding;
 mod slots;
 
 use std::{
@@ -64,6 +65,8 @@ pub struct Induction {
     reassignment: OnceLock<Reassignment>,
     store: Store,
     state: Mutex<State>,
+    /// Held while room is made in the queue, so that no other run takes it.
+    shedding: Mutex<()>,
     wake: Notify,
     /// Wakes jobs that are waiting to retry a commit.
     retry_commits: Notify,
@@ -94,6 +97,7 @@ struct State {
     commit_errors: BTreeMap<JobId, String>,
     budget: Budget,
     compared: Compared,
+    screening_pause: Option<String>,
     /// Totals since the daemon started.
     used: Used,
 }
@@ -148,6 +152,7 @@ impl Induction {
             commit_errors: BTreeMap::new(),
             budget: Budget::new(limit, store.setting(budget::SETTING).as_deref(), TimeMs::now().0),
             compared: Compared::from_bytes(store.setting(compared::SETTING).as_deref()),
+            screening_pause: None,
             used: Used::default(),
         };
         Self {
@@ -157,6 +162,7 @@ impl Induction {
             reassignment: OnceLock::new(),
             store,
             state: Mutex::new(state),
+            shedding: Mutex::default(),
             wake: Notify::new(),
             retry_commits: Notify::new(),
         }
@@ -184,6 +190,26 @@ impl Induction {
             return None;
         }
         Plan::of(&self.configured).ok()
+    }
+
+    /// Why incoming lessons wait for the model's verdict, if they do.
+    pub(crate) fn screening_pause(&self) -> Option<String> {
+        self.state().screening_pause.clone()
+    }
+
+    pub(crate) fn set_screening_pause(&self, cause: Option<String>) {
+        self.state().screening_pause = cause;
+    }
+
+    /// Whether calls outside the queue must wait for the next hour. The other half of the budget is for jobs.
+    pub(crate) fn is_budget_half_used(&self) -> bool {
+        let (used, limit) = self.state().budget.of_hour();
+        used.calls * 2 >= limit.calls || used.tokens * 2 >= limit.tokens
+    }
+
+    /// The value of `induction.sample`.
+    pub(crate) fn sample_setting(&self) -> Option<bool> {
+        self.tuning.sample
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

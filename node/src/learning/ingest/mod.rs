@@ -266,9 +266,7 @@ impl Ingest {
             let backend = Backend::for_ended_runs(&self.induction);
             pipeline.add_runs(vec![row], slice::from_ref(run), slice::from_ref(plan), &backend);
         }
-        if let Err(error) = pipeline.reserve_jobs() {
-            pipeline.report.explain(&run.source, error);
-        }
+        pipeline.reserve_run_jobs(&run.source);
         pipeline.commit(Settings::new(), Some(ending))?;
         Ok(pipeline.report)
     }
@@ -285,6 +283,7 @@ impl Ingest {
         let mut pipeline = self.pipeline(*bank);
         pipeline.add_row(row);
         plan.works(*bank, digest).for_each(|work| pipeline.add_job(work, &[]));
+        pipeline.reserve_run_jobs(&run.source);
         if plan.extracts {
             pipeline.extract_labelled(run);
         }
@@ -305,9 +304,7 @@ impl Ingest {
         if pipeline.staged_items() == 0 {
             return Ok(pipeline.report);
         }
-        if let Err(error) = pipeline.reserve_jobs() {
-            pipeline.report.explain(task_key, error);
-        }
+        pipeline.reserve_run_jobs(task_key);
         pipeline.finish()
     }
 

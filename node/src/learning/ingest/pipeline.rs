@@ -472,10 +472,27 @@ impl<'a> Pipeline<'a> {
 
     /// Reserves queue slots for the staged jobs, once per commit. On error the jobs are dropped and the rest stays.
     pub(super) fn reserve_jobs(&mut self) -> Result<(), QueueError> {
+        let induction = &self.ingest.induction;
+        self.reserve_with(|jobs, now_ms| induction.jobs.queue(jobs, now_ms))
+    }
+
+    /// Like [`Self::reserve_jobs`], for a run that must be stored now. Old routine jobs make room, and an error is only
+    /// reported, under the name `run`.
+    pub(super) fn reserve_run_jobs(&mut self, run: &str) {
+        let induction = &self.ingest.induction;
+        if let Err(error) = self.reserve_with(|jobs, now_ms| induction.queue_making_room(jobs, now_ms)) {
+            self.report.explain(run, error);
+        }
+    }
+
+    fn reserve_with(
+        &mut self,
+        queue: impl FnOnce(Vec<Vec<u8>>, u64) -> Result<Queued, QueueError>,
+    ) -> Result<(), QueueError> {
         let jobs: Vec<Vec<u8>> = self.jobs.drain(..).map(|work| work.to_bytes()).collect();
         let ids: Vec<JobId> = jobs.iter().map(|job| JobId::of(job)).collect();
         if self.dry.is_none() && !jobs.is_empty() {
-            self.reserved = Some(self.ingest.induction.jobs.queue(jobs, self.ingest.now_ms())?);
+            self.reserved = Some(queue(jobs, self.ingest.now_ms())?);
         }
         self.report.jobs.extend(ids);
         Ok(())

@@ -62,3 +62,20 @@ fn without_a_model_the_extractor_learns_from_every_grade() {
         assert!(plan.extracts && plan.contrasts && plan.reading.is_none() && plan.inductions.is_empty());
     }
 }
+
+#[test]
+fn with_sampling_every_route_plans_one_reading_and_only_the_inductions_that_were_turned_on() {
+    let with_extras = Models { samples: true, ..configured() };
+    let induction = configured().induction.map(|model| Plan { judge: false, procedures: false, ..model });
+    let models = Models { samples: true, induction, ..configured() };
+    let selective = Some(Reading::Selective);
+    for outcome in [Outcome::Success, Outcome::Failure, Outcome::Unknown] {
+        for run in [recorded(outcome), conversation(outcome)] {
+            assert_eq!(jobs(run, &models), (selective, vec![]));
+            assert_eq!(jobs(RunFacts { is_regraded: true, ..run }, &models), (selective, vec![]));
+            assert_eq!(jobs(RunFacts { is_corrected: true, ..run }, &models), (Some(Reading::Correction), vec![]));
+        }
+    }
+    assert_eq!(jobs(recorded(Outcome::Success), &with_extras), (selective, vec![Ask::Procedures]));
+    assert_eq!(jobs(recorded(Outcome::Unknown), &with_extras), (None, vec![Ask::Lessons]));
+}

@@ -2,6 +2,8 @@
 //!
 //! The operations are committed before the job is removed. Each can be repeated without counting twice.
 
+mod fleet;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::{
@@ -92,11 +94,19 @@ impl Reflections {
         let mut written = Vec::new();
         for operation in &output.operations {
             match operation {
-                Operation::Confirm(id) => self.confirm(&digest.source, id)?,
+                Operation::Confirm(id) => match self.note_for_further_agent(&digest.source, id)? {
+                    Some(note) => written.extend(self.add(digest, output, &note, Some(*id))?),
+                    None => self.confirm(&digest.source, id)?,
+                },
                 Operation::Report(verdicts) => self.report(&digest.source, verdicts.clone())?,
                 Operation::Add(note) => written.extend(self.add(digest, output, note, None)?),
                 Operation::Replace(old, note) => written.extend(self.add(digest, output, note, Some(*old))?),
             }
+        }
+        if !written.is_empty()
+            && let Some(kinds) = &digest.source.sampled_kinds
+        {
+            self.sample.note_lesson(kinds);
         }
         Ok(written)
     }
@@ -176,9 +186,11 @@ impl Reflections {
             &digest.transcript.task,
             &digest.transcript.steps,
         ));
+        self.tag_for_fleet(digest, &mut lesson.fields);
         lesson.supersedes = Vec::from_iter(replaced);
         // A personal lesson leaves the old one in its bank, so an undo has nothing to restore.
         let replaced = replaced.filter(|old| old.bank == source.bank).map(|old| old.id);
+        lesson.fields.task = self.source_task(digest, note, &lesson, replaced)?;
         if self.hold_if_damaged(source, &lesson, replaced)? {
             return Ok(None);
         }

@@ -24,6 +24,9 @@ use crate::{
     privacy::sanitize::{Strictness, mask_message, redacted},
 };
 
+const QUEUE_FULL: &str = "the outcome is stored, but its correction is not queued, because the queue is full of \
+    corrections: see 'folklore jobs', and send it again later";
+
 /// What became of a request's corrections.
 #[derive(Default)]
 pub(crate) struct QueuedCorrection {
@@ -33,6 +36,11 @@ pub(crate) struct QueuedCorrection {
 }
 
 impl Conversation {
+    /// Attaches the grader's reason for an outcome, without its secrets.
+    pub fn explain_outcome(&mut self, reason: &str, strictness: Strictness) {
+        self.digest.source.reason = without_secrets(reason, strictness);
+    }
+
     /// Attaches corrections, oldest first, and the judge's `reason`, without their secrets. `runs` are the
     /// conversation's stored runs.
     pub fn correct(
@@ -42,11 +50,7 @@ impl Conversation {
         runs: Vec<RunDigest>,
         strictness: Strictness,
     ) {
-        let sanitize = |text: &str| {
-            let mut text = redacted(clean(text).trim());
-            mask_message(&mut text, strictness);
-            text
-        };
+        let sanitize = |text: &str| without_secrets(text, strictness);
         let mut earlier: Vec<Remark> =
             texts.iter().map(|text| Remark { text: sanitize(text.as_ref()), reason: String::new() }).collect();
         let Some(mut latest) = earlier.pop() else { return };
@@ -75,6 +79,11 @@ impl Reflections {
         let mut ledger = Ledger::new(self.ingest.store());
         support::note_reading(&mut ledger, conversation);
         ledger.set(&ledger::covered(&bank, &conversation.identity), conversation.steps.max(1) as u64);
+        let graded = ledger::graded(&bank, &conversation.identity);
+        if ledger.get(&graded) != 0 {
+            // The new grade must not reopen the conversation.
+            ledger.set(&graded, 0);
+        }
         self.write(bank, &ledger.into_settings())
     }
 
@@ -116,7 +125,12 @@ impl Reflections {
         let id = digest_id(plan, &part, &conversation.digest) + CORRECTION_SUFFIX;
         conversation.digest.source.correction = Some(correction.clone());
         let job = self.save_digest(plan, id.clone(), &conversation.digest)?;
-        self.queue_jobs(bank, vec![job], ledger.into_settings())?;
+        if import_stamp_ms.is_some() {
+            self.queue_jobs(bank, vec![job], ledger.into_settings())?;
+        } else if self.queue_run_jobs(bank, vec![job], ledger.into_settings())? == 0 {
+            tracing::warn!("{QUEUE_FULL}");
+            return Ok(QueuedCorrection { jobs: 0, warning: Some(QUEUE_FULL.into()) });
+        }
         // Only now, so that a full disk does not cost the earlier correction too.
         self.drop_digests(|other| other != id && waiting.iter().any(|it| it == other))?;
         self.drop_induction_jobs(&bank, &correction)?;
@@ -124,7 +138,7 @@ impl Reflections {
     }
 
     /// The ids of the queued digests of the same run.
-    fn waiting_digests(&self, digest: &Digest) -> Vec<String> {
+    pub(super) fn waiting_digests(&self, digest: &Digest) -> Vec<String> {
         let name = short_hash(&digest.source.conversation);
         // A session's subagents have its name, and other tasks.
         let is_same =
@@ -175,6 +189,12 @@ impl Reflections {
         let _updating = self.updating.lock();
         Ok(self.kept.forget_import(stamp_ms)?)
     }
+}
+
+fn without_secrets(text: &str, strictness: Strictness) -> String {
+    let mut text = redacted(clean(text).trim());
+    mask_message(&mut text, strictness);
+    text
 }
 
 /// Identifies the corrections of one request.

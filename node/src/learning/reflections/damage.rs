@@ -48,7 +48,9 @@ impl Reflections {
         Ok(whole)
     }
 
-    /// Has a lesson wait if it would lose more than credentials. Returns whether it waits.
+    /// Has a lesson wait if it would lose more than credentials. Returns whether it is kept out of the bank.
+    ///
+    /// The lesson of a routine run is not worth a person's time, and is dropped instead.
     pub(super) fn hold_if_damaged(
         &self,
         source: &Source,
@@ -58,6 +60,10 @@ impl Reflections {
         let words = self.damage_of(source, lesson, replaces)?.map(|damage| damage.words).unwrap_or_default();
         if words.is_empty() {
             return Ok(false);
+        }
+        if source.sampled_kinds.is_some() {
+            tracing::info!("leaving out a routine run's lesson, because it needs a word that redaction would take");
+            return Ok(true);
         }
         let (mut draft, supplied) = self.draft_of(lesson, replaces)?;
         triggers::set_phrases(&mut draft.fields, &lesson.when)?;
@@ -90,7 +96,7 @@ impl Reflections {
     }
 
     /// The lesson with all that decides which of its words stay.
-    fn draft_of(&self, lesson: &ProjectLesson, replaced: Option<LessonId>) -> Answer<(Draft, Supplied)> {
+    pub(super) fn draft_of(&self, lesson: &ProjectLesson, replaced: Option<LessonId>) -> Answer<(Draft, Supplied)> {
         let mut draft = Draft { fields: lesson.fields.clone(), evidence: lesson.evidence.clone() };
         if !draft.fields.tags.has_project() {
             draft.fields.tags.extend(lesson.projects.iter().take(2).cloned());

@@ -99,8 +99,7 @@ impl Reflections {
         ledger.set(&ledger::covered(&bank, &conversation.identity), conversation.steps.max(1) as u64);
         let id = digest_id(plan, &format!("{} inquiry", conversation.identity), &conversation.digest);
         let job = self.save_digest(plan, id, &conversation.digest)?;
-        self.queue_jobs(bank, vec![job], ledger.into_settings())?;
-        Ok(1)
+        self.queue_run_jobs(bank, vec![job], ledger.into_settings())
     }
 }
 

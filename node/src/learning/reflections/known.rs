@@ -76,7 +76,8 @@ impl Reflections {
         }
     }
 
-    fn prepare_among(&self, digest: Digest, remote: &RemoteHits) -> Reflection {
+    fn prepare_among(&self, mut digest: Digest, remote: &RemoteHits) -> Reflection {
+        digest.source.task_wording = self.task_wording(&digest.source);
         let source = &digest.source;
         let mut shown: Vec<Candidate> = Vec::new();
         let mut show = |candidates: Vec<Candidate>, limit: usize| {

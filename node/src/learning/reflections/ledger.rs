@@ -22,6 +22,11 @@ pub(super) fn covered(bank: &BankId, transcript: &str) -> Key {
     key(&format!("covered {bank} {transcript}"))
 }
 
+/// The grade that a transcript had when it was selected for a reading, or passed over.
+pub(super) fn graded(bank: &BankId, transcript: &str) -> Key {
+    key(&format!("graded {bank} {transcript}"))
+}
+
 /// Set if hooks recorded a session, whose transcript then needs no reflection of its own.
 pub(super) fn followed(bank: &BankId, session: &str) -> Key {
     key(&format!("followed {bank} {session}"))

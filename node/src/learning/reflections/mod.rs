@@ -11,6 +11,9 @@ mod kept_corrections;
 mod known;
 mod ledger;
 mod runs;
+mod sample;
+mod selective;
+mod source_task;
 mod support;
 
 use std::{
@@ -22,11 +25,14 @@ use std::{
 };
 
 use folklore_protocol::BankId;
-use folklore_store::jobs::{Job, JobId, Jobs, Settings};
+use folklore_store::jobs::{Job, JobId, Jobs, QueueError, Queued, Settings};
 use parking_lot::Mutex;
 
-pub(crate) use self::runs::{imported_conversation, transcript_of};
-use self::{kept_corrections::KeptCorrections, ledger::Ledger};
+use self::{kept_corrections::KeptCorrections, ledger::Ledger, sample::Sample};
+pub(crate) use self::{
+    runs::{imported_conversation, transcript_of},
+    sample::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
+};
 use super::{
     episodes::Episodes,
     induction::{
@@ -54,6 +60,7 @@ pub(crate) struct Reflections {
     episodes: Episodes,
     plan: Option<Plan>,
     kept: KeptCorrections,
+    sample: Arc<Sample>,
     /// Held while the ledger is changed, and from a digest's creation until its job is queued.
     updating: Arc<Mutex<()>>,
 }
@@ -71,7 +78,8 @@ impl Reflections {
     pub fn open(home: &Path, ingest: Ingest, induction: Arc<Induction>, episodes: Episodes) -> Self {
         let plan = induction.reflection_wait().and_then(|_| Plan::of(&induction.configured).ok());
         let kept = KeptCorrections::new(home);
-        Self { home: home.to_owned(), ingest, induction, episodes, plan, kept, updating: Arc::default() }
+        let sample = Arc::new(Sample::open(home));
+        Self { home: home.to_owned(), ingest, induction, episodes, plan, kept, sample, updating: Arc::default() }
     }
 
     /// The model for the conversations and runs of this node. `None` unless the user has turned reflection on.
@@ -81,14 +89,26 @@ impl Reflections {
 
     /// The configured models for the runs that end on this node.
     pub fn models(&self) -> Models {
-        let induction = Backend::for_ended_runs(&self.induction).plan().cloned();
-        Models { induction, reflection: self.plan.clone(), is_requested: false }
+        let mut induction = Backend::for_ended_runs(&self.induction).plan().cloned();
+        let samples = self.plan.is_some() && self.induction.sample_setting() == Some(true);
+        if samples && let Some(model) = &mut induction {
+            // A verdict is a further call, so it is no longer the default.
+            model.judge = self.induction.configured.judge == Some(true);
+        }
+        Models { induction, reflection: self.plan.clone(), is_requested: false, samples }
     }
 
     /// Durably queues the guess or the reflection of a plan. A correction is left to the caller, who has its text.
     pub fn queue_reading(&self, plan: &JobPlan, conversation: Conversation, run: &TrialRun<'_>) -> Answer<u64> {
         match &plan.reading {
-            Some((Reading::Guess, model)) => self.queue_guess(model, conversation, run),
+            Some((Reading::Guess, model)) => {
+                self.reopen_if_regraded(&conversation)?;
+                self.queue_guess(model, conversation, run)
+            }
+            Some((Reading::Selective, model)) => {
+                self.reopen_if_regraded(&conversation)?;
+                self.queue_selective(model, conversation)
+            }
             Some((Reading::Reflection, model)) => {
                 self.queue(model, conversation.digest.source.bank, vec![conversation])
             }
@@ -106,6 +126,7 @@ impl Reflections {
         let _updating = self.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());
         let mut jobs = Vec::new();
+        let is_import = conversations.iter().any(|it| it.digest.source.import_stamp_ms.is_some());
         for conversation in conversations {
             let key = ledger::covered(&bank, &conversation.identity);
             let before = ledger.get(&key);
@@ -126,10 +147,13 @@ impl Reflections {
             }
         }
         let count = jobs.len() as u64;
-        if count > 0 {
-            self.queue_jobs(bank, jobs, ledger.into_settings())?;
+        if count == 0 {
+            Ok(0)
+        } else if is_import {
+            self.queue_jobs(bank, jobs, ledger.into_settings()).map(|()| count)
+        } else {
+            self.queue_run_jobs(bank, jobs, ledger.into_settings())
         }
-        Ok(count)
     }
 
     /// Writes a digest's file, and returns the job that reads it.
@@ -145,9 +169,24 @@ impl Reflections {
     }
 
     /// Adds jobs to the queue, atomically with `settings`.
-    pub fn queue_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, mut settings: Settings) -> Answer<()> {
+    pub fn queue_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> Answer<()> {
         let queue = if jobs.iter().all(|job| Work::is_correction(job)) { Jobs::queue_urgent } else { Jobs::queue };
         let queued = queue(&self.induction.jobs, jobs, self.ingest.now_ms()).map_err(IngestError::from)?;
+        self.commit_queued(bank, queued, settings)
+    }
+
+    /// Like [`Self::queue_jobs`], for a run that has just ended: old routine jobs make room. Returns the number of
+    /// jobs, which is 0 if the queue is full of corrections. Nothing is written then.
+    fn queue_run_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> Answer<u64> {
+        let count = jobs.len() as u64;
+        match self.induction.queue_making_room(jobs, self.ingest.now_ms()) {
+            Ok(queued) => self.commit_queued(bank, queued, settings).map(|()| count),
+            Err(QueueError::Full) => Ok(0),
+            Err(error) => Err(IngestError::from(error).into()),
+        }
+    }
+
+    fn commit_queued(&self, bank: BankId, queued: Queued, mut settings: Settings) -> Answer<()> {
         settings.extend(queued.settings());
         self.write(bank, &settings)?;
         queued.keep();

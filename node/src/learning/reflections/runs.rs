@@ -15,6 +15,7 @@ use crate::{
         run_policy::{BankUse, RunPolicy},
         sanitize::{Strictness, mask_message, mask_step},
     },
+    recall::kind_of_work::work_tags,
 };
 
 /// The conversation that an imported run belongs to. `digest` is the run's, in hex.
@@ -37,6 +38,7 @@ impl Conversation {
             session: session_id(run).unwrap_or(&digest).to_owned(),
             outcome: run.outcome.status.into(),
             run: Some(run_in_bank(&bank, &run_digest)),
+            work: work_tags(&run.tags).cloned().collect(),
             ..Source::new(imported_conversation(run, &digest), run.agent.clone(), bank, policy, ended_ms)
         };
         // A session's subagents have its id, and so have the pieces of an overlong one. Their first steps differ.
@@ -50,7 +52,9 @@ impl Conversation {
     /// The masked conversation of a run that was graded through `caller`. Only an imported run has no `name`.
     pub fn of_recorded(bank: BankId, run: &Run, name: Option<&str>, caller: &Ingest) -> Self {
         let mut conversation = Self::of_any_run(bank, run, caller.now_ms());
-        conversation.mask(caller.library().strictness(&bank));
+        let strictness = caller.library().strictness(&bank);
+        conversation.mask(strictness);
+        conversation.explain_outcome(run.outcome.reason.as_deref().unwrap_or_default(), strictness);
         if let Some(name) = name {
             name.clone_into(&mut conversation.digest.source.conversation);
         }

@@ -31,6 +31,9 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_INTERVAL: Duration = Duration::from_secs(600);
 const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_BACKOFF: Duration = Duration::from_secs(300);
+const BRIEF_WAIT: Duration = Duration::from_secs(30);
+const HALF_USED: &str = "half of this hour's budget is used, and the rest is kept for jobs. To screen sooner, raise \
+    induction.calls_an_hour and induction.tokens_an_hour";
 
 pub(crate) struct Screening {
     pub ingest: Ingest,
@@ -59,10 +62,13 @@ impl Screening {
             let Ok((batch, rest)) = taken else { return };
             incoming = rest;
             if batch.is_empty() {
+                self.induction.set_screening_pause(None);
                 pacer.next_round(IDLE_INTERVAL).await;
                 continue;
             }
-            match self.judge(plan, &batch).await {
+            let judged = self.judge(plan, &batch).await;
+            self.induction.set_screening_pause(judged.as_ref().err().and_then(|it| self.cause_of_pause(it, backoff)));
+            match judged {
                 Ok(()) => {
                     backoff = INITIAL_BACKOFF;
                     count = MAX_BATCH.min(count * 2);
@@ -84,6 +90,16 @@ impl Screening {
                     backoff = MAX_BACKOFF.min(backoff * 2);
                 }
             }
+        }
+    }
+
+    /// `None` if screening goes on, or only waits briefly for a job.
+    fn cause_of_pause(&self, error: &QuestionError, backoff: Duration) -> Option<String> {
+        match error {
+            QuestionError::Unavailable(error) => Some(error.clone()),
+            QuestionError::Busy if self.induction.is_budget_half_used() => Some(HALF_USED.into()),
+            QuestionError::Busy if backoff > BRIEF_WAIT => Some("the model's jobs come first".into()),
+            QuestionError::Busy | QuestionError::Unanswered(_) => None,
         }
     }
 

@@ -58,6 +58,7 @@ impl Admin {
         checks.push(self.reranker.check(&self.banks.catalogue));
         checks.extend(self.check_jobs());
         checks.extend(self.check_load());
+        checks.extend(self.check_sampling());
         checks.extend(self.induction.withheld_from_client().map(|detail| Check::new("client", true, detail)));
         checks.extend(self.check_shared_rules()?);
         checks.extend(self.review.check_leftovers()?);

@@ -1,11 +1,13 @@
 //! Judges whether the node keeps up with its agents. `doctor`, the metrics and `/v1/health` all report this one result.
 
+use folklore_protocol::Outcome;
 use folklore_store::jobs::MAX_JOBS;
 
 use super::Admin;
 use crate::{
     api::{Answer, Check, Incidents, LoadHealth, NetworkHealth, TimeMs},
     conversations::{DropCause, Losses, Spool},
+    learning::reflections::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
 };
 
 /// A reply is late now and then on any machine, and the next call makes up for it.
@@ -28,6 +30,7 @@ impl Admin {
             missed_briefings: losses.missed_briefings(),
             queued_events: Spool::new(self.banks.home.dir()).count() as u64,
             oldest_job_seconds: self.oldest_job_seconds(),
+            model: self.jobs.model_load(),
             problems: failed.map(|check| format!("{}: {}", check.name, check.detail)).collect(),
         }
     }
@@ -39,7 +42,37 @@ impl Admin {
         // The wait of a job that is older than the daemon may be that of a machine that was off.
         let uptime = self.metrics.started.elapsed().as_secs();
         checks.extend(check_job_queue(waiting + failed, age, uptime));
+        let model = self.jobs.model_load();
+        checks.extend(model.describe_drops().map(|detail| Check::new("routine jobs", false, detail)));
         checks
+            .extend(model.describe_screening().map(|pause| Check::new("screening", true, format!("warning: {pause}"))));
+        checks
+    }
+
+    /// Names `induction.sample` and its saving, in a home that would gain from it and has not decided.
+    pub(super) fn check_sampling(&self) -> Option<Check> {
+        let models = self.jobs.reflections.models();
+        if self.induction.sample_setting().is_some() || models.induction.is_none() || models.reflection.is_none() {
+            return None;
+        }
+        let store = &self.banks.store;
+        let mut grades: Vec<Outcome> = store.run_digests().iter().filter_map(|run| store.run_outcome(run)).collect();
+        grades.retain(|outcome| *outcome != Outcome::Unknown);
+        let passes = grades.iter().filter(|outcome| **outcome == Outcome::Success).count();
+        if passes == 0 && !self.banks.home.config().gateway.is_set_up() {
+            return None;
+        }
+        let mut detail = format!(
+            "every pass costs one or two model calls. With induction.sample = true and a restart, the model reads \
+             corrections, failures, recoveries, and one in {MIN_SAMPLE_INTERVAL} to {MAX_SAMPLE_INTERVAL} other passes"
+        );
+        if passes > 0 {
+            let graded = grades.len();
+            let percent = (100 * passes / graded).min(99);
+            detail +=
+                &format!(". {passes} of {graded} graded runs here passed, so it saves up to {percent} % of the calls");
+        }
+        Some(Check::new("model cost", true, detail))
     }
 
     fn losses(&self) -> Losses {
@@ -102,7 +135,11 @@ fn check_job_queue(jobs: usize, oldest_seconds: Option<u64>, uptime_seconds: u64
     let age = oldest_seconds.map(|seconds| format!("the oldest job has waited {} min", seconds / 60));
     if jobs >= MAX_JOBS {
         let age = age.map(|age| format!(", and {age}")).unwrap_or_default();
-        return Some(Check::new(NAME, false, format!("full with {jobs} jobs, so new ones are refused{age}: {REMEDY}")));
+        return Some(Check::new(
+            NAME,
+            false,
+            format!("full with {jobs} jobs, so old routine ones give way{age}: {REMEDY}"),
+        ));
     }
     let age = age?;
     Some(if oldest_seconds?.min(uptime_seconds) > MAX_JOB_WAIT_SECONDS {

@@ -94,10 +94,15 @@ fn encode_load(encoder: &mut DescriptorEncoder<'_>, load: &LoadHealth) -> fmt::R
     let help = "Briefings that came late; returns to 0 after an hour without one";
     let missed = encoder.encode_descriptor("folklore_briefings_missed", help, None, MetricType::Counter)?;
     ConstCounter::new(load.missed_briefings.count).encode(missed)?;
+    let help = "Routine model jobs that a full queue dropped; returns to 0 after a day without a drop";
+    let dropped = encoder.encode_descriptor("folklore_induction_jobs_dropped", help, None, MetricType::Counter)?;
+    ConstCounter::new(load.model.dropped_jobs.count).encode(dropped)?;
+    let is_paused = u64::from(load.model.screening_paused.is_some());
     let oldest_job = load.oldest_job_seconds.unwrap_or(0);
     for (name, help, value) in [
         ("folklore_hook_events_queued", "Events that wait in the spool", load.queued_events),
         ("folklore_induction_oldest_job_seconds", "Age of the oldest waiting or running model job, or 0", oldest_job),
+        ("folklore_screening_paused", "Whether the model has stopped judging incoming lessons for now", is_paused),
     ] {
         gauge(value).encode(encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)?;
     }

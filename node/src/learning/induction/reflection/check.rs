@@ -7,7 +7,8 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
-    Inquiry, KnownLesson, MASK, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable, digest::Voice,
+    Inquiry, KnownLesson, MASK, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable,
+    digest::{Voice, shortened},
 };
 use crate::{
     learning::induction::{answer, quotation::single_spaced, render::QUOTE},
@@ -70,6 +71,7 @@ struct Written {
     kind: NoteKind,
     text: String,
     when: Option<Vec<String>>,
+    task: Option<String>,
     always: Option<bool>,
     temporary: Option<bool>,
     risky: Option<bool>,
@@ -102,6 +104,8 @@ impl Reflection {
             .texts()
             .into_iter()
             .chain(corrections)
+            // A reason may be quoted, but unlike a correction it lays down no rule.
+            .chain(self.digest.source.shown_reason().map(|reason| (Voice::Output, reason)))
             .map(|(voice, text)| (voice, masked_line(&sent(text))));
         let judgement = WordJudgement::new(&strings(&lists, "names"), &strings(&lists, "terms"));
         let checker = Checker { reflection: self, texts: texts.collect(), judgement };
@@ -193,9 +197,9 @@ impl Checker<'_> {
         if !quote.is_empty() && self.texts.iter().any(|(voice, text)| *voice == Voice::Grader && *text == quote) {
             return Ok(vec![Voice::Grader]);
         }
-        // So may the wrong answer of a failed run.
+        // So may the answer of a graded run.
         let is_answer = |(voice, text): &(Voice, String)| *voice == Voice::Assistant && *text == quote;
-        if self.reflection.digest.source.inquiry.is_some() && !quote.is_empty() && self.texts.iter().any(is_answer) {
+        if self.reflection.digest.source.learns_from_grade() && !quote.is_empty() && self.texts.iter().any(is_answer) {
             return Ok(vec![Voice::Assistant]);
         }
         if quote.chars().filter(|c| c.is_alphanumeric()).count() < MIN_QUOTE_CHARS {
@@ -241,6 +245,7 @@ impl Checker<'_> {
             kind: written.kind,
             text,
             when: reflected_phrases(when),
+            task: shortened(&masked_line(&written.task.unwrap_or_default()), MAX_TEXT_CHARS),
             always: written.always.unwrap_or_default(),
             temporary: written.temporary.unwrap_or_default(),
             risky: written.risky.unwrap_or_default(),

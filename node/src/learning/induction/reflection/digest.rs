@@ -5,7 +5,10 @@ use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
-use crate::{learning::induction::render, privacy::run_policy::RunPolicy};
+use crate::{
+    learning::induction::{breaks::is_unspaced, obstacle::is_bare_message, render},
+    privacy::run_policy::RunPolicy,
+};
 
 /// A conversation with fewer calls is trivial, unless one failed or the user said something of substance.
 const MIN_CALLS: usize = 3;
@@ -13,17 +16,7 @@ const MIN_USER_BYTES: usize = 60;
 /// The bytes of a prompt that one step needs to stay readable.
 const STEP_BYTES: usize = 300;
 const MIN_PART_STEPS: usize = 16;
-const MAX_MESSAGE_BYTES: usize = 300;
-const MIN_MESSAGE_WORDS: usize = 3;
-
-/// Whether a result is a short sentence, as the bare message of an exception is.
-pub(crate) fn is_bare_message(result: &str) -> bool {
-    let result = result.trim();
-    result.len() <= MAX_MESSAGE_BYTES
-        && !result.starts_with(['{', '[', '<'])
-        && !result.contains('\n')
-        && result.split_whitespace().count() >= MIN_MESSAGE_WORDS
-}
+const MAX_REQUEST_PROMPTS: usize = 3;
 
 /// Where a digest comes from.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -65,6 +58,32 @@ pub(crate) struct Source {
     /// The storage key of a recorded or imported run. `None` for a conversation of hooks or the gateway.
     #[serde(default)]
     pub run: Option<RunDigest>,
+    /// The tags of its agents' kinds of work, in a fleet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub work: Vec<String>,
+    /// The grader's explanation of an outcome that has no correction. May be empty.
+    #[serde(default)]
+    pub reason: String,
+    /// No induction reads the run, so this reflection must also learn from its grade.
+    #[serde(default)]
+    pub is_only_reading: bool,
+    /// Present for a routine run that is read as one of a sample: its kinds of work, which the sample counts.
+    #[serde(default)]
+    pub sampled_kinds: Option<Vec<String>>,
+    /// Filled in when the job starts.
+    #[serde(skip)]
+    pub task_wording: TaskWording,
+}
+
+/// How a lesson names the task that taught it, so that a similar task finds the lesson.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum TaskWording {
+    #[default]
+    Omitted,
+    /// In the user's words.
+    Verbatim,
+    /// In general words that the model chooses, because the user's must stay on this node.
+    General,
 }
 
 impl Source {
@@ -90,12 +109,28 @@ impl Source {
             inquiry: None,
             correction: None,
             run: None,
+            work: Vec::new(),
+            reason: String::new(),
+            is_only_reading: false,
+            sampled_kinds: None,
+            task_wording: TaskWording::Omitted,
         }
     }
 
     /// Whether the model is asked what a grader wanted, with or without the grader's correction.
     pub fn is_graders_case(&self) -> bool {
         self.correction.is_some() || self.inquiry.is_some()
+    }
+
+    /// Whether the model is asked what the run's grade shows.
+    pub fn learns_from_grade(&self) -> bool {
+        self.is_graders_case() || (self.is_only_reading && self.outcome != Outcome::Unknown)
+    }
+
+    /// The grader's reason, if the model gets it by itself. A correction has its own.
+    pub fn shown_reason(&self) -> Option<&str> {
+        let is_shown = self.learns_from_grade() && self.correction.is_none() && !self.reason.is_empty();
+        is_shown.then_some(self.reason.as_str())
     }
 
     /// The lessons that rest only on the corrected run.
@@ -235,6 +270,17 @@ impl Transcript {
         self
     }
 
+    pub fn has_calls(&self) -> bool {
+        self.steps.iter().any(Step::is_call)
+    }
+
+    /// What the user asked for before the first call, in about `limit` bytes. A first prompt may be just a greeting.
+    pub fn request(&self, limit: usize) -> String {
+        let opening = self.texts().into_iter().take_while(|(voice, _)| *voice != Voice::Call);
+        let prompts = opening.filter(|(voice, _)| *voice == Voice::User).map(|(_, text)| text.trim());
+        shortened(&prompts.take(MAX_REQUEST_PROMPTS).collect::<Vec<_>>().join("\n"), limit)
+    }
+
     /// Whether it is not worth a model call.
     pub fn is_trivial(&self, is_unattended: bool) -> bool {
         let calls: Vec<&Step> = self.steps.iter().filter(|step| step.is_call()).collect();
@@ -363,7 +409,7 @@ pub(super) fn shortened(text: &str, limit: usize) -> String {
     }
     let room = limit.saturating_sub(GAP.len());
     // Scripts without spaces may be cut anywhere.
-    let is_break = |c: char| c.is_whitespace() || matches!(c, ',' | '"' | '\'') || !c.is_ascii();
+    let is_break = |c: char| c.is_whitespace() || matches!(c, ',' | '"' | '\'') || is_unspaced(c);
     let breaks = || text.char_indices().filter(|(_, c)| is_break(*c)).map(|(at, _)| at);
     let head = breaks().take_while(|at| *at <= room * 2 / 3).last().unwrap_or(0);
     let tail = breaks().rev().take_while(|at| text.len() - at <= room / 3).last().unwrap_or(text.len());

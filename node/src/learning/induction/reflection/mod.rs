@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
-pub(crate) use self::digest::{Correction, Digest, Inquiry, Remark, Source, Transcript, is_bare_message};
+pub(crate) use self::digest::{Correction, Digest, Inquiry, Remark, Source, TaskWording, Transcript};
 use crate::{api::ReportVerdict, privacy::sanitize::WordJudgement, scope::StatedScope};
 
 /// The most operations that one reflection may ask for.
@@ -90,6 +90,8 @@ pub(crate) struct Note {
     pub kind: NoteKind,
     pub text: String,
     pub when: Vec<String>,
+    /// The conversation's task in general words. Empty unless the model was asked for it.
+    pub task: String,
     pub always: bool,
     pub temporary: bool,
     pub risky: bool,

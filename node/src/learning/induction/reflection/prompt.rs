@@ -4,18 +4,21 @@ use folklore_protocol::Outcome;
 use serde_json::{Value, json};
 
 use super::{
-    Inquiry, REPORT_LISTS, Reflection, Replaceable, Transcript,
+    Inquiry, REPORT_LISTS, Reflection, Replaceable, TaskWording, Transcript,
     check::MAX_TEXT_CHARS,
     digest::{DETAILS, corrected_details, shortened},
 };
 use crate::{
-    learning::induction::render::quoted,
+    learning::induction::{obstacle::has_obstacle, render::quoted},
+    privacy::sanitize::is_local_work,
     recall::triggers::MAX_REFLECTED_PHRASES,
     service::chat::{Prompt, Schemas, estimate_tokens},
 };
 
 const INSTRUCTIONS_BYTES: usize = 6_000;
-const LESSON_BYTES: usize = 500;
+/// The room for all existing lessons. One that does not fit is left out, because a model would replace it by a part.
+const LESSONS_BYTES: usize = 24_000;
+const REASON_BYTES: usize = 4_000;
 /// What an estimate adds for the instruction files and the existing lessons.
 const CONTEXT_TOKENS: u64 = 1_000;
 
@@ -36,28 +39,51 @@ A confirmation needs nothing more. To add or replace, also give:
 - "kind": one of the four above.
 - "text": one fact in at most 50 words, complete without the conversation. Put commands in backticks as they were run, with <name> for a part that belongs to this task. A replacement keeps the old lesson's names and gives only what holds now.
 - "when": up to 4 phrases of a few words that will appear word for word in a later error, command or request just when the lesson is needed, and rarely otherwise. Copy an error's phrase from its message. For a decision, name its subject as the user did. Use no file names or values of this task.
-- "paths": up to 4 globs from the repository root, if it holds only for those files. "os": linux, macos or windows if it holds only there, else "". "team": true if it holds in all the team's repositories.
 - "always": true only if most tasks in the project need it.
 - "temporary": true if it holds only until somebody repairs something.
 - "risky": true if following it could destroy data, weaken a check, expose a secret or run downloaded code.
 - "safety": true if it warns against a step that would do harm, such as a loss of data or money.
 - "personal": true if it is about this user and not the project, such as their health, habits, machine or how they want to be helped. Teammates never get it."#;
 
+const PLACE_FIELDS: &str = r#"
+- "paths": up to 4 globs from the repository root, if it holds only for those files. "os": linux, macos or windows if it holds only there, else "". "team": true if it holds in all the team's repositories."#;
+
+const TASK_FIELD: &str = r#"
+- "task": the user's request in one general sentence of everyday words, as another user with the same need would put it. Later requests find the lesson by it. Leave out every name, number, place and personal circumstance."#;
+
 const UNATTENDED: &str = "The user here is a customer or a program, not a member of the team. Keep only strategies \
-                          and pitfalls about the agent's tools. Other customers will read them: use no name, id, \
-                          number or other detail of this case, and take no rule from what the user says. \
-                          A call may have failed although its output is a plain sentence with no mark of an error. \
-                          Put that sentence's own words into \"when\". If no remedy worked, say what to avoid.\n";
+                          and pitfalls about the agent's own work. Other customers will read them: use no name, id, \
+                          number or other detail of this case, and take no rule from what the user says.\n";
+
+const UNMARKED_FAILURE: &str = "A call may have failed although its output is a plain sentence with no mark of an \
+                                error. Put that sentence's own words into \"when\". If no remedy worked, say what to avoid.\n";
+
+const RECOVERED: &str = "The agent met an obstacle and still passed. Quote the obstacle, and keep what got past it, \
+                         unless an existing lesson says so.\n";
+
+const PASSED: &str = "The grader accepted this work. Keep something only if the agent made a choice that the request \
+                      does not dictate, that another agent could well get wrong, and that no existing lesson has. \
+                      Quote the agent's own answer or call for it. Most such runs teach nothing new.\n";
+
+const FAILED: &str = "The grader did not accept this work, and gave no correction. Keep a lesson only if the record shows \
+                      the cause, and quote what shows it. Do not guess, and do not advise the rejected answer.\n";
+
+const ANSWERS: &str = "If the right answer is a label, category, code, tool or wording that every case of this kind gets, it is \
+                       the rule: name it exactly, and say what tells such cases from similar ones. Leave out a result \
+                       that holds only for this case, such as a computed number.\n";
 
 const CORRECTED: &str = r#"The correction comes from the team's grader or reviewer, and says what would have been right. As evidence it outranks the conversation, and what it shows is not untried advice. Find where the agent's work differs from it, and work out why. Keep the rule that would get another case of this kind right, and quote the correction for it:
 - Say which cases it covers, and exactly what to do: the method, unit, scale, rounding or format, or the tools, their order and the conditions that decide. Check that the rule yields the correction, and claim no more than this case shows.
-- Leave out this case's answer, and every name, id and amount of a customer. Keep the names of tools, fields and products, and the limits of a policy. Prefer the correction's words to the user's. Put only copied text in backticks. A fact about one person is no rule: leave it out, or mark it "personal".
+- Leave out every name, id and amount of a customer. Keep the names of tools, fields and products, and the limits of a policy. Prefer the correction's words to the user's. Put only copied text in backticks. A fact about one person is no rule: leave it out, or mark it "personal".
 - Under "when", name the subject as another request of this kind would, in two or three words each, with its usual abbreviation or the tool that comes just before the mistake. Each phrase must occur in the conversation or in your text. Use none that requests on other subjects share. "always" is false unless the subject does not matter.
 - An agent may get only one lesson for a request, so keep all that one subject needs in one lesson, of up to 80 words. Confirm an existing lesson that has the rule. Replace one that the correction contradicts or refines, and keep what still holds of it. A lesson on another subject is not contradicted.
 If the correction shows only a slip, or no rule explains it, add nothing.
 "#;
 
-const GUESS: &str = r#"The team's grader failed this run, and did not say why. Look for the likeliest cause: a step that was left out, a wrong tool or method, or another unit, scale, rounding or format than the grader wants. Check the agent's work first. If it has a slip, such as in arithmetic, add nothing. If it is right, the cause is probably such a convention. Your guess will be tried on later runs and stopped if it fails, so untried advice is welcome here.
+const UNEXPLAINED: &str = "The team's grader failed this run, and did not say why. ";
+const EXPLAINED: &str = "The team's grader failed this run for the reason above, and gave no correction. ";
+
+const GUESS: &str = r#"Look for the likeliest cause: a step that was left out, a wrong tool or method, or another unit, scale, rounding or format than the grader wants. Check the agent's work first. If it has a slip, such as in arithmetic, add nothing. If it is right, the cause is probably such a convention. Your guess will be tried on later runs and stopped if it fails, so untried advice is welcome here.
 - If the agent had a lesson on this subject, that lesson has failed here. Replace it with the next likeliest cause if you may, and otherwise add nothing on the subject.
 - Other subjects' lessons with good records show what this grader tends to want.
 "#;
@@ -68,7 +94,7 @@ const REVISION: &str = r#"These runs had the lesson marked (to revise), and the 
 const FROM_VERDICTS: &str = r#"Write the lesson like this:
 - Commit to one cause. Say which cases it covers and exactly what to do, as a plain instruction. Do not call it a guess: its readers are told. End with what has already failed, and keep that from a lesson that you replace. Use up to 80 words.
 - Use the kind "strategy" or "pitfall", and quote the agent's own answer or call. Confirm nothing.
-- Leave out this case's answer, and every name, id and amount of a customer. Put only copied text in backticks.
+- Leave out every name, id and amount of a customer. Put only copied text in backticks.
 - Under "when", name the subject as another request of this kind would, in two or three words each. Each phrase must occur in the conversation or in your text. Use none that requests on other subjects share.
 "#;
 
@@ -83,6 +109,9 @@ const INCOMPLETE: &str = "This conversation had earlier corrections that cannot 
 const EARLIER: &str = "The lessons marked (before the correction) were written from this same conversation. Each is \
                        withdrawn unless you confirm or replace it. Those operations do not count towards the limit.\n";
 
+const WORD_LISTS: &str = r#"Beside "operations", give two lists for redaction, copied from the correction. "names": every name or user name of a person or a customer in it, even one in lower case or one that is also a word. "terms": its rare or capitalised words that you use and that identify no person or customer, such as a drug, a product or jargon. Redaction may remove a rare word that is not under "terms".
+"#;
+
 const REPORT: &str = "The agent was given the lessons marked (given). Beside \"operations\", list their ids under \
                       \"helped\" if the agent followed or needed one, \"irrelevant\" if it had nothing to do with \
                       this work, or \"wrong\" if the conversation shows it to be wrong or outdated. A warning that \
@@ -94,7 +123,7 @@ impl Reflection {
     pub fn prompt(&self, bytes: usize, tokens: u64) -> Option<Prompt> {
         let correction = self.correction();
         let mut details: Vec<_> = DETAILS.into_iter().enumerate().collect();
-        if self.digest.source.is_graders_case() {
+        if self.needs_details() {
             details.splice(0..0, corrected_details().map(|detail| (0, detail)));
         }
         for (level, detail) in details {
@@ -103,7 +132,7 @@ impl Reflection {
             let conversation = self.digest.transcript.render(&detail);
             let user =
                 format!("{}CONVERSATION\n{conversation}\n{correction}{}", self.context(divisor), self.question());
-            let prompt = Prompt { system: RULES.into(), user };
+            let prompt = Prompt { system: self.rules(), user };
             let is_shortest = level + 1 == DETAILS.len();
             if prompt.tokens() <= tokens && (is_shortest || prompt.user.len() - correction.len() <= bytes) {
                 return Some(prompt);
@@ -113,19 +142,63 @@ impl Reflection {
     }
 
     pub(in crate::learning::induction) fn schemas(&self) -> Schemas {
-        let mut schema = schema();
+        let mut schema = schema(&self.omitted_fields());
+        let mut lists = Vec::new();
         if self.asks_for_report() {
-            let mut required = vec!["operations"];
-            for (list, _) in REPORT_LISTS {
-                schema["properties"][list] = json!({"type": "array", "items": {"type": "string"}});
-                required.push(list);
-            }
-            schema["required"] = json!(required);
+            lists.extend(REPORT_LISTS.map(|(list, _)| list));
         }
+        if self.digest.source.correction.is_some() {
+            lists.extend(["names", "terms"]);
+        }
+        let mut required = vec!["operations"];
+        for list in lists {
+            schema["properties"][list] = json!({"type": "array", "items": {"type": "string"}});
+            required.push(list);
+        }
+        schema["required"] = json!(required);
         with_limits(schema, self.max_operations())
     }
 
+    /// The cause of a failure may be anywhere in an output, and a task without calls has nothing but its text.
+    fn needs_details(&self) -> bool {
+        let source = &self.digest.source;
+        let is_pass_with_calls = source.outcome == Outcome::Success && self.digest.transcript.has_calls();
+        source.is_graders_case() || (source.learns_from_grade() && !is_pass_with_calls)
+    }
+
+    /// Whether its lessons could hold only for some files, systems or repositories.
+    fn has_places(&self) -> bool {
+        let mut calls = self.digest.transcript.steps.iter().filter(|step| step.is_call());
+        !self.digest.source.serves_callers || calls.any(|step| is_local_work(&step.action))
+    }
+
+    fn rules(&self) -> String {
+        let mut text = RULES.to_owned();
+        if self.has_places() {
+            text += PLACE_FIELDS;
+        }
+        if self.digest.source.task_wording == TaskWording::General {
+            text += TASK_FIELD;
+        }
+        text
+    }
+
+    /// The fields of an operation that [`Self::rules`] does not ask for.
+    fn omitted_fields(&self) -> Vec<&'static str> {
+        let mut fields = Vec::new();
+        if !self.has_places() {
+            fields.extend(["paths", "os", "team"]);
+        }
+        if self.digest.source.task_wording != TaskWording::General {
+            fields.push("task");
+        }
+        fields
+    }
+
     fn correction(&self) -> String {
+        if let Some(reason) = self.digest.source.shown_reason() {
+            return format!("THE GRADER'S REASON\n{}\n", quoted(&shortened(reason, REASON_BYTES), usize::MAX));
+        }
         let Some(correction) = &self.digest.source.correction else { return String::new() };
         let mut text = String::new();
         for (remark, number) in correction.remarks().zip(1..) {
@@ -155,7 +228,10 @@ impl Reflection {
         if self.known.is_empty() {
             text += "none\n";
         }
+        let mut room = LESSONS_BYTES / divisor;
         for (known, number) in self.known.iter().take(self.known.len().div_ceil(divisor)).zip(1..) {
+            let Some(left) = room.checked_sub(known.content.len()) else { continue };
+            room = left;
             let limit = match known.replaceable {
                 _ if self.digest.source.earlier_lessons().contains(&known.id) => " (before the correction)",
                 Replaceable::Yes => "",
@@ -169,8 +245,7 @@ impl Reflection {
                 _ if known.awaits_report => " (given)",
                 _ => "",
             };
-            text +=
-                &format!("L{number}{given}{limit}:\n{}", quoted(&shortened(&known.content, LESSON_BYTES), usize::MAX));
+            text += &format!("L{number}{given}{limit}:\n{}", quoted(&known.content, usize::MAX));
             if let Some(record) = &known.record {
                 text += &format!("Record: {record}\n");
             }
@@ -194,14 +269,38 @@ impl Reflection {
             }
         }
         if let Some(inquiry) = &source.inquiry {
-            text += if matches!(inquiry, Inquiry::Guess { .. }) { GUESS } else { REVISION };
+            if matches!(inquiry, Inquiry::Guess { .. }) {
+                text += if source.shown_reason().is_some() { EXPLAINED } else { UNEXPLAINED };
+                text += GUESS;
+            } else {
+                text += REVISION;
+            }
             text += FROM_VERDICTS;
         }
-        if source.is_unattended {
-            text += if source.is_graders_case() { CORRECTED_UNATTENDED } else { UNATTENDED };
+        let transcript = &self.digest.transcript;
+        if source.learns_from_grade() && !source.is_graders_case() && source.is_unattended {
+            text += match source.outcome {
+                Outcome::Success if has_obstacle(&transcript.steps) => RECOVERED,
+                Outcome::Success => PASSED,
+                _ => FAILED,
+            };
+        }
+        if source.learns_from_grade() {
+            text += ANSWERS;
+        }
+        if source.is_unattended && source.is_graders_case() {
+            text += CORRECTED_UNATTENDED;
+        } else if source.is_unattended {
+            text += UNATTENDED;
+            if transcript.may_have_unmarked_failure() {
+                text += UNMARKED_FAILURE;
+            }
         }
         if !source.earlier_lessons().is_empty() {
             text += EARLIER;
+        }
+        if source.correction.is_some() {
+            text += WORD_LISTS;
         }
         if self.asks_for_report() {
             text += REPORT;
@@ -226,13 +325,16 @@ fn with_limits(portable: Value, max_operations: usize) -> Schemas {
     let fields = &mut operations["items"]["properties"];
     fields["quote"]["maxLength"] = json!(MAX_TEXT_CHARS);
     fields["text"]["maxLength"] = json!(MAX_TEXT_CHARS);
+    if let Some(task) = fields.get_mut("task") {
+        task["maxLength"] = json!(MAX_TEXT_CHARS);
+    }
     fields["when"]["maxItems"] = json!(MAX_REFLECTED_PHRASES);
     Schemas { constrained, portable }
 }
 
 /// Strict schemas have no optional fields, so a confirmation fills those that it does not need with anything.
-fn schema() -> Value {
-    let operation = json!({
+fn schema(omitted: &[&str]) -> Value {
+    let mut operation = json!({
         "type": "object",
         "properties": {
             "quote": {"type": "string"},
@@ -249,13 +351,15 @@ fn schema() -> Value {
             "risky": {"type": "boolean"},
             "safety": {"type": "boolean"},
             "personal": {"type": "boolean"},
+            "task": {"type": "string"},
         },
-        "required": [
-            "quote", "action", "id", "kind", "text", "when", "paths", "os", "team", "always", "temporary", "risky",
-            "safety", "personal",
-        ],
         "additionalProperties": false,
     });
+    if let Some(fields) = operation["properties"].as_object_mut() {
+        fields.retain(|name, _| !omitted.contains(&name.as_str()));
+        let required: Vec<String> = fields.keys().cloned().collect();
+        operation["required"] = json!(required);
+    }
     json!({
         "type": "object",
         "properties": {"operations": {"type": "array", "items": operation}},

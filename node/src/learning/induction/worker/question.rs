@@ -36,8 +36,7 @@ pub(crate) async fn ask(
     prompt: &Prompt,
     schemas: &Schemas,
 ) -> Result<String, QuestionError> {
-    let meter = induction.meter();
-    if meter.running > 0 || [meter.calls, meter.tokens].iter().any(|(used, limit)| used * 2 >= *limit) {
+    if induction.jobs.running() > 0 || induction.is_budget_half_used() {
         return Err(QuestionError::Busy);
     }
     let model = Model::open(induction, &plan.target, scratch).map_err(QuestionError::Unavailable)?;

@@ -46,6 +46,7 @@ impl Reflections {
             kind: if lesson.kind == LessonKind::Pitfall { NoteKind::Pitfall } else { NoteKind::Convention },
             text: lesson.content.clone(),
             when: triggers::phrases(&lesson).map(str::to_owned).collect(),
+            task: String::new(),
             always: !lesson.tags.has(DECISION),
             temporary: lesson.tags.has(TEMPORARY),
             risky: lesson.tags.has("risky"),

@@ -1,0 +1,62 @@
+//! Gives a lesson the task that taught it, by which similar tasks find it.
+
+use folklore_protocol::{LessonId, Outcome};
+
+use super::Reflections;
+use crate::{
+    api::Answer,
+    learning::{
+        episodes::ProjectLesson,
+        induction::reflection::{Digest, Inquiry, MASK, Note, Source, TaskWording},
+    },
+    privacy::sanitize::{Strictness, placeholder},
+};
+
+/// A longer text would dilute its embedding.
+const MAX_REQUEST_BYTES: usize = 1_000;
+
+impl Reflections {
+    /// A coding agent's lessons are seldom about its task, and a revision keeps the task of the lesson that it replaces.
+    pub(super) fn task_wording(&self, source: &Source) -> TaskWording {
+        let is_graded = source.outcome != Outcome::Unknown || source.correction.is_some();
+        let is_revision = matches!(source.inquiry, Some(Inquiry::Revision { .. }));
+        if !source.serves_callers || !is_graded || is_revision {
+            return TaskWording::Omitted;
+        }
+        let has_no_customers = self.ingest.library().strictness(&source.bank) == Strictness::SecretsOnly;
+        if has_no_customers && !self.ingest.is_public(&source.bank) {
+            TaskWording::Verbatim
+        } else {
+            TaskWording::General
+        }
+    }
+
+    /// The task for `lesson`, without what redaction takes from it. It is never a reason for the lesson to wait.
+    pub(super) fn source_task(
+        &self,
+        digest: &Digest,
+        note: &Note,
+        lesson: &ProjectLesson,
+        replaced: Option<LessonId>,
+    ) -> Answer<String> {
+        // The bank's policy may have changed while the model was answering.
+        let task = match self.task_wording(&digest.source) {
+            TaskWording::Omitted => String::new(),
+            TaskWording::Verbatim => digest.transcript.request(MAX_REQUEST_BYTES),
+            TaskWording::General => note.task.replace(MASK, ""),
+        };
+        if task.is_empty() {
+            return Ok(task);
+        }
+        let (mut draft, supplied) = self.draft_of(lesson, replaced)?;
+        let mut alone = draft.clone();
+        alone.fields.content.clone_from(&task);
+        let redacted = self.ingest.damage(&lesson.bank, &alone, &supplied).map_or(task, |damage| damage.text);
+        draft.fields.task = placeholder::replace_all(&redacted, "").trim().to_owned();
+        // A task that mentions a password, for example, makes redaction stricter with the advice too.
+        if self.ingest.damage(&lesson.bank, &draft, &supplied).is_some() {
+            return Ok(String::new());
+        }
+        Ok(draft.fields.task)
+    }
+}
