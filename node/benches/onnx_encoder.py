@@ -1,4 +1,4 @@
-"""The re-ranking model on ONNX Runtime, in fp32 on one thread, with the fused operators that its optimiser would use."""
+"""The re-ranking model on ONNX Runtime, in fp32 on one thread, with the fused operators that it has for BERT."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A bank of real English for the benchmarks in which the re-ranker matters: one lesson for each question of Banking77."""
+"""A bank of real English for the benchmarks that need the re-ranker: one lesson for each question of Banking77."""
 
 import csv
 import json
