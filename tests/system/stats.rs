@@ -74,6 +74,26 @@ fn every_interface_counts_but_searches_and_retries_do_not() {
 }
 
 #[test]
+fn added_text_counts_again_at_each_later_step_until_a_compaction() {
+    let node = Node::started("home");
+    teach_fix(&node);
+    let tokens = |block: &Value| text(block).len().div_ceil(4) as u64;
+    let run = post(&node, "begin", json!({"task": "Start the app"}))["run"].take();
+    let in_run = tokens(&post(&node, "context", json!({"run": run, "query": ERROR}))["text"]);
+    post(&node, "step", json!({"run": run, "n": 1, "action": "ls", "observation": "app.py"}));
+    post(&node, "step", json!({"run": run, "n": 2, "action": "respond: It runs."}));
+    assert!(in_run > 0);
+    assert_eq!(totals(&node, ["added_tokens"]), [2 * in_run]);
+
+    let in_hook = tokens(&fail_in_hook(&node, ERROR)["context"]);
+    assert_eq!(fail_in_hook(&node, "KeyError: 'port'")["context"], Value::Null);
+    let origin = json!({"agent": "codex", "session": "one", "project": "app"});
+    let reply = post(&node, "hook", json!({"id": "summary", "origin": origin, "kind": {"type": "compacted"}}));
+    let afresh = reply["context"].as_str().unwrap_or_default().len().div_ceil(4) as u64;
+    assert_eq!(totals(&node, ["added_tokens"]), [2 * in_run + 2 * in_hook + afresh]);
+}
+
+#[test]
 fn an_error_has_a_known_fix_while_a_lesson_answers_it() {
     let node = Node::started("home");
     let shown = || finish(folklore(["stats", "--data", node.data().to_str().unwrap()]), None).ok().stdout;

@@ -2,10 +2,11 @@
 
 use std::num::NonZeroU64;
 
+use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{RunSummary, TimeMs, TokenScope};
+use super::{RunSummary, TimeMs, TokenScope, schema};
 
 /// Runs or steps per page.
 pub(crate) const RUN_PAGE: usize = 25;
@@ -55,15 +56,37 @@ pub(crate) struct RecentRunsRequest {
     pub finished: bool,
     /// Number of runs to skip.
     pub offset: usize,
+    /// Only the runs with this outcome. An ungraded or active run has `unknown`.
+    #[schemars(with = "Option<schema::Outcome>")]
+    pub outcome: Option<Outcome>,
+    /// Only the runs of this project, as `projects` names it. Empty for the runs without one.
+    pub project: Option<String>,
+    /// Only the runs that contain all these words, in any letter case. Names and listed tasks are searched, and the
+    /// whole text of the finished runs that the caller may read.
+    pub text: String,
+    /// The id of a run. The response then has `previous` and `next` in place of a page.
+    pub around: Option<String>,
 }
 
 /// Response of `runs/recent`.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct RecentRuns {
     /// Up to 25 runs, most recently written first.
     pub runs: Vec<RunSummary>,
     /// Total number of matching runs.
     pub total: usize,
+    /// Up to 256 projects that have runs, whatever the other filters.
+    #[serde(default)]
+    pub projects: Vec<String>,
+    /// Whether older runs have yet to be searched for `text`. Repeating the request continues the search.
+    #[serde(default)]
+    pub partial: bool,
+    /// The id of the nearest matching run that is newer than `around`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<String>,
+    /// The id of the nearest matching run that is older.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
 }
 
 /// Request body of `runs/show`.
@@ -91,6 +114,48 @@ pub(crate) struct RunDetail {
     /// Ids of the lessons that this node wrote from the run, including those that were withdrawn or replaced since.
     #[serde(default)]
     pub lessons: Vec<String>,
+    /// Empty if the run has no project.
+    #[serde(default)]
+    pub project: String,
+    /// The agent's last message, or its last calls if they have no result. Null if none was recorded.
+    #[serde(default)]
+    pub answer: Option<String>,
+    /// What graders have said besides the outcome.
+    #[serde(default)]
+    pub grade: GradeDetail,
+    /// Whether `end` takes the run's id. False for the copy of another node's run, and for a saved state.
+    #[serde(default)]
+    pub gradable: bool,
+    /// The examples that the agent was given, as far as this node still knows them.
+    #[serde(default)]
+    pub given_examples: Vec<RunExample>,
+    /// The examples that were made from the run.
+    #[serde(default)]
+    pub examples: Vec<RunExample>,
+}
+
+/// An example on a run's page.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RunExample {
+    /// Its id as a lesson.
+    pub id: String,
+    /// The task, or the latest prompt before a step.
+    pub prompt: String,
+    /// The right answer or action.
+    pub answer: String,
+}
+
+/// The texts of a run's grade.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct GradeDetail {
+    /// The judge's explanation.
+    pub reason: Option<String>,
+    /// Name of the judge that decided the outcome.
+    pub judged_by: Option<String>,
+    /// The right answer.
+    pub expected: Option<String>,
+    /// The corrections that are still kept, oldest first.
+    pub corrections: Vec<String>,
 }
 
 /// A step, with the middle of long texts cut out.

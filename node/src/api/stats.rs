@@ -1,5 +1,7 @@
 //! Types for usage statistics.
 
+use std::ops::AddAssign;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -31,6 +33,12 @@ pub(crate) struct Stats {
     pub totals: UsageCounts,
     /// Every day of the period, oldest first.
     pub days: Vec<DailyUsage>,
+    /// The graded runs of the period.
+    #[serde(default)]
+    pub grades: GradeStats,
+    /// The examples that this node stores now, from all sites.
+    #[serde(default)]
+    pub examples: u64,
     /// Up to 20 errors, most frequent first. They need write scope, and those from hooks admin scope for all banks.
     pub top_errors: Vec<RepeatedError>,
     /// Null if `hooks.control_share` is 0 and the period has no conversation from a time when it was not.
@@ -73,6 +81,19 @@ pub(crate) struct UsageCounts {
     /// Episodes that got a lesson, from the agent or from reflection.
     #[serde(default)]
     pub answers: u64,
+    /// Deliveries of an example to an agent.
+    #[serde(default)]
+    pub examples_given: u64,
+    /// Folklore's text in agents' model requests, at four bytes per token. Unlike `tokens`, it counts a text again in
+    /// each later request of its conversation.
+    #[serde(default)]
+    pub added_tokens: u64,
+    /// Calls of this node's own model: its jobs, screening and `tidy`.
+    #[serde(default)]
+    pub writer_calls: u64,
+    /// The tokens of their prompts and answers, as the model's server reports them, or else estimated.
+    #[serde(default)]
+    pub writer_tokens: u64,
 }
 
 impl UsageCounts {
@@ -90,6 +111,10 @@ impl UsageCounts {
             repeated: self.repeated.saturating_add(other.repeated),
             requests: self.requests.saturating_add(other.requests),
             answers: self.answers.saturating_add(other.answers),
+            examples_given: self.examples_given.saturating_add(other.examples_given),
+            added_tokens: self.added_tokens.saturating_add(other.added_tokens),
+            writer_calls: self.writer_calls.saturating_add(other.writer_calls),
+            writer_tokens: self.writer_tokens.saturating_add(other.writer_tokens),
         }
     }
 }
@@ -101,6 +126,55 @@ pub(crate) struct DailyUsage {
     pub date: String,
     #[serde(flatten)]
     pub counts: UsageCounts,
+}
+
+/// Runs by their latest grade.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct GradeCounts {
+    /// Ended runs that have an outcome.
+    pub graded: u64,
+    /// Those whose outcome is `success`.
+    pub passed: u64,
+}
+
+impl AddAssign for GradeCounts {
+    fn add_assign(&mut self, other: Self) {
+        self.graded = self.graded.saturating_add(other.graded);
+        self.passed = self.passed.saturating_add(other.passed);
+    }
+}
+
+/// The graded runs of this node, without imported ones.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct GradeStats {
+    #[serde(flatten)]
+    pub counts: GradeCounts,
+    /// The time between two points of a trend: a minute, ten minutes, an hour or a day. 0 if there are none.
+    pub step_seconds: u64,
+    /// From the first graded run of the period to the last.
+    pub trend: Vec<TrendPoint>,
+    /// The 32 projects with the most graded runs, and then the rest as `(others)`.
+    pub projects: Vec<ProjectGrades>,
+}
+
+/// The graded runs of one project.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ProjectGrades {
+    /// Empty for the runs without a project.
+    pub project: String,
+    #[serde(flatten)]
+    pub counts: GradeCounts,
+    /// It has the same points as the trend of all projects.
+    pub trend: Vec<TrendPoint>,
+}
+
+/// The runs that ended within one step of a trend, whenever they were graded.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct TrendPoint {
+    /// When the step begins.
+    pub start: TimeMs,
+    #[serde(flatten)]
+    pub counts: GradeCounts,
 }
 
 /// The occurrences of one error, whichever files and symbols it named.

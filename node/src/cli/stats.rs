@@ -1,5 +1,7 @@
 //! `folklore stats`: the figures of the dashboard's overview.
 
+mod overview;
+
 use clap::Args;
 
 use super::{
@@ -11,6 +13,7 @@ use crate::api::{
     Answer, ControlComparison, DEFAULT_STATS_DAYS, Measure, RepeatedError, Stats, StatsRequest, UsageCounts,
 };
 
+const TREND_CAVEAT: &str = "A trend alone proves nothing, because tasks, models and graders change too.";
 const CONTROL_HINT: &str = "To measure whether lessons help, withhold them from a random share of conversations: add \
     'control_share = 0.2' under [hooks] in the home's folklore.toml, and restart the daemon.";
 
@@ -47,9 +50,24 @@ pub(super) async fn run(args: StatsArgs, context: &mut Context) -> Answer<u8> {
 }
 
 fn text(stats: &Stats, advice: &Advice) -> String {
-    let is_active = stats.totals != UsageCounts::default();
+    let is_active = has_lesson_activity(stats.totals);
     let mut sections = Vec::from_iter(stats.control.as_ref().map(control_text));
-    if is_active || !stats.top_errors.is_empty() || stats.control.is_none() {
+    let period = count(len(&stats.days), "day");
+    let has_grades = stats.grades.counts.graded > 0;
+    if has_grades {
+        sections.push(overview::grades_text(&stats.grades, &period));
+        if stats.control.is_none() {
+            sections.push(format!("{TREND_CAVEAT}\n{CONTROL_HINT}"));
+        }
+    }
+    if has_grades || stats.totals.added_tokens > 0 || stats.totals.writer_calls > 0 {
+        sections.push(overview::cost_text(&stats.totals, &period));
+    }
+    if stats.examples > 0 || stats.totals.examples_given > 0 {
+        let given = stats.totals.examples_given;
+        sections.push(format!("examples: {} stored (all sites), {given} given (this site, {period})", stats.examples));
+    }
+    if is_active || !stats.top_errors.is_empty() || sections.is_empty() {
         sections.push(usage_text(stats, advice));
     }
     // A node that has nothing yet needs an agent first.
@@ -58,7 +76,7 @@ fn text(stats: &Stats, advice: &Advice) -> String {
     {
         sections.extend(trail::ranking(ranking));
     }
-    if stats.control.is_none() && stats.totals.given > 0 {
+    if stats.control.is_none() && stats.totals.given > 0 && !has_grades {
         sections.push(CONTROL_HINT.to_owned());
     }
     sections.join("\n\n")
@@ -83,7 +101,11 @@ fn control_text(comparison: &ControlComparison) -> String {
         ),
     ];
     let figures = with_lines(table(rows), comparison.notes.iter().cloned());
-    format!("{}\n\ncontrol group (hooks.control_share = {share}):\n{}", comparison.summary, indent(&figures, "  "))
+    format!(
+        "{}\n\ncontrol group (this site, hooks.control_share = {share}):\n{}",
+        comparison.summary,
+        indent(&figures, "  ")
+    )
 }
 
 fn measure_row(label: &str, measure: &Measure, scale: f64, digits: usize) -> Vec<String> {
@@ -98,16 +120,22 @@ fn measure_row(label: &str, measure: &Measure, scale: f64, digits: usize) -> Vec
 
 fn daily_text(stats: &Stats, advice: &Advice) -> String {
     let period = count(len(&stats.days), "day");
-    if stats.totals == UsageCounts::default() {
+    if !has_lesson_activity(stats.totals) {
         return format!("no activity in {period}: {}", advice.connect);
     }
-    let header = ["date (UTC)", "learned", "received", "given", "helped", "hurt", "errors", "tokens (estimate)"];
+    let header = ["date (UTC)", "learned", "received", "given", "helped", "hurt", "errors", "tokens given"];
     let mut rows =
         vec![header.into_iter().chain(["repeated", "requests", "answers", "imported"]).map(String::from).collect()];
-    let active = stats.days.iter().filter(|day| day.counts != UsageCounts::default());
+    let active = stats.days.iter().filter(|day| has_lesson_activity(day.counts));
     rows.extend(active.map(|day| row(&day.date, day.counts)));
     rows.push(row(&format!("total, {period}"), stats.totals));
-    table(rows)
+    format!("lessons (this site):\n{}", indent(&table(rows), "  "))
+}
+
+/// Whether the daily table has anything to show. It leaves out examples and the cost.
+fn has_lesson_activity(counts: UsageCounts) -> bool {
+    UsageCounts { examples_given: 0, added_tokens: 0, writer_calls: 0, writer_tokens: 0, ..counts }
+        != UsageCounts::default()
 }
 
 fn usage_text(stats: &Stats, advice: &Advice) -> String {

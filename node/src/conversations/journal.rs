@@ -172,6 +172,28 @@ impl Journals {
         })
     }
 
+    /// The id of each journal, and whether it has ended. It reads only the directory.
+    pub fn states(&self) -> Result<Vec<(String, bool)>, FileError> {
+        let state_of = |name: &String| {
+            let (id, state) = name.split_once('.').filter(|(_, state)| [OPEN, ENDED].contains(state))?;
+            Some((id.to_owned(), state == ENDED))
+        };
+        Ok(files::list(&self.dir)?.iter().filter_map(state_of).collect())
+    }
+
+    /// `None` if the journal has been deleted, ended or reopened since it was listed.
+    pub fn size(&self, id: &str, has_ended: bool) -> Option<u64> {
+        let path = self.dir.join(id).with_extension(if has_ended { ENDED } else { OPEN });
+        fs::metadata(path).ok().map(|file| file.len())
+    }
+
+    /// The lines of an ended journal. Empty if there is none.
+    pub fn read_ended(&self, id: &str) -> Result<String, FileError> {
+        let path = self.dir.join(id).with_extension(ENDED);
+        let bytes = files::at(&path, || files::optional(fs::read(&path)))?.unwrap_or_default();
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
     pub fn sync_deletions(&self) -> Result<(), FileError> {
         files::at(&self.dir, || files::optional(file::sync(&self.dir)).map(drop))
     }
@@ -193,8 +215,17 @@ impl Journals {
     }
 
     pub fn files(&self) -> Result<Vec<JournalFile>, FileError> {
+        self.files_in(&[OPEN, ENDED])
+    }
+
+    /// The ids of the open conversations that have been idle for at least `time`.
+    pub fn open_and_idle(&self, time: Duration) -> Result<Vec<String>, FileError> {
+        Ok(self.files_in(&[OPEN])?.into_iter().filter(|file| file.idle >= time).map(|file| file.id).collect())
+    }
+
+    fn files_in(&self, states: &[&str]) -> Result<Vec<JournalFile>, FileError> {
         let describe = |name: &String| {
-            let (id, state) = name.split_once('.').filter(|(_, state)| [OPEN, ENDED].contains(state))?;
+            let (id, state) = name.split_once('.').filter(|(_, state)| states.contains(state))?;
             let file = fs::metadata(self.dir.join(name)).ok()?;
             Some(JournalFile { id: id.into(), ended: state == ENDED, bytes: file.len(), idle: files::age(&file) })
         };

@@ -26,7 +26,12 @@ pub(crate) use aliases::Alias;
 pub(crate) use ending::{Ended, Ending, Judge};
 pub(crate) use event::{CheckoutBelow, Event, Kind, MAX_EVENT_BYTES, Origin, Reply, Visit, digest};
 pub(crate) use losses::{DropCause, Losses};
-pub(crate) use service::{Conversations, finish::Finished, grading::NamedConversation, listing::gateway_run_name};
+pub(crate) use service::{
+    Conversations,
+    finish::Finished,
+    grading::NamedConversation,
+    listing::{ShownConversation, gateway_run_name},
+};
 pub(crate) use spool::{Spool, Spooled};
 pub(crate) use verdicts::{Verdict, Verdicts};
 

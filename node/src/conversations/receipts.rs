@@ -58,6 +58,9 @@ pub(crate) struct Receipt {
     /// It is recorded in the conversation, and is never stored with the receipt or returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reply: Option<ModelReply>,
+    /// The size of the added text in all requests since the gateway's previous receipt. It is counted, and not stored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sent_bytes: Option<usize>,
 }
 
 /// What became of a request to the model.

@@ -1,5 +1,6 @@
 //! The conversation service: records events, learns from them and builds the replies. All calls block.
 
+mod counting;
 mod explain;
 pub(super) mod finish;
 mod follow_up;
@@ -226,6 +227,7 @@ impl Conversations {
         if has_text && reply.context.is_none() {
             self.take_back_reply(journal, event)?;
         }
+        self.count_request(event, &reply);
         Ok(reply)
     }
 
@@ -479,6 +481,7 @@ impl Conversations {
                 return Ok(None);
             }
             let session = journal.session();
+            self.index_ended(id, session);
             Ok(Some((self.run_key(session), session.given(), session.outcome.unwrap_or(Outcome::Unknown))))
         })?;
         let Some((run, given, outcome)) = found else { return Ok(()) };

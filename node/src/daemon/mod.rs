@@ -137,10 +137,11 @@ impl Node {
         let (jobs, unread) = Jobs::open(store.clone());
         let opening = Opening { bank: recovery, jobs: unread };
         opening.bank.iter().chain(&opening.jobs).for_each(|line| tracing::warn!("{line}"));
-        let induction = Arc::new(Induction::new(induction.options, jobs, store.clone()).with_tuning(induction.tuning));
 
         let metrics = Arc::new(Metrics::new());
         metrics.usage.load(home);
+        let induction = Induction::new(induction.options, jobs, store.clone()).with_tuning(induction.tuning);
+        let induction = Arc::new(induction.with_usage(metrics.usage.clone()));
         let peering = peering::start(home, &options, &key, &store, &metrics).await?;
         let (network, watch, catalogue) = (peering.handle.clone(), store.watch(), Arc::new(catalogue));
         let embedding = embedder.map(|embedder| Arc::new(start_embedding(embedder, home, &lock, &store, &catalogue)));

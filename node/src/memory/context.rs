@@ -75,6 +75,8 @@ impl Contexts {
         let search_room = if may_search { search_chars.saturating_sub(progress.searched_chars) } else { 0 };
         // With an open run, the candidates are lessons that the agent has already, even if they are stopped.
         let is_declaration = lease.is_some() && request.candidates.is_some();
+        let bank = audience.bank;
+        let run_id = run.as_ref().map(|run| run.key.id.clone());
         let mut advisor = Advisor::new(&self.episodes, &self.ingest, audience);
         advisor.budget = request.budget.unwrap_or(recall::BUDGET);
         advisor.search_room = search_room;
@@ -91,7 +93,19 @@ impl Contexts {
             self.deliveries.record_ids(lease, &given.iter().map(|it| it.lesson.id()).collect::<Vec<_>>())?;
         }
         self.metrics.recalled(false, began.elapsed());
-        Ok(to_response(advice))
+        let response = to_response(advice);
+        let usage = self.ingest.usage();
+        if advisor.counts_usage
+            && let Some(bank) = bank
+        {
+            usage.sent_to_model(bank, response.text.len());
+        }
+        if !response.text.is_empty()
+            && let Some(run_id) = run_id
+        {
+            usage.contexts.with(&run_id, |size| size.add(&response.text, response.text.len()));
+        }
+        Ok(response)
     }
 
     fn consult(&self, advisor: &mut Advisor<'_>, request: &ContextRequest) -> Vec<Advice> {

@@ -1,6 +1,9 @@
 //! The history service: lists, shows and erases recorded runs and hook conversations alike. It takes no leases.
 
+mod detail;
 mod explain;
+mod recent;
+mod search;
 mod sources;
 
 use std::{
@@ -10,18 +13,16 @@ use std::{
 };
 
 use folklore_protocol::{Claim, RunDigest};
-use folklore_store::{
-    run::{Run, digest_hex},
-    runs::log::Lease,
-};
+use folklore_store::{run::digest_hex, runs::log::Lease};
 
+pub(crate) use self::search::{Readable, RunSearches};
 use super::{
     jobs::Jobs,
-    runs::{Runs, States, current_outcome, to_detail, to_run, to_summary},
+    runs::{Runs, States, current_outcome},
 };
 use crate::{
-    api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode, RunSummary},
-    banks::{archive, service::Banks, shards::is_within},
+    api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode},
+    banks::{archive, service::Banks},
     conversations::Conversations,
     learning::{
         episodes::Episodes,
@@ -29,7 +30,6 @@ use crate::{
         reflections::{Reflections, imported_conversation},
         run_finder::{RunFinder, is_id},
     },
-    privacy::sanitize::{brief, redacted},
 };
 
 pub(crate) struct History {
@@ -40,6 +40,7 @@ pub(crate) struct History {
     pub(super) episodes: Episodes,
     pub(super) reflections: Reflections,
     pub(super) jobs: Arc<Jobs>,
+    pub(super) searches: Arc<RunSearches>,
 }
 
 impl History {
@@ -56,59 +57,6 @@ impl History {
             (run.outcome.is_some(), run.copy_of.is_some(), Reverse(run.touched))
         });
         Ok(list)
-    }
-
-    /// One page of the open or of the finished runs, latest first.
-    pub fn recent(&self, conversations: &Conversations, request: &api::RecentRunsRequest) -> Answer<api::RecentRuns> {
-        let (only, store) = (self.banks.search_filter(request.bank.as_deref())?, &self.banks.store);
-        self.runs.failover.delete_ended_copies()?;
-        let journalled = conversations.runs(request.finished, only)?.into_iter().map(|run| (None, run));
-        let stored = self.banks.view.runs(store).into_iter().filter(|run| is_within(store, only, &run.bank));
-        let stored = stored.map(|run| (run.ended.map(|ended| ended.digest), to_summary(run)));
-        let mut runs: Vec<_> = stored.chain(journalled).collect();
-        runs.retain(|(_, run)| run.outcome.is_some() == request.finished);
-        runs.sort_by_key(|(_, run)| Reverse(run.touched));
-        let (total, page) = (runs.len(), runs.into_iter().skip(request.offset).take(api::RUN_PAGE));
-        // Only the archive has a finished run's task and its latest grade.
-        let runs = page.map(|(digest, summary)| match digest.and_then(|digest| archive::load(store, &digest).ok()) {
-            Some((run, _)) => {
-                RunSummary { task: brief(&redacted(&run.task)), outcome: Some(run.outcome.status.into()), ..summary }
-            }
-            None => summary,
-        });
-        Ok(api::RecentRuns { runs: runs.collect(), total })
-    }
-
-    /// One page of a run's steps. A hook conversation is shown only if `may_read_conversations` is no refusal.
-    pub fn show(
-        &self,
-        conversations: &Conversations,
-        request: &api::ShowRunRequest,
-        may_read_conversations: Answer<()>,
-    ) -> Answer<api::RunDetail> {
-        let Banks { view, store, .. } = &*self.banks;
-        if let Some(key) = archive::parse_digest(&request.id).filter(|key| store.run_outcome(key).is_some()) {
-            // It may be an imported transcript.
-            may_read_conversations?;
-            let (summary, run) = self.archived(key)?;
-            let lessons = self.lessons_of(&summary, Some((key, &run)))?;
-            return Ok(page(summary, run, lessons, request.offset));
-        }
-        let Some(info) = view.runs(store).into_iter().find(|run| run.id.to_string() == request.id) else {
-            let missing = || ApiError::not_found("no run has this id: it may have expired or been erased");
-            let (summary, run) = conversations.get(&request.id, view.bank)?.ok_or_else(missing)?;
-            may_read_conversations?;
-            let lessons = self.lessons_of(&summary, None)?;
-            return Ok(page(summary, run, lessons, request.offset));
-        };
-        let key = info.ended.filter(|_| !info.is_state()).map(|ended| ended.digest);
-        let run = match key {
-            Some(key) => archive::load(store, &key)?.0,
-            None => to_run(store.checkpoint_of(&info.id)?),
-        };
-        let summary = RunSummary { outcome: current_outcome(store, &info), ..to_summary(info) };
-        let lessons = self.lessons_of(&summary, key.map(|key| (key, &run)))?;
-        Ok(page(summary, run, lessons, request.offset))
     }
 
     /// Drops the copy of a peer's run. Also erases a finished run or a conversation, if `may_erase` is no refusal.
@@ -178,18 +126,5 @@ impl History {
             lessons: lessons.iter().filter(|id| store.has_lesson(id)).map(ToString::to_string).collect(),
             left,
         })
-    }
-}
-
-/// One page of steps. `run` may hold only the latest of the steps that `summary` counts.
-fn page(summary: RunSummary, run: Run, lessons: Vec<String>, offset: usize) -> api::RunDetail {
-    let first = (summary.steps as usize).saturating_sub(run.steps.len()) + 1;
-    let steps = run.steps.iter().enumerate().skip(offset).take(api::RUN_PAGE);
-    api::RunDetail {
-        run: RunSummary { task: redacted(&run.task), ..summary },
-        steps: steps.map(|(position, step)| to_detail(first + position, step)).collect(),
-        total: run.steps.len(),
-        given: run.injected,
-        lessons,
     }
 }

@@ -37,6 +37,7 @@ pub use self::{admin::Opening, services::Parts};
 pub(crate) use self::{
     admin::{advice, check_losses},
     grades::Grades,
+    history::Readable,
     import::ImportOptions,
     services::Services,
 };

@@ -6,6 +6,7 @@
 mod choice;
 mod convert;
 mod correction;
+mod counting;
 mod failover;
 mod lookup;
 mod states;
@@ -208,6 +209,7 @@ impl Runs {
             let done = store.record_step_with(&lease, n, &step, &request.settles, self.ingest.now_ms())?;
             if let Some(info) = info.filter(|_| !done.known) {
                 self.ingest.usage().stepped(info.bank, Source::Run, &info.task_key, &step.action, &step.observation);
+                self.count_request(&info, &step);
             }
             (done.known, n.saturating_add(1), done.state)
         };
@@ -241,6 +243,7 @@ impl Runs {
         };
         // Also on a repeated request: the node may have stopped between these commits.
         if let Ok(ended) = self.banks.store.run_info(&lease.name) {
+            self.index_ended(&ended)?;
             self.failover.publish_end(&ended)?;
         }
         let facts = RunFacts { outcome: Some(request.outcome), is_corrected, ..RunFacts::default() };

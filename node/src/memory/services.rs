@@ -13,7 +13,7 @@ use super::{
     context::Contexts,
     curation::Curation,
     grades::EvaluationQueue,
-    history::History,
+    history::{History, RunSearches},
     import::Importer,
     inbox::Inbox,
     jobs::Jobs,
@@ -98,6 +98,7 @@ pub(super) struct Shared {
     conflicts: Arc<Conflicts>,
     lineage: Arc<Lineage>,
     tidying: Arc<Tidying>,
+    searches: Arc<RunSearches>,
     reranker: Arc<Reranker>,
     pub evaluations: EvaluationQueue,
     /// The engine has only a weak reference.
@@ -133,6 +134,7 @@ impl Shared {
             conflicts: Arc::default(),
             lineage: Arc::default(),
             tidying: Arc::default(),
+            searches: Arc::default(),
             _adviser: adviser,
         }
     }
@@ -196,6 +198,7 @@ impl Services {
             conflicts,
             lineage,
             tidying,
+            searches,
             reranker,
             evaluations: _,
             _adviser,
@@ -234,7 +237,7 @@ impl Services {
             curation,
             waiting: wire!(Waiting: banks, ingest, episodes),
             inbox: wire!(Inbox: banks, episodes),
-            history: wire!(History: banks, runs, states, finder, episodes, reflections, jobs),
+            history: wire!(History: banks, runs, states, finder, episodes, reflections, jobs, searches),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
             admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, reranker, jobs, review, mailboxes, threads, http, opening, verifying),
             episodes: episodes.clone(),

@@ -10,7 +10,7 @@ use crate::{
     banks::shards::Shards,
     privacy::sanitize::redacted,
     recall::Approvals,
-    stats::errors::Source,
+    stats::{errors::Source, usage::NO_BANK},
 };
 
 const CANDIDATES: usize = 3;
@@ -22,7 +22,11 @@ impl Services {
         let usage = self.ingest.usage();
         let only = self.banks.search_filter(request.bank.as_deref())?;
         let banks = shown_banks(catalogue, only);
-        let mut stats = usage.report(&banks, request.days.unwrap_or(DEFAULT_STATS_DAYS), sources)?;
+        let mut counted = banks.clone();
+        if self.banks.view.bank.is_none() {
+            counted.push(NO_BANK);
+        }
+        let mut stats = usage.report(&counted, request.days.unwrap_or(DEFAULT_STATS_DAYS), sources)?;
         for error in &mut stats.top_errors {
             let local = usage.fixes.get_or_search(only, error, || local_fix(catalogue, only, error));
             let offline = || banks.iter().find_map(|bank| offline_fix(catalogue, bank, error));
@@ -31,6 +35,7 @@ impl Services {
             error.fix = Some(KnownFix { id: id.to_string(), title: redacted(&lesson.title) });
             error.fix_held = approvals.holds(&lesson).is_some();
         }
+        stats.examples = banks.iter().map(|bank| catalogue.example_count(bank) as u64).sum();
         stats.ranking = Some(self.lessons.ranking(request.bank.as_deref())?);
         Ok(stats)
     }

@@ -1,8 +1,9 @@
 //! Bounded counters: [`errors`] counts what agents run into, [`usage`] is saved for `folklore stats`, [`run_ledger`] has
-//! the outcomes of runs with their lessons, and [`metrics`] is served to Prometheus.
+//! the outcomes of runs with their lessons, [`ended_runs`] gives pass rates, and [`metrics`] is served to Prometheus.
 
 pub(crate) mod counts_file;
 mod days;
+pub(crate) mod ended_runs;
 pub(crate) mod errors;
 pub(crate) mod line_log;
 pub mod metrics;

@@ -3,7 +3,7 @@
 //! A run has one row, so it counts once however often it is ended or relabelled. The totals for each lesson follow from
 //! the rows. Old rows are folded into a base, after which their runs can no longer be relabelled.
 
-mod encoding;
+pub(super) mod encoding;
 mod recovery;
 mod reporters;
 mod table;

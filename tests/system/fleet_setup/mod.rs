@@ -2,6 +2,7 @@
 
 mod explaining;
 mod grades;
+mod overview;
 mod settings;
 
 use std::{

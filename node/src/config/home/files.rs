@@ -101,6 +101,8 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["hooks/findings.jsonl"], "ids of the lessons that were held, or that a model has judged"),
     copied(&["hooks/team-invitations"], "how often you were invited to each team"),
     copied(&["hooks/control.jsonl"], "the control group's counts").expires("the oldest rows, when full"),
+    copied(&["hooks/ended.jsonl"], "the id, time, project and outcome of each ended run")
+        .expires("the oldest rows, when full; their totals stay"),
     copied(&["hooks/results.jsonl"], "ids of the lessons that recent runs got, and whether those runs passed")
         .expires("the oldest rows, when full; their totals stay"),
     copied(&["hooks/fired-*"], "marks that a client has called its hook").erased_by("`uninstall`"),
@@ -125,6 +127,8 @@ pub(crate) const FILES: &[HomeFile] = &[
         "unpublished counts of lessons; hashes of common sentences",
     )
     .expires("the oldest entries, when full"),
+    copied(&["episodes/sample.json"], "how often the model reads the routine runs of each tool")
+        .expires("some entries, when full"),
     copied(&["imports"], "what each import added").erased_by("`import --undo`").expires("after 50 more imports"),
     copied(&["tidy"], "ids of the lessons that `tidy` judged or changed")
         .erased_by("`tidy --undo`")

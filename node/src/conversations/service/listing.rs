@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use folklore_protocol::{BankId, Outcome};
+use folklore_protocol::{BankId, LessonId, Outcome};
 use folklore_store::run::{Run, one_line};
 
 use super::{Conversations, logged};
@@ -11,7 +11,6 @@ use crate::{
     banks::{engine::local_bank, shards::is_within},
     conversations::{
         event::Origin,
-        journal::JournalFile,
         names::{listed_name, run_name},
         session::Session,
     },
@@ -22,9 +21,19 @@ use crate::{
 
 /// The search for the gateway's latest conversation reads only this many journals.
 const RECENT_JOURNALS: usize = 32;
+/// The length of a conversation's id, in hex.
+const ID_DIGITS: usize = 32;
 
-/// By journal id and file size, so that a listing reads only the journals that have changed.
-pub(super) type SummaryCache = HashMap<(String, u64), (Origin, RunSummary)>;
+/// By journal id, each with its file's size, so that a listing reads only the journals that have changed.
+pub(super) type SummaryCache = HashMap<String, (u64, Origin, RunSummary)>;
+
+/// A conversation as a person reads it.
+pub(crate) struct ShownConversation {
+    /// Its recent steps, each with what the assistant said before it, and the lessons of all its agents.
+    pub run: Run,
+    pub answer: Option<String>,
+    pub given_examples: Vec<LessonId>,
+}
 
 /// The conversation that a lesson about a project most likely comes from.
 pub(crate) struct LatestConversation {
@@ -60,7 +69,7 @@ impl Conversations {
 
     /// Lists the open hook runs, and with `all` the ended ones too. `only` restricts them to one bank.
     pub(crate) fn runs(&self, all: bool, only: Option<BankId>) -> Answer<Vec<RunSummary>> {
-        Ok(self.list(only, |file| all || !file.ended)?.into_iter().map(|(_, run)| run).collect())
+        Ok(self.list(only, |_, has_ended| all || !has_ended)?.into_iter().map(|(_, run)| run).collect())
     }
 
     /// The gateway's latest conversation, unless many others have been active since.
@@ -68,13 +77,29 @@ impl Conversations {
         let mut files = self.journals.files()?;
         files.sort_by_key(|file| file.idle);
         files.truncate(RECENT_JOURNALS);
-        let recent = self.list(only, |file| files.iter().any(|it| it.id == file.id))?.into_iter().map(|(_, run)| run);
+        let recent = self.list(only, |id, _| files.iter().any(|file| file.id == id))?.into_iter().map(|(_, run)| run);
         Ok(recent.filter(|run| run.agent == GATEWAY_AGENT).max_by_key(|run| run.touched))
     }
 
     /// All stored conversations, with where they took place.
     pub(crate) fn all(&self, only: Option<BankId>) -> Answer<Vec<(Origin, RunSummary)>> {
-        self.list(only, |_| true)
+        self.list(only, |_, _| true)
+    }
+
+    /// Like [`Self::all`], for those that have not ended.
+    pub(crate) fn active(&self, only: Option<BankId>) -> Answer<Vec<(Origin, RunSummary)>> {
+        self.list(only, |_, has_ended| !has_ended)
+    }
+
+    /// By id, whether each stored conversation has ended.
+    pub(crate) fn states(&self) -> Answer<HashMap<String, bool>> {
+        logged("replay queued events", self.replay(None));
+        Ok(self.journals.states()?.into_iter().collect())
+    }
+
+    /// The unparsed journal of a conversation that [`Self::states`] lists as ended.
+    pub(crate) fn ended_journal(&self, id: &str) -> Answer<String> {
+        Ok(self.journals.read_ended(id)?)
     }
 
     /// Runs `work` with the audience of a new conversation, which has the missing files and loaded notes of `previous`.
@@ -96,49 +121,82 @@ impl Conversations {
         work(Audience { loaded: &session.loaded, ..self.audience(&session) })
     }
 
-    /// A conversation with its recent steps. Only the id of a listed journal reaches the file system.
-    pub(crate) fn get(&self, id: &str, only: Option<BankId>) -> Answer<Option<(RunSummary, Run)>> {
-        let Some((_, run)) = self.list(only, |file| file.id == id)?.pop() else { return Ok(None) };
+    /// A conversation with its recent steps. Only a well-formed id reaches the file system.
+    pub(crate) fn get(&self, id: &str, only: Option<BankId>) -> Answer<Option<(RunSummary, ShownConversation)>> {
+        if id.len() != ID_DIGITS || !id.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')) {
+            return Ok(None);
+        }
+        logged("replay queued events", self.replay(None));
         self.journals.with(id, |journal| {
+            if !journal.exists() {
+                return Ok(None);
+            }
             let session = journal.session();
-            Ok(Some((RunSummary { steps: session.steps, ..run }, session.recent_run())))
+            let run = self.current_summary(&session.origin, &summary(session), journal.is_ended(), only);
+            Ok(run.map(|run| (run, shown(session))))
         })
     }
 
-    fn list(
-        &self,
-        only: Option<BankId>,
-        is_wanted: impl Fn(&JournalFile) -> bool,
-    ) -> Answer<Vec<(Origin, RunSummary)>> {
+    /// `is_wanted` gets a conversation's id, and whether it has ended.
+    fn list(&self, only: Option<BankId>, is_wanted: impl Fn(&str, bool) -> bool) -> Answer<Vec<(Origin, RunSummary)>> {
         logged("replay queued events", self.replay(None));
-        let mut previous = std::mem::take(&mut *self.summaries.lock());
-        let mut cache = SummaryCache::new();
+        // Held throughout, so that concurrent listings do not each read all journals.
+        let mut cache = self.summaries.lock();
+        let mut previous = std::mem::take(&mut *cache);
         let mut runs = Vec::new();
-        for file in self.journals.files()? {
-            let key = (file.id.clone(), file.bytes);
-            let entry = match previous.remove(&key) {
-                None if is_wanted(&file) => self.journals.with(&file.id, |journal| {
-                    Ok(journal.exists().then(|| (journal.session().origin.clone(), summary(journal.session()))))
-                })?,
-                cached => cached,
-            };
-            let Some((origin, run)) = entry else { continue };
-            if is_wanted(&file) {
-                let bank = self.bank_of(&origin);
-                let run = RunSummary {
-                    bank: bank.to_string(),
-                    outcome: file.ended.then_some(run.outcome.unwrap_or(Outcome::Unknown)),
-                    ..run.clone()
-                };
-                if is_within(self.ingest.store(), only, &bank) {
+        for (id, has_ended) in self.journals.states()? {
+            let mut entry = previous.remove(&id);
+            if is_wanted(&id, has_ended)
+                && let Some(bytes) = self.journals.size(&id, has_ended)
+            {
+                if entry.as_ref().is_none_or(|(cached_bytes, ..)| *cached_bytes != bytes) {
+                    entry = self.journals.with(&id, |journal| {
+                        let session = journal.session();
+                        Ok(journal.exists().then(|| (bytes, session.origin.clone(), summary(session))))
+                    })?;
+                }
+                if let Some((_, origin, run)) = &entry
+                    && let Some(run) = self.current_summary(origin, run, has_ended, only)
+                {
                     runs.push((origin.clone(), run));
                 }
             }
-            cache.insert(key, (origin, run));
+            if let Some(entry) = entry {
+                cache.insert(id, entry);
+            }
         }
-        *self.summaries.lock() = cache;
         Ok(runs)
     }
+
+    /// Completes a cached summary. `None` if the conversation is not in the bank `only`.
+    fn current_summary(
+        &self,
+        origin: &Origin,
+        run: &RunSummary,
+        has_ended: bool,
+        only: Option<BankId>,
+    ) -> Option<RunSummary> {
+        let bank = self.bank_of(origin);
+        is_within(self.ingest.store(), only, &bank).then(|| RunSummary {
+            bank: bank.to_string(),
+            outcome: has_ended.then_some(run.outcome.unwrap_or(Outcome::Unknown)),
+            ..run.clone()
+        })
+    }
+}
+
+fn shown(session: &Session) -> ShownConversation {
+    let mut run = session.recent_run();
+    let mut said = session.transcript(&[]).steps.into_iter().map(|step| step.think);
+    for step in &mut run.steps {
+        step.think = said.next().unwrap_or_default();
+    }
+    for id in session.given().iter().map(|(_, lesson)| lesson.to_string()) {
+        if !run.injected.contains(&id) {
+            run.injected.push(id);
+        }
+    }
+    ShownConversation { run, answer: session.answer.clone().or(said.next()), given_examples: session.given_examples() }
 }
 
 /// The name in a conversation's `Folklore-Run` header.

@@ -24,6 +24,7 @@ const MAX_PAUSE_MS: u64 = 30 * 60 * 1_000;
 impl Conversations {
     /// `scope` is an event of the caller, confined as its token demands.
     pub(crate) fn save_receipt(&self, scope: &Event, keys: &[u64], mut receipt: Receipt) -> Answer<()> {
+        let sent = receipt.sent_bytes.take().map(|bytes| (event_of(scope, &receipt).origin, bytes));
         if let Some(reply) = receipt.reply.take() {
             logged("record a model's reply", self.record_reply(scope, &receipt, reply));
         }
@@ -38,7 +39,13 @@ impl Conversations {
                 *action = elide(&redacted_action(action), MAX_CALL_BYTES);
             }
         }
-        Ok(self.receipts.save(self.scoped(scope, keys)?, receipt)?)
+        self.receipts.save(self.scoped(scope, keys)?, receipt)?;
+        // Only now, because a gateway repeats a request that has failed.
+        if let Some((mut origin, bytes)) = sent {
+            self.route_to_team(&mut origin);
+            self.ingest.usage().sent_to_model(self.bank_of(&origin), bytes);
+        }
+        Ok(())
     }
 
     pub(crate) fn find_receipt(&self, scope: &Event, keys: &[u64]) -> Answer<ReceiptSearch> {

@@ -21,6 +21,7 @@ pub(crate) enum Action {
     ReadBank,
     WriteLessons,
     RecordRuns,
+    GradeRuns,
     EraseRuns,
     UseBundles,
     BackUp,
@@ -57,6 +58,7 @@ impl Action {
             Self::ReadBank => (Access::Bank(Read), "reading a bank"),
             Self::WriteLessons => (Access::Bank(Write), "writing lessons"),
             Self::RecordRuns => (Access::Bank(Write), "recording a run"),
+            Self::GradeRuns => (Access::Bank(Write), "ending or grading a run"),
             // A ticket grants full access to its bank, and outlives the token.
             Self::Invite => (Access::Bank(Admin), "creating a ticket"),
             Self::ManageBank => (Access::Bank(Admin), "changing a bank's members or policy"),
@@ -163,6 +165,7 @@ impl Holder {
                     | ReadSteps
                     | ReadConversations
                     | WriteLessons
+                    | GradeRuns
                     | Endorse
                     | InspectNode
                     | Explain

@@ -40,6 +40,8 @@ pub(super) struct Exchange {
     pub additions: Additions,
     /// Whether it has text that no earlier receipt has.
     pub has_new_text: bool,
+    /// The size of the added text that the model reads. It counts once the request is answered.
+    pub added_bytes: usize,
     pub prompt: Option<rebuilt::Prompt>,
     /// Whether the server generates the reply in the background.
     is_queued: bool,
@@ -63,6 +65,7 @@ impl Exchange {
             agent_prompt: if call.outline.replies.is_empty() { call.agent_prompt() } else { None },
             additions: conversation.history.additions.clone(),
             has_new_text: false,
+            added_bytes: 0,
             prompt: None,
             is_queued: false,
         }
@@ -107,6 +110,7 @@ impl Exchange {
 
     /// Notes the model's reply. `id` is the one by which a later request can continue it.
     pub fn answered(&mut self, reply: Reply, id: Option<&str>) -> Option<Saving> {
+        self.tracker.receipts.count_sent(std::mem::take(&mut self.added_bytes));
         let action = first_action(&reply);
         let has_call = !reply.calls.is_empty();
         let is_action = has_call || !action.is_empty();
@@ -153,6 +157,7 @@ impl Exchange {
 
     /// Notes a response that runs in the background. [`polled`] notes its reply.
     pub fn queued(&mut self, id: &str) -> Saving {
+        self.tracker.receipts.count_sent(std::mem::take(&mut self.added_bytes));
         self.is_queued = true;
         self.update(|conversation| conversation.note_stored(id, None));
         let mut keys = vec![Keys(&self.labels).stored(id)];

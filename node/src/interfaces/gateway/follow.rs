@@ -110,6 +110,9 @@ impl Tracker {
         if !is_task && !may_become_task {
             let position = self.table.lock().locate(&call, anchor.as_ref());
             let additions = spots(&call, &position.history.additions);
+            if !only_counts {
+                self.receipts.count_sent(added_bytes(&call, &position.history.additions, &additions));
+            }
             return Ok(Treatment { additions, ..Treatment::of_thinking(&call, &position.history) });
         }
         let deadline = self.recorder.deadline();
@@ -121,6 +124,7 @@ impl Tracker {
             exchange.await_texts(report::send(self, &call, unreported, deadline), deadline).await;
         }
         let additions = spots(&call, &exchange.additions);
+        exchange.added_bytes = added_bytes(&call, &exchange.additions, &additions);
         exchange.prompt = call.prompt;
         Ok(Treatment { additions, exchange: Some(exchange), is_task, ..treatment })
     }
@@ -289,6 +293,16 @@ fn referenced_reply(call: &Call<'_>, conversation: &Conversation, anchor: Option
     let mut reply = repeated.clone();
     reply.calls = anchor?.found.receipt.calls.clone()?;
     Some(reply)
+}
+
+/// The size of the texts that are `spliced` into a call, and of those in the history that the model's server keeps.
+fn added_bytes(call: &Call<'_>, additions: &Additions, spliced: &[(Spot, Arc<str>)]) -> usize {
+    let mut bytes: usize = spliced.iter().map(|(_, text)| text.len()).sum();
+    if call.request.continues.is_some() {
+        let kept = additions.iter().filter(|(at, _)| **at < call.first).flat_map(|(_, texts)| texts);
+        bytes += kept.map(|added| added.text.len()).sum::<usize>();
+    }
+    bytes
 }
 
 /// The places in the request for the texts of its conversation.

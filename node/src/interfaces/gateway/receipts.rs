@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -36,6 +36,8 @@ pub(super) struct Receipts {
     /// Whether the daemon has a model that reflects on conversations. `None` until it has said so.
     has_author: Mutex<Option<bool>>,
     is_overflowing: AtomicBool,
+    /// See [`Receipt::sent_bytes`].
+    sent_bytes: AtomicUsize,
 }
 
 /// The daemon did not answer in time.
@@ -54,6 +56,7 @@ impl Receipts {
             tasks: TaskTracker::new(),
             has_author: Mutex::default(),
             is_overflowing: AtomicBool::new(false),
+            sent_bytes: AtomicUsize::new(0),
         }
     }
 
@@ -80,6 +83,11 @@ impl Receipts {
         Ok(search.found)
     }
 
+    /// Counts the added text in a request. The next receipt reports it.
+    pub fn count_sent(&self, bytes: usize) {
+        self.sent_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
     /// Tries until the daemon has the receipt.
     pub fn save(self: &Arc<Self>, keys: Vec<u64>, receipt: Receipt) -> Saving {
         self.save_holding(keys, receipt, None)
@@ -102,6 +110,7 @@ impl Receipts {
             return saving;
         }
         let mut request = SaveReceipt { scope: self.scope.clone(), keys, receipt };
+        request.receipt.sent_bytes = Some(self.sent_bytes.swap(0, Ordering::Relaxed)).filter(|bytes| *bytes > 0);
         let this = self.clone();
         self.tasks.spawn(async move {
             let slot = this.calls.acquire().await;

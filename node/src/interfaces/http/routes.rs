@@ -34,13 +34,13 @@ use crate::{
     },
     interfaces::access::{
         Action::{
-            self, Approve, ChooseModel, CloseEpisodes, CreateLoginLink, Endorse, EraseRuns, Explain, InspectNode,
-            Invite, JoinBank, LogIn, ManageBank, ManageJobs, ManageNode, NameCheckout, Pin, ReadBank,
+            self, Approve, ChooseModel, CloseEpisodes, CreateLoginLink, Endorse, EraseRuns, Explain, GradeRuns,
+            InspectNode, Invite, JoinBank, LogIn, ManageBank, ManageJobs, ManageNode, NameCheckout, Pin, ReadBank,
             ReadConversations, ReadServerPath, ReadSteps, ReadTidyWork, RecordRuns, RunGit, Tidy, WriteLessons,
         },
         Authorized, Caller,
     },
-    memory::{Services, retention::Retention},
+    memory::{Readable, Services, retention::Retention},
     privacy::sanitize::resolve_references,
     stats::{errors::Source, metrics::to_prometheus_text},
     workspace::project,
@@ -104,7 +104,7 @@ fn runs() -> Vec<Route> {
             .body_limit(MAX_PROMPT_BODY_BYTES)
             .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run."),
         post("/v1/step", RecordRuns, "Record a step", |s, q| s.runs.step(q)).body_limit(MAX_STEP_BODY_BYTES),
-        post_async("/v1/end", RecordRuns, "End or grade a run, and learn from it", |s, q| s.grades().grade(q)),
+        post_async("/v1/end", GradeRuns, "End or grade a run, and learn from it", |s, q| s.grades().grade(q)),
         post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| s.runs.resume(&q)),
         post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
         post("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
@@ -181,7 +181,7 @@ fn learning() -> Vec<Route> {
         post_async("/v1/induce", WriteLessons, "Extract lessons from runs", induce),
         post_async("/v1/induce/answer", WriteLessons, "Submit a model's answer to an induction prompt", induce_answer)
             .body_limit(MAX_ANSWER_BODY_BYTES),
-        get("/v1/jobs", ReadBank, "List model jobs", |s| Ok(s.jobs.list())),
+        get("/v1/jobs", ReadBank, "List model jobs", |s| Ok(s.jobs.report())),
         post("/v1/jobs/retry", ManageJobs, "Retry model jobs", |s, q| s.jobs.retry(&q)),
         post("/v1/jobs/drop", ManageJobs, "Drop model jobs", |s, q| s.jobs.remove(&q)),
     ]
@@ -294,7 +294,7 @@ fn dashboard() -> Vec<Route> {
         post_async("/v1/search", ReadBank, "Recall without counting the hits as given", search)
             .body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/list/recent", ReadBank, "List lessons, newest first", |s, q| s.lessons.newest(q)),
-        post("/v1/runs/recent", ReadBank, "List a page of runs", |s, q| s.history.recent(&s.conversations, &q)),
+        post("/v1/runs/recent", ReadBank, "List a page of runs", recent_runs),
         post("/v1/runs/show", ReadSteps, "Show a run's steps", |s, q| {
             s.history.show(&s.conversations, &q, s.require(ReadConversations))
         }),
@@ -523,7 +523,14 @@ fn show(s: &Authorized, request: api::DetailedShowRequest) -> Answer<api::Detail
     s.lessons.show(request, Some(&|id| Ok(s.history.sources(&s.conversations, id)?.runs)))
 }
 
+fn recent_runs(s: &Authorized, request: api::RecentRunsRequest) -> Answer<api::RecentRuns> {
+    let recorded_runs = s.require(ReadSteps).is_ok();
+    let conversations = s.require(ReadConversations).is_ok();
+    s.history.recent(&s.conversations, &request, Readable { recorded_runs, conversations })
+}
+
 fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {
+    s.history.backfill_index(&s.conversations)?;
     s.stats(s.conversations.approvals(), &request, &error_sources(s))
 }
 

@@ -49,6 +49,7 @@ use crate::{
     api::TimeMs,
     config::induction::{DEFAULT_CALLS_AN_HOUR, DEFAULT_TOKENS_AN_HOUR, InductionOptions, Tuning},
     service::chat::Manner,
+    stats::usage::Usage,
 };
 
 /// Services whose API dialect is cached.
@@ -62,6 +63,7 @@ pub struct Induction {
     /// The durable queue.
     pub jobs: Jobs,
     tuning: Tuning,
+    usage: Arc<Usage>,
     reassignment: OnceLock<Reassignment>,
     store: Store,
     state: Mutex<State>,
@@ -159,6 +161,7 @@ impl Induction {
             configured,
             jobs,
             tuning: Tuning::default(),
+            usage: Arc::default(),
             reassignment: OnceLock::new(),
             store,
             state: Mutex::new(state),
@@ -170,6 +173,11 @@ impl Induction {
 
     pub(crate) fn with_tuning(self, tuning: Tuning) -> Self {
         Self { tuning, ..self }
+    }
+
+    /// Counts the model's calls in `usage`.
+    pub(crate) fn with_usage(self, usage: Arc<Usage>) -> Self {
+        Self { usage, ..self }
     }
 
     /// Names the daemon's servers and keys that the configured client does not get, if there are any.

@@ -60,6 +60,7 @@ impl Ingest {
             // The store keeps an outcome that the row does not expect to replace.
             let stored = self.store.run_outcome(&row.digest).unwrap_or(Outcome::Unknown);
             if stored == Outcome::Unknown || stored == row.over {
+                self.usage().ended.regrade(&row.digest, row.outcome);
                 let counted = self.library.ledger.relabel(&row.digest, row.outcome).map_err(IngestError::Ledger)?;
                 self.publish_due(&counted);
             }

@@ -9,9 +9,11 @@ use std::{
 };
 
 use folklore_formats::outcomes::MAX_CORRECTION_BYTES;
+use folklore_protocol::BankId;
+use folklore_store::run::Run;
 use serde::{Deserialize, Serialize};
 
-use super::{Conversation, short_hash};
+use super::{Conversation, Reflections, short_hash};
 use crate::{
     config::private_files::{self as files, FileError},
     learning::induction::reflection::{Correction, Remark},
@@ -131,10 +133,38 @@ impl KeptCorrections {
         Ok(files::list(&self.0)?.iter().filter(|name| name.ends_with(".json")).map(|name| self.0.join(name)).collect())
     }
 
-    fn path(&self, Conversation { identity, digest, .. }: &Conversation) -> PathBuf {
-        let run = short_hash(&format!("{} {identity}", digest.source.bank));
-        self.0.join(format!("{}-{run}.json", short_hash(&digest.source.conversation)))
+    fn path(&self, conversation: &Conversation) -> PathBuf {
+        self.0.join(short_hash(&conversation.digest.source.conversation) + &name_suffix(conversation))
     }
+
+    /// The corrections in the files whose names are wanted.
+    fn texts(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<String>, FileError> {
+        let mut texts = Vec::new();
+        for name in files::list(&self.0)?.iter().filter(|name| is_wanted(name)) {
+            let corrections = read(&self.0.join(name))?.unwrap_or_default();
+            texts.extend(corrections.entries.into_iter().map(|entry| entry.remark.text));
+        }
+        Ok(texts)
+    }
+}
+
+impl Reflections {
+    /// The kept corrections of the conversation with this id, oldest first.
+    pub fn corrections_of_conversation(&self, id: &str) -> Result<Vec<String>, FileError> {
+        let prefix = short_hash(id);
+        self.kept.texts(|name| name.starts_with(&prefix))
+    }
+
+    /// The kept corrections of a finished run, oldest first.
+    pub fn corrections_of_run(&self, bank: BankId, run: &Run) -> Result<Vec<String>, FileError> {
+        let suffix = name_suffix(&Conversation::of_any_run(bank, run, 0));
+        self.kept.texts(|name| name.ends_with(&suffix))
+    }
+}
+
+/// The part of a file's name that tells the runs of one name apart.
+fn name_suffix(Conversation { identity, digest, .. }: &Conversation) -> String {
+    format!("-{}.json", short_hash(&format!("{} {identity}", digest.source.bank)))
 }
 
 /// `None` for a missing or damaged file.

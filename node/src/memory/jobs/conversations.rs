@@ -16,6 +16,8 @@ use crate::{
     service::{ChatProvider, Endpoint},
 };
 
+/// Thousands of runs may share a first prompt, and only a judge stores a conversation that has no outcome yet.
+const RECENT_ATTEMPTS: usize = 32;
 const EXPIRED: &str = "the correction was not kept, because its conversation is deleted: see hooks.keep_seconds";
 
 impl Jobs {
@@ -35,7 +37,9 @@ impl Jobs {
             // Replaced once the correction is queued.
             ended.warning = Some(if models.author().is_some() { EXPIRED } else { NO_AUTHOR }.into());
         }
-        let Some(finished) = conversations.finish(event, &models, correction.is_some())? else { return Ok(ended) };
+        let finished =
+            conversations.finish(event, &models, correction.is_some(), reason.as_deref().unwrap_or_default())?;
+        let Some(finished) = finished else { return Ok(ended) };
         let Finished { bank, key, mut run, corrected, facts, had_outcome } = finished;
         let is_stored = facts.is_graded() || (models.is_requested && facts.has_steps && corrected.is_none());
         if !is_stored && corrected.is_none() {
@@ -46,13 +50,15 @@ impl Jobs {
         complete(&mut run, answer);
         let reason = run.outcome.reason.clone();
         let outcome = run.outcome.clone();
-        let mut versions = if may_have_other_digest { self.stored_versions(&bank, &run) } else { Vec::new() };
+        let searched = if had_outcome { usize::MAX } else { RECENT_ATTEMPTS };
+        let mut versions = if may_have_other_digest { self.stored_versions(&bank, &run, searched) } else { Vec::new() };
         if versions.iter().all(|(_, stored)| stored.steps.len() < run.steps.len()) {
             versions.push((archive::run_in_bank(&bank, &run.digest()), run));
         }
         let runs = versions.iter().map(|(_, run)| run.digest()).collect();
         if is_stored && let Some((digest, run)) = versions.pop() {
             self.ingest.library().ledger.link(&key, digest)?;
+            self.ingest.usage().ended.link(&key, digest);
             self.store_run(&bank, digest, &Run { outcome, ..run }, facts, &models)?;
             ended.run = Some(digest_hex(&digest));
         }
@@ -83,14 +89,16 @@ impl Jobs {
     /// The finished runs that stand for a conversation, which `run` has as [`Conversations::as_run`] gives it.
     pub(in crate::memory) fn stored_runs_of_conversation(&self, bank: &BankId, mut run: Run) -> Vec<(RunDigest, Run)> {
         complete(&mut run, None);
-        self.stored_versions(bank, &run)
+        self.stored_versions(bank, &run, usize::MAX)
     }
 
     /// The runs that earlier ends of a conversation stored, the longest last. Their digests may differ from that of
     /// `run`: the conversation may have gone on, and a gateway that has restarted does not know the last answer.
-    fn stored_versions(&self, bank: &BankId, run: &Run) -> Vec<(RunDigest, Run)> {
+    /// Only the latest `searched` runs of the task are read.
+    fn stored_versions(&self, bank: &BankId, run: &Run, searched: usize) -> Vec<(RunDigest, Run)> {
         let store = &self.banks.store;
-        let digests = store.run_digests_of_task(&archive::task_in_bank(bank, &run.task_key));
+        let mut digests = store.run_digests_of_task(&archive::task_in_bank(bank, &run.task_key));
+        digests.drain(..digests.len().saturating_sub(searched));
         let stored = digests.into_iter().filter_map(|digest| Some((digest, archive::load(store, &digest).ok()?.0)));
         let mut versions: Vec<_> = stored.filter(|(_, stored)| stored.attempt == run.attempt).collect();
         versions.sort_by_key(|(_, stored)| stored.steps.len());

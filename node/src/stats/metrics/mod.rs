@@ -6,6 +6,7 @@
 
 mod health;
 pub(crate) mod induction;
+mod overview;
 mod text_format;
 
 use std::{
@@ -30,7 +31,7 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use self::{health::HealthGauges, induction::Meter};
+use self::{health::HealthGauges, induction::Meter, overview::Overview};
 pub(crate) use self::{
     health::{BankSample, HealthSample},
     text_format::to_prometheus_text,
@@ -140,10 +141,12 @@ impl Metrics {
         registry.register_collector(Box::new(Collected(state.clone())));
         let health = Arc::<HealthGauges>::default();
         registry.register_collector(Box::new(health.clone()));
+        let usage = Arc::<super::usage::Usage>::default();
+        registry.register_collector(Box::new(Overview(usage.clone())));
         let ours = registry.sub_registry_with_prefix("folklore");
         let recalls = Family::<Kind, Histogram>::new_with_constructor(|| Histogram::new(RECALL_SECONDS));
         let metrics = Self {
-            usage: Arc::default(),
+            usage,
             libp2p,
             state,
             health,
@@ -441,6 +444,7 @@ mod tests {
             }),
             ("folklore_bodies_received_total{kind=\"pushed\"}", Box::new(|| m.pushed_body(false))),
             ("folklore_bodies_received_total{kind=\"duplicate\"}", Box::new(|| m.pushed_body(true))),
+            ("folklore_added_tokens_total", Box::new(move || m.usage.sent_to_model(bank, 40))),
             ("folklore_sessions_total", Box::new(|| m.session())),
             ("folklore_sessions_ended_total{kind=\"circuit-ended\"}", Box::new(|| m.session_ended("circuit-ended"))),
             ("folklore_dials_failed_total", Box::new(|| m.dial_failed())),

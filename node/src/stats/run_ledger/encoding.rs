@@ -30,7 +30,20 @@ pub(super) mod arms {
     }
 }
 
-pub(super) mod digest {
+pub(in crate::stats) mod bank {
+    use folklore_protocol::BankId;
+    use serde::{Deserialize, Deserializer, Serializer, de::Error};
+
+    pub fn serialize<S: Serializer>(bank: &BankId, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(bank)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BankId, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+    }
+}
+
+pub(in crate::stats) mod digest {
     use data_encoding::HEXLOWER;
     use folklore_protocol::RunDigest;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};

@@ -7,14 +7,18 @@
 mod comparison;
 mod estimate;
 
-use std::{collections::BTreeMap, path::Path, sync::LazyLock};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    sync::LazyLock,
+};
 
 use parking_lot::Mutex;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    api::{ControlComparison, MAX_STATS_DAYS, TimeMs},
+    api::{ControlComparison, DEFAULT_STATS_DAYS, Difference, MAX_STATS_DAYS, TimeMs},
     config::private_files::{FileError, HOOKS_DIR},
     stats::{days::first_ms, line_log::LineLog},
 };
@@ -133,6 +137,12 @@ impl ControlGroup {
         rows.drain(..rows.len().saturating_sub(MAX_ROWS));
         *self.rows.lock() = rows.iter().map(|row| (row.key(), row.clone())).collect();
         rows
+    }
+
+    /// The difference in success over all banks and the default period, once both groups are large enough.
+    pub fn pass_rate_gain(&self) -> Option<Difference> {
+        let banks: BTreeSet<String> = self.rows.lock().values().map(|row| row.bank.clone()).collect();
+        self.compare(&Vec::from_iter(banks), DEFAULT_STATS_DAYS)?.success.difference
     }
 
     /// Compares the conversations of `banks` that began in the last `days` days. `None` if it is off and has none.

@@ -4,6 +4,7 @@
 //! the disk, and reporting never scans a bank.
 
 mod arrivals;
+mod context_sizes;
 mod control;
 mod fix_cache;
 mod given;
@@ -13,9 +14,10 @@ mod report;
 use std::{
     borrow::Borrow,
     collections::BTreeMap,
+    fmt,
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -23,13 +25,16 @@ use std::{
 use folklore_fixes::{Analysis, ErrorSignature};
 use folklore_formats::{EXPORTED, IMPORTED, session_id};
 use folklore_protocol::{Admission, BankId, Claim, Lesson, LessonId, Record, RecordId, Verdict};
-use folklore_store::{replica::Commit, run::Run};
+use folklore_store::{example, replica::Commit, run::Run};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::control::{ControlGroup, ConversationCounts, Row};
-use self::{fix_cache::FixCache, ledger::Ledger};
-use super::errors::{Occurrence, Place, Source};
+use self::{context_sizes::ContextSizes, fix_cache::FixCache, ledger::Ledger};
+use super::{
+    ended_runs::EndedRuns,
+    errors::{Occurrence, Place, Source},
+};
 use crate::{
     activity::{self, Pacer},
     api::{Answer, ApiError, LessonView, MAX_TOP_ERRORS, ScannedError, TimeMs, UsageCounts},
@@ -50,6 +55,8 @@ const MAX_TAG_BYTES: usize = 64;
 const BYTES_PER_TOKEN: usize = 4;
 /// Only the end of a longer output is searched for an error.
 const MAX_SCANNED_BYTES: usize = 64 * 1024;
+/// The bank of the model calls outside the job queue, such as those that screen lessons.
+pub(crate) const NO_BANK: BankId = BankId([0; 32]);
 
 #[derive(Default)]
 pub(crate) struct Usage {
@@ -60,8 +67,17 @@ pub(crate) struct Usage {
     /// Orders writes of the file.
     saving: Mutex<()>,
     pub fixes: FixCache,
+    pub ended: EndedRuns,
+    pub contexts: ContextSizes,
+    added_tokens_since_start: AtomicU64,
     /// Set by [`Self::load`].
     control: OnceLock<ControlGroup>,
+}
+
+impl fmt::Debug for Usage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Usage").finish_non_exhaustive()
+    }
 }
 
 impl Usage {
@@ -72,6 +88,7 @@ impl Usage {
             Err(error) => tracing::warn!(%error, "cannot read the usage statistics"),
         }
         self.ledger.lock().errors.upgrade();
+        self.ended.load(home.dir());
         // The daemon has refused damaged settings before this.
         let share = home.config().hooks.as_ref().map_or(0.0, |hooks| hooks.control_share);
         self.control.get_or_init(|| ControlGroup::open(home.dir(), share));
@@ -116,6 +133,7 @@ impl Usage {
         let mut counts = UsageCounts::default();
         for (record, _) in records {
             match record.claim() {
+                Claim::Taught { evidence, .. } if evidence.induced_by == example::INDUCED_BY => {}
                 Claim::Taught { .. } if is_import => counts.imported += 1,
                 Claim::Taught { .. } => counts.learned += 1,
                 Claim::Rated { verdict: Verdict::Helped, .. } => counts.helped += 1,
@@ -133,7 +151,9 @@ impl Usage {
         let stored = indexed.zip(&commit.records).filter(|(result, _)| **result == Admission::Stored);
         let mut counts = UsageCounts::default();
         for (_, (record, _)) in stored {
-            if let Claim::Taught { evidence, .. } = record.claim() {
+            if let Claim::Taught { evidence, .. } = record.claim()
+                && evidence.induced_by != example::INDUCED_BY
+            {
                 self.update(|ledger| ledger.arrivals.add(&record.id(), TimeMs::now()));
                 counts.received += 1;
                 counts.received_imports += u64::from([IMPORTED, EXPORTED].contains(&evidence.induced_by.as_str()));
@@ -155,13 +175,35 @@ impl Usage {
         }
     }
 
+    /// Counts a prompt block of `count` examples.
+    pub fn gave_examples(&self, bank: BankId, count: usize, block: &str) {
+        let tokens = block.len().div_ceil(BYTES_PER_TOKEN) as u64;
+        self.add(bank, UsageCounts { examples_given: count as u64, tokens, ..UsageCounts::default() });
+    }
+
     /// Counts a lesson that the caller formats itself.
     pub fn gave_lesson(&self, bank: BankId, LessonView { id, fields: lesson }: &LessonView) {
-        self.gave(
-            bank,
-            id,
-            lesson.title.len() + lesson.applies_when.len() + lesson.not_when.len() + lesson.content.len(),
-        );
+        let bytes = lesson.title.len() + lesson.applies_when.len() + lesson.not_when.len() + lesson.content.len();
+        self.gave(bank, id, bytes);
+        self.sent_to_model(bank, bytes);
+    }
+
+    /// Counts Folklore's text in an agent's model request, whether it is new or stands in the history.
+    pub fn sent_to_model(&self, bank: BankId, bytes: usize) {
+        let added_tokens = bytes.div_ceil(BYTES_PER_TOKEN) as u64;
+        self.added_tokens_since_start.fetch_add(added_tokens, Ordering::Relaxed);
+        self.add(bank, UsageCounts { added_tokens, ..UsageCounts::default() });
+    }
+
+    pub fn added_tokens_since_start(&self) -> u64 {
+        self.added_tokens_since_start.load(Ordering::Relaxed)
+    }
+
+    /// Counts a call of this node's own model, unless it has cost nothing.
+    pub fn called_writer(&self, bank: BankId, tokens: u64) {
+        if tokens > 0 {
+            self.add(bank, UsageCounts { writer_calls: 1, writer_tokens: tokens, ..UsageCounts::default() });
+        }
     }
 
     /// How often this node gave a lesson to an agent.

@@ -19,11 +19,12 @@ impl Usage {
         self.ledger.lock().errors.ranking(&Scope { period, banks: &banks, sources, projects })
     }
 
-    /// The last `days` days of `banks`, with the error lines of `sources`. It lacks the ranking and the fixes.
+    /// The last `days` days of `banks`, with the error lines of `sources`. It lacks what the catalogue knows.
     pub fn report(&self, banks: &[BankId], days: u64, sources: &[Source]) -> Answer<Stats> {
         if !(1..=MAX_STATS_DAYS).contains(&days) {
             return Err(ApiError::bad_request(format!("days is 1 to {MAX_STATS_DAYS}")));
         }
+        let grades = self.ended.pass_rates(banks, TimeMs::now(), days);
         let banks: Vec<_> = banks.iter().map(ToString::to_string).collect();
         let control = self.control().and_then(|group| group.compare(&banks, days));
         let period = period(TimeMs::now(), days);
@@ -32,6 +33,6 @@ impl Usage {
         let errors = ledger.errors.ranking(&Scope { period, banks: &banks, sources, projects: &[] });
         let top_errors = errors.into_iter().take(MAX_TOP_ERRORS).map(|counted| counted.error).collect();
         let totals = days.iter().fold(UsageCounts::default(), |sum, day| sum.plus(day.counts));
-        Ok(Stats { totals, days, top_errors, control, ranking: None })
+        Ok(Stats { totals, days, grades, examples: 0, top_errors, control, ranking: None })
     }
 }

@@ -121,6 +121,11 @@ pub(crate) fn name_in(tag: &str) -> &str {
     tag.strip_prefix(PROJECT_PREFIX).unwrap_or(tag)
 }
 
+/// The name of the first project among `tags`. Empty if there is none.
+pub(crate) fn main_name(tags: &[String]) -> String {
+    tags.iter().find_map(|tag| tag.strip_prefix(PROJECT_PREFIX)).unwrap_or_default().to_owned()
+}
+
 /// Follows the `.git` file of a linked worktree or a submodule to the directory that holds its `HEAD`.
 fn git_dir(root: &Path) -> PathBuf {
     let link = fs::read_to_string(root.join(".git")).unwrap_or_default();

@@ -113,10 +113,18 @@ impl ModelCalls<'_> {
 
     /// Asks what to keep of a conversation. A second call is made only if no operation of the answer is usable, if one
     /// is refused that no later conversation would teach again, or if redaction would damage a lesson.
+    /// A routine run of the sample never gets one, because later runs will show the same.
     pub async fn reflect(&self, reflection: &Reflection, host: &impl JobHost) -> Result<Vec<Operation>, ModelError> {
         let fit = |room| Some((reflection.prompt(self.work.prompt_bytes as usize, room)?, reflection.schemas()));
         let first = self.ask_fitted(fit, &[]).await?;
         let mut checked = reflection.check(&first);
+        if reflection.digest.source.sampled_kinds.is_some() {
+            if !checked.problems.is_empty() {
+                tracing::warn!(invalid = checked.problems.len(), "leaving out invalid operations about a routine run");
+            }
+            checked.operations.extend(checked.report);
+            return Ok(checked.operations);
+        }
         let damaged = or_none(host.damaged_notes(reflection.digest.clone(), checked.operations.clone()).await);
         if !checked.is_usable() || checked.loses_statement || !damaged.is_empty() {
             let objection = prompt::objections(&checked.problems, &damaged);
@@ -204,6 +212,7 @@ impl ModelCalls<'_> {
         }
         state.used.tokens += used;
         drop(state);
+        self.induction.usage.called_writer(self.work.bank, used);
         // Other jobs may be waiting for the tokens that were reserved.
         self.induction.wake.notify_one();
         answer
@@ -233,6 +242,7 @@ impl ModelCalls<'_> {
             if may_retry {
                 state.used.calls += 1;
                 state.used.tokens += used;
+                self.induction.usage.called_writer(self.work.bank, used);
             }
             may_retry
         };

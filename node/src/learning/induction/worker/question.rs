@@ -2,8 +2,6 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use folklore_protocol::BankId;
-
 use super::{
     Induction,
     calls::{ModelCalls, ModelError},
@@ -16,6 +14,7 @@ use crate::{
         chat::{Prompt, Schemas},
         headless::ClientError,
     },
+    stats::usage::NO_BANK,
 };
 
 #[derive(Debug)]
@@ -41,7 +40,7 @@ pub(crate) async fn ask(
     }
     let model = Model::open(induction, &plan.target, scratch).map_err(QuestionError::Unavailable)?;
     // A call reads only the target and the import of its work.
-    let work = plan.work(BankId([0; 32]), Ask::Judge, Vec::new());
+    let work = plan.work(NO_BANK, Ask::Judge, Vec::new());
     let calls = ModelCalls { induction, model: &model, work: &work, is_correction: false };
     let answer = calls.call(prompt, schemas, &[], prompt.tokens()).await;
     let spender = induction.clone();

@@ -27,7 +27,11 @@ pub(super) fn compare(rows: &[Row], share: f64, older: usize) -> ControlComparis
     let (repeated_errors, by_errors) = measure(&ended, Family::Poisson, |it| Some(it.repeated_errors.into()));
     let (steps, by_steps) = measure(&ended, Family::Gamma, |it| Some(it.steps.into()));
     let (success, _) = measure(&ended, Family::Binomial, |it| it.succeeded.map(f64::from));
+    let (_, by_failures) = measure(&ended, Family::Binomial, |it| it.succeeded.map(|passed| f64::from(!passed)));
+    // Where most runs are graded, the question is whether fewer of them fail.
+    let is_graded = 2 * (success.compared_with + success.compared_without) > ended.len() as u64;
     let (subject, planned) = match by_errors {
+        _ if is_graded && by_failures.is_some_and(|it| it.treated + it.control > 0.0) => ("failed runs", by_failures),
         Some(it) if it.treated + it.control == 0.0 => ("steps", by_steps),
         _ => ("repeated errors", by_errors),
     };
@@ -223,6 +227,16 @@ mod tests {
         ] {
             assert!(comparison.summary.contains(expected), "{}", comparison.summary);
         }
+    }
+
+    #[test]
+    fn graded_runs_without_tools_are_judged_by_their_failures() {
+        let mut rows = [rows(40, 500_000, false, &[(0, 0)]), rows(40, 500_000, true, &[(0, 0)])].concat();
+        for (number, row) in rows.iter_mut().enumerate() {
+            row.counts.succeeded = Some(number % 4 > 0);
+        }
+        let summary = compare(&rows, 0.5, 0).summary;
+        assert!(summary.ends_with("more conversations, to reveal a change of a third in failed runs."), "{summary}");
     }
 
     #[test]

@@ -1,0 +1,84 @@
+//! The pass rates and the cost in `folklore stats`.
+
+use crate::{
+    api::{GradeCounts, GradeStats, ProjectGrades, TrendPoint, UsageCounts},
+    cli::words::{count, indent, table},
+};
+
+/// A longer trend has several steps in each row.
+const MAX_TREND_ROWS: usize = 10;
+/// The largest projects get a column of their own.
+const MAX_TREND_PROJECTS: usize = 3;
+const DAY_SECONDS: u64 = 86_400;
+
+pub(super) fn grades_text(grades: &GradeStats, period: &str) -> String {
+    let mut rows = vec![["project", "graded runs", "passed", "pass rate"].map(String::from).to_vec()];
+    for project in &grades.projects {
+        let counts = project.counts;
+        rows.push(vec![name(project), counts.graded.to_string(), counts.passed.to_string(), rate(counts)]);
+    }
+    let mut text = format!(
+        "{} of {} passed, {} (this site, {period}):\n{}",
+        grades.counts.passed,
+        count(grades.counts.graded, "graded run"),
+        rate(grades.counts),
+        indent(&table(rows), "  ")
+    );
+    if grades.trend.len() > 1 {
+        text += &format!("\n\npass rate over time:\n{}", indent(&trend_table(grades), "  "));
+    }
+    text
+}
+
+fn trend_table(grades: &GradeStats) -> String {
+    let steps_per_row = grades.trend.len().div_ceil(MAX_TREND_ROWS);
+    let mut rows = vec![vec!["from (UTC)".to_owned()]];
+    for point in grades.trend.iter().step_by(steps_per_row) {
+        let start = point.start.to_string().replace('T', " ");
+        rows.push(vec![if grades.step_seconds < DAY_SECONDS {
+            format!("{start:.16}")
+        } else {
+            format!("{start:.10}")
+        }]);
+    }
+    let mut columns = vec![("all projects".to_owned(), &grades.trend)];
+    if grades.projects.len() > 1 {
+        columns.extend(grades.projects.iter().take(MAX_TREND_PROJECTS).map(|project| (name(project), &project.trend)));
+    }
+    for (heading, trend) in columns {
+        let cells = std::iter::once(heading).chain(trend.chunks(steps_per_row).map(trend_cell));
+        for (row, cell) in rows.iter_mut().zip(cells) {
+            row.push(cell);
+        }
+    }
+    table(rows)
+}
+
+fn trend_cell(points: &[TrendPoint]) -> String {
+    let mut sum = GradeCounts::default();
+    for point in points {
+        sum += point.counts;
+    }
+    if sum.graded == 0 { "-".into() } else { format!("{} of {}", rate(sum), sum.graded) }
+}
+
+fn name(project: &ProjectGrades) -> String {
+    if project.project.is_empty() { "(none)".into() } else { project.project.clone() }
+}
+
+fn rate(counts: GradeCounts) -> String {
+    format!("{:.1}%", 100.0 * counts.passed as f64 / counts.graded.max(1) as f64)
+}
+
+pub(super) fn cost_text(totals: &UsageCounts, period: &str) -> String {
+    let UsageCounts { added_tokens, writer_calls, writer_tokens, .. } = *totals;
+    let rows = [
+        vec![added_tokens.to_string(), "added to agents' requests, counted in every request (estimate)".into()],
+        vec![
+            writer_tokens.to_string(),
+            format!("used by the model that writes lessons, in {}", count(writer_calls, "call")),
+        ],
+    ];
+    let total = count(added_tokens.saturating_add(writer_tokens), "token");
+    format!("{total} spent (this site, {period}):\n{}", indent(&table(rows), "  "))
+}

@@ -1,0 +1,163 @@
+//! Shows one run as a reviewer needs it: its task, answer and grade, what it was given and what it taught.
+
+use folklore_fixes::step::message_words;
+use folklore_protocol::{LessonId, RunDigest};
+use folklore_store::{
+    example::Example,
+    run::{MAX_STEP_TEXT_BYTES, Run, elide},
+    runs::log::RunInfo,
+};
+
+use super::{History, recent::unless_erased};
+use crate::{
+    api::{self, Answer, ApiError, RunDetail, RunSummary, TimeMs},
+    banks::{archive, remote_runs::BankRun},
+    conversations::{Conversations, ShownConversation},
+    memory::runs::{current_outcome, to_detail, to_run, to_summary},
+    privacy::sanitize::redacted,
+    stats::ended_runs::RunKind,
+    workspace::project,
+};
+
+impl History {
+    /// One page of a run's steps. A hook conversation is shown only if `may_read_conversations` is no refusal.
+    pub fn show(
+        &self,
+        conversations: &Conversations,
+        request: &api::ShowRunRequest,
+        may_read_conversations: Answer<()>,
+    ) -> Answer<RunDetail> {
+        let store = &self.banks.store;
+        if let Some(key) = archive::parse_digest(&request.id).filter(|key| store.run_outcome(key).is_some()) {
+            return self.show_stored(key, request.offset, may_read_conversations);
+        }
+        if let Some(info) = self.banks.view.runs(store).into_iter().find(|run| run.id.to_string() == request.id) {
+            return self.show_recorded(info, request.offset);
+        }
+        let missing = || ApiError::not_found("no run has this id: it may have expired or been erased");
+        let (summary, shown) = conversations.get(&request.id, self.banks.view.bank)?.ok_or_else(missing)?;
+        may_read_conversations?;
+        self.show_conversation(summary, shown, request.offset)
+    }
+
+    fn show_stored(&self, key: RunDigest, offset: usize, may_read_conversations: Answer<()>) -> Answer<RunDetail> {
+        let row = self.finder.ingest.usage().ended.find(|row| row.digest == Some(key));
+        let is_visible_recording = row.as_ref().is_some_and(|row| {
+            row.kind != RunKind::Conversation && self.banks.view.shows(&self.banks.store, &row.bank)
+        });
+        if !is_visible_recording {
+            // It may be an imported transcript.
+            may_read_conversations?;
+        }
+        let (summary, run) = self.archived(key)?;
+        let mut detail = page(summary, &run, offset);
+        if let Some(row) = row {
+            detail.run.touched = TimeMs(row.at_ms);
+            // Lessons may name the conversation that it was made from.
+            detail.lessons = self.lessons_of(&RunSummary { id: row.id.clone(), ..detail.run.clone() }, None)?;
+        }
+        self.add_stored(&mut detail, &self.finder.load(key)?)?;
+        Ok(detail)
+    }
+
+    fn show_recorded(&self, info: RunInfo, offset: usize) -> Answer<RunDetail> {
+        let store = &self.banks.store;
+        let summary = RunSummary { outcome: current_outcome(store, &info), ..to_summary(info.clone()) };
+        if let Some(ended) = info.ended
+            && !info.is_state()
+        {
+            let stored = self.finder.load(ended.digest)?;
+            let mut detail = page(summary, &stored.run, offset);
+            self.add_stored(&mut detail, &stored)?;
+            return Ok(detail);
+        }
+        let mut detail = page(summary, &to_run(store.checkpoint_of(&info.id)?), offset);
+        detail.lessons = self.lessons_of(&detail.run, None)?;
+        detail.gradable = info.copy_of.is_none() && !info.is_state();
+        Ok(detail)
+    }
+
+    fn show_conversation(&self, summary: RunSummary, shown: ShownConversation, offset: usize) -> Answer<RunDetail> {
+        let row = self.finder.ingest.usage().ended.find(|row| row.id == summary.id && row.at_ms >= summary.began.0);
+        let mut detail = page(summary, &shown.run, offset);
+        detail.answer = shown.answer.as_deref().map(shown_text);
+        detail.given_examples = self.shown_examples(&shown.given_examples)?;
+        detail.lessons = self.lessons_of(&detail.run, None)?;
+        detail.grade.corrections = self.reflections.corrections_of_conversation(&detail.run.id)?;
+        let Some(row) = row else { return Ok(detail) };
+        if detail.run.outcome.is_some() {
+            // A model may have judged the stored run.
+            detail.run.outcome = Some(row.outcome);
+        }
+        if let Some(key) = row.digest
+            && let Some(stored) = unless_erased(self.finder.load(key))?
+        {
+            self.add_stored(&mut detail, &stored)?;
+        }
+        Ok(detail)
+    }
+
+    /// Adds what is known from the finished run.
+    fn add_stored(&self, detail: &mut RunDetail, BankRun { digest, bank, run }: &BankRun) -> Answer<()> {
+        if detail.answer.is_none() {
+            detail.answer = answer_of(run);
+        }
+        detail.grade.reason = run.outcome.reason.as_deref().map(shown_text);
+        detail.grade.judged_by = run.outcome.judged_by.as_deref().map(shown_text);
+        let made = self.finder.ingest.run_examples(digest);
+        detail.grade.expected = made.expected.as_deref().map(shown_text);
+        detail.examples = self.shown_examples(&made.examples)?;
+        detail.grade.corrections.extend(self.reflections.corrections_of_run(bank.id, run)?);
+        detail.lessons.extend(self.lessons_of(&detail.run, Some((*digest, run)))?);
+        detail.lessons.sort_unstable();
+        detail.lessons.dedup();
+        detail.lessons.retain(|id| detail.examples.iter().all(|example| example.id != *id));
+        Ok(())
+    }
+
+    /// Leaves out those that this node does not store.
+    fn shown_examples(&self, ids: &[LessonId]) -> Answer<Vec<api::RunExample>> {
+        let mut shown = Vec::new();
+        for id in ids {
+            let Some(lesson) = self.banks.catalogue.lesson(id)? else { continue };
+            let Some(example) = Example::of(&lesson) else { continue };
+            let prompt = shown_text(&example.situation.prompt);
+            shown.push(api::RunExample { id: id.to_string(), prompt, answer: shown_text(&example.answer) });
+        }
+        Ok(shown)
+    }
+}
+
+/// One page of steps. `run` may hold only the latest of the steps that `summary` counts.
+fn page(summary: RunSummary, run: &Run, offset: usize) -> RunDetail {
+    let first = (summary.steps as usize).saturating_sub(run.steps.len()) + 1;
+    let steps = run.steps.iter().enumerate().skip(offset).take(api::RUN_PAGE);
+    RunDetail {
+        run: RunSummary { task: redacted(&run.task), ..summary },
+        steps: steps.map(|(position, step)| to_detail(first + position, step)).collect(),
+        total: run.steps.len(),
+        given: run.injected.clone(),
+        lessons: Vec::new(),
+        project: project::main_name(&run.tags),
+        answer: answer_of(run),
+        grade: api::GradeDetail::default(),
+        gradable: true,
+        given_examples: Vec::new(),
+        examples: Vec::new(),
+    }
+}
+
+/// The last message, or a last call that has no result.
+fn answer_of(run: &Run) -> Option<String> {
+    let last = run.steps.last()?;
+    let answer = match message_words(&last.action) {
+        Some(words) => words,
+        None if last.observation.is_empty() => last.action.as_str(),
+        None => return None,
+    };
+    (!answer.is_empty()).then(|| shown_text(answer))
+}
+
+fn shown_text(text: &str) -> String {
+    elide(&redacted(text.trim()), MAX_STEP_TEXT_BYTES)
+}

@@ -1,0 +1,260 @@
+//! Filters runs and pages through them. Finished runs come from their index, so only one page of them is read.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeSet, HashMap},
+    hash::{DefaultHasher, Hash, Hasher},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use folklore_protocol::{BankId, Outcome, RunDigest};
+use folklore_store::{run::digest_hex, runs::log::RunInfo};
+
+use super::{
+    History,
+    search::{Readable, Words},
+};
+use crate::{
+    api::{self, Answer, ErrorCode, RunSummary, TimeMs},
+    banks::{archive, shards::Shards},
+    conversations::Conversations,
+    memory::runs::to_summary,
+    stats::ended_runs::{EndedRun, RunKind},
+    workspace::project,
+};
+
+/// How long one request reads runs for a search.
+const SEARCH_TIME: Duration = Duration::from_millis(300);
+/// The progress of a search starts afresh at this size, which is more than the index has rows.
+const MAX_SEARCHED_RUNS: usize = 100_000;
+const MAX_LISTED_PROJECTS: usize = 256;
+
+/// A run, and where it can be read.
+enum Listed {
+    Open {
+        summary: Box<RunSummary>,
+        project: String,
+    },
+    Conversation(Arc<EndedRun>),
+    /// A stored run. It has its `RunInfo` if it is one of the latest recorded runs.
+    Stored(Arc<EndedRun>, RunDigest, Option<Box<RunInfo>>),
+}
+
+impl Listed {
+    fn id(&self) -> String {
+        match self {
+            Self::Open { summary, .. } => summary.id.clone(),
+            Self::Conversation(row) | Self::Stored(row, _, Some(_)) => row.id.clone(),
+            Self::Stored(_, digest, None) => digest_hex(digest),
+        }
+    }
+
+    fn has_id(&self, id: &str, as_digest: Option<RunDigest>) -> bool {
+        match self {
+            Self::Open { summary, .. } => summary.id == id,
+            Self::Conversation(row) => row.id == id,
+            Self::Stored(row, digest, _) => row.id == id || Some(*digest) == as_digest,
+        }
+    }
+
+    fn project(&self) -> &str {
+        match self {
+            Self::Open { project, .. } => project,
+            Self::Conversation(row) | Self::Stored(row, ..) => &row.project,
+        }
+    }
+
+    fn outcome(&self) -> Outcome {
+        match self {
+            Self::Open { .. } => Outcome::Unknown,
+            Self::Conversation(row) | Self::Stored(row, ..) => row.outcome,
+        }
+    }
+
+    /// Changes when the run goes on.
+    fn version(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        match self {
+            Self::Open { summary, .. } => (&summary.id, &summary.task).hash(&mut hasher),
+            Self::Conversation(row) | Self::Stored(row, ..) => (&row.id, row.at_ms).hash(&mut hasher),
+        }
+        hasher.finish()
+    }
+}
+
+impl History {
+    /// One page of the open or of the finished runs, latest first.
+    pub fn recent(
+        &self,
+        conversations: &Conversations,
+        request: &api::RecentRunsRequest,
+        readable: Readable,
+    ) -> Answer<api::RecentRuns> {
+        let words = Words::parse(&request.text)?;
+        let only = self.banks.search_filter(request.bank.as_deref())?;
+        self.runs.failover.delete_ended_copies()?;
+        let all =
+            if request.finished { self.ended_runs(conversations, only)? } else { self.open_runs(conversations, only)? };
+        let mut response = api::RecentRuns { projects: latest_projects(&all), ..Default::default() };
+        let mut matches: Vec<(usize, &Listed)> = all.iter().enumerate().collect();
+        matches.retain(|(_, run)| request.outcome.is_none_or(|outcome| outcome == run.outcome()));
+        matches.retain(|(_, run)| request.project.as_deref().is_none_or(|project| project == run.project()));
+        if let Some(words) = &words {
+            response.partial = !self.search(conversations, &mut matches, words, readable)?;
+        }
+        response.total = matches.len();
+        if let Some(id) = &request.around {
+            // A new grade may have taken the run out of the matches, or out of the list.
+            let digest = archive::parse_digest(id);
+            let own = all.iter().position(|run| run.has_id(id, digest));
+            response.previous =
+                matches.iter().rfind(|(at, _)| own.is_some_and(|own| *at < own)).map(|(_, run)| run.id());
+            response.next = matches.iter().find(|(at, _)| own.is_none_or(|own| *at > own)).map(|(_, run)| run.id());
+            return Ok(response);
+        }
+        for (_, run) in matches.into_iter().skip(request.offset).take(api::RUN_PAGE) {
+            response.runs.extend(self.listed_summary(conversations, run)?);
+        }
+        Ok(response)
+    }
+
+    /// Makes sure that the index of ended runs has all that are stored.
+    pub fn backfill_index(&self, conversations: &Conversations) -> Answer<()> {
+        self.finder.ingest.usage().ended.backfill(|known| {
+            conversations.backfill_index(known)?;
+            self.runs.backfill_index(known)
+        })
+    }
+
+    fn open_runs(&self, conversations: &Conversations, only: Option<BankId>) -> Answer<Vec<Listed>> {
+        let shards = only.map(|bank| Shards::of(&self.banks.store, &bank));
+        let mut runs = Vec::new();
+        for info in self.banks.view.runs(&self.banks.store) {
+            if info.ended.is_none() && shards.as_ref().is_none_or(|shards| shards.contains(&info.bank)) {
+                runs.push((project::main_name(&info.tags), to_summary(info)));
+            }
+        }
+        for (origin, summary) in conversations.active(only)? {
+            runs.push((project::main_name(&origin.projects()), summary));
+        }
+        runs.sort_by_key(|(_, summary)| Reverse(summary.touched));
+        Ok(runs.into_iter().map(|(project, summary)| Listed::Open { summary: Box::new(summary), project }).collect())
+    }
+
+    /// Leaves out the runs that were erased, and the conversations that have gone on.
+    fn ended_runs(&self, conversations: &Conversations, only: Option<BankId>) -> Answer<Vec<Listed>> {
+        self.backfill_index(conversations)?;
+        let store = &self.banks.store;
+        let shards = only.map(|bank| Shards::of(store, &bank));
+        let mut journals = conversations.states()?;
+        let mut recorded: HashMap<String, RunInfo> =
+            self.banks.view.runs(store).into_iter().map(|info| (info.id.to_string(), info)).collect();
+        let mut runs = Vec::new();
+        for row in self.finder.ingest.usage().ended.newest_first() {
+            if shards.as_ref().is_some_and(|shards| !shards.contains(&row.bank)) {
+                continue;
+            }
+            // A journal belongs to the newest row with its id.
+            match (journals.remove(&row.id), row.digest) {
+                (Some(true), _) => runs.push(Listed::Conversation(row)),
+                (None, Some(digest)) if store.run_outcome(&digest).is_some() => {
+                    let info = recorded.remove(&row.id).map(Box::new);
+                    runs.push(Listed::Stored(row, digest, info));
+                }
+                _ => {}
+            }
+        }
+        Ok(runs)
+    }
+
+    /// `None` if the run was erased meanwhile.
+    fn listed_summary(&self, conversations: &Conversations, run: &Listed) -> Answer<Option<RunSummary>> {
+        match run {
+            Listed::Open { summary, .. } => Ok(Some(RunSummary::clone(summary))),
+            Listed::Conversation(row) => {
+                let found = conversations.get(&row.id, self.banks.view.bank)?;
+                Ok(found.map(|(summary, _)| RunSummary { outcome: Some(row.outcome), ..summary }))
+            }
+            Listed::Stored(row, digest, info) => {
+                let Some((stored, _)) = unless_erased(self.archived(*digest))? else { return Ok(None) };
+                Ok(Some(match info.as_deref() {
+                    Some(info) => RunSummary { task: stored.task, outcome: stored.outcome, ..to_summary(info.clone()) },
+                    None => RunSummary { touched: TimeMs(row.at_ms), ..stored },
+                }))
+            }
+        }
+    }
+
+    /// Keeps the runs that are known to have the words. Returns whether all have been read.
+    fn search(
+        &self,
+        conversations: &Conversations,
+        runs: &mut Vec<(usize, &Listed)>,
+        words: &Words,
+        readable: Readable,
+    ) -> Answer<bool> {
+        let progress = self.searches.progress(words, readable);
+        let mut progress = progress.lock();
+        if progress.len() > MAX_SEARCHED_RUNS {
+            progress.clear();
+        }
+        let unread: Vec<&Listed> =
+            runs.iter().map(|(_, run)| *run).filter(|run| !progress.contains_key(&run.version())).collect();
+        let deadline = Instant::now() + SEARCH_TIME;
+        let mut is_complete = true;
+        for run in unread {
+            if Instant::now() > deadline {
+                is_complete = false;
+                break;
+            }
+            progress.insert(run.version(), self.has_words(conversations, run, words, readable)?);
+        }
+        runs.retain(|(_, run)| progress.get(&run.version()) == Some(&true));
+        Ok(is_complete)
+    }
+
+    fn has_words(
+        &self,
+        conversations: &Conversations,
+        run: &Listed,
+        words: &Words,
+        readable: Readable,
+    ) -> Answer<bool> {
+        let may_read = |row: &EndedRun| match row.kind {
+            RunKind::Conversation => readable.conversations,
+            RunKind::Recorded | RunKind::Replaced => readable.recorded_runs,
+        };
+        match run {
+            Listed::Conversation(row) if may_read(row) => {
+                if !words.may_be_in_json(&conversations.ended_journal(&row.id)?) {
+                    return Ok(false);
+                }
+                let Some((summary, shown)) = conversations.get(&row.id, None)? else { return Ok(false) };
+                Ok(words.are_in_run(&shown.run, &[&summary.task_key, shown.answer.as_deref().unwrap_or_default()]))
+            }
+            Listed::Stored(row, digest, _) if may_read(row) => {
+                let stored = unless_erased(archive::load(&self.banks.store, digest).map_err(Into::into))?;
+                Ok(stored.is_some_and(|(run, _)| words.are_in_run(&run, &[&run.source])))
+            }
+            _ => Ok(self.listed_summary(conversations, run)?.is_some_and(|it| words.are_in(&[&it.name, &it.task]))),
+        }
+    }
+}
+
+fn latest_projects(runs: &[Listed]) -> Vec<String> {
+    let mut projects = BTreeSet::new();
+    for project in runs.iter().map(Listed::project) {
+        if projects.len() < MAX_LISTED_PROJECTS && !project.is_empty() {
+            projects.insert(project);
+        }
+    }
+    projects.into_iter().map(String::from).collect()
+}
+
+pub(super) fn unless_erased<T>(result: Answer<T>) -> Answer<Option<T>> {
+    match result {
+        Err(error) if error.code == ErrorCode::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}

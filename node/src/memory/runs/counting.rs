@@ -1,0 +1,49 @@
+//! Tells the statistics how recorded runs have ended, and how much text their model requests have carried.
+
+use std::collections::HashSet;
+
+use folklore_store::{run::Step, runs::log::RunInfo};
+
+use super::Runs;
+use crate::{
+    api::Answer,
+    recall::results::TrialRun,
+    stats::ended_runs::{EndedRun, RunKind},
+    workspace::project,
+};
+
+impl Runs {
+    /// Ignores a run that is open, a copy or a state log.
+    pub(super) fn index_ended(&self, info: &RunInfo) -> Answer<()> {
+        let Some(ended) = info.ended else { return Ok(()) };
+        if info.copy_of.is_some() || info.is_state() {
+            return Ok(());
+        }
+        let run = EndedRun {
+            kind: if self.failover.successor(info)?.is_some() { RunKind::Replaced } else { RunKind::Recorded },
+            id: info.id.to_string(),
+            at_ms: ended.at_ms,
+            bank: info.bank,
+            project: project::main_name(&info.tags),
+            outcome: self.banks.store.run_outcome(&ended.digest).unwrap_or(ended.outcome),
+            digest: Some(ended.digest),
+        };
+        self.ingest.usage().ended.note(&TrialRun::of(info).key, run);
+        Ok(())
+    }
+
+    /// Indexes the ended runs whose ids are not `known`. The index is the node's, so the caller's view does not apply.
+    pub(in crate::memory) fn backfill_index(&self, known: &HashSet<&str>) -> Answer<()> {
+        let mut runs = self.banks.store.runs_here();
+        runs.retain(|info| !known.contains(info.id.to_string().as_str()));
+        runs.iter().try_for_each(|info| self.index_ended(info))
+    }
+
+    /// Counts the model request that follows a step, unless the step is the agent's answer.
+    pub(super) fn count_request(&self, info: &RunInfo, step: &Step) {
+        if step.is_call() || !step.observation.is_empty() {
+            let usage = self.ingest.usage();
+            usage.sent_to_model(info.bank, usage.contexts.with(&TrialRun::of(info).key.id, |size| size.bytes()));
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Sums the index of ended runs by time and project.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use folklore_protocol::BankId;
+
+use super::{EndedRuns, OTHER_PROJECTS, Table};
+use crate::{
+    api::{GradeCounts, GradeStats, ProjectGrades, TimeMs, TrendPoint},
+    stats::days::{DAY_MS, first_ms},
+};
+
+/// The projects that are told apart. Those with the fewest graded runs are summed.
+const MAX_PROJECTS: usize = 32;
+/// A fleet's first hours would be a single point in a chart of days.
+const SHORT_STEPS_MS: [u64; 3] = [60_000, 600_000, 3_600_000];
+const MAX_SHORT_STEPS: u64 = 72;
+
+/// A graded run, or a total of them.
+struct Sample<'a> {
+    at_ms: u64,
+    bank: &'a BankId,
+    project: &'a str,
+    counts: GradeCounts,
+}
+
+impl Table {
+    fn samples(&self) -> Vec<Sample<'_>> {
+        let mut samples = Vec::new();
+        for (group, counts) in &self.totals {
+            samples.push(Sample { at_ms: group.day_ms, bank: &group.bank, project: &group.project, counts: *counts });
+        }
+        for run in self.rows.values() {
+            if let Some(counts) = run.counts() {
+                samples.push(Sample { at_ms: run.at_ms, bank: &run.bank, project: &run.project, counts });
+            }
+        }
+        samples
+    }
+}
+
+impl EndedRuns {
+    /// The graded runs of `banks` in the last `days` days.
+    pub fn pass_rates(&self, banks: &[BankId], now: TimeMs, days: u64) -> GradeStats {
+        let since_ms = first_ms(now, days);
+        let table = self.table.lock();
+        let mut samples = table.samples();
+        samples.retain(|sample| sample.at_ms >= since_ms && banks.contains(sample.bank));
+        for sample in &mut samples {
+            // The clock may have been set back.
+            sample.at_ms = sample.at_ms.min(now.0);
+        }
+        let times = samples.iter().map(|sample| sample.at_ms);
+        let Some((oldest_ms, newest_ms)) = times.clone().min().zip(times.max()) else { return GradeStats::default() };
+        let step_ms = if table.folded_through_ms >= since_ms { DAY_MS } else { step_for(newest_ms - oldest_ms) };
+        let first_step = oldest_ms / step_ms;
+        let empty_point = |step: u64| TrendPoint { start: TimeMs(step * step_ms), counts: GradeCounts::default() };
+        let trend: Vec<TrendPoint> = (first_step..=newest_ms / step_ms).map(empty_point).collect();
+        let mut projects = Vec::new();
+        for (project, counts) in by_project(&samples) {
+            projects.push(ProjectGrades { project, counts, trend: trend.clone() });
+        }
+        let mut stats = GradeStats { counts: GradeCounts::default(), step_seconds: step_ms / 1000, trend, projects };
+        for sample in samples {
+            let step = (sample.at_ms / step_ms - first_step) as usize;
+            let named = stats.projects.iter().position(|it| it.project == sample.project);
+            let project = named.unwrap_or(stats.projects.len() - 1);
+            stats.counts += sample.counts;
+            stats.trend[step].counts += sample.counts;
+            stats.projects[project].trend[step].counts += sample.counts;
+        }
+        stats
+    }
+
+    /// The graded runs of all banks and all time.
+    pub fn totals_by_project(&self) -> Vec<(String, GradeCounts)> {
+        by_project(&self.table.lock().samples())
+    }
+}
+
+fn step_for(span_ms: u64) -> u64 {
+    SHORT_STEPS_MS.into_iter().find(|step_ms| span_ms / step_ms < MAX_SHORT_STEPS).unwrap_or(DAY_MS)
+}
+
+/// The project with the most graded runs comes first, and [`OTHER_PROJECTS`] last.
+fn by_project(samples: &[Sample<'_>]) -> Vec<(String, GradeCounts)> {
+    let mut sums: BTreeMap<&str, GradeCounts> = BTreeMap::new();
+    for sample in samples {
+        *sums.entry(sample.project).or_default() += sample.counts;
+    }
+    let mut others = sums.remove(OTHER_PROJECTS).unwrap_or_default();
+    let mut projects = Vec::from_iter(sums);
+    projects.sort_by_key(|(_, counts)| Reverse(counts.graded));
+    for (_, counts) in projects.split_off(projects.len().min(MAX_PROJECTS)) {
+        others += counts;
+    }
+    if others.graded > 0 {
+        projects.push((OTHER_PROJECTS, others));
+    }
+    projects.into_iter().map(|(project, counts)| (project.to_owned(), counts)).collect()
+}
