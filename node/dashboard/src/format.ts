@@ -1,7 +1,15 @@
-import type { Author, Draft } from "./api/types";
+import type { Author, Draft, GradeCounts } from "./api/types";
 
 export function number(value: number): string {
   return value.toLocaleString("en");
+}
+
+export function compact(value: number): string {
+  return value.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 });
+}
+
+export function passRate({ passed, graded }: GradeCounts): string {
+  return `${((100 * passed) / graded).toFixed(1)}%`;
 }
 
 export function plural(count: number, noun: string): string {

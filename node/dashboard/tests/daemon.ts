@@ -15,6 +15,7 @@ export class Daemon {
   url = "";
   private token = "";
   private child?: ChildProcess;
+  private gateway?: ChildProcess;
 
   constructor(readonly home: string) {}
 
@@ -32,7 +33,16 @@ export class Daemon {
     return this;
   }
 
+  /** Starts a gateway that stops with the daemon, and returns its URL. */
+  async startGateway(upstream: string, bank: string): Promise<string> {
+    const args = ["--upstream", upstream, "--bank", bank, "--listen", "127.0.0.1:0", "--wait-ms", "30000"];
+    const gateway = spawn(PROGRAM, ["gateway", "--data", this.home, ...args], { env: OFFLINE });
+    this.gateway = gateway;
+    return String(await once(gateway.stdout, "data")).trim();
+  }
+
   async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
+    if (this.gateway?.kill(signal)) await once(this.gateway, "exit");
     if (this.child?.kill(signal)) await once(this.child, "exit");
   }
 

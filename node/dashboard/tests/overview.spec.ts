@@ -24,10 +24,12 @@ test("the figures update live, equal `folklore stats` and ignore the dashboard's
   const stats = () => (JSON.parse(daemon.cli("stats", "--json")) as { totals: Counts }).totals;
   const totals = stats();
   expect(totals).toMatchObject({ learned: 1, given: 1, helped: 1, errors: 2 });
-  await expect(ui.locator(".figure")).toHaveText(["1", "1", "1", String(totals.tokens)]);
+  await expect(ui.locator(".tiles .figure")).toHaveText(["1", "1", "1", "0"]);
+  const added = totals.added_tokens.toLocaleString("en");
+  await expect(card(ui, "Cost")).toContainText(added);
   await expect(card(ui, "Top errors with a known fix")).toContainText(`2×${LINK_ERROR}`);
   await ui.getByText("Show as a table").click();
-  await expect(ui.getByRole("cell", { name: String(totals.tokens), exact: true })).toBeVisible();
+  await expect(ui.getByRole("cell", { name: added, exact: true })).toBeVisible();
   await button(ui, "7 days").click();
   await expect(ui.locator(".plot .given")).toHaveCount(7);
 
@@ -37,7 +39,7 @@ test("the figures update live, equal `folklore stats` and ignore the dashboard's
   expect(stats()).toEqual(totals);
   await open(ui, "Overview");
   await ui.getByLabel("Filter by bank").selectOption("unused");
-  await expect(ui.locator(".figure")).toHaveText(["0", "0", "0", "0"]);
+  await expect(ui.locator(".tiles .figure")).toHaveText(["0", "0", "0", "0"]);
 });
 
 test("a fix that is taught for an error reaches the next agent", async ({ ui, daemon }) => {

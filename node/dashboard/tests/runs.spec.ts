@@ -29,7 +29,7 @@ test("a hook conversation shows its errors and the lessons that it was given", a
   await daemon.converse("Ship the release", RECOVERY);
   await open(ui, "Agents");
   await ui.getByRole("link", { name: "Ship the release" }).click();
-  await expect(card(ui, "Lessons given")).toContainText("-lm");
+  await expect(card(ui, "What it was given")).toContainText("-lm");
   await expect(ui.getByRole("main")).toContainText("stays on this machine");
   await ui.getByRole("link", { name: "Find a fix" }).click();
   await expect(card(ui, "Matches")).toContainText("-lm");

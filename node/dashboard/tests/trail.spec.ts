@@ -60,7 +60,7 @@ test("a lesson is followed from its run to its results at another site", async (
   await expect(card(ui, "Results").getByRole("row", { name: SITE })).toContainText(/100% \d+ of \d+0% 0 of/);
   await expectAccessible(ui);
   await card(ui, "Learned from").getByRole("link", { name: "Quote the freight rate." }).click();
-  await expect(card(ui, "Lessons learned").getByRole("link")).toHaveText([ADVICE["freight rate"]]);
+  await expect(card(ui, "What it taught").getByRole("link")).toHaveText([ADVICE["freight rate"]]);
 
   await open(ui, "Lessons");
   await expect(ui.getByRole("row", { name: ADVICE["storage fee"] })).toContainText(/at other sites.*stopped/);

@@ -19,10 +19,27 @@ export interface Bank {
 }
 
 export type Counts = Record<
-  "learned" | "imported" | "received" | "received_imports" | "given" | "helped" | "hurt" | "tokens" | "errors",
+  | "learned"
+  | "imported"
+  | "received"
+  | "received_imports"
+  | "given"
+  | "helped"
+  | "hurt"
+  | "tokens"
+  | "errors"
+  | "added_tokens"
+  | "writer_calls"
+  | "writer_tokens"
+  | "examples_given",
   number
 >;
 export type Day = Counts & { date: string };
+
+export type GradeCounts = Record<"graded" | "passed", number>;
+export type TrendPoint = GradeCounts & { start: string };
+export type ProjectGrades = GradeCounts & { project: string; trend: TrendPoint[] };
+export type GradeStats = GradeCounts & { step_seconds: number; trend: TrendPoint[]; projects: ProjectGrades[] };
 
 export interface RepeatedError {
   tag: string;
@@ -264,6 +281,23 @@ export interface Step {
   error: string | null;
 }
 
+export type RunQuery = Partial<Record<"outcome" | "project" | "text", string>> & { finished: boolean };
+export type RunExample = Record<"id" | "prompt" | "answer", string>;
+
+export interface RunDetail {
+  run: Run;
+  project: string;
+  answer: string | null;
+  grade: Record<"reason" | "judged_by" | "expected", string | null> & { corrections: string[] };
+  gradable: boolean;
+  steps: Step[];
+  total: number;
+  given: string[];
+  given_examples: RunExample[];
+  lessons: string[];
+  examples: RunExample[];
+}
+
 export interface Episode {
   id: string;
   project: string | null;
@@ -301,6 +335,11 @@ export interface Job {
   service: string;
   queued: string;
   reason: string | null;
+}
+
+export interface ModelLoad {
+  dropped_jobs?: { count: number };
+  screening_paused?: string | null;
 }
 
 export interface Peer {
@@ -375,6 +414,8 @@ export interface Routes {
     {
       totals: Counts;
       days: Day[];
+      grades: GradeStats;
+      examples: number;
       top_errors: RepeatedError[];
       control: ControlComparison | null;
       ranking: LessonRanking;
@@ -412,15 +453,19 @@ export interface Routes {
   "hook/approve": [{ id: string }, { banks: { bank_name: string }[] }];
   review: [InBank<Page & { allow_partial: true }>, { lessons: ReviewItem[]; total: number; partial: boolean }];
   tidy: [InBank<{ project: string }>, TidyWork];
-  "runs/recent": [InBank<{ finished: boolean; offset: number }>, { runs: Run[]; total: number }];
-  "runs/show": [
-    { id: string; offset: number },
-    { run: Run; steps: Step[]; total: number; given: string[]; lessons: string[] },
+  "runs/recent": [
+    InBank<RunQuery & { offset?: number; around?: string }>,
+    { runs: Run[]; total: number; projects: string[]; partial: boolean; previous?: string; next?: string },
   ];
-  jobs: [null, { jobs: Job[]; waiting: number; failed: number; error: string | null }];
+  "runs/show": [{ id: string; offset: number }, RunDetail];
+  end: [
+    { run: string; outcome: string; judged_by: string; correction?: string; expected?: string },
+    { queued: number; no_lesson: { reason: string }[] },
+  ];
+  jobs: [null, { jobs: Job[]; waiting: number; failed: number; error: string | null } & ModelLoad];
   "jobs/retry": [{ id: string }, object];
   "jobs/drop": [{ id: string }, object];
-  health: [null, { banks: BankHealth[]; duplicate_identities: string[] }];
+  health: [null, { banks: BankHealth[]; duplicate_identities: string[]; load: ModelLoad }];
   "team/status": [object, { mailboxes: Mailbox[] }];
   "bank/members": [InBank, MemberList];
   sync: [{ wait: true; timeout_ms: number }, { peers: object[]; missing: string[] }];

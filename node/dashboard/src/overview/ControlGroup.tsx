@@ -49,10 +49,36 @@ export function ControlGroup({ comparison }: { comparison: ControlComparison }) 
   );
 }
 
+/** What lessons change in the pass rate. */
+export function Gain({ success: { difference, compared_with, compared_without } }: { success: Measure }) {
+  const points = (value: number) => `${value < 0 ? "−" : "+"}${Math.abs(100 * value).toFixed(1)}`;
+  return (
+    <Card title="Gain from lessons" aside={<span class="meta">This site</span>}>
+      {difference ? (
+        <div>
+          <p class="headline">
+            <strong class="figure">{points(difference.estimate)}</strong> points of pass rate
+          </p>
+          <p>
+            95% interval: {points(difference.low)} to {points(difference.high)}
+            {difference.low <= 0 && difference.high >= 0 && ", so it may be chance"}
+          </p>
+        </div>
+      ) : (
+        <p>Too little data: each group needs 30 graded runs.</p>
+      )}
+      <p class="meta">
+        {plural(compared_with, "run")} with lessons, against a random {number(compared_without)} without
+      </p>
+    </Card>
+  );
+}
+
 export function ControlGroupOff() {
   return (
-    <Card title="Control group">
-      <p>
+    <Card title="Control group" aside={<span class="meta">Off</span>}>
+      <p>A trend alone proves nothing, because tasks, models and graders change too.</p>
+      <p class="aside">
         To measure whether lessons help, withhold them from a random share of conversations: add{" "}
         <code>control_share = 0.2</code> under <code>[hooks]</code> in the home's <code>folklore.toml</code>, and
         restart the daemon.

@@ -1,7 +1,17 @@
 import type { Day } from "../api/types";
 import { number } from "../format";
 
-const COLUMNS = ["learned", "imported", "received", "given", "helped", "hurt", "errors", "tokens"] as const;
+const COLUMNS = [
+  "learned",
+  "imported",
+  "received",
+  "given",
+  "helped",
+  "hurt",
+  "errors",
+  "added_tokens",
+  "writer_tokens",
+] as const;
 
 export function DailyTable({ days }: { days: Day[] }) {
   const active = days.filter((day) => COLUMNS.some((column) => day[column])).reverse();
@@ -14,7 +24,7 @@ export function DailyTable({ days }: { days: Day[] }) {
             <tr>
               <th>Date (UTC)</th>
               {COLUMNS.map((column) => (
-                <th key={column}>{column}</th>
+                <th key={column}>{column.replace("_", " ")}</th>
               ))}
             </tr>
           </thead>

@@ -2,13 +2,16 @@ import { useState } from "preact/hooks";
 import { useNode } from "../api/node";
 import { may } from "../api/session";
 import { useQuery } from "../api/useQuery";
+import { ModelNotices } from "../runs/ModelNotices";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 import { Page } from "../ui/Page";
 import { ActivityChart } from "./ActivityChart";
-import { ControlGroup, ControlGroupOff } from "./ControlGroup";
+import { ControlGroup, ControlGroupOff, Gain } from "./ControlGroup";
+import { Cost } from "./Cost";
 import { DailyTable } from "./DailyTable";
+import { PassRate } from "./PassRate";
 import { Ranking } from "./Ranking";
 import { RepeatedErrors } from "./RepeatedErrors";
 import { Totals } from "./Totals";
@@ -16,6 +19,7 @@ import { Totals } from "./Totals";
 export function OverviewPage() {
   const [period, setPeriod] = useState(30);
   const stats = useQuery("stats", { bank: useNode().bank, days: period });
+  const health = useQuery("health", null, { enabled: may("read", "node") });
   const periods = (
     <div class="actions" role="group" aria-label="Period">
       {[7, 30, 90].map((days) => (
@@ -26,15 +30,23 @@ export function OverviewPage() {
     </div>
   );
   return (
-    <Page title="Is it helping?" lead="What this node learned and gave to agents." actions={periods}>
+    <Page title="Is it helping?" lead="The figures are this site's, unless they say otherwise." actions={periods}>
+      <ModelNotices {...health.data?.load} />
       <Loaded query={stats}>
-        {({ totals, days, top_errors, control, ranking }) => (
+        {({ totals, days, grades, examples, top_errors, control, ranking }) => (
           <>
+            <div class="columns uneven level">
+              <PassRate grades={grades} />
+              <div class="stack">
+                {control ? grades.graded > 0 && <Gain success={control.success} /> : <ControlGroupOff />}
+                <Cost totals={totals} />
+              </div>
+            </div>
             {control && <ControlGroup comparison={control} />}
-            <Totals totals={totals} />
+            <Totals totals={totals} examples={examples} />
             <Ranking ranking={ranking} />
             <Card title="Lessons per day">
-              {Object.values(totals).some(Boolean) ? (
+              {grades.graded > 0 || Object.values(totals).some(Boolean) ? (
                 <>
                   <ActivityChart days={days} />
                   <DailyTable days={days} />
@@ -52,7 +64,6 @@ export function OverviewPage() {
               )}
             </Card>
             {may("write") && <RepeatedErrors errors={top_errors} />}
-            {!control && <ControlGroupOff />}
             {!may("admin", "node") && (
               <p class="meta">Error lines need a write token, and those from hooks an admin token for all banks.</p>
             )}

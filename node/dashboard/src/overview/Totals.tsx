@@ -1,8 +1,8 @@
 import type { Counts } from "../api/types";
 import { number, plural } from "../format";
 
-export function Totals({ totals }: { totals: Counts }) {
-  const { learned, given, helped, hurt, tokens, errors, received_imports } = totals;
+export function Totals({ totals, examples }: { totals: Counts; examples: number }) {
+  const { learned, given, helped, hurt, examples_given, errors, received_imports } = totals;
   const [received, imported] = [totals.received - received_imports, totals.imported + received_imports];
   const tiles: [string, number, string][] = [
     [
@@ -12,7 +12,7 @@ export function Totals({ totals }: { totals: Counts }) {
     ],
     ["Given to agents", given, `${plural(errors, "error")} seen`],
     ["Rated helpful", helped, `${number(hurt)} rated harmful`],
-    ["Tokens injected", tokens, given ? `estimated, ${number(Math.round(tokens / given))} per lesson` : "estimated"],
+    ["Examples given", examples_given, `${number(examples)} stored, from all sites`],
   ];
   return (
     <dl class="tiles">

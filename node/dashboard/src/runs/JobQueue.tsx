@@ -12,6 +12,7 @@ import { dialog } from "../ui/Dialog";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 import { PAGE, Pager } from "../ui/Pager";
+import { ModelNotices } from "./ModelNotices";
 
 export function JobQueue() {
   const [offset, setOffset] = useState(0);
@@ -24,12 +25,13 @@ export function JobQueue() {
   return (
     <Card title="Job queue" aside={counts}>
       <Loaded query={query}>
-        {({ jobs, error }) => (
+        {({ jobs, error, ...load }) => (
           <>
+            <ModelNotices {...load} />
             {error && jobs.length > 0 && <p class="notice warn">{sentence(error)}</p>}
             {jobs.length === 0 && (
               <Empty title="No model jobs">
-                To have a language model draw lessons from runs, see <code>folklore induce --help</code>.
+                Corrections and other runs wait here for the model that writes lessons.
               </Empty>
             )}
             <ul class="rows">

@@ -4,12 +4,17 @@ import { plural, shortNode } from "../format";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
 
-export function RunFacts({ run }: { run: Run }) {
+export function OutcomeBadge({ run }: { run: Run }) {
+  return <Badge state={run.outcome === "unknown" ? "not-graded" : (run.outcome ?? "active")} />;
+}
+
+export function RunFacts({ run, project }: { run: Run; project?: string }) {
   const bank = bankName(useNode().banks, run.bank);
   return (
     <>
-      <Badge state={run.outcome === "unknown" ? "ended" : (run.outcome ?? "active")} />
+      <OutcomeBadge run={run} />
       <span>{run.agent}</span>
+      {project && <span>project {project}</span>}
       {run.copy_of && <span>on node {shortNode(run.copy_of)}</span>}
       <span>{plural(run.steps, "step")}</span>
       {run.uncertain > 0 && <span>{plural(run.uncertain, "action")} without a result</span>}

@@ -1,18 +1,38 @@
+import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { call } from "../api/client";
+import type { RunExample } from "../api/types";
 import { lessonHref } from "../router";
+import { Badge } from "../ui/Badge";
 import { Card } from "../ui/Card";
 import { PAGE, Pager } from "../ui/Pager";
 import { Prose } from "../ui/Prose";
 
-export function RunLessons({ title, ids }: { title: string; ids: string[] }) {
+interface Props {
+  title: string;
+  ids: string[];
+  examples: RunExample[];
+  /** The empty state. */
+  children: ComponentChildren;
+}
+
+export function RunLessons({ title, ids, examples, children }: Props) {
   const [offset, setOffset] = useState(0);
   return (
     <Card title={title}>
+      {ids.length + examples.length === 0 && <p class="meta">{children}</p>}
       <ul class="rows">
         {ids.slice(offset, offset + PAGE).map((id) => (
           <li key={id}>
             <LessonLink id={id} />
+          </li>
+        ))}
+        {examples.map(({ id, prompt, answer }) => (
+          <li key={id}>
+            <a class="excerpt" href={lessonHref(id)}>
+              <Badge state="example" /> {prompt}
+            </a>
+            <p class="excerpt">{answer}</p>
           </li>
         ))}
       </ul>

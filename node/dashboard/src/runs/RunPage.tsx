@@ -1,48 +1,90 @@
 import { useState } from "preact/hooks";
 import { bankName, useNode } from "../api/node";
+import type { RunDetail } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
+import { Facts } from "../ui/Facts";
 import { Loaded } from "../ui/Loaded";
 import { Page } from "../ui/Page";
 import { Pager } from "../ui/Pager";
-import { RunFacts } from "./RunFacts";
+import type { RunFilters } from "./filters";
+import { GradeForm } from "./GradeForm";
+import { OutcomeBadge, RunFacts } from "./RunFacts";
 import { RunLessons } from "./RunLessons";
+import { RunNavigation } from "./RunNavigation";
 import { StepItem } from "./StepItem";
 
-export function RunPage({ id }: { id: string }) {
+export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
   const { banks } = useNode();
   const [offset, setOffset] = useState(0);
   const query = useQuery("runs/show", { id, offset });
   return (
     <Page
       title={query.data?.run.name.startsWith("hook:") ? "Conversation" : "Run"}
-      lead={query.data && <RunFacts run={query.data.run} />}
+      lead={query.data && <RunFacts run={query.data.run} project={query.data.project} />}
+      actions={<RunNavigation id={id} filters={filters} />}
     >
       <Loaded query={query}>
-        {({ run, steps, total, given, lessons }) => (
-          <>
-            <Card title="Task" aside={<samp class="meta">{run.name}</samp>}>
-              <p class="verbatim">{run.task || "No prompt was recorded."}</p>
-              <p class="meta">Lessons from it go to bank {bankName(banks, run.bank)}.</p>
-            </Card>
-            {given.length > 0 && <RunLessons title="Lessons given" ids={given} />}
-            {lessons.length > 0 && <RunLessons title="Lessons learned" ids={lessons} />}
-            <Card
-              title="Steps"
-              aside={total < run.steps && <span class="meta">Only the latest {total} are shown</span>}
-            >
-              {total === 0 && <Empty title="No steps">Steps appear here as the agent records them.</Empty>}
-              <ol class="rows">
-                {steps.map((step) => (
-                  <StepItem key={step.n} step={step} />
-                ))}
-              </ol>
-              <Pager offset={offset} total={total} onChange={setOffset} />
-            </Card>
-          </>
+        {(detail) => (
+          <div class="columns uneven run">
+            <div class="stack">
+              <Card title="Task" aside={<samp class="meta">{detail.run.name}</samp>}>
+                <p class="verbatim">{detail.run.task || "No prompt was recorded."}</p>
+              </Card>
+              <Card title="Answer">
+                {detail.answer ? <p class="verbatim">{detail.answer}</p> : <p class="meta">None was recorded.</p>}
+              </Card>
+              <Steps detail={detail} offset={offset} onPage={setOffset} />
+            </div>
+            <div class="stack">
+              <Grade detail={detail} />
+              <RunLessons title="What it taught" ids={detail.lessons} examples={detail.examples}>
+                Nothing so far. Its lessons go to bank {bankName(banks, detail.run.bank)}, or wait in the view Review.
+              </RunLessons>
+              <RunLessons title="What it was given" ids={detail.given} examples={detail.given_examples}>
+                Nothing.
+              </RunLessons>
+            </div>
+          </div>
         )}
       </Loaded>
     </Page>
+  );
+}
+
+function Grade({ detail: { run, grade, gradable } }: { detail: RunDetail }) {
+  const facts = {
+    "Graded by": grade.judged_by,
+    Reason: grade.reason,
+    Corrections: grade.corrections.join("\n\n"),
+    "Right answer": grade.expected,
+  };
+  return (
+    <Card title="Grade" aside={<OutcomeBadge run={run} />}>
+      {Object.values(facts).some(Boolean) && <Facts facts={facts} />}
+      {gradable ? <GradeForm run={run} /> : <p class="meta">A copy or a saved state cannot be graded.</p>}
+    </Card>
+  );
+}
+
+interface StepsProps {
+  detail: RunDetail;
+  offset: number;
+  onPage: (offset: number) => void;
+}
+
+function Steps({ detail: { run, steps, total }, offset, onPage }: StepsProps) {
+  if (total === 0 && run.outcome) return null;
+  return (
+    <Card title="Steps" aside={total < run.steps && <span class="meta">Only the latest {total} are shown</span>}>
+      {total === 0 && <Empty title="No steps">Steps appear here as the agent records them.</Empty>}
+      <ol class="rows">
+        {steps.map((step) => (
+          <StepItem key={step.n} step={step} />
+        ))}
+      </ol>
+      <Pager offset={offset} total={total} onChange={onPage} />
+    </Card>
   );
 }

@@ -1,26 +1,35 @@
 import { Empty } from "../ui/Empty";
 import { Page } from "../ui/Page";
+import type { RunFilters } from "./filters";
 import { JobQueue } from "./JobQueue";
-import { RunList } from "./RunList";
+import { RunFilterBar } from "./RunFilterBar";
+import { RunList, useRunList } from "./RunList";
 
-export function RunsPage() {
+export function RunsPage({ filters }: { filters: RunFilters }) {
+  const active = useRunList({ ...filters, active: "1" });
+  const finished = useRunList(filters);
+  const projects = [active, finished].flatMap(({ query }) => query.data?.projects ?? []);
+  const wantsGraded = !!filters.outcome && filters.outcome !== "unknown";
   return (
-    <Page title="What are agents doing?" lead="Runs recorded through hooks, MCP, Python and the command line.">
+    <Page title="What are agents doing?" lead="This site's runs. Open one to pass, fail or correct it.">
+      <RunFilterBar filters={filters} projects={projects} />
       <div class="columns uneven">
+        <RunList title="Finished runs" list={finished}>
+          <Empty title="No finished runs">
+            A run moves here when it is graded, or when its conversation goes idle.
+          </Empty>
+        </RunList>
         <div class="stack">
-          <RunList title="Active runs" finished={false}>
-            <Empty title="No agent is working now">
-              Start one that you have connected with <code>folklore install</code>, or record a run with{" "}
-              <code>folklore begin</code>.
-            </Empty>
-          </RunList>
-          <RunList title="Finished runs" finished>
-            <Empty title="No finished runs">
-              A run moves here after <code>folklore end</code>, or when its conversation goes idle.
-            </Empty>
-          </RunList>
+          {!wantsGraded && (
+            <RunList title="Active runs" list={active}>
+              <Empty title="No agent is working now">
+                Connect one with <code>folklore gateway</code> or <code>folklore install</code>, or record a run with{" "}
+                <code>folklore begin</code>.
+              </Empty>
+            </RunList>
+          )}
+          <JobQueue />
         </div>
-        <JobQueue />
       </div>
     </Page>
   );

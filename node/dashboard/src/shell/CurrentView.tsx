@@ -23,7 +23,11 @@ export function CurrentView() {
     case "review":
       return <ReviewPage />;
     case "runs":
-      return id ? <RunPage key={id} id={id} /> : <RunsPage />;
+      return id ? (
+        <RunPage key={id} id={id} filters={Object.fromEntries(params)} />
+      ) : (
+        <RunsPage filters={Object.fromEntries(params)} />
+      );
     case "network":
       return <NetworkPage />;
     default:

@@ -1,0 +1,17 @@
+import type { ModelLoad } from "../api/types";
+import { plural, sentence } from "../format";
+
+/** The work that this site's model has left undone. */
+export function ModelNotices({ dropped_jobs, screening_paused }: ModelLoad) {
+  return (
+    <>
+      {!!dropped_jobs?.count && (
+        <p class="notice warn">
+          The model fell behind, so this site dropped {plural(dropped_jobs.count, "routine job")}. Grades and
+          corrections are never dropped.
+        </p>
+      )}
+      {screening_paused && <p class="notice warn">{sentence(screening_paused)}</p>}
+    </>
+  );
+}
