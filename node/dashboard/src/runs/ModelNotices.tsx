@@ -11,7 +11,11 @@ export function ModelNotices({ dropped_jobs, screening_paused }: ModelLoad) {
           corrections are never dropped.
         </p>
       )}
-      {screening_paused && <p class="notice warn">{sentence(screening_paused)}</p>}
+      {screening_paused && (
+        <p class="notice warn">
+          Screening is paused, so only the rules check other sites' new lessons. {sentence(screening_paused)}
+        </p>
+      )}
     </>
   );
 }
