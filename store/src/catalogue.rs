@@ -14,6 +14,7 @@ mod embedders;
 mod entries;
 mod erasure;
 mod error_match;
+mod example_search;
 mod governance;
 mod history;
 mod index;
@@ -62,6 +63,8 @@ use folklore_protocol::{
 };
 use parking_lot::RwLockReadGuard;
 
+#[doc(hidden)]
+pub use self::example_search::{ExampleQuery, NearestExamples, StoredExample};
 pub use self::{
     embedders::{Embedding, Unembedded},
     erasure::TracesLeft,
@@ -82,6 +85,7 @@ use self::{
 };
 pub use crate::sameness::text_hash;
 use crate::{
+    example::{MARKER_TAG, Sample, SituationKey},
     learn,
     phrases::Haystack,
     redact::{Classes, fires},
@@ -331,10 +335,12 @@ impl Catalogue {
     }
 
     /// Up to `limit` ids after the first `skip`, in any bank and state. While the catalogue is open, this sequence only
-    /// grows at its end, so a caller can process each lesson once. A forgotten lesson's id is all zeros.
+    /// grows at its end, so a caller can process each lesson once. The id of a forgotten lesson or of an example
+    /// is all zeros.
     pub fn ids_from(&self, skip: usize, limit: usize) -> Vec<LessonId> {
         let inner = self.index.read();
-        (skip..inner.entries.len()).take(limit).filter_map(|slot| Some(inner.entries.get(slot)?.id)).collect()
+        let entries = (skip..inner.entries.len()).take(limit).filter_map(|slot| inner.entries.get(slot));
+        entries.map(|entry| if entry.is_example() { LessonId([0; 32]) } else { entry.id }).collect()
     }
 
     /// Up to `options.k` recallable lessons that carry all of `tags` and pass the filters of `options`, best supported
@@ -503,6 +509,35 @@ impl Catalogue {
     /// The number of records and the most important ones, for each of `lessons` whose number differs from the given one.
     pub fn changed_claims(&self, bank: &BankId, lessons: &[(LessonId, u32)]) -> Vec<(LessonId, u32, Vec<Record>)> {
         serve::changed_claims(&self.index, bank, lessons)
+    }
+}
+
+/// Examples. They are stored like lessons, but no listing, count, tag or search of lessons includes them.
+#[doc(hidden)]
+impl Catalogue {
+    /// The number of situations that have a current example in a bank.
+    pub fn example_count(&self, bank: &BankId) -> usize {
+        self.index.read().bank_state(bank).map_or(0, |state| state.situations)
+    }
+
+    /// A bank's current examples, in the order of arrival.
+    pub fn example_ids(&self, bank: &BankId) -> Vec<LessonId> {
+        example_search::current_ids(&self.index, bank)
+    }
+
+    /// The current examples that are near a situation, among the local banks and `remote`.
+    pub fn nearest_examples(&self, query: &ExampleQuery<'_>, remote: &RemoteHits) -> NearestExamples {
+        example_search::nearest(&self.index, query, remote)
+    }
+
+    /// The stored answers to a situation, in any state.
+    pub fn example_versions(&self, bank: &BankId, key: SituationKey) -> Vec<(StoredExample, Assessment)> {
+        example_search::versions(&self.index, bank, key)
+    }
+
+    /// The prompts from which a project's templates are derived.
+    pub fn example_sample(&self, banks: &[BankId], projects: &[String]) -> Sample {
+        example_search::sample(&self.index, banks, projects)
     }
 }
 
@@ -781,7 +816,8 @@ fn is_hidden(state: State) -> bool {
 pub fn secret_in(lesson: &Lesson) -> Option<&'static str> {
     let f = lesson.fields();
     let texts = [&f.title, &f.applies_when, &f.not_when, &f.content, &f.task, &f.domain];
-    texts.into_iter().chain(&f.tags).find_map(|text| fires(text, Classes::CREDENTIAL))
+    let tags = f.tags.iter().filter(|tag| *tag != MARKER_TAG);
+    texts.into_iter().chain(tags).find_map(|text| fires(text, Classes::CREDENTIAL))
 }
 
 #[cfg(test)]

@@ -10,10 +10,13 @@
 //! | storage (`src/storage`) | [`bank`], [`shard`], [`recover`], [`frame`], [`runs`], [`jobs`], [`error`] | run model, redaction |
 //! | search (`src/search`) | [`embed`], [`index`], [`recall`], [`eval`] | |
 //! | comparison of lessons (`src/sameness`, `src/phrases.rs`) | | search |
+//! | examples (`src/example`) | | run model, search |
 //! | catalogue | [`catalogue`] | all of the above |
 //! | commit path | [`replica`] | storage, catalogue |
 
 pub mod catalogue;
+#[doc(hidden)]
+pub mod example;
 #[doc(hidden)]
 pub mod files;
 pub mod learn;

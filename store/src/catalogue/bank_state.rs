@@ -34,6 +34,10 @@ pub(super) struct BankState {
     pub listed: SlotSet,
     /// Slots that may need a review: those that are quarantined or have a second record, which may be a dispute.
     pub reviewable: SlotSet,
+    /// The slots of the examples that may be given. No example is in `shown`, `live` or `listed`.
+    pub examples: SlotSet,
+    /// The number of different situations among `examples`.
+    pub situations: usize,
     /// The number of indexed records, including those in the catalogue file.
     pub records: usize,
 }
@@ -53,6 +57,8 @@ impl BankState {
             live: SlotSet::default(),
             listed: SlotSet::default(),
             reviewable: SlotSet::default(),
+            examples: SlotSet::default(),
+            situations: 0,
             records: 0,
         }
     }

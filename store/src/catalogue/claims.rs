@@ -5,7 +5,7 @@
 //! would take ten times the memory of their entry, and the record is read as fast as the body.
 
 use folklore_fixes::tags::{TEMPORARY, Tags};
-use folklore_protocol::{Assessment, AuthorId, Claim, Fingerprint, Lesson, LessonId, Record, Standing, State};
+use folklore_protocol::{Assessment, AuthorId, Basis, Claim, Fingerprint, Lesson, LessonId, Record, Standing, State};
 
 use super::{
     claim_keys::{ClaimKey, author_prefix},
@@ -14,10 +14,23 @@ use super::{
     state::Inner,
     summaries::ClaimSummary,
 };
-use crate::storage::bank::Store;
+use crate::{example, storage::bank::Store};
 
 /// Lessons with at least this many records have their standing cached. Fewer are read about as fast as a body.
 const CACHE_MIN_RECORDS: usize = 16;
+
+/// An example counts as withdrawn once new grades have taken back the support of all its authors.
+fn withdrawn_if_unsupported(mut assessment: Assessment) -> Assessment {
+    if !assessment.standing.withdrawn && example::round(&assessment.standing).is_none() {
+        assessment.standing.withdrawn = true;
+        assessment.state = State::Withdrawn;
+        assessment.basis = Basis::Withdrawn;
+        assessment.weight = 0.0;
+        assessment.backed = false;
+        assessment.needs_review = false;
+    }
+    assessment
+}
 
 impl Inner {
     /// Loads a lesson's records into the tally if necessary. Returns false, and loads none, if one is unreadable.
@@ -59,18 +72,21 @@ impl Inner {
             return self.assess_with(store, number, &cached.lesson, &[]);
         }
         let mut viewer = bank_state.viewer(self.me, id);
+        let mut is_example = false;
         if let Some(slot) = self.slot(id)
             && let Some(entry) = self.entries.get(slot as usize)
         {
             viewer.is_temporary = self.keys.contains(Key::tag(TEMPORARY), slot);
+            is_example = entry.is_example();
             viewer.has_secret = entry.secret != 0;
             viewer.resembles_withdrawn = bank_state.trust.overruled.contains_key(&entry.fingerprint);
         }
+        let settled = |assessment| if is_example { withdrawn_if_unsupported(assessment) } else { assessment };
         if bank_state.tally.speaks_of(id) {
-            return (bank_state.tally.assess(id, &viewer), true);
+            return (bank_state.tally.assess(id, &viewer).map(settled), true);
         }
         let (tally, complete) = self.reads.tally(store, &bank_state.info.owner, &self.claims_of(number, id));
-        (bank_state.tally.assess_in(&tally, id, &viewer), complete)
+        (bank_state.tally.assess_in(&tally, id, &viewer).map(settled), complete)
     }
 
     /// Like [`Inner::assess`] for a lesson from another node, with its stored, cached and `received` records.

@@ -26,11 +26,14 @@ pub(super) const ENTRY_BYTES: usize = 60;
 pub(super) const STATES: [State; 5] =
     [State::Trusted, State::Unproven, State::Disputed, State::Withdrawn, State::Quarantined];
 
+/// Marks the row of an example.
+pub(super) const EXAMPLE_FINGERPRINT: Fingerprint = Fingerprint([0xff; 6]);
+
 /// A lesson's metadata. Its body stays on disk.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
     pub id: LessonId,
-    /// The [`task_key`] of the lesson's task.
+    /// The [`task_key`] of the lesson's task, or the key of an example's situation.
     pub task: u64,
     /// Index into [`Domains`].
     pub domain: u32,
@@ -46,6 +49,10 @@ pub(super) struct Entry {
 }
 
 impl Entry {
+    pub fn is_example(&self) -> bool {
+        self.fingerprint == EXAMPLE_FINGERPRINT
+    }
+
     pub fn encode(&self) -> [u8; ENTRY_BYTES] {
         if self.gone {
             return [0; ENTRY_BYTES];

@@ -2,13 +2,23 @@
 
 use std::collections::BTreeSet;
 
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{Fingerprint, Lesson, LessonId};
 use rayon::prelude::*;
 
-use super::{entries::Entry, keys::Key, secret_in, state::Inner, task_key, text_hash};
-use crate::search::{
-    embed::{BuiltinEmbedder, Embedder},
-    recall::Document,
+use super::{
+    entries::{EXAMPLE_FINGERPRINT, Entry},
+    keys::Key,
+    secret_in,
+    state::Inner,
+    task_key, text_hash,
+};
+use crate::{
+    example::{Situation, SituationKey, is_example},
+    search::{
+        embed::{BuiltinEmbedder, Embedder},
+        recall::Document,
+    },
 };
 
 /// Lessons per parallel task. A smaller batch stays on the calling thread.
@@ -31,6 +41,9 @@ pub struct Analysis {
 impl Analysis {
     /// Embeds and hashes a lesson, and scans it for credentials.
     pub fn of(lesson: &Lesson) -> Self {
+        if is_example(lesson) {
+            return Self::of_example(lesson);
+        }
         let text = lesson.text();
         let text_hash = text_hash(lesson);
         let vectors = BuiltinEmbedder::new().embed(&[&lesson.task, &text]).unwrap_or_else(|error| {
@@ -46,6 +59,24 @@ impl Analysis {
             secret: secret_in(lesson),
             task: task_key(&lesson.task),
             fingerprint: Fingerprint::of(lesson),
+        }
+    }
+
+    /// An example is found only by its situation, and by none of the keys of lessons.
+    fn of_example(lesson: &Lesson) -> Self {
+        let situation = Situation::indexed(lesson);
+        let key = SituationKey::in_tags(&lesson.tags).unwrap_or_else(|| situation.key());
+        let project = lesson.tags.projects().next().map_or("", String::as_str);
+        let vectors = BuiltinEmbedder::new().embed(&[&situation.search_text()]).unwrap_or_default();
+        Self {
+            lesson: lesson.clone(),
+            text: situation.search_terms(),
+            text_hash: lesson.id().0,
+            vectors: vectors.into_iter().flatten().collect(),
+            keys: vec![Key::situation(key), Key::examples_of(project)],
+            secret: secret_in(lesson),
+            task: key.0,
+            fingerprint: EXAMPLE_FINGERPRINT,
         }
     }
 
@@ -82,10 +113,11 @@ impl Inner {
             let slot = self.entries.push(&entry);
             self.classify(slot);
             self.keys.insert(slot, keys);
-            if secret.is_none() {
+            if secret.is_none() && !entry.is_example() {
                 self.embedders.add(slot);
             }
-            documents.push(Document { id: lesson.id().0, texts: [&lesson.task, text], vectors });
+            let task = if entry.is_example() { "" } else { lesson.task.as_str() };
+            documents.push(Document { id: lesson.id().0, texts: [task, text], vectors });
         }
         self.ranker.add_batch(first, &documents);
         documents.iter().map(|document| LessonId(document.id)).collect()

@@ -15,6 +15,7 @@ use folklore_fixes::tags::{RECOVERY, TRIGGERS, Tags};
 use folklore_protocol::{History, LessonDraft};
 
 use crate::{
+    example::SituationKey,
     phrases::PhraseHash,
     search::sections::{Sections, Writer},
 };
@@ -47,6 +48,17 @@ impl Key {
     /// The key of all lessons whose tags name a lesson that they replace.
     pub fn correction() -> Self {
         Self::hash(&["correction"])
+    }
+
+    /// The key of all answers to one situation.
+    pub fn situation(key: SituationKey) -> Self {
+        // An author can choose any key, so it is hashed again.
+        Self::hash(&["situation", &key.tag()])
+    }
+
+    /// The key of the examples with this project tag, which is empty for those of every project.
+    pub fn examples_of(project: &str) -> Self {
+        Self::hash(&["examples", project])
     }
 
     pub fn phrase(hash: PhraseHash) -> Self {

@@ -97,8 +97,9 @@ impl Inner {
         let view = View { bank_number: number, state: assessment.state, weight: assessment.weight };
         entry.set_view(number, (!trust.roster.role(&self.me).left).then_some(view));
         let fingerprint = entry.fingerprint;
+        let is_overruled = assessment.basis == Basis::WithdrawnByCurator && !entry.is_example();
         self.entries.set(slot, entry);
-        if trust.set_overruled(fingerprint, *id, assessment.basis == Basis::WithdrawnByCurator) {
+        if trust.set_overruled(fingerprint, *id, is_overruled) {
             effects.fingerprints.insert(fingerprint);
         }
         self.show(slot);

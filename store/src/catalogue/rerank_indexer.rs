@@ -18,6 +18,8 @@ use crate::search::{
 
 /// The backlog is derived again after this many lessons, because an import may have made its bank too large.
 const BATCH_LESSONS: usize = 16;
+/// A bank may have this many times more examples than lessons, because only their tasks are embedded.
+const EXAMPLES_PER_LESSON: usize = 10;
 
 /// Opens the model's vector space and starts to fill it. The caller holds the lock of the vector spaces.
 pub(super) fn install(index: &Arc<Index>, model: Arc<dyn Embedder>, max_lessons: usize) {
@@ -64,13 +66,19 @@ fn coverage(reranker: &Reranker, inner: &Inner) -> (SlotSet, Vec<String>) {
         } else {
             covered.add(&slots);
         }
+        if bank.examples.len() <= reranker.max_lessons.saturating_mul(EXAMPLES_PER_LESSON) {
+            covered.add(&bank.examples);
+        } else if slots.len() <= reranker.max_lessons {
+            large_banks.push(bank.info.name.clone());
+        }
     }
     (covered, large_banks)
 }
 
-/// The slots that wait for their vectors. This is derived from the catalogue, so a crash loses no work.
+/// The lessons that wait for their vectors. This is derived from the catalogue, so a crash loses no work.
 pub(super) fn backlog(reranker: &Reranker, inner: &Inner) -> Vec<u32> {
-    let (covered, _) = coverage(reranker, inner);
+    let (mut covered, _) = coverage(reranker, inner);
+    covered.keep(&inner.shown);
     without_vectors(reranker, inner, &covered)
 }
 
@@ -119,7 +127,12 @@ fn next_work(index: &Weak<Index>, failed: &SlotSet) -> Option<(Vec<Waiter>, Vec<
     let inner = index.read();
     let reranker = inner.reranker.as_ref()?;
     let waiters = reranker.indexer.take_waiters();
-    let untried = backlog(reranker, &inner).into_iter().rev().filter(|slot| !failed.contains(*slot));
+    // Lessons go before examples, which may be far more.
+    let mut waiting = backlog(reranker, &inner);
+    if waiting.iter().all(|slot| failed.contains(*slot)) {
+        waiting = without_vectors(reranker, &inner, &coverage(reranker, &inner).0);
+    }
+    let untried = waiting.into_iter().rev().filter(|slot| !failed.contains(*slot));
     let batch: Vec<u32> = untried.take(BATCH_LESSONS).collect();
     if waiters.is_empty() && batch.is_empty() { None } else { Some((waiters, batch)) }
 }

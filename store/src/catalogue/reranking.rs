@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 use self::queue::Queue;
 pub(super) use self::wakeups::{Waiter, Wakeups};
 use crate::{
+    example::is_example,
     memo::Memo,
     search::embed::{EmbedError, Embedder, EmbedderIdentity},
 };
@@ -160,7 +161,7 @@ impl Reranker {
 ///
 /// The vectors are stored, so a change of these texts needs a new revision in the model's identity.
 pub(super) fn embed_lesson(model: &dyn Embedder, lesson: &Lesson) -> Result<Vectors, EmbedError> {
-    let document = document(lesson);
+    let document = if is_example(lesson) { lesson.task.clone() } else { document(lesson) };
     let mut texts = vec![document.as_str()];
     if !lesson.task.is_empty() && lesson.task != document {
         texts.push(&lesson.task);

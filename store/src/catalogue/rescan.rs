@@ -80,7 +80,9 @@ pub(super) fn apply_scan_results(index: &Index, results: &[ScanResult]) {
             continue;
         }
         if secret == 0 {
-            inner.embedders.add(*slot);
+            if !entry.is_example() {
+                inner.embedders.add(*slot);
+            }
         } else {
             // Quarantine here, because `refresh` skips lessons with unreadable records.
             let hide = |view: View| View { state: State::Quarantined, weight: 0.0, ..view };

@@ -110,7 +110,8 @@ impl Search<'_> {
         let mut ranked = self.with_procedures(rescored);
         if ranked.hits.is_empty() {
             let eligible = self.inner.eligible(options, &self.excluded_tasks);
-            let may_be_filtered = eligible.len() < self.inner.ranker.len() || !externals.is_empty();
+            let may_be_filtered =
+                eligible.len() + self.inner.ranker.examples < self.inner.ranker.len() || !externals.is_empty();
             // Only a gated ranking finds out whether a filter is to blame.
             let reason = if may_be_filtered { self.rank(options).reason } else { None };
             ranked.reason = reason.or(Some(EmptyReason::BelowThreshold));
@@ -155,7 +156,7 @@ impl Search<'_> {
         // If the query names an error, recovery lessons are found by signature only.
         let skip_recoveries = self.query.may_contain_error() && is_gated(self.options.min_score);
         let mut eligible = inner.eligible(options, &self.excluded_tasks);
-        let is_filtered = eligible.len() < inner.ranker.len();
+        let is_filtered = eligible.len() + inner.ranker.examples < inner.ranker.len();
         if skip_recoveries {
             eligible = inner.without_recoveries(eligible);
         }

@@ -147,7 +147,7 @@ impl Embedded {
     }
 }
 
-fn largest_cosine(query: &[Vec<f32>], lesson: &[Vec<f32>]) -> f32 {
+pub(super) fn largest_cosine(query: &[Vec<f32>], lesson: &[Vec<f32>]) -> f32 {
     let pairs = query.iter().flat_map(|a| lesson.iter().map(move |b| (a, b)));
     let pairs = pairs.filter(|(a, b)| a.len() == b.len());
     pairs.map(|(a, b)| ArrayView1::from(a).dot(&ArrayView1::from(b))).fold(0.0, f32::max)

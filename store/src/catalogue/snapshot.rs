@@ -57,7 +57,7 @@ const TRUST: usize = KEYS + 1;
 /// The size limit of the header, which grows with domains and with claims on missing lessons.
 const HEADER_BYTES_MAX: usize = 256 << 20;
 /// Increase when the data derived from a lesson changes, so that old files are rebuilt.
-const INDEX_VERSION: u32 = 5;
+const INDEX_VERSION: u32 = 6;
 /// A file omits the slots of forgotten lessons if more than one in this many is such. That renumbers the others, so
 /// the open catalogue cannot switch to it.
 const TOMBSTONES_ONE_IN: usize = 4;

@@ -24,6 +24,7 @@ use super::{
     summaries::SummaryCache,
 };
 use crate::{
+    example::{Situation, SituationKey, is_example},
     search::{index::SlotSet, recall::Ranker},
     storage::bank::{BankInfo, Store},
 };
@@ -201,12 +202,16 @@ impl Inner {
         if let Some(slots) = self.domains.slots.get_mut(entry.domain as usize) {
             slots.push(slot);
         }
+        self.ranker.examples += usize::from(entry.is_example());
         self.show(slot);
     }
 
     /// Updates the banks' sets of slots from an entry's views.
     pub(super) fn show(&mut self, slot: u32) {
         let Some(entry) = self.entries.get(slot as usize) else { return };
+        if entry.is_example() {
+            return self.show_example(slot, &entry);
+        }
         let mut anywhere = false;
         for (number, bank_state) in (0u16..).zip(&mut self.bank_states) {
             let view = entry.best_view(Some(&[number]));
@@ -220,6 +225,22 @@ impl Inner {
             bank_state.listed.set(slot, live.is_some_and(|state| !is_hidden(state)));
         }
         self.shown.set(slot, anywhere);
+    }
+
+    fn show_example(&mut self, slot: u32, entry: &Entry) {
+        for (number, bank_state) in (0u16..).zip(&mut self.bank_states) {
+            let state = entry.best_view(Some(&[number])).map(|view| view.state);
+            bank_state.reviewable.set(slot, state == Some(State::Quarantined));
+            let is_given = matches!(state, Some(State::Trusted | State::Unproven));
+            if is_given == bank_state.examples.contains(slot) {
+                continue;
+            }
+            bank_state.examples.set(slot, is_given);
+            let mut versions = self.keys.slots(Key::situation(SituationKey(entry.task)));
+            if !versions.any(|other| other != slot && bank_state.examples.contains(other)) {
+                bank_state.situations = bank_state.situations.saturating_add_signed(if is_given { 1 } else { -1 });
+            }
+        }
     }
 
     /// Tells the re-ranker's indexer that other lessons may be recallable now.
@@ -278,6 +299,12 @@ impl Inner {
         slots
     }
 
+    /// Those of `among` that have this domain.
+    pub fn in_domain(&self, among: &SlotSet, domain: &str) -> SlotSet {
+        let slots = self.domains.numbers.get(domain).and_then(|number| self.domains.slots.get(*number as usize));
+        slots.into_iter().flatten().copied().filter(|slot| among.contains(*slot)).collect()
+    }
+
     /// Applies all filters of `options` but the bank.
     pub fn filtered<'s>(&self, of_bank: &'s SlotSet, options: &Wish, excluded: &BTreeSet<u64>) -> Cow<'s, SlotSet> {
         if options.kinds.is_empty() && options.domain.is_none() && excluded.is_empty() && options.exclude.is_empty() {
@@ -285,11 +312,7 @@ impl Inner {
         }
         let mut open = match &options.domain {
             None => of_bank.clone(),
-            Some(domain) => {
-                let number = self.domains.numbers.get(domain.as_str());
-                let slots = number.and_then(|number| self.domains.slots.get(*number as usize));
-                slots.into_iter().flatten().copied().filter(|slot| of_bank.contains(*slot)).collect()
-            }
+            Some(domain) => self.in_domain(of_bank, domain),
         };
         if !options.kinds.is_empty() {
             open.keep(&self.of_kinds(&options.kinds));
@@ -316,7 +339,12 @@ impl Inner {
     pub fn embed(&mut self, store: &Store, slot: u32) {
         let lesson = self.entries.get(slot as usize).and_then(|entry| store.lesson(&entry.id).ok().flatten());
         let Some(lesson) = lesson else { return };
-        if let Err(error) = self.ranker.embed(slot, &lesson.id().0, &lesson.task, &lesson.text()) {
+        let (task, text) = if is_example(&lesson) {
+            ("", Situation::indexed(&lesson).search_text())
+        } else {
+            (lesson.task.as_str(), lesson.text())
+        };
+        if let Err(error) = self.ranker.embed(slot, &lesson.id().0, task, &text) {
             tracing::warn!(%error, lesson = %lesson.id(), "cannot embed a lesson; it is indexed for BM25 only");
         }
     }
@@ -364,6 +392,10 @@ impl Inner {
             }
             if let Some(slots) = self.domains.slots.get_mut(entry.domain as usize) {
                 slots.retain(|other| *other != slot);
+            }
+            if entry.is_example() {
+                self.ranker.examples = self.ranker.examples.saturating_sub(1);
+                self.show_example(slot, &Entry { view: None, more_views: Vec::new(), ..entry.clone() });
             }
             self.entries.set(slot, Entry { gone: true, ..entry });
         }

@@ -7,6 +7,7 @@ use folklore_protocol::{Assessment, AuthorId, BankId, Lesson, LessonId, Record, 
 use super::statistics;
 use crate::{
     catalogue::{Offered, Query, index::Index, is_hidden, secret_in},
+    example::is_example,
     search::index::lexical::Statistics,
 };
 
@@ -28,6 +29,8 @@ pub struct RemoteLesson {
 #[derive(Debug, Clone, Default)]
 pub struct RemoteHits {
     lessons: BTreeMap<LessonId, RemoteLesson>,
+    /// Kept apart, so that no holder can pass an example off as a lesson.
+    examples: Vec<RemoteLesson>,
     /// One report per query-only bank that answered. The local index covers the other banks.
     pub(super) reports: Vec<[TermStatistics; 2]>,
 }
@@ -46,6 +49,12 @@ impl RemoteHits {
     /// All candidates, ascending by id.
     pub fn iter(&self) -> impl Iterator<Item = &RemoteLesson> {
         self.lessons.values()
+    }
+
+    /// The examples that holders have sent.
+    #[doc(hidden)]
+    pub fn examples(&self) -> &[RemoteLesson] {
+        &self.examples
     }
 
     /// The summed statistics of task lessons and of procedures.
@@ -75,6 +84,11 @@ pub(super) fn add_remote(
     let is_best = hits.get(&id).is_none_or(|other| other.assessment.weight < assessment.weight);
     if let Some(&author) = assessment.standing.authors.first().filter(|_| is_best && !is_hidden(assessment.state)) {
         let offer = Offered { lesson, author, peer };
-        hits.lessons.insert(id, RemoteLesson { offer, bank: *bank, records, assessment });
+        let hit = RemoteLesson { offer, bank: *bank, records, assessment };
+        if is_example(&hit.offer.lesson) {
+            hits.examples.push(hit);
+        } else {
+            hits.lessons.insert(id, hit);
+        }
     }
 }

@@ -115,6 +115,8 @@ pub struct Ranker {
     others: Vec<Space>,
     lexical: LexicalIndex,
     english: EnglishTerms,
+    /// How many of the documents are examples. They must not change the scores of lessons.
+    pub(crate) examples: usize,
 }
 
 /// A weighted query, and the space that its vectors belong to.
@@ -171,7 +173,14 @@ impl Ranker {
 
     fn with_index(embedder: Arc<dyn Embedder>, gate: Gate, dense: DenseIndex) -> Self {
         let space = Space { identity: embedder.identity().clone(), gate, dense, is_asynchronous: false };
-        Ranker { embedder, space, others: Vec::new(), lexical: LexicalIndex::new(), english: EnglishTerms::default() }
+        Ranker {
+            embedder,
+            space,
+            others: Vec::new(),
+            lexical: LexicalIndex::new(),
+            english: EnglishTerms::default(),
+            examples: 0,
+        }
     }
 
     /// Like [`Ranker::new`], with vectors stored in the directory `vectors`, which the caller must own exclusively.
@@ -329,6 +338,15 @@ impl Ranker {
         self.english = EnglishTerms::default();
     }
 
+    fn lessons(&self) -> usize {
+        self.len().saturating_sub(self.examples)
+    }
+
+    /// The vectors of the ranker's own embedder.
+    pub(crate) fn own_vectors(&self) -> &DenseIndex {
+        &self.space.dense
+    }
+
     /// The lexical index.
     pub(crate) fn words(&self) -> &LexicalIndex {
         &self.lexical
@@ -431,7 +449,7 @@ impl Ranker {
         let competing: Vec<TermCounts> =
             externals.iter().zip(&counts).filter(|(e, _)| e.weight > 0.0).map(|(_, counts)| counts.clone()).collect();
         let words = self.lexical.weigh_across(&query.terms, &competing, options.corpus, remote);
-        let scorer = Scorer::new(&space.gate, query, &passages, words, self.len() + remote.documents);
+        let scorer = Scorer::new(&space.gate, query, &passages, words, self.lessons() + remote.documents);
         let probe = Probe { space, scorer, remote_lessons: remote.eligible };
         let vectors = match prepared {
             Some(prepared) => prepared.lessons.clone(),
@@ -700,7 +718,7 @@ impl Ranker {
         held: &[Candidate],
         outside: &ExternalCandidates,
     ) -> bool {
-        let refused = options.filter.is_some_and(|open| open.len() < self.len());
+        let refused = options.filter.is_some_and(|open| open.len() < self.lessons());
         let is_out = |candidate: &Candidate| candidate.weight <= 0.0;
         let weighed_out = options.weight.is_some() && options.filter.is_none();
         if options.k == 0 || !(refused || weighed_out || outside.candidates.iter().any(is_out)) {
@@ -758,7 +776,7 @@ impl<'a> CandidateFeatures<'a> {
                 Source::Slot(slot) => ranker.lexical.bag(slot),
                 Source::External(at) => outside.counts.get(at).map(|counts| ranker.lexical.bag_of(counts, strangers)),
             };
-            ranker.lexical.weigh_bag(&bag.unwrap_or_default(), term_weights)
+            ranker.lexical.weigh_bag(&bag.unwrap_or_default(), ranker.lessons(), term_weights)
         };
         let bags = &*bags;
         places.map(|place| bags[place].get_or_init(|| load(place)))

@@ -53,15 +53,15 @@ impl LexicalIndex {
     #[must_use]
     pub fn overlap(&self, a: &Bag, b: &Bag) -> f32 {
         let mut known = foldhash::HashMap::default();
-        self.weigh_bag(a, &mut known).overlap(&self.weigh_bag(b, &mut known))
+        self.weigh_bag(a, self.len(), &mut known).overlap(&self.weigh_bag(b, self.len(), &mut known))
     }
 
-    /// Adds each term's idf to a bag. `known` keeps them for further bags, until the index changes.
-    pub(crate) fn weigh_bag(&self, bag: &Bag, known: &mut foldhash::HashMap<u32, f32>) -> WeightedBag {
+    /// Adds each term's idf among `total` documents to a bag. `known` keeps them until the index changes.
+    pub(crate) fn weigh_bag(&self, bag: &Bag, total: usize, known: &mut foldhash::HashMap<u32, f32>) -> WeightedBag {
         let weigh = |id: u32| {
             let term = self.term_at(id);
             let documents = term.map_or(0, |term| term.documents as usize);
-            idf(term.map_or(0.0, |term| term.background), documents.max(1), self.len().max(1))
+            idf(term.map_or(0.0, |term| term.background), documents.max(1), total.max(1))
         };
         let weighted = |&(id, count): &(u32, u32)| (id, *known.entry(id).or_insert_with(|| weigh(id)) * count as f32);
         let terms: Vec<(u32, f32)> = bag.0.iter().map(weighted).collect();
@@ -123,7 +123,7 @@ mod tests {
         fn stopping_early_does_not_change_whether_bags_overlap(texts in vec("([a-f]x ){0,12}", 2..5), min in 0f32..1.0) {
             let mut index = LexicalIndex::new();
             (0..).zip(&texts).for_each(|(slot, text)| index.add(slot, &[text]));
-            let [a, b] = [0, 1].map(|slot| index.weigh_bag(&index.bag(slot).unwrap(), &mut Default::default()));
+            let [a, b] = [0, 1].map(|slot| index.weigh_bag(&index.bag(slot).unwrap(), index.len(), &mut Default::default()));
             for min in [min, a.overlap(&b)] {
                 prop_assert_eq!(a.overlaps_by(&b, min), a.overlap(&b) >= min);
             }

@@ -1,0 +1,127 @@
+//! An example: a situation of a graded run, and what was right there. It is stored as a lesson.
+//!
+//! | field | content |
+//! | --- | --- |
+//! | `content` | the whole prompt, [`SEPARATOR`], and the answer |
+//! | `task` | the prompt without its [template](Template), which is what the indexes read |
+//! | `applies_when` | the actions before the answer, one on each line |
+//! | `domain` | the [group](Situation::group) |
+//! | `tags` | [`MARKER_TAG`], the situation's [key](Situation::key) and the project |
+//!
+//! An author's latest `Taught` claim says whether its runs still support the example, and in which *round*. Rounds are
+//! a logical clock: of a situation's supported examples, that of the highest round is current. A regrade signs no
+//! withdrawal, because the owner's would end the example for every other site, and for good.
+
+mod ranking;
+mod situation;
+mod template;
+#[cfg(test)]
+mod tests;
+
+use folklore_fixes::{step::message_words, tags::Tags};
+use folklore_protocol::{
+    Evidence, Lesson, LessonDraft, LessonError, LessonKind, Outcome, Standing,
+    lesson::{MAX_CONTENT_BYTES, MAX_TASK_BYTES},
+};
+
+pub(crate) use self::ranking::Ranking;
+pub use self::{
+    situation::{Situation, SituationKey, called_tool},
+    template::{Sample, Template},
+};
+use crate::run::{elide, one_line, shorten};
+
+/// Marks an example. It has the form of a Vault token, so that releases which know no examples quarantine them: those
+/// nodes store and forward them, but never list, inject or screen one. Redaction also keeps it out of taught lessons.
+pub const MARKER_TAG: &str = concat!("hvs", ".no-secret-upgrade-folklore-to-read-this");
+/// The `induced_by` of an example's evidence.
+pub const INDUCED_BY: &str = "example";
+/// A longer answer makes no example, because a part of it would not be right.
+pub const MAX_ANSWER_BYTES: usize = 3_000;
+/// Stands between the prompt and the answer.
+pub const SEPARATOR: &str = "\n=== answer ===\n";
+const TITLE_PROMPT_BYTES: usize = 100;
+const TITLE_ANSWER_BYTES: usize = 60;
+
+/// Whether a lesson is an example, well-formed or not.
+pub fn is_example(lesson: &LessonDraft) -> bool {
+    lesson.tags.has(MARKER_TAG)
+}
+
+/// What was right in one situation.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Example {
+    /// Shared by all answers to this situation.
+    pub key: SituationKey,
+    /// What the agent had before it.
+    pub situation: Situation,
+    /// A message or a call, written like a step's action.
+    pub answer: String,
+    /// The project's tag. Without one, the example is for every project.
+    pub project: Option<String>,
+}
+
+impl Example {
+    /// The texts must be redacted.
+    pub fn new(situation: Situation, answer: String, project: Option<String>) -> Self {
+        Self { key: situation.key(), situation, answer, project }
+    }
+
+    /// `None` unless the lesson is a well-formed example.
+    pub fn of(lesson: &LessonDraft) -> Option<Self> {
+        if !is_example(lesson) {
+            return None;
+        }
+        let (prompt, answer) = lesson.content.split_once(SEPARATOR)?;
+        Some(Self {
+            key: SituationKey::in_tags(&lesson.tags)?,
+            situation: Situation::after(lesson.applies_when.lines(), prompt),
+            answer: answer.to_owned(),
+            project: lesson.tags.projects().next().cloned(),
+        })
+    }
+
+    /// The words of a message, or the call.
+    pub fn answer_text(&self) -> &str {
+        action_text(&self.answer)
+    }
+
+    /// The lesson that stores it. `sample` has other prompts of its project.
+    pub fn to_lesson(&self, sample: &Sample, more_tags: &[String]) -> Result<Lesson, LessonError> {
+        let Situation { prompt, actions } = &self.situation;
+        let varying = sample.template_of(prompt).strip(prompt);
+        let room = MAX_CONTENT_BYTES.saturating_sub(SEPARATOR.len() + self.answer.len());
+        let whole = elide(&prompt.replace(SEPARATOR.trim(), "(answer)"), room);
+        let mut tags = vec![MARKER_TAG.to_owned(), self.key.tag()];
+        tags.extend(self.project.iter().chain(more_tags).cloned());
+        let brief = |text: &str, bytes| shorten(&one_line(text), bytes);
+        let title_answer = brief(self.answer_text(), TITLE_ANSWER_BYTES);
+        Lesson::new(LessonDraft {
+            kind: LessonKind::Strategy,
+            title: format!("{} → {title_answer}", brief(&varying, TITLE_PROMPT_BYTES)),
+            applies_when: actions.join("\n"),
+            not_when: String::new(),
+            content: format!("{whole}{SEPARATOR}{}", self.answer),
+            task: elide(&varying, MAX_TASK_BYTES),
+            domain: self.situation.group(),
+            tags,
+        })
+    }
+}
+
+/// The words of a message, or any other action as it is.
+pub fn action_text(action: &str) -> &str {
+    message_words(action).unwrap_or(action)
+}
+
+/// The evidence with which an author supports an example, or takes its support back.
+pub fn evidence(round: u32, is_supported: bool) -> Evidence {
+    let outcome = if is_supported { Outcome::Success } else { Outcome::Failure };
+    Evidence { outcome, attempts: round, ..Evidence::told(INDUCED_BY) }
+}
+
+/// The highest round in which any author supports an example. `None` if none does.
+pub fn round(standing: &Standing) -> Option<u32> {
+    standing.evidence.iter().filter(|it| it.outcome == Outcome::Success).map(|it| it.attempts).max()
+}
