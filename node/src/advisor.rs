@@ -1,4 +1,5 @@
-//! Decides which lessons a run is given at each of its events. Every route asks [`Advisor::advise`].
+//! Decides what a run is given at each of its events. Every route asks [`Advisor::advise`] for lessons, and then
+//! [`Advisor::examples`].
 //!
 //! The advisor chooses the searches of [`crate::recall`], enters the run in trials, renders the blocks and counts them.
 //! A route says what has happened and what the run has had, and keeps the result with the run's steps.
@@ -13,7 +14,11 @@ use folklore_store::sameness::identity;
 
 use crate::{
     learning::{episodes::Episodes, ingest::Ingest},
-    recall::{Activity, Audience, BUDGET, Candidate, Seen, Selection, Selector, compact, results::TrialRun},
+    recall::{
+        Activity, Audience, BUDGET, Candidate, Seen, Selection, Selector, compact,
+        examples::{ExampleAdvice, ExampleRequest},
+        results::TrialRun,
+    },
     scope::PATHS_TAG,
 };
 
@@ -76,6 +81,8 @@ pub(crate) struct Advisor<'a> {
     pub counts_usage: bool,
     /// Whether the agent has just written a lesson itself, and so need not be told it.
     pub is_own: &'a dyn Fn(&Lesson) -> bool,
+    /// A holder has left a search for lessons unanswered, so the run does not wait for it again.
+    is_holder_silent: bool,
 }
 
 impl<'a> Advisor<'a> {
@@ -90,6 +97,7 @@ impl<'a> Advisor<'a> {
             has_repository: true,
             counts_usage: true,
             is_own: &|_| false,
+            is_holder_silent: false,
         }
     }
 
@@ -127,12 +135,27 @@ impl<'a> Advisor<'a> {
         advice
     }
 
+    /// Whether the run's bank has examples on. A query-only member learns that from its search for lessons.
+    pub fn gives_examples(&self) -> bool {
+        self.audience.bank.is_some_and(|bank| self.ingest.library().has_examples(&bank))
+    }
+
+    /// The examples for a situation, if the run [gets any](Self::gives_examples). They have no trials and no results.
+    pub fn examples(&self, request: ExampleRequest<'_>) -> ExampleAdvice {
+        let advice = self.selector().eligibility.examples(request, !self.is_holder_silent);
+        if let (Some(bank), Some((text, given))) = (self.audience.bank, &advice.block) {
+            self.ingest.usage().gave_examples(bank, given.ids.len(), text);
+        }
+        advice
+    }
+
     pub fn selector(&self) -> Selector<'a> {
         self.episodes.selector(self.audience.clone())
     }
 
     /// Gives a selection, without the lessons that a trial denies to the run and those that do not fit.
     pub fn give(&mut self, mut selection: Selection) -> Advice {
+        self.is_holder_silent |= selection.note.is_some();
         if !self.has_repository {
             selection.projects.clear();
         }

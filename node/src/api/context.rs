@@ -56,6 +56,9 @@ pub struct ContextRequest {
     /// Whether to leave out the project's briefing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub matches_only: bool,
+    /// Whether to give only examples, and no lessons.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub examples_only: bool,
     /// Whether the agent itself asked. It then gets what `recall` would give; otherwise the threshold is stricter.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub explicit: bool,
@@ -102,6 +105,9 @@ pub struct ContextResponse {
     pub text: String,
     /// Ids of the lessons in the block.
     pub lessons: Vec<String>,
+    /// Ids of the examples that follow the lessons in `text`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub examples: Vec<String>,
     /// Ids of dangerous lessons that were left out because nobody has run `folklore approve` for them.
     pub held: Vec<String>,
     /// How many more lessons applied, but did not fit the budget.

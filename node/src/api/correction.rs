@@ -2,7 +2,7 @@
 
 use folklore_formats::outcomes::MAX_CORRECTION_BYTES;
 
-use super::{Answer, ApiError};
+use super::{Answer, ApiError, NoExample};
 
 /// The reply to a correction that no model will read.
 pub(crate) const NO_AUTHOR: &str = "the correction was not kept, because no model reads ended runs: configure \
@@ -12,9 +12,9 @@ pub(crate) const NO_AUTHOR: &str = "the correction was not kept, because no mode
 pub(crate) const OLDEST_LEFT_OUT: &str = "the model does not get the run's oldest corrections, because only the latest \
                                           16 are kept, within 32 KiB and for at most 30 days: send again what still holds";
 
-/// Whether a reason for "no lesson" warns the sender of a correction.
+/// Whether a reason for "no lesson" warns the sender of a correction or of an example.
 pub(crate) fn is_about_correction(reason: &str) -> bool {
-    [NO_AUTHOR, OLDEST_LEFT_OUT].contains(&reason)
+    [NO_AUTHOR, OLDEST_LEFT_OUT].contains(&reason) || NoExample::is_reason(reason)
 }
 
 /// Refuses a correction that is too long. A blank one counts as none.

@@ -1,6 +1,8 @@
 //! A grade: what a grader or a reviewer says about a run. Every route reads it into this one type.
 
+use folklore_formats::outcomes::MAX_CORRECTION_BYTES;
 use folklore_protocol::Outcome;
+use folklore_store::run::elide;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 use serde_json::{Map, Value};
@@ -42,6 +44,11 @@ pub(crate) struct Grade {
     /// corrections together, and a later one wins where they disagree.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub correction: Option<String>,
+    /// The right answer, as the agent should have given it, in at most 16 KiB. Write a call as `name {"key":"value"}`.
+    /// It becomes an example if the bank has those on. Unless the run has passed, a model reads it as a correction.
+    #[serde(default, deserialize_with = "read_expected", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub expected: Option<String>,
 }
 
 #[derive(JsonSchema)]
@@ -62,14 +69,15 @@ impl From<Outcome> for Grade {
             reason: None,
             judged_by: None,
             correction: None,
+            expected: None,
         }
     }
 }
 
 impl Grade {
     /// The names of the fields, for a route that ignores all others.
-    pub const FIELDS: [&str; 7] =
-        ["outcome", "score", "pass_mark", "reward_milli", "reason", "judged_by", "correction"];
+    pub const FIELDS: [&str; 8] =
+        ["outcome", "score", "pass_mark", "reward_milli", "reason", "judged_by", "correction", "expected"];
 
     /// An error names its field.
     pub fn from_fields(fields: Map<String, Value>) -> serde_json::Result<Self> {
@@ -79,6 +87,12 @@ impl Grade {
     /// Validates the grade, and replaces its score by an outcome, which daemons of all releases understand.
     pub fn checked(mut self) -> Answer<Self> {
         self.correction = checked_correction(self.correction)?;
+        self.expected.take_if(|text| text.trim().is_empty());
+        if self.expected.as_ref().is_some_and(|text| text.len() > MAX_CORRECTION_BYTES) {
+            return Err(ApiError::bad_request(format!(
+                "the expected answer exceeds {MAX_CORRECTION_BYTES} bytes: shorten it"
+            )));
+        }
         if [self.score, self.pass_mark].into_iter().flatten().any(|number| !number.is_finite()) {
             return Err(ApiError::bad_request("a score and its pass mark must be finite numbers"));
         }
@@ -104,6 +118,17 @@ impl Grade {
         Ok(Self { outcome, ..self })
     }
 
+    /// For a node that has a model: lets the expected answer correct a run that has not passed.
+    pub fn correct_by_expected(&mut self) {
+        if let Some(expected) = &self.expected
+            && self.outcome != Outcome::Success
+        {
+            let correction = self.correction.take().unwrap_or_default();
+            let text = format!("{correction}\nThe expected answer is: {expected}");
+            self.correction = Some(elide(text.trim_start(), MAX_CORRECTION_BYTES));
+        }
+    }
+
     pub fn known_outcome(&self) -> Option<Outcome> {
         (self.outcome != Outcome::Unknown).then_some(self.outcome)
     }
@@ -113,6 +138,15 @@ impl Grade {
         let Self { outcome, reward_milli, reason, judged_by, .. } = self.clone();
         EndRequest { run, outcome, reward_milli, reason, judged_by }
     }
+}
+
+/// A label may be a number or a Boolean, and a structured answer any JSON.
+pub(crate) fn read_expected<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    Ok(match Value::deserialize(deserializer)? {
+        Value::Null => None,
+        Value::String(text) => Some(text),
+        other => Some(other.to_string()),
+    })
 }
 
 fn unknown() -> Outcome {

@@ -35,6 +35,9 @@ pub(crate) struct LessonQuery {
     pub state: Option<LessonState>,
     /// Only lessons that wait for approval, or only those that do not.
     pub held: Option<bool>,
+    /// List the current examples instead of the lessons.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub examples: bool,
     /// The order of the lessons.
     pub sort: LessonOrder,
     /// Which 5,000 lessons of each bank to search: 0 for the latest to arrive, 1 for those before, and so on.
@@ -59,6 +62,7 @@ impl Default for LessonQuery {
             text: None,
             state: None,
             held: None,
+            examples: false,
             sort: LessonOrder::Newest,
             window: 0,
             limit: DEFAULT_LIST_LIMIT,

@@ -148,6 +148,9 @@ pub(crate) struct BankPolicy {
     /// Whether lessons keep the ordinary words and codes of a correction, although they lose customers' data.
     #[serde(default)]
     pub correction_words: bool,
+    /// Whether graded runs become examples, which come with similar tasks.
+    #[serde(default)]
+    pub examples: bool,
     /// Records accepted from one key, or from all keys of one invitation.
     pub author_quota: u32,
     /// Records accepted from all unvouched keys together. Null means no limit.
@@ -177,6 +180,8 @@ pub(crate) struct PolicyUpdate {
     pub customer_data: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub correction_words: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub examples: Option<bool>,
     pub author_quota: Option<u32>,
     pub unvouched_quota: Option<u32>,
 }

@@ -143,6 +143,7 @@ impl Members {
             trials,
             customer_data,
             correction_words: false,
+            examples: false,
             closed: self.roster.is_closed(),
             readers: list(&policy.readers),
             writers: list(&policy.writers),

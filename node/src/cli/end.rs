@@ -11,7 +11,7 @@ use super::{
     words::{count, in_bank, len, removed, replaced, with_lines},
 };
 use crate::api::{
-    Answer, Grade, GradeRequest, Graded, InBank, NO_AUTHOR, OLDEST_LEFT_OUT, OUTCOME_WORDS, parse_outcome,
+    Answer, Grade, GradeRequest, Graded, InBank, NO_AUTHOR, NoExample, OLDEST_LEFT_OUT, OUTCOME_WORDS, parse_outcome,
 };
 
 #[derive(Debug, Args)]
@@ -36,6 +36,9 @@ pub(super) struct EndArgs {
     /// What would have been right, for the model to learn from
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     correction: Option<String>,
+    /// The right answer, as the agent should have given it. It becomes an example if the bank has those on
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    expected: Option<String>,
     /// Name of the judge
     #[arg(long, value_name = "NAME")]
     judged_by: Option<String>,
@@ -47,15 +50,16 @@ fn outcomes() -> impl TypedValueParser<Value = Outcome> {
 }
 
 pub(super) async fn run(args: EndArgs, context: &mut Context) -> Answer<u8> {
-    let EndArgs { run, outcome, score, pass_mark, reward_milli, reason, correction, judged_by } = args;
+    let EndArgs { run, outcome, score, pass_mark, reward_milli, reason, correction, expected, judged_by } = args;
     let outcome = outcome.unwrap_or(Outcome::Unknown);
-    let grade = Grade { outcome, score, pass_mark, reward_milli, reason, judged_by, correction }.checked()?;
+    let grade = Grade { outcome, score, pass_mark, reward_milli, reason, judged_by, correction, expected }.checked()?;
     context.post("end", &GradeRequest::new(run, grade), shown).await
 }
 
 fn shown(Graded { ended: InBank { response: ended, bank }, site }: &Graded) -> String {
     let place = site.as_ref().map(|site| format!(" at {site}")).unwrap_or_default();
-    if ended.known && !ended.no_lesson.iter().any(|none| none.reason == NO_AUTHOR) {
+    if ended.known && !ended.no_lesson.iter().any(|none| none.reason == NO_AUTHOR || NoExample::is_reason(&none.reason))
+    {
         return format!("{} had ended so before{place} ({}, {} steps)", ended.name, ended.outcome, ended.steps);
     }
     let lessons = count(len(&ended.lessons), "lesson");
@@ -66,7 +70,8 @@ fn shown(Graded { ended: InBank { response: ended, bank }, site }: &Graded) -> S
         lines.push(format!("{} for the model: see 'folklore jobs'{place} for progress", count(ended.queued, "job")));
     }
     for none in &ended.no_lesson {
-        let label = if none.reason == OLDEST_LEFT_OUT { "warning" } else { "no lesson" };
+        let label =
+            if none.reason == OLDEST_LEFT_OUT || NoExample::is_reason(&none.reason) { "warning" } else { "no lesson" };
         lines.push(format!("{label}: {}", none.reason));
     }
     with_lines(text + &in_bank(bank.as_ref()), lines.into_iter().chain(removed(&ended.redacted)))

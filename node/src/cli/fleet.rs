@@ -16,8 +16,9 @@ use self::{options::SiteArgs, report::Report};
 use super::{Context, bank, gateway, prompt, up::home_config, words::count};
 use crate::{
     api::{
-        Answer, ApiError, BankChange, BankCreateRequest, BankInfo, BankRequest, BankState, InviteRequest, Invited,
-        JoinRequest, Joined, MemberList, NetworkHealth, PolicyUpdate, Tickets, TimeMs, ticket::TicketError,
+        Answer, ApiError, BankChange, BankCreateRequest, BankInfo, BankRequest, BankState, EXAMPLES_NEED_DECLARATION,
+        InviteRequest, Invited, JoinRequest, Joined, MemberList, NetworkHealth, PolicyUpdate, Tickets, TimeMs,
+        ticket::TicketError,
     },
     interfaces::client::{Client, typed},
     memory::advice::limitation,
@@ -64,6 +65,10 @@ pub(super) struct InitArgs {
     /// Whether the fleet's runs may hold customers' data. With 'no', lessons lose only secrets [default: yes]
     #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     customer_data: Option<bool>,
+    /// Keep the tasks and right answers of graded runs, and give agents the nearest. Needs --customer-data no
+    /// [default: off]
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    examples: Option<bool>,
     /// Name of the fleet's bank [default: this site's fleet, or else 'fleet']
     #[arg(long)]
     name: Option<String>,
@@ -106,6 +111,9 @@ async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
     let is_new = settings.bank.is_none();
     if is_new {
         args.ask(context)?;
+        if args.examples == Some(true) && args.customer_data != Some(false) {
+            return Err(ApiError::bad_request(EXAMPLES_NEED_DECLARATION));
+        }
     }
     site::apply(&mut args.site, is_new, context).await?;
     let client = context.client()?;
@@ -149,6 +157,7 @@ async fn close(client: &Client, bank: &str, args: &InitArgs, context: &mut Conte
         closed: Some(true),
         trials: args.trials,
         customer_data: args.customer_data,
+        examples: args.examples,
         ..PolicyUpdate::default()
     };
     let change: BankChange = typed(&client.post("bank/policy/set", &update).await?)?;

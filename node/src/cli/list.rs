@@ -20,6 +20,7 @@ use crate::{
     interfaces::client::{Client, typed},
 };
 
+const GIVEN_COLUMN: usize = 4;
 const ORDERS: [(&str, LessonOrder); 8] = [
     ("newest", LessonOrder::Newest),
     ("oldest", LessonOrder::Oldest),
@@ -50,6 +51,9 @@ pub(super) struct ListArgs {
     /// Only lessons that wait for 'folklore approve'
     #[arg(long)]
     held: bool,
+    /// List the examples instead: graded tasks with their right answers
+    #[arg(long, conflicts_with_all = ["kind", "domain"])]
+    examples: bool,
     /// Name or id of the bank [default: all]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
@@ -119,8 +123,22 @@ async fn preview(client: &Client, requested: Option<String>, destination: &str) 
 }
 
 pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {
-    let ListArgs { words, project: name, author, since, before, held, bank, kind, domain, sort, limit, offset, window } =
-        args;
+    let ListArgs {
+        words,
+        project: name,
+        author,
+        since,
+        before,
+        held,
+        examples,
+        bank,
+        kind,
+        domain,
+        sort,
+        limit,
+        offset,
+        window,
+    } = args;
     let mut query = LessonQuery {
         bank,
         kind,
@@ -131,12 +149,13 @@ pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {
         until: before,
         text: (!words.is_empty()).then(|| words.join(" ")),
         held: held.then_some(true),
+        examples,
         window,
         limit,
         offset,
         ..LessonQuery::default()
     };
-    let is_plain = !query.needs_scan() && sort.is_none_or(|sort| sort == LessonOrder::Id);
+    let is_plain = !examples && !query.needs_scan() && sort.is_none_or(|sort| sort == LessonOrder::Id);
     // Scripts page through `list --json`, and expect every lesson.
     query.sort = sort.unwrap_or(if is_plain && context.out.is_json() { LessonOrder::Id } else { LessonOrder::Newest });
     let answer = fetch(&query, is_plain, context).await?;
@@ -158,18 +177,30 @@ async fn fetch(query: &LessonQuery, is_plain: bool, context: &Context) -> Answer
 }
 
 fn text(page: &LessonPage, query: &LessonQuery) -> String {
+    let noun = if query.examples { "example" } else { "lesson" };
     let older = (page.unsearched > 0).then(|| {
-        format!("not searched: {}; continue with --window {}", count(page.unsearched, "older lesson"), query.window + 1)
+        format!(
+            "not searched: {}; continue with --window {}",
+            count(page.unsearched, &format!("older {noun}")),
+            query.window + 1
+        )
     });
     let is_filtered = query.needs_scan() || query.kind.is_some() || query.domain.is_some();
     let listed = match (page.lessons.is_empty(), page.total) {
-        (true, 0) if is_filtered => "no lesson matches".to_owned(),
+        (true, 0) if is_filtered => format!("no {noun} matches"),
+        (true, 0) if query.examples => "no examples yet: see 'folklore bank policy --examples'".to_owned(),
         (true, 0) => "no lessons yet: teach one with 'folklore teach \"TEXT\"'".to_owned(),
-        (true, total) => format!("no lessons on this page ({total} in all)"),
+        (true, total) => format!("no {noun}s on this page ({total} in all)"),
         (false, total) => {
-            let header = ["ID", "DATE", "PROJECT", "AUTHOR", "GIVEN", "LESSON"].map(str::to_owned).to_vec();
-            let rows = table([header].into_iter().chain(page.lessons.iter().map(row)));
-            format!("{rows}\n{}", footer(page.lessons.len(), total, page.next))
+            let header = ["ID", "DATE", "PROJECT", "AUTHOR", "GIVEN", &noun.to_uppercase()].map(str::to_owned).to_vec();
+            let rows = table([header].into_iter().chain(page.lessons.iter().map(row)).map(|mut cells| {
+                // The uses of an example are not counted.
+                if query.examples {
+                    cells.remove(GIVEN_COLUMN);
+                }
+                cells
+            }));
+            format!("{rows}\n{}", footer(page.lessons.len(), total, page.next, noun))
         }
     };
     let has_conflicts = page.lessons.iter().any(|lesson| lesson.conflict.is_some());
@@ -205,10 +236,10 @@ fn row(lesson: &ListedLesson) -> Vec<String> {
 
 fn plain_text(page: &ListResponse) -> String {
     let row = |it: &LessonSummary| vec![short_id(&it.id).to_owned(), it.state.as_str().to_owned(), it.title.clone()];
-    format!("{}\n{}", table(page.lessons.iter().map(row)), footer(page.lessons.len(), page.total, page.next))
+    format!("{}\n{}", table(page.lessons.iter().map(row)), footer(page.lessons.len(), page.total, page.next, "lesson"))
 }
 
-fn footer(shown: usize, total: u64, next: Option<usize>) -> String {
+fn footer(shown: usize, total: u64, next: Option<usize>, noun: &str) -> String {
     let next = next.map_or_else(String::new, |next| format!("; the next page: --offset {next}"));
-    format!("{shown} of {}{next}", count(total, "lesson"))
+    format!("{shown} of {}{next}", count(total, noun))
 }

@@ -12,8 +12,9 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, DEFAULT_K, DetailedHit, DetailedRecall, EmptyReason, Hit, HitExplanation, MAX_K,
-        MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest, Scope,
+        Answer, ApiError, ContextRequest, ContextResponse, DEFAULT_K, DetailedHit, DetailedRecall, EmptyReason,
+        ErrorCode, Hit, HitExplanation, MAX_K, MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest,
+        Scope,
     },
     interfaces::client,
     recall::compact,
@@ -157,6 +158,13 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
     if wants_peers && !context.out.is_json() && client::typed::<DetailedRecall>(&answer)?.peers.asked.is_empty() {
         context.out.note("folklore: no peer was asked: none is connected ('folklore peers' tells why)");
     }
+    let examples = examples_for_run(&client, &request).await?;
+    if !examples.is_empty() && (context.out.is_json() || format == Format::Text) {
+        let lessons = text(&client::typed(&answer)?);
+        let mut report: serde_json::Map<String, serde_json::Value> = client::typed(&answer)?;
+        report.insert("examples".into(), examples.as_str().into());
+        return context.show_own(&report, |_| format!("{lessons}\n\n{examples}"));
+    }
     if context.out.is_json() || format == Format::Text {
         return context.show(&answer, text);
     }
@@ -181,7 +189,29 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
         }
         context.out.text(&blocks.join("\n\n"));
     }
+    if !examples.is_empty() {
+        context.out.text(&examples);
+    }
     Ok(0)
+}
+
+/// The block of examples for a run's task. Empty if there are none.
+async fn examples_for_run(client: &client::Client, recall: &RecallRequest) -> Answer<String> {
+    if recall.run.is_none() || recall.step {
+        return Ok(String::new());
+    }
+    let request = ContextRequest {
+        query: recall.task.clone(),
+        run: recall.run.clone(),
+        examples_only: true,
+        ..ContextRequest::default()
+    };
+    match client.post("context", &request).await {
+        Ok(answer) => Ok(client::typed::<ContextResponse>(&answer)?.text),
+        // A daemon of an earlier release has no examples.
+        Err(error) if matches!(error.code, ErrorCode::BadRequest | ErrorCode::NotFound) => Ok(String::new()),
+        Err(error) => Err(error),
+    }
 }
 
 /// Renders a compact block, and reports on stderr how many hits did not fit.

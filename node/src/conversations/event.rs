@@ -55,6 +55,9 @@ pub(crate) struct Event {
     /// The reply comes before the sync and before learning. The reply to a later event that is not urgent acknowledges this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) urgent: bool,
+    /// Another prompt or result follows before the agent acts, so the reply has no examples.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) not_latest: bool,
     /// The agent may not write now, as in plan mode, so the reply does not ask it to teach or rate.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) read_only: bool,
@@ -68,7 +71,7 @@ pub(crate) struct Event {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::api::schema::Outcome>")]
     pub(crate) outcome: Option<Outcome>,
-    /// What the assistant has said since the previous event. It is recorded only if reflection is on.
+    /// What the assistant has said since the previous event. It is recorded only for reflection or examples.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) said: Vec<String>,
     /// The text of the project's instruction files. It is recorded only if reflection is on.
@@ -80,6 +83,9 @@ pub(crate) struct Event {
     /// The tag of the agent's kind of work, which the daemon derives from `operator`.
     #[serde(skip)]
     pub(crate) work: Option<String>,
+    /// Whether `operator` had any tools.
+    #[serde(skip)]
+    pub(crate) has_tools: bool,
     /// The files that the call reads or edits, and its working directory, from the project's root. They bring the
     /// lessons for their paths, and are never recorded. Without these and `origin.os`, they are read from the action.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -226,6 +232,8 @@ impl Event {
             instructions: String::new(),
             operator: None,
             work: None,
+            has_tools: false,
+            not_latest: false,
             files: Vec::new(),
             checkouts: Vec::new(),
             dropped: None,
@@ -291,6 +299,7 @@ impl Event {
         plain.checkouts.clear();
         plain.dropped = None;
         plain.read_only = false;
+        plain.not_latest = false;
         plain.origin.os = None;
         plain
     }

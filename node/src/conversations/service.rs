@@ -158,10 +158,11 @@ impl Conversations {
                 team.note_conversation();
             }
         }
-        if self.reflections.plan().is_none() {
+        if self.reflections.plan().is_none() && !self.keeps_examples(&event.origin) {
             event.drop_context();
         }
         if let Some(operator) = event.operator.take() {
+            event.has_tools = operator.has_tools();
             self.ingest.note_operator(self.bank_of(&event.origin), &operator);
             if self.is_fleet_agent(&event.origin) {
                 event.work = work_tag(&operator);
@@ -394,6 +395,11 @@ impl Conversations {
     /// The bank under which a conversation is listed and counted.
     fn bank_of(&self, origin: &Origin) -> BankId {
         self.chosen_bank(origin).ok().flatten().map_or_else(|| self.local_bank(), |bank| bank.id)
+    }
+
+    /// Whether the conversation's replies may become examples, and so must be recorded.
+    fn keeps_examples(&self, origin: &Origin) -> bool {
+        origin.bank.is_some() && self.ingest.library().has_examples(&self.bank_of(origin))
     }
 
     /// The id of the local bank. The bank is not created here, since that takes a sync.

@@ -1,5 +1,6 @@
 //! The state of one conversation, as a fold over journal entries.
 
+mod dialogue;
 mod inspect;
 mod transcript;
 
@@ -11,7 +12,12 @@ use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
 use super::{event::Origin, traces::MAX_TRACE_TURNS, verdicts::Verdicts};
-use crate::{api::Reason, learning::episodes::trial::Trial, recall::Seen, stats::usage::ConversationCounts};
+use crate::{
+    api::Reason,
+    learning::episodes::trial::Trial,
+    recall::{Seen, examples::GivenExamples},
+    stats::usage::ConversationCounts,
+};
 
 /// The number of recent steps that lessons are extracted from.
 const WINDOW_STEPS: usize = 256;
@@ -95,6 +101,9 @@ pub(super) struct Context {
     pub compacted: bool,
     /// By [`folklore_store::sameness::identity`].
     pub offers: BTreeMap<String, Offer>,
+    /// Its examples since the last compaction.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub examples: Vec<GivenExamples>,
     /// The invitation to teach and its reminders, since the last compaction.
     pub invitations: Vec<Invitation>,
     request: Option<PendingRequest>,
@@ -197,6 +206,9 @@ pub(super) enum Entry {
     Offer {
         identity: String,
         offer: Offer,
+    },
+    Examples {
+        given: GivenExamples,
     },
     Invited {
         event: String,
@@ -307,6 +319,7 @@ impl Context {
     /// Forgets what the reply to `event` carried.
     fn take_back(&mut self, event: &str) {
         self.offers.retain(|_, offer| offer.event != event);
+        self.examples.retain(|given| given.event != event);
         for offer in self.offers.values_mut() {
             offer.retracted_by.take_if(|by| by == event);
         }
@@ -322,6 +335,7 @@ impl Context {
         self.compacted = true;
         self.briefed_by = None;
         self.invitations.clear();
+        self.examples.clear();
         for offer in self.offers.values_mut() {
             offer.compacted = true;
         }
@@ -382,6 +396,7 @@ impl Session {
             Entry::Offer { identity, offer } => {
                 self.context_mut(subagent).offers.insert(identity, offer);
             }
+            Entry::Examples { given } => self.context_mut(subagent).examples.push(given),
             Entry::Invited { event } => {
                 let invitation = Invitation { event, step: self.steps };
                 self.context_mut(subagent).invitations.push(invitation);
@@ -453,6 +468,7 @@ impl Session {
             missed_briefing: false,
             compacted: false,
             offers: BTreeMap::new(),
+            examples: Vec::new(),
             invitations: Vec::new(),
             request: None,
             last_step: 0,

@@ -1,5 +1,7 @@
 //! The context service: translates the requests of SDKs, MCP and the command line for the advisor.
 
+mod examples;
+
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use folklore_fixes::{
@@ -64,6 +66,7 @@ impl Contexts {
             audience.seen.extend(self.seen(&progress.earlier_lessons)?);
         }
         if let (None, Some(bank)) = (&lease, audience.bank)
+            && !request.examples_only
             && (request.action.is_none() || request.error)
         {
             self.ingest.usage().asked(bank, &request.query);
@@ -92,8 +95,9 @@ impl Contexts {
             }
             self.deliveries.record_ids(lease, &given.iter().map(|it| it.lesson.id()).collect::<Vec<_>>())?;
         }
+        let mut response = to_response(advice);
+        self.add_examples(&advisor, request, info.as_ref(), &mut progress, &mut response)?;
         self.metrics.recalled(false, began.elapsed());
-        let response = to_response(advice);
         let usage = self.ingest.usage();
         if advisor.counts_usage
             && let Some(bank) = bank
@@ -109,6 +113,9 @@ impl Contexts {
     }
 
     fn consult(&self, advisor: &mut Advisor<'_>, request: &ContextRequest) -> Vec<Advice> {
+        if request.examples_only {
+            return Vec::new();
+        }
         let query = request.query.as_str();
         if let Some(ids) = &request.candidates {
             return vec![advisor.give(advisor.selector().among(ids.iter().filter_map(|id| self.find(id))))];

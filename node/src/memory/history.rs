@@ -12,7 +12,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{Claim, RunDigest};
+use folklore_protocol::{BankId, Claim, RunDigest};
 use folklore_store::{run::digest_hex, runs::log::Lease};
 
 pub(crate) use self::search::{Readable, RunSearches};
@@ -81,7 +81,13 @@ impl History {
         }
         let mut runs = conversations.runs(true, self.banks.view.bank)?.into_iter();
         let run = runs.find(|run| run.name == name || run.id == name).ok_or(not_a_copy)?;
-        may_erase.and_then(|()| conversations.delete_run(&run.id))?;
+        may_erase?;
+        if let (Ok(bank), Some((_, recorded))) = (run.bank.parse::<BankId>(), conversations.as_run(&run.id)?) {
+            for (digest, _) in self.jobs.stored_runs_of_conversation(&bank, recorded) {
+                self.finder.ingest.erase_examples(&bank, &digest)?;
+            }
+        }
+        conversations.delete_run(&run.id)?;
         let unsaved = self.finder.ingest.usage().erase_errors(&self.banks.home, &run.task_key);
         let run = DropRunResponse { name: run.name, id: run.id, copy_of: String::new(), steps: run.steps };
         Ok(DroppedRun { run, left: Vec::from_iter(unsaved), ..Default::default() })
@@ -119,6 +125,7 @@ impl History {
             self.reflections.erase_conversation(&name)?;
         }
         self.finder.ingest.waiting().erase(&[SourceId::Run(digest)])?;
+        self.finder.ingest.erase_examples(&found.bank.id, &digest)?;
         let mut left = archive::erase(store, &[digest])?;
         left.extend(self.finder.ingest.usage().erase_runs(home, [&found.run]));
         Ok(DroppedRun {

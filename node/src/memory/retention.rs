@@ -130,6 +130,7 @@ impl Retention {
             }
         }
         if !digests.is_empty() {
+            self.ingest.expire_example_grades(&digests)?;
             report.left = archive::erase(store, &digests)?;
         }
         Ok(report)

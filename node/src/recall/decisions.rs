@@ -1,4 +1,4 @@
-//! The pins and approvals that curators make for a whole bank, and its switches: for trials, and for
+//! The pins and approvals that curators make for a whole bank, and its switches: for trials, examples and
 //! customers' data.
 //!
 //! They form an observed-remove set: each pin or approval is a record, and an undo names the record that it ends. The
@@ -47,6 +47,9 @@ pub(crate) enum Decision {
     Description { round: u32, text: String },
     /// An owner's choice whether lessons keep the ordinary words of corrections. Ordered like `CustomerData`.
     CorrectionWords { round: u32, kept: bool },
+    /// An owner's choice whether graded runs become examples. Ordered like `CustomerData`. `declaration` is the round
+    /// that says that there is no customers' data, and a contrary one of that round or a later one ends the choice.
+    Examples { round: u32, on: bool, declaration: u32 },
 }
 
 impl Decision {
@@ -71,6 +74,11 @@ impl Decision {
 /// Whether a claim makes a pin, or may end one.
 pub(super) fn is_pin_or_undo(claim: &Claim) -> bool {
     matches!(Decision::of(claim), Some(Decision::Pin { .. } | Decision::Undo { .. }))
+}
+
+/// Whether a claim may turn examples on or off. None of these relaxes the redaction of lessons.
+pub(super) fn is_about_examples(claim: &Claim) -> bool {
+    matches!(Decision::of(claim), Some(Decision::Examples { .. } | Decision::CustomerData { possible: true, .. }))
 }
 
 /// Whether curators can decide for the members of this bank.
@@ -101,6 +109,41 @@ pub(crate) struct Decisions {
     pub customer_data: CustomerData,
     pub corrections: CorrectionRule,
     pub description: Description,
+    pub examples: ExampleSwitch,
+}
+
+/// The decisions about examples that are in force. Without any, they are off.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct ExampleSwitch {
+    choice: Option<ExampleChoice>,
+    /// The round and the record of the latest declaration that runs may hold customers' data.
+    veto: Option<(u32, RecordId)>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ExampleChoice {
+    round: u32,
+    is_off: bool,
+    declaration: u32,
+    record: RecordId,
+}
+
+impl ExampleSwitch {
+    pub fn is_on(self) -> bool {
+        self.choice.is_some_and(|it| !it.is_off && self.veto.is_none_or(|(round, _)| round < it.declaration))
+    }
+
+    /// The decision that overrides this one. `declared` is the declaration before it, which must now say "none".
+    pub fn set(self, on: bool, declared: CustomerData) -> Decision {
+        let round = self.choice.map_or(0, |it| it.round).saturating_add(1);
+        Decision::Examples { round, on, declaration: declared.round.saturating_add(u32::from(declared.is_possible)) }
+    }
+
+    /// The records from which a query-only member can tell whether examples are on.
+    pub(super) fn records(self) -> Vec<RecordId> {
+        let Some(choice) = self.choice else { return Vec::new() };
+        self.veto.map(|(_, record)| record).into_iter().chain([choice.record]).collect()
+    }
 }
 
 /// The description that is in force. Without any, it is empty.
@@ -192,6 +235,7 @@ impl Decisions {
         let mut customer_data = CustomerData::default();
         let mut corrections = CorrectionRule::default();
         let mut description = Description::default();
+        let mut examples = ExampleSwitch::default();
         for record in records {
             match Decision::of(record.claim()) {
                 Some(Decision::Pin { lesson, project, position }) if curators.may_grant(record) => {
@@ -209,6 +253,13 @@ impl Decisions {
                 }
                 Some(Decision::CustomerData { round, possible }) if curators.is_by_owner(record) => {
                     customer_data = customer_data.max(CustomerData { round, is_possible: possible });
+                    if possible {
+                        examples.veto = examples.veto.max(Some((round, record.id())));
+                    }
+                }
+                Some(Decision::Examples { round, on, declaration }) if curators.is_by_owner(record) => {
+                    let choice = ExampleChoice { round, is_off: !on, declaration, record: record.id() };
+                    examples.choice = examples.choice.max(Some(choice));
                 }
                 Some(Decision::CorrectionWords { round, kept }) if curators.is_by_owner(record) => {
                     corrections = corrections.max(CorrectionRule { round, is_strict: !kept });
@@ -227,6 +278,7 @@ impl Decisions {
             customer_data,
             corrections,
             description,
+            examples,
         };
         for (lesson, record) in approvals.into_iter().filter(|(_, record)| !undone.contains(record)) {
             decisions.approvals.entry(lesson).or_default().insert(record);

@@ -9,11 +9,13 @@ use folklore_protocol::{Event, LessonId};
 use folklore_store::{
     bank::Store,
     catalogue::Recalled,
+    example::Situation,
     memo::Memo,
     runs::log::{Lease, MAX_OPEN_RUNS, RunInfo},
 };
 use parking_lot::Mutex;
 
+use super::examples::GivenExamples;
 use crate::{api::Answer, banks::engine::EngineHandle, stats::run_ledger::RunKey};
 
 /// Near-duplicates folded into a hit that also count as delivered.
@@ -28,6 +30,9 @@ pub(crate) struct Progress {
     pub step: Option<(u64, u32)>,
     /// The lessons from before that step, so that a repeated request gets the step's own again.
     pub earlier_lessons: Vec<LessonId>,
+    pub examples: Vec<GivenExamples>,
+    /// Where its requests have led. Only a run that is not recorded yet needs this.
+    pub situation: Situation,
 }
 
 pub(crate) struct Deliveries {

@@ -17,6 +17,7 @@ pub(crate) mod deliveries;
 mod earlier_holds;
 mod eligibility;
 pub(crate) mod embedders;
+pub(crate) mod examples;
 mod findings;
 mod folding;
 mod followers;

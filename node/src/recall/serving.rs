@@ -14,7 +14,8 @@ use folklore_store::{
 
 use super::{
     Library, Recipients,
-    decisions::{has_decisions, is_pin_or_undo},
+    decisions::{has_decisions, is_about_examples, is_pin_or_undo},
+    examples,
     ranking::{Rankings, Section},
     tag_cache::{CANDIDATES, TagCache},
 };
@@ -36,14 +37,15 @@ const FRAMING_BYTES: usize = 2;
 /// Stores those of a holder's records that a query-only member keeps. Returns false if a write failed.
 ///
 /// Approvals and a bank's switches are left out. A holder could replay one that has ended, and so release a dangerous
-/// lesson or relax redaction.
+/// lesson or relax redaction. The switch for examples is kept, because a holder gets the member's tasks anyway.
 pub(super) fn keep_context<'a>(
     catalogue: &Catalogue,
     bank: &BankId,
     records: impl Iterator<Item = &'a Record>,
 ) -> bool {
     let has_results = |record: &Record| !BankResults::default().add(record).is_empty();
-    let kept = records.filter(|it| it.claim().successor().is_some() || is_pin_or_undo(it.claim()) || has_results(it));
+    let is_decision = |record: &Record| is_pin_or_undo(record.claim()) || is_about_examples(record.claim());
+    let kept = records.filter(|it| it.claim().successor().is_some() || is_decision(it) || has_results(it));
     catalogue.store_context(bank, kept.collect())
 }
 
@@ -138,6 +140,10 @@ impl Holder {
 impl Adviser for Holder {
     fn serve_search(&self, bank: &BankId, mut search: Search) -> SearchHits {
         let library = &self.library;
+        if let Some(mut found) = examples::serve(library, bank, &search) {
+            found.context = library.example_switch_records(bank);
+            return found;
+        }
         let stopped = library.stopped(bank, Recipients::OtherNodes).unwrap_or_default();
         search.exclude.extend(&stopped);
         let mut ranking = None;
@@ -170,6 +176,7 @@ impl Adviser for Holder {
         ids.extend(found.lessons.iter().map(|(lesson, _)| lesson.id()));
         let mut pins = library.pin_records(bank);
         let mut context = Context::default();
+        context.extend(library.example_switch_records(bank));
         context.extend(std::mem::take(&mut found.context));
         context.extend(ids.iter().filter_map(|id| pins.remove(id)).flatten());
         for id in &ids {
@@ -215,6 +222,12 @@ impl Library {
         }
         records.extend(context.records);
         Some((*id, claims.wrapping_add(digest), records))
+    }
+
+    fn example_switch_records(&self, bank: &BankId) -> Vec<Record> {
+        let decisions = self.bank_info(bank).and_then(|info| self.decisions(&info).ok());
+        let ids = decisions.map(|it| it.examples.records()).unwrap_or_default();
+        ids.iter().filter_map(|id| self.store.record(id).ok()?).collect()
     }
 
     fn result_records(&self, bank: &BankId, id: &LessonId) -> Vec<RecordId> {

@@ -21,7 +21,7 @@ use crate::{
     },
     learning::ingest::Ingest,
     privacy::sanitize::{brief, redacted},
-    recall::decisions::{Decisions, MAX_DESCRIPTION_BYTES},
+    recall::decisions::{Decisions, MAX_DESCRIPTION_BYTES, has_decisions},
 };
 
 pub(crate) struct Governance {
@@ -52,7 +52,8 @@ impl Governance {
         let decisions = self.ingest.library().decisions(&members.bank)?;
         let policy = members.policy(decisions.trials.is_on, decisions.customer_data.is_possible);
         let correction_words = decisions.corrections.keeps_words();
-        Ok(api::BankPolicy { description: redacted(&decisions.description.text), correction_words, ..policy })
+        let examples = decisions.examples.is_on();
+        Ok(api::BankPolicy { description: redacted(&decisions.description.text), correction_words, examples, ..policy })
     }
 
     pub fn set_policy(&self, update: &PolicyUpdate) -> Answer<BankChange> {
@@ -76,7 +77,7 @@ impl Governance {
         change.claims.extend(update.unvouched_quota.map(|records| Statement::UnvouchedQuota(records).to_claim()));
         change.claims.extend((policy != *roster.policy()).then_some(Claim::Policy(policy)));
         let decisions = self.ingest.library().decisions(&members.bank)?;
-        let Decisions { trials, customer_data, corrections, description, .. } = &*decisions;
+        let Decisions { trials, customer_data, corrections, description, examples, .. } = &*decisions;
         if let Some(text) = update.description.as_deref().map(checked_description).transpose()?
             && text != description.text
         {
@@ -93,7 +94,18 @@ impl Governance {
         if let Some(kept) = update.correction_words.filter(|kept| *kept != corrections.keeps_words()) {
             change.claims.push(corrections.set(kept).to_claim());
         }
+        if let Some(on) = update.examples {
+            if on && (!has_decisions(&members.bank) || update.customer_data.unwrap_or(customer_data.is_possible)) {
+                return Err(ApiError::bad_request(api::EXAMPLES_NEED_DECLARATION));
+            }
+            if on != examples.is_on() {
+                change.claims.push(examples.set(on, *customer_data).to_claim());
+            }
+        }
         let mut result = self.commit(&members, change)?;
+        if examples.is_on() && !result.policy.examples {
+            result.warnings.push("examples are off. Members keep those that 'folklore list --examples' shows".into());
+        }
 
         let after = self.banks.roster(&members.bank);
         let dropped = ids(members.authors.keys().filter(|key| roster.may_write(key) && !after.may_write(key)));

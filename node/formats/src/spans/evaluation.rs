@@ -23,6 +23,8 @@ pub struct Evaluation {
     pub name: String,
     /// The evaluator's reasons. May be empty.
     pub explanation: String,
+    /// The right answer, from the attribute `folklore.expected`. May be empty.
+    pub expected: String,
     /// Nanoseconds since 1970.
     pub time_ns: u64,
     label: String,
@@ -45,6 +47,7 @@ impl Evaluation {
                 run: run.unwrap_or_default(),
                 name: text("gen_ai.evaluation.name"),
                 explanation: text("gen_ai.evaluation.explanation"),
+                expected: text("folklore.expected"),
                 time_ns: span.end.max(span.start),
                 label: text("gen_ai.evaluation.score.label").trim().to_ascii_lowercase(),
                 score: text("gen_ai.evaluation.score.value").parse().ok().filter(|score: &f64| score.is_finite()),

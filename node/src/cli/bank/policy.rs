@@ -49,6 +49,9 @@ pub(in crate::cli) struct PolicyArgs {
     /// and amounts are still removed
     #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     correction_words: Option<bool>,
+    /// Keep the tasks and right answers of graded runs, and give agents the nearest. Needs --customer-data no
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    examples: Option<bool>,
     /// Records accepted from one key, or from all keys of one invitation
     #[arg(long, value_name = "N")]
     author_quota: Option<u32>,
@@ -71,6 +74,7 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
         customer_data,
         correction_words,
         author_quota,
+        examples,
         unvouched_quota,
     } = args;
     let [readers, writers, curators] =
@@ -88,6 +92,7 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
         customer_data,
         correction_words,
         author_quota,
+        examples,
         unvouched_quota,
     };
     if update == PolicyUpdate::default() {
@@ -114,6 +119,15 @@ pub(in crate::cli) fn corrections_text(policy: &BankPolicy) -> &'static str {
     }
 }
 
+/// Empty in a bank with customers' data, which can have none.
+pub(in crate::cli) fn examples_text(policy: &BankPolicy) -> &'static str {
+    match (policy.examples, policy.customer_data) {
+        (true, _) => "on: members share graded tasks and their right answers",
+        (false, false) => "off",
+        (false, true) => "",
+    }
+}
+
 fn text(policy: &BankPolicy) -> String {
     let list = |nodes: &[String]| if nodes.is_empty() { "only the owner".to_owned() } else { nodes.join("\n") };
     let quota = |records: u32| format!("{records} records");
@@ -127,6 +141,7 @@ fn text(policy: &BankPolicy) -> String {
         ("trials", trials_text(policy.trials)),
         ("customer data", customer_data_text(policy.customer_data)),
         ("corrections", corrections_text(policy)),
+        ("examples", examples_text(policy)),
         ("author quota", &quota(policy.author_quota)),
         ("unvouched quota", &policy.unvouched_quota.map_or(NONE.into(), quota)),
     ]);

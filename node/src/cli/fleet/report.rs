@@ -31,6 +31,9 @@ pub(super) struct Report {
     /// Null until the bank's policy has arrived, like `customer_data`.
     trials: Option<bool>,
     customer_data: Option<bool>,
+    examples: Option<bool>,
+    #[serde(skip)]
+    examples_text: &'static str,
     /// What lessons keep of corrections, in words.
     #[serde(skip)]
     corrections: &'static str,
@@ -65,6 +68,8 @@ impl Report {
             model: status.induction.and_then(|it| it.service),
             trials: policy.as_ref().map(|it| it.trials),
             customer_data: policy.as_ref().map(|it| it.customer_data),
+            examples: policy.as_ref().map(|it| it.examples),
+            examples_text: policy.as_ref().map_or("", bank::examples_text),
             corrections: policy.as_ref().map_or("", bank::corrections_text),
             base_url,
             ticket: None,
@@ -80,6 +85,8 @@ impl Report {
     pub fn forget_policy(&mut self) {
         self.trials = None;
         self.customer_data = None;
+        self.examples = None;
+        self.examples_text = "";
         self.corrections = "";
     }
 
@@ -102,6 +109,7 @@ impl Report {
             ("trials", self.trials.map_or("", bank::trials_text)),
             ("customer data", self.customer_data.map_or("", bank::customer_data_text)),
             ("corrections", self.corrections),
+            ("examples", self.examples_text),
             ("base URL", &self.base_url),
         ])
     }

@@ -14,6 +14,7 @@ use crate::{
         job_plan::{Models, Reading, RunFacts, plan_jobs},
         reflections::Conversation,
     },
+    privacy::readers::PRIVATE_TAG,
     stats::run_ledger::RunKey,
 };
 
@@ -25,6 +26,8 @@ pub(crate) struct Finished {
     pub key: RunKey,
     /// Its recent steps and its outcome.
     pub run: Run,
+    /// The same with the agent's messages, from which its examples are made.
+    pub dialogue: Run,
     /// What the model reads with the correction, if there is one.
     pub corrected: Option<Conversation>,
     pub facts: RunFacts,
@@ -69,7 +72,19 @@ impl Conversations {
             }
             let bank = self.target_bank(&journal.session().origin)?;
             let run = to_run(&conversation, journal.session());
-            Ok(Some(Finished { bank, key: self.run_key(journal.session()), run, corrected, facts, had_outcome }))
+            let mut dialogue = without_user(&journal.session().origin, journal.session().dialogue());
+            if self.has_left_its_project(&journal.session().origin)? {
+                dialogue.tags.push(PRIVATE_TAG.into());
+            }
+            Ok(Some(Finished {
+                bank,
+                key: self.run_key(journal.session()),
+                run,
+                dialogue,
+                corrected,
+                facts,
+                had_outcome,
+            }))
         })
     }
 

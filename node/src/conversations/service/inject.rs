@@ -3,7 +3,7 @@
 mod checkouts;
 
 use folklore_protocol::{BankId, Lesson};
-use folklore_store::sameness::identity;
+use folklore_store::{example::Situation, sameness::identity};
 
 use super::{Conversations, invitation, notice};
 use crate::{
@@ -14,8 +14,8 @@ use crate::{
         session::{Entry, Offer, Session},
     },
     learning::episodes::trial::{ToolCall, Trial},
-    privacy::sanitize::{INVITATION_START, RETRACTION_START},
-    recall::{Audience, Candidate, compact, needs, results::TrialRun},
+    privacy::sanitize::{GATEWAY_AGENT, INVITATION_START, RETRACTION_START},
+    recall::{Audience, Candidate, compact, examples::ExampleRequest, needs, results::TrialRun},
 };
 
 /// A reply, and the entries that keep its parts from being repeated.
@@ -165,6 +165,7 @@ impl Conversations {
         });
         self.consult(draft, &mut advisor, &Occasion { briefing, prompt, call, files: Some(&|| event.touched_paths()) });
         self.answer_checkouts(draft, &mut advisor, call);
+        draft.add_examples(&advisor);
     }
 
     /// Adds the advice for an occasion to the reply. Also follows a failure's disputed fixes, which are not given.
@@ -242,6 +243,30 @@ impl Conversations {
 }
 
 impl Draft<'_> {
+    /// Adds the examples for the agent's next step. A failed call leaves its situation as it was.
+    fn add_examples(&mut self, advisor: &Advisor<'_>) {
+        let Self { session, event, call, .. } = *self;
+        let is_step =
+            matches!(event.kind, Kind::Prompt { .. }) || call.is_some_and(|it| it.analysis.as_failure().is_none());
+        let is_main = event.subagent.is_none() || event.origin.unattended;
+        if !is_step || !is_main || event.not_latest || !advisor.gives_examples() {
+            return;
+        }
+        let dialogue = session.dialogue();
+        let advice = advisor.examples(ExampleRequest {
+            event: event.id.clone(),
+            situation: Situation::at_end(&session.task, &dialogue.steps),
+            earlier: &session.context(event.subagent.as_deref()).examples,
+            budget: usize::MAX,
+            may_repeat_task: event.origin.agent == GATEWAY_AGENT && session.steps == 0 && !event.has_tools,
+        });
+        self.reply.notices.extend(advice.note.map(|note| format!("Folklore got {note}")));
+        if let Some((text, given)) = advice.block {
+            self.say(&text);
+            self.entries.push(Entry::Examples { given });
+        }
+    }
+
     fn say(&mut self, text: &str) {
         let earlier = self.reply.context.take();
         self.reply.context = Some(earlier.map_or(text.to_owned(), |earlier| format!("{earlier}\n{text}")));

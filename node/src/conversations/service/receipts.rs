@@ -89,8 +89,11 @@ impl Conversations {
     fn record_reply(&self, scope: &Event, receipt: &Receipt, reply: ModelReply) -> Answer<()> {
         let mut event = event_of(scope, receipt);
         match &reply {
-            // Only reflection reads the words of a run that has no name to be graded by.
-            _ if receipt.run == 0 && !receipt.is_closed && self.reflections.plan().is_none() => {}
+            // Only reflection and examples need the words of a run that has no name to be graded by.
+            _ if receipt.run == 0
+                && !receipt.is_closed
+                && self.reflections.plan().is_none()
+                && !self.keeps_examples(&event.origin) => {}
             ModelReply::Message { text } => event.said.push(text.clone()),
             ModelReply::Calls { text } => event.said.push(redacted_action(text)),
             ModelReply::Missing => {}
@@ -128,10 +131,11 @@ impl Conversations {
         }
         let Some(text) = &reply.context else { return };
         let offered = |entry: &Entry| match entry {
-            Entry::Offer { offer, .. } if offer.was_injected() && offer.event == event.id => Some(offer.lesson),
-            _ => None,
+            Entry::Offer { offer, .. } if offer.was_injected() && offer.event == event.id => vec![offer.lesson],
+            Entry::Examples { given } => given.ids.clone(),
+            _ => Vec::new(),
         };
-        let lessons: Vec<LessonId> = entries.iter().filter_map(offered).collect();
+        let lessons: Vec<LessonId> = entries.iter().flat_map(offered).collect();
         let id = first_word(blake3::hash(text.as_bytes()));
         let kept = self.receipts.keep_text(id, text, lessons).map(|()| Some(id));
         reply.context_id = logged("store the text for a gateway", kept.map_err(Into::into));
@@ -169,7 +173,7 @@ fn first_word(hash: blake3::Hash) -> u64 {
 }
 
 /// An action as a conversation's journal would have it.
-fn redacted_action(action: &str) -> String {
+pub(super) fn redacted_action(action: &str) -> String {
     let kind = Kind::Tool { action: action.to_owned(), observation: String::new() };
     let mut event = Event::new(String::new(), Origin::default(), kind);
     event.redact();

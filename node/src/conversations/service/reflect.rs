@@ -28,12 +28,14 @@ pub(super) const PART_STEPS: u32 = 128;
 impl Conversations {
     /// Records the assistant's words and the instruction files that came with an event, unless they are known.
     pub(super) fn record_context(&self, journal: &mut Journal, event: &Event) -> Answer<()> {
-        if !journal.exists() || journal.session().has_recorded(&event.id) || self.reflections.plan().is_none() {
+        let reflects = self.reflections.plan().is_some();
+        let is_needed = reflects || (!event.said.is_empty() && self.keeps_examples(&event.origin));
+        if !journal.exists() || journal.session().has_recorded(&event.id) || !is_needed {
             return Ok(());
         }
         let session = journal.session();
         let mut entries = Vec::new();
-        if !event.instructions.is_empty() && event.instructions != session.instructions {
+        if reflects && !event.instructions.is_empty() && event.instructions != session.instructions {
             entries.push(Entry::Instructions { text: event.instructions.clone() });
         }
         // A client reports its last message at a stop, and its transcript may have that only later.

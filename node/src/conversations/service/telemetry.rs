@@ -11,7 +11,7 @@ use folklore_fixes::step::StepStatus;
 use folklore_store::run::{Run, Step};
 use tokio_util::sync::CancellationToken;
 
-use super::{Conversations, logged, tool_call};
+use super::{Conversations, logged, receipts::redacted_action, tool_call};
 use crate::{
     activity::Pacer,
     api::{Answer, ApiError},
@@ -100,6 +100,18 @@ impl Conversations {
         self.route_to_team(&mut origin);
         let conversation = origin.run_id();
         let run = trace.into_run();
+        // A run that is graded before its last call has a result has that call as its answer.
+        let open_call = match run.steps.last() {
+            Some(step)
+                if !may_end
+                    && step.is_call()
+                    && step.status() == StepStatus::Running
+                    && self.keeps_examples(&origin) =>
+            {
+                Some(redacted_action(&step.action))
+            }
+            _ => None,
+        };
         let events = self.journals.with(&conversation, |journal| {
             if !journal.exists() {
                 // No lesson can reach this agent, so it belongs to neither side of the control group.
@@ -126,6 +138,10 @@ impl Conversations {
             } else {
                 follow_up.writes.run(&self.episodes);
             }
+        }
+        if let Some(text) = open_call {
+            self.journals
+                .with(&conversation, |journal| Ok(journal.append(vec![Entry::Answer { text, is_call: true }])?))?;
         }
         Ok(origin)
     }

@@ -44,7 +44,8 @@ pub(super) async fn grade(body: Body, outcome: Option<Outcome>) -> Result<Grade,
     let Received::Whole(bytes) = receive(body).await? else { return Err(ApiError::bad_request(SHAPE).into()) };
     let text = String::from_utf8_lossy(&bytes);
     let parsed = check_values(&bytes).ok().and_then(|()| serde_json::from_slice::<Map<String, Value>>(&bytes).ok());
-    let needed: &[&str] = if outcome.is_some() { &["correction"] } else { &["correction", "outcome", "score"] };
+    let needed: &[&str] =
+        if outcome.is_some() { &["correction", "expected"] } else { &["correction", "expected", "outcome", "score"] };
     if parsed.is_none() && mentions_field(&text, needed) {
         return Err(ApiError::bad_request(SHAPE).into());
     }

@@ -102,6 +102,10 @@ pub(super) fn send(
     if let Some(failure) = &call.dropped {
         report(&mut batch, format!("{}-dropped", call.event_id(last)), event_of_result(failure, None), last);
     }
+    // Examples are for the step that the model is about to take.
+    for (event, reply) in batch.events.iter_mut().rev().skip(1) {
+        event.not_latest = reply.is_some();
+    }
     if is_compacted {
         report(&mut batch, format!("{}-compacted", call.event_id(last)), Kind::Compacted, last);
     }

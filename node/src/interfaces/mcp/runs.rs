@@ -173,8 +173,12 @@ pub(super) struct EndRun {
     pass_mark: Option<f64>,
     /// Evidence for the outcome
     reason: Option<String>,
-    /// The right answer
+    /// A rule
     correction: Option<String>,
+    /// Right answer
+    #[serde(default, deserialize_with = "api::read_expected")]
+    #[schemars(with = "Option<String>")]
+    expected: Option<String>,
     /// Also return a prompt for more lessons
     #[serde(default)]
     reflect: bool,
@@ -185,11 +189,12 @@ impl Tool for EndRun {
     const IF_NOT_FOUND: &str = USE_A_HANDLE;
 
     async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
-        let Self { run, outcome, score, pass_mark, reason, correction, reflect } = self;
+        let Self { run, outcome, score, pass_mark, reason, correction, expected, reflect } = self;
         let outcome = api::read_outcome(outcome.unwrap_or_default())
             .map_err(|error| ApiError::bad_request(format!("outcome: {error}")))?;
         let judged_by = Some("self".into());
-        let grade = api::Grade { score, pass_mark, reason, correction, judged_by, ..outcome.into() }.checked()?;
+        let grade =
+            api::Grade { score, pass_mark, reason, correction, expected, judged_by, ..outcome.into() }.checked()?;
         let ended = target.backend.execute(api::GradeRequest::new(run, grade)).await?;
         let mut summary = format!("Ended run {}. {}", ended.name, learned(&ended.lessons));
         if ended.no_lesson.iter().any(|none| none.reason == api::NO_AUTHOR) {
@@ -197,6 +202,9 @@ impl Tool for EndRun {
         }
         if ended.no_lesson.iter().any(|none| none.reason == api::OLDEST_LEFT_OUT) {
             summary += &format!(" Warning: {}.", api::OLDEST_LEFT_OUT);
+        }
+        for none in ended.no_lesson.iter().filter(|none| api::NoExample::is_reason(&none.reason)) {
+            summary += &format!(" Warning: {}.", none.reason);
         }
         Ok(match (reflect, ended.outcome) {
             (false, _) => summary,

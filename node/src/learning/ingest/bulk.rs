@@ -21,6 +21,7 @@ use folklore_store::{
 use super::{
     dry_run::DryRun,
     error::Result,
+    examples::GradedRun,
     extract::{Backend, is_label_free},
     import_history::ImportLog,
     pipeline::{Pipeline, Report},
@@ -77,6 +78,10 @@ pub(crate) struct Bulk<'a> {
     repeats_labels: bool,
     /// The storage keys of the runs that have a correction.
     corrected: BTreeSet<RunDigest>,
+    /// The expected answer of the next run.
+    expected: Option<String>,
+    /// The runs that may give examples after the next flush, each with its storage key and its expected answer.
+    graded: Vec<(RunDigest, Run, Option<String>)>,
     /// Runs that already have a job. Loaded on demand.
     queued_runs: Option<BTreeSet<RunDigest>>,
 }
@@ -112,6 +117,8 @@ impl<'a> Bulk<'a> {
             overruled: Vec::new(),
             repeats_labels: false,
             corrected: BTreeSet::new(),
+            expected: None,
+            graded: Vec::new(),
             queued_runs: None,
         }
     }
@@ -187,12 +194,31 @@ impl<'a> Bulk<'a> {
         self.corrected.insert(run_in_bank(&self.bank, run));
     }
 
+    /// Gives the next run its expected answer.
+    pub fn expect(&mut self, answer: String) {
+        self.expected = Some(answer);
+    }
+
+    pub fn note_redactions(&mut self, redactions: Redactions) {
+        self.redactions.merge(redactions);
+    }
+
     /// Adds a tidy run. A label `from_table` replaces any earlier one; other labels replace only a model's verdict.
     pub fn add_run(&mut self, mut run: Run, from_table: bool) -> Result<(), Rejected> {
         self.offered += 1;
         self.redactions.sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let digest = run_in_bank(&self.bank, &run.digest());
         let outcome = Outcome::from(run.outcome.status);
+        let expected = self.expected.take();
+        let is_graded = outcome != Outcome::Unknown || expected.is_some();
+        // Also for a run that is stored already, so that a repeated import completes an interrupted one.
+        if is_graded
+            && self.pipeline.dry.is_none()
+            && !run.is_private()
+            && self.ingest.concerns_examples(&self.bank, &digest, expected.is_some())
+        {
+            self.graded.push((digest, run.clone(), expected));
+        }
         let is_usable_trace = trace::is_trace(&run) && trace::has_procedures(&run);
         // Traces of one question mostly take the same approach, so only the first is worth a model call.
         let is_repeat = is_usable_trace && !self.traced.insert(task_in_bank(&self.bank, &run.task_key));
@@ -327,9 +353,22 @@ impl<'a> Bulk<'a> {
         }
         let plans: Vec<JobPlan> = rows.iter().zip(&runs).map(|(row, run)| self.plan(&row.digest, run)).collect();
         self.pipeline.add_runs(rows, &runs, &plans, &self.backend);
-        let report = self.pipeline.finish();
+        let mut report = self.pipeline.finish()?;
+        self.store_examples(&mut report)?;
         self.room = LessonRoom::of_new_batch(self.ingest, &self.bank);
-        report
+        Ok(report)
+    }
+
+    fn store_examples(&mut self, report: &mut Report) -> Result<()> {
+        for (digest, run, expected) in take(&mut self.graded) {
+            // The store may have kept another label.
+            let Some(outcome) = self.ingest.store.run_outcome(&digest) else { continue };
+            let graded = GradedRun { digest, earlier: &[], run: &run, outcome, expected: expected.as_deref() };
+            if let Some(reason) = self.ingest.grade_examples(&self.bank, &graded, self.pipeline.log)? {
+                report.explain(&run.source, reason.as_str());
+            }
+        }
+        Ok(())
     }
 
     fn relabel(&mut self, change: Relabel) -> Result<Vec<Claim>> {

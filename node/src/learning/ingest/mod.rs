@@ -9,6 +9,7 @@ mod damage;
 mod dedup;
 mod dry_run;
 mod error;
+mod examples;
 mod extract;
 mod import_history;
 mod imports;
@@ -47,6 +48,7 @@ pub(crate) use self::{
     damage::Damage,
     dry_run::prompt_view,
     error::IngestError,
+    examples::{ExampleRow, GradedRun},
     extract::{Backend, is_label_free},
     import_history::{Entry, ImportHistory, ImportLog, Reflected},
     personal::SharedRule,

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 
 use super::{
     error::{IngestError, Result},
+    examples::Streaks,
     imports::Imports,
     origins::Origins,
     provenance_index::ProvenanceIndex,
@@ -46,6 +47,8 @@ pub(crate) struct Ingest {
     pub(super) provenance: Arc<ProvenanceIndex>,
     /// Held while the links between a lesson and its sources change.
     pub(super) linking: Arc<Mutex<()>>,
+    /// Held while examples are compared with the bank and committed.
+    pub(super) example_streaks: Arc<Mutex<Streaks>>,
     pub(super) library: Library,
     pub imports: Arc<Imports>,
     /// Held from reading this node's unpublished results until they are committed.
@@ -80,6 +83,7 @@ impl Ingest {
             home: home.dir().into(),
             provenance: Arc::default(),
             linking: Arc::default(),
+            example_streaks: Arc::default(),
             library,
             imports: Arc::default(),
             publishing: Arc::default(),

@@ -10,6 +10,7 @@ use folklore_fixes::step::StepKind;
 use folklore_protocol::{Claim, Lesson};
 use folklore_store::{
     bank::Store,
+    example,
     redact::{Allow, Class, Classes, RULES_VERSION, redact},
     run::{Run, Step, digest_hex},
     runs::log::RunError,
@@ -80,8 +81,11 @@ impl Audit {
         let fields = lesson.fields();
         let texts =
             [&fields.title, &fields.applies_when, &fields.not_when, &fields.content, &fields.task, &fields.domain];
-        let supplied = private_values_of(fields, is_automatic || notes::is_note(&fields.tags));
-        let texts = texts.into_iter().chain(&fields.tags).map(String::as_str);
+        // An example keeps its run's values on purpose.
+        let is_strict = (is_automatic || notes::is_note(&fields.tags)) && !example::is_example(fields);
+        let supplied = private_values_of(fields, is_strict);
+        let texts =
+            texts.into_iter().chain(fields.tags.iter().filter(|tag| *tag != example::MARKER_TAG)).map(String::as_str);
         self.scan_for(Classes::ALL, &|| format!("lesson {}", lesson.id()), texts, supplied);
     }
 

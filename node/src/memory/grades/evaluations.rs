@@ -195,15 +195,19 @@ fn undecided(evaluation: &Evaluation) -> String {
 fn to_submission(evaluations: Vec<(Evaluation, bool)>) -> Submission {
     let mut verdicts = Verdicts::default();
     let mut explanations = Vec::new();
+    let mut expected = None;
     for (evaluation, has_passed) in evaluations {
         // The traces of a chat's turns form one run, and each has its own verdicts.
         let criterion = digest(&[&evaluation.run, &evaluation.name]);
         verdicts.add(Verdict { criterion, at_ns: evaluation.time_ns, has_passed });
+        if !has_passed && !evaluation.expected.trim().is_empty() {
+            expected = Some(elide(&redacted(&clean(&evaluation.expected)), MAX_CORRECTION_BYTES));
+        }
         if !has_passed && !evaluation.explanation.trim().is_empty() {
             explanations.push(evaluation.explanation);
         }
     }
-    let mut grade = Grade::from(verdicts.outcome());
+    let mut grade = Grade { expected, ..verdicts.outcome().into() };
     if !explanations.is_empty() {
         grade.correction = Some(elide(&redacted(&clean(&explanations.join("\n\n"))), MAX_CORRECTION_BYTES));
     }

@@ -131,9 +131,11 @@ impl Grades {
             if grade.outcome == Outcome::Success {
                 // The failure that it explains has been overruled.
                 grade.correction = None;
+                grade.expected = None;
             }
         }
         let outcome = grade.known_outcome().unwrap_or(before.outcome);
+        let has_expected = grade.expected.is_some();
         let id = NameHash::of(&before.origin.run_id());
         let event = Event::new("end".into(), before.origin, Kind::SessionEnd);
         let ending = Ending { event, answer: None, judge: None, correction: None, grade: Some(grade) };
@@ -151,7 +153,7 @@ impl Grades {
             digest: ended.run.unwrap_or_default(),
             steps: before.steps,
             state: String::new(),
-            known: before.has_ended && outcome == before.outcome && queued == 0,
+            known: before.has_ended && outcome == before.outcome && queued == 0 && !has_expected,
             lessons: Vec::new(),
             replaced: Vec::new(),
             queued,

@@ -122,7 +122,7 @@ impl History {
             let Some(lesson) = self.banks.catalogue.lesson(id)? else { continue };
             let Some(example) = Example::of(&lesson) else { continue };
             let prompt = shown_text(&example.situation.prompt);
-            shown.push(api::RunExample { id: id.to_string(), prompt, answer: shown_text(&example.answer) });
+            shown.push(api::RunExample { id: id.to_string(), prompt, answer: shown_text(example.answer_text()) });
         }
         Ok(shown)
     }

@@ -117,6 +117,7 @@ impl Importer {
         }
         if !runs.is_empty() {
             self.ingest.waiting().erase(&Vec::from_iter(runs.iter().copied().map(SourceId::Run)))?;
+            self.ingest.expire_example_grades(&runs)?;
             done.warnings.extend(archive::erase(&banks.store, &Vec::from_iter(runs))?);
         }
         entry.is_undone = true;

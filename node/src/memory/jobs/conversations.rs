@@ -9,7 +9,7 @@ use crate::{
     banks::archive,
     conversations::{Conversations, Ended, Ending, Finished, Judge},
     learning::{
-        ingest::{Backend, unattended},
+        ingest::{Backend, GradedRun, unattended},
         job_plan::{Models, RunFacts, plan_jobs},
     },
     privacy::sanitize::Redactions,
@@ -24,24 +24,31 @@ impl Jobs {
     /// Without a judge, a labelled run goes to the configured model, or else to the rules for outcomes. Its fixes were
     /// learned and counted while it ran.
     pub fn end_conversation(&self, conversations: &Conversations, mut ending: Ending) -> Answer<Ended> {
-        let Grade { correction, reason, judged_by, reward_milli, .. } = ending.take_grade()?;
+        let mut grade = ending.take_grade()?;
         let Ending { mut event, answer, judge, .. } = ending;
         let models = match judge {
             Some(judge) => self.backend_of(judge)?.plan().map(Models::requested).unwrap_or_default(),
             None => self.reflections.models(),
         };
+        let has_model = models.author().is_some();
+        if has_model {
+            grade.correct_by_expected();
+        }
+        let is_new_grade = grade.known_outcome().is_some() || grade.expected.is_some();
+        let Grade { correction, expected, reason, judged_by, reward_milli, .. } = grade;
         let answer = conversations.last_answer(&event.origin)?.or(answer);
         event.said.extend(answer.clone());
         let mut ended = Ended::default();
         if correction.is_some() {
             // Replaced once the correction is queued.
-            ended.warning = Some(if models.author().is_some() { EXPIRED } else { NO_AUTHOR }.into());
+            ended.warning = Some(if has_model { EXPIRED } else { NO_AUTHOR }.into());
         }
         let finished =
             conversations.finish(event, &models, correction.is_some(), reason.as_deref().unwrap_or_default())?;
         let Some(finished) = finished else { return Ok(ended) };
-        let Finished { bank, key, mut run, corrected, facts, had_outcome } = finished;
-        let is_stored = facts.is_graded() || (models.is_requested && facts.has_steps && corrected.is_none());
+        let Finished { bank, key, mut run, dialogue, corrected, facts, had_outcome } = finished;
+        let is_stored =
+            facts.is_graded() || expected.is_some() || (models.is_requested && facts.has_steps && corrected.is_none());
         if !is_stored && corrected.is_none() {
             return Ok(ended);
         }
@@ -56,10 +63,21 @@ impl Jobs {
             versions.push((archive::run_in_bank(&bank, &run.digest()), run));
         }
         let runs = versions.iter().map(|(_, run)| run.digest()).collect();
+        let mut example_warning = None;
         if is_stored && let Some((digest, run)) = versions.pop() {
             self.ingest.library().ledger.link(&key, digest)?;
             self.ingest.usage().ended.link(&key, digest);
-            self.store_run(&bank, digest, &Run { outcome, ..run }, facts, &models)?;
+            let run = Run { outcome, ..run };
+            if is_new_grade {
+                let earlier = if had_outcome { self.stored_versions(&bank, &run) } else { Vec::new() };
+                let earlier: Vec<RunDigest> = earlier.into_iter().map(|(digest, _)| digest).collect();
+                let outcome = run.outcome.status.into();
+                let graded =
+                    GradedRun { digest, earlier: &earlier, run: &dialogue, outcome, expected: expected.as_deref() };
+                example_warning =
+                    self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
+            }
+            self.store_run(&bank, digest, &run, facts, &models)?;
             ended.run = Some(digest_hex(&digest));
         }
         if let (Some(mut conversation), Some(correction), Some(model)) = (corrected, correction, models.author()) {
@@ -68,6 +86,7 @@ impl Jobs {
             ended.queued = Some(queued.jobs);
             ended.warning = queued.warning;
         }
+        ended.warning = ended.warning.or(example_warning);
         Ok(ended)
     }
 

@@ -10,6 +10,7 @@ use folklore_protocol::{BankId, Claim, Lesson, LessonId, Record, Standing, State
 use folklore_store::{
     bank::BankInfo,
     catalogue::{Listed, Wish},
+    example::Example,
     sameness::Advice,
 };
 
@@ -21,7 +22,7 @@ use crate::{
         views::{to_author, to_summary},
     },
     privacy::{personal::PERSONAL_TAG, sanitize::redacted},
-    recall::{Audience, Recipients, review::Parties},
+    recall::{Audience, Danger, Recipients, review::Parties},
     workspace::project,
 };
 
@@ -65,6 +66,7 @@ impl Lessons {
         let banks = self.banks.preferred(query.bank.as_deref())?;
         let options = Wish { kinds: query.kind.into_iter().collect(), domain: query.domain.clone(), ..Wish::default() };
         let Rows { mut rows, total, unsearched } = match query.sort {
+            _ if query.examples => self.example_rows(query, &banks)?,
             LessonOrder::Id => self.rows_by_id(query, options, &banks)?,
             _ => self.rows_in_window(query, &options, &banks)?,
         };
@@ -81,7 +83,9 @@ impl Lessons {
                     None => ProjectFilter::NamePart(name.to_lowercase()),
                 });
                 rows.retain(|row| is_of_project(&row.listed.lesson, project.as_ref()) && self.passes(row, query));
-                let groups = self.sorted(self.fold(rows), query.sort);
+                let groups =
+                    if query.examples { rows.into_iter().map(|row| vec![row]).collect() } else { self.fold(rows) };
+                let groups = self.sorted(groups, query.sort);
                 let total = groups.len();
                 (groups.into_iter().skip(query.offset).take(query.limit).collect(), total)
             }
@@ -108,6 +112,27 @@ impl Lessons {
             }
         }
         Ok(Rows { rows, total: Some(total), unsearched: 0 })
+    }
+
+    /// One page of the current examples, the latest to arrive first. With a filter or another order, one window.
+    fn example_rows<'a>(&self, query: &LessonQuery, banks: &'a [BankInfo]) -> Answer<Rows<'a>> {
+        let of_bank =
+            |bank: &'a BankInfo| self.banks.catalogue.example_ids(&bank.id).into_iter().rev().map(move |id| (bank, id));
+        let all: Vec<_> = banks.iter().flat_map(of_bank).collect();
+        let is_page = !query.needs_scan() && query.sort == LessonOrder::Newest;
+        let (start, count) = if is_page {
+            (query.offset, query.limit)
+        } else {
+            (query.window.saturating_mul(LESSON_WINDOW), LESSON_WINDOW)
+        };
+        let mut rows = Vec::new();
+        for &(bank, id) in all.iter().skip(start).take(count) {
+            if let Some(listed) = self.recallable(&bank.id, &id)? {
+                rows.extend(self.row(listed, bank)?);
+            }
+        }
+        let unsearched = if is_page { 0 } else { all.len().saturating_sub(start.saturating_add(count)) };
+        Ok(Rows { rows, total: is_page.then_some(all.len()), unsearched })
     }
 
     /// The query's window of each bank, still to be filtered, folded and sorted.
@@ -258,6 +283,10 @@ impl Lessons {
 
     /// The danger for which a lesson waits for approval.
     pub(super) fn held(&self, lesson: &Lesson) -> Option<String> {
+        if let Some(example) = Example::of(lesson) {
+            // Only an example's answer can be dangerous.
+            Danger::of(example.answer_text(), &[])?;
+        }
         self.review.approvals.holds(lesson).map(|danger| danger.to_string())
     }
 

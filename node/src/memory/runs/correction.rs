@@ -1,6 +1,6 @@
 //! Ends a run with its grade, or gives a run that has ended a new outcome or a correction.
 
-use folklore_protocol::{Outcome, RunDigest};
+use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::{
     bank::{BankInfo, Store},
     run::{MAX_REASON_BYTES, Run, digest_hex, elide},
@@ -11,13 +11,38 @@ use super::{Runs, convert::to_outcome};
 use crate::{
     api::{self, Answer, ApiError, NO_AUTHOR},
     banks::archive,
-    learning::reflections::Conversation,
+    learning::{ingest::GradedRun, reflections::Conversation},
     privacy::sanitize::Redactions,
 };
 
 impl Runs {
     /// Gives a checked grade to the run with this handle or digest.
-    pub fn grade(&self, run: String, grade: api::Grade) -> Answer<api::InBank<api::EndResponse>> {
+    pub fn grade(&self, run: String, mut grade: api::Grade) -> Answer<api::InBank<api::EndResponse>> {
+        let has_model = self.reflections.correction_plan().is_some();
+        if has_model {
+            grade.correct_by_expected();
+        }
+        let expected = grade.expected.take();
+        let is_graded = grade.known_outcome().is_some() || expected.is_some();
+        let mut ended = self.store_grade(run, grade)?;
+        let response = &mut ended.response;
+        if is_graded
+            && let Some(bank) = ended.bank.as_ref().and_then(|label| label.bank.parse::<BankId>().ok())
+            && let Some(digest) = archive::parse_digest(&response.digest)
+            && self.ingest.concerns_examples(&bank, &digest, expected.is_some())
+            && let Some(row) = self.banks.store.run(&digest)?
+        {
+            let run = archive::decode(&row)?;
+            response.known &= expected.is_none() || expected == self.ingest.run_examples(&digest).expected;
+            let graded =
+                GradedRun { digest, earlier: &[], run: &run, outcome: response.outcome, expected: expected.as_deref() };
+            let warning = self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
+            response.no_lesson.extend(warning.map(|reason| api::NoLesson { run: run.source, reason }));
+        }
+        Ok(ended)
+    }
+
+    fn store_grade(&self, run: String, grade: api::Grade) -> Answer<api::InBank<api::EndResponse>> {
         let request = grade.to_end_request(run);
         if grade.correction.is_none() && self.is_agents_own_end(&request)? {
             return self.end(request);

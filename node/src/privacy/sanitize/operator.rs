@@ -57,6 +57,10 @@ impl OperatorText {
         }
     }
 
+    pub fn has_tools(&self) -> bool {
+        !self.tools.is_empty()
+    }
+
     pub fn prompt(&self) -> &str {
         &self.prompt
     }

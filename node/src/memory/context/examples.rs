@@ -1,0 +1,69 @@
+//! Describes a request of an SDK, MCP or the command line to the advisor as a situation, which may get examples.
+
+use folklore_store::{example::Situation, run::Step, runs::log::RunInfo};
+
+use super::Contexts;
+use crate::{
+    advisor::Advisor,
+    api::{Answer, ContextRequest, ContextResponse},
+    memory::runs::to_run,
+    recall::{deliveries::Progress, examples::ExampleRequest},
+};
+
+impl Contexts {
+    /// Adds the examples to a response that has its lessons.
+    pub(super) fn add_examples(
+        &self,
+        advisor: &Advisor<'_>,
+        request: &ContextRequest,
+        run: Option<&RunInfo>,
+        progress: &mut Progress,
+        response: &mut ContextResponse,
+    ) -> Answer<()> {
+        if request.candidates.is_some() || request.error || !advisor.gives_examples() {
+            return Ok(());
+        }
+        let Some(situation) = self.situation(request, run, progress)? else { return Ok(()) };
+        let mut event = String::new();
+        if let Some(run) = run {
+            let lease = format!("{} ", run.lease);
+            event = format!("{lease}{} {}", run.steps, situation.key().tag());
+            // A repeated request gets its examples again, and an agent that has resumed the run has seen none.
+            progress.examples.retain(|given| given.event != event && given.event.starts_with(&lease));
+        }
+        let used = response.text.chars().count() + 1;
+        let budget = request.budget.map_or(usize::MAX, |budget| budget.saturating_sub(used));
+        let earlier = &progress.examples;
+        let advice = advisor.examples(ExampleRequest { event, situation, earlier, budget, may_repeat_task: false });
+        response.note = response.note.take().or(advice.note);
+        if let Some((text, given)) = advice.block {
+            response.text = if response.text.is_empty() { text } else { format!("{}\n{text}", response.text) };
+            response.examples = given.ids.iter().map(ToString::to_string).collect();
+            progress.examples.push(given);
+        }
+        Ok(())
+    }
+
+    /// `None` after a failed call, which leaves the situation as it was, and after the agent's last words.
+    fn situation(
+        &self,
+        request: &ContextRequest,
+        run: Option<&RunInfo>,
+        progress: &mut Progress,
+    ) -> Answer<Option<Situation>> {
+        let Some(action) = &request.action else {
+            progress.situation = Situation::new(&folklore_formats::task::unescaped(&request.query));
+            return Ok(Some(progress.situation.clone()));
+        };
+        let step = Step { action: action.clone(), observation: request.query.clone(), ..Step::default() };
+        let has_acted = progress.situation.advance(&step);
+        let acts_next = if step.is_message() { !step.observation.trim().is_empty() } else { has_acted };
+        if !acts_next {
+            return Ok(None);
+        }
+        let Some(run) = run else { return Ok(Some(progress.situation.clone())) };
+        // The log also has the steps for which the agent did not ask.
+        let recorded = to_run(self.banks.store.checkpoint(&run.name)?);
+        Ok(Some(Situation::at_end(&folklore_formats::task::unescaped(&recorded.task), &recorded.steps)))
+    }
+}

@@ -1,0 +1,140 @@
+//! Chooses the [examples](folklore_store::example) that a run is given, within a bound for the whole run.
+
+mod block;
+mod remote;
+#[cfg(test)]
+mod tests;
+
+use folklore_protocol::{BankId, LessonId};
+use folklore_store::{
+    catalogue::{ExampleQuery, NearestExamples, RemoteHits, StoredExample},
+    example::{Situation, called_tool},
+};
+use serde::{Deserialize, Serialize};
+
+use self::block::Layout;
+pub(super) use self::remote::serve;
+use super::{Danger, Eligibility, Library, kind_of_work::Fit, network_recall::RERANK_UNASKED};
+use crate::privacy::sanitize::{redacted, without_markers};
+
+const MAX_EXAMPLES: usize = 5;
+/// The characters of all of a run's examples. Added text stays in a conversation.
+const RUN_CHARS: usize = 16_000;
+const TASK_CHARS: usize = 4_000;
+/// A step gets one part in this many of what is left, so that late steps get examples too.
+const STEP_PARTS: usize = 14;
+const MIN_STEP_CHARS: usize = 550;
+/// Another agent's example must be this near. That agent may be this one before its prompt was rewritten.
+const MIN_OTHER_AGENT_SCORE: f32 = 0.65;
+
+/// One block of examples that a run has had.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct GivenExamples {
+    /// The event whose reply carried it.
+    pub event: String,
+    pub ids: Vec<LessonId>,
+    pub chars: usize,
+}
+
+/// A point in a run at which its agent is about to act.
+pub(crate) struct ExampleRequest<'a> {
+    pub event: String,
+    pub situation: Situation,
+    pub earlier: &'a [GivenExamples],
+    /// The caller's own limit in characters.
+    pub budget: usize,
+    /// The block ends the prompt of a model that has no tools, so the task may be repeated after it.
+    pub may_repeat_task: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct ExampleAdvice {
+    /// The text for the model, and what the run must remember of it.
+    pub block: Option<(String, GivenExamples)>,
+    /// Says that a holder did not answer.
+    pub note: Option<String>,
+}
+
+impl Library {
+    /// Whether a bank's policy has examples on. A policy that cannot be read has not.
+    pub fn has_examples(&self, bank: &BankId) -> bool {
+        let Some(info) = self.bank_info(bank).filter(|info| !info.is_public()) else { return false };
+        // A shard that this node holds has all decisions. Of any other, it knows only what holders have sent.
+        let held = info.shards().into_iter().find(|shard| self.catalogue.query_only(&shard.id).is_none());
+        self.decisions(&held.unwrap_or(info)).is_ok_and(|decisions| decisions.examples.is_on())
+    }
+}
+
+impl Eligibility<'_> {
+    /// The nearest examples that are new to the run. No weaker one takes the place of one that it has had.
+    pub fn examples(&self, request: ExampleRequest<'_>, may_ask_holders: bool) -> ExampleAdvice {
+        let left = RUN_CHARS.saturating_sub(request.earlier.iter().map(|it| it.chars).sum());
+        let situation = request.situation.map(|text| redacted(&without_markers(text)));
+        if left < MIN_STEP_CHARS || situation.prompt.is_empty() {
+            return ExampleAdvice::default();
+        }
+        let mut remote = RemoteHits::default();
+        let mut note = None;
+        let project = self.projects().first();
+        if may_ask_holders
+            && !self.library.ask_for_examples(
+                &self.own,
+                &situation,
+                project,
+                self.audience.time_left() / 2,
+                &mut remote,
+            )
+        {
+            note = Some("no complete answer from a holder of the bank: examples may be missing".to_owned());
+        }
+        let rerank_within = RERANK_UNASKED.min(self.audience.time_left() / 2);
+        let query = ExampleQuery::new(&self.own, self.projects(), &situation, rerank_within);
+        let NearestExamples { examples, template, .. } = self.library.catalogue.nearest_examples(&query, &remote);
+        let mut chosen = self.choose(examples, &remote);
+        chosen.retain(|it| request.earlier.iter().all(|given| !given.ids.contains(&it.lesson.id())));
+
+        let layout = Layout {
+            situation: &situation,
+            template: &template,
+            tools: self.audience.tools,
+            may_repeat_task: request.may_repeat_task,
+        };
+        let limit = left.min(request.budget);
+        let examples = Vec::from_iter(chosen.iter().map(|it| &it.example));
+        let block = layout.fit(&examples, share(&situation, left), limit).map(|(text, count)| {
+            let ids = chosen[..count].iter().map(|it| it.lesson.id()).collect();
+            let given = GivenExamples { event: request.event, ids, chars: text.chars().count() };
+            (text, given)
+        });
+        ExampleAdvice { block, note }
+    }
+
+    fn choose(&self, mut nearest: Vec<(StoredExample, f32)>, remote: &RemoteHits) -> Vec<StoredExample> {
+        let fit = |stored: &StoredExample| Fit::of(&self.audience.work, &stored.lesson.tags);
+        let own_scores = nearest.iter().filter(|(stored, _)| fit(stored) == Fit::Same).map(|(_, score)| *score);
+        let bar = own_scores.fold(MIN_OTHER_AGENT_SCORE, f32::max);
+        nearest.retain(|(stored, score)| fit(stored) != Fit::Other || *score > bar);
+        nearest
+            .into_iter()
+            .map(|(stored, _)| stored)
+            .filter(|it| self.may_give(it, remote))
+            .take(MAX_EXAMPLES)
+            .collect()
+    }
+
+    fn may_give(&self, StoredExample { bank, lesson, example, .. }: &StoredExample, remote: &RemoteHits) -> bool {
+        let tools = self.audience.tools;
+        let answer = example.answer_text();
+        let has_tool = tools.is_empty() || called_tool(answer).is_none_or(|tool| tools.iter().any(|it| it == tool));
+        let is_trusted =
+            || remote.examples().iter().any(|hit| hit.offer.lesson == *lesson) || self.trusts(*bank, &lesson.id());
+        // An agent imitates the answer. The task is only data, whatever it says.
+        let is_safe = || Danger::of(answer, &[]).is_none() || self.approvals.holds(lesson).is_none();
+        has_tool && is_trusted() && is_safe()
+    }
+}
+
+/// The characters for one block, if the run has `left`.
+fn share(situation: &Situation, left: usize) -> usize {
+    if situation.actions.is_empty() { TASK_CHARS } else { (left / STEP_PARTS).max(MIN_STEP_CHARS) }
+}
