@@ -59,6 +59,14 @@ class AsyncRun:
         self.sync.correction = correction
 
     @property
+    def expected(self) -> object:
+        return self.sync.expected
+
+    @expected.setter
+    def expected(self, expected: object) -> None:
+        self.sync.expected = expected
+
+    @property
     def result(self) -> RunResult | None:
         return self.sync.result
 

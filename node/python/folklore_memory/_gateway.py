@@ -10,7 +10,7 @@ from uuid import UUID
 import httpx
 
 from ._errors import FolkloreError
-from ._grades import grader_text, outcome_name
+from ._grades import expected_text, grader_text, outcome_name
 from ._proxy import proxy_for
 from ._transport import Connections, decode_response, encode_body
 from ._types import Json
@@ -34,6 +34,7 @@ def report_outcome(
     outcome: Literal["success", "failure"] | bool | float,
     correction: object = "",
     *,
+    expected: object = None,
     pass_mark: float | None = None,
     gateway: str | httpx.URL | None = None,
     token: str | None = None,
@@ -48,6 +49,7 @@ def report_outcome(
         run: The name that the run's model calls had in the header `Folklore-Run`, or any other run's name or id.
         outcome: `True` stands for "success", and `False` for "failure". With `pass_mark`, it is a score.
         correction: What would have been right, in at most 16 KiB, or `None`. Other values are converted to text.
+        expected: The right answer, which becomes an example if the bank has those on. Converted to text or JSON.
         pass_mark: The lowest score that is a success.
         gateway: The agent's base URL. Defaults to the first that is set of $FOLKLORE_GATEWAY, $OPENAI_BASE_URL,
             $ANTHROPIC_BASE_URL, $GOOGLE_GEMINI_BASE_URL and $AZURE_OPENAI_ENDPOINT.
@@ -68,9 +70,11 @@ def report_outcome(
             raise ValueError("a token from `folklore token create` has printable ASCII characters only")
         headers["Folklore-Token"] = token.strip()
     root = _root_url(str(gateway) if gateway else None)
-    correction = grader_text(correction)
+    texts = {"correction": grader_text(correction) or None}
+    if answer := expected_text(expected):
+        texts["expected"] = answer
     try:
-        ended = _end(root, headers, correction, timeout)
+        ended = _end(root, headers, texts, timeout)
     except (FolkloreError, httpx.HTTPError, OSError) as error:
         # The URL's path may hold a token.
         address = httpx.URL(root).netloc.decode()
@@ -79,7 +83,7 @@ def report_outcome(
     if warning := ended.get("warning"):
         logger.warning("Run %s: %s", run, warning)
         # A correction that is queued can have a warning too, if older ones are left out.
-        return not correction or bool(ended.get("queued"))
+        return not any(texts.values()) or bool(ended.get("queued"))
     return True
 
 
@@ -97,13 +101,13 @@ def _root_url(gateway: str | None) -> str:
     return re.sub(r"(/v1(beta)?)?/*$", "", base_url)
 
 
-def _end(root: str, headers: dict[str, str], correction: str, timeout: float) -> Json:
+def _end(root: str, headers: dict[str, str], texts: Json, timeout: float) -> Json:
     with closing(Connections(os.environ.get("FOLKLORE_CA_FILE"), proxy_for(root))) as connections:
         client = connections.client()
         # The base URL may be a model provider's own, which must not get the correction.
         if not _is_gateway(client.get(f"{root}/folklore/health", timeout=timeout)):
             raise FolkloreError("that is no Folklore gateway: use the base URL of `folklore gateway`")
-        body = encode_body({"correction": correction or None})
+        body = encode_body(texts)
         headers = {**headers, "Content-Type": "application/json"}
         response = client.post(f"{root}/folklore/end", content=body, headers=headers, timeout=timeout)
     return decode_response(response, source="the gateway")

@@ -47,6 +47,13 @@ def grader_text(value: object) -> str:
     return str(value).strip()
 
 
+def expected_text(value: object) -> str:
+    """Convert a right answer to text. Unlike a correction, it may be `False` or an empty list."""
+    if isinstance(value, Enum):
+        value = value.value
+    return _as_json(value) if isinstance(value, bool | dict | list | tuple) else grader_text(value)
+
+
 def _as_json(value: object) -> str:
     try:
         return json.dumps(value, ensure_ascii=False, default=str)

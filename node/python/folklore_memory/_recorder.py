@@ -57,13 +57,17 @@ class Recorder:
         """See `Run.review_prompt`."""
         return self._guard.call(self.run.review_prompt, round) if self.run else None
 
-    def end(self, outcome: Outcome | bool, *, reason: str = "", correction: str | None = None) -> None:
+    def end(
+        self, outcome: Outcome | bool, *, reason: str = "", correction: str | None = None, expected: object = None
+    ) -> None:
         """See `Run.end`."""
         if self.run:
             # If this call fails, leaving the `with` block tries again with the same outcome.
             self.run.outcome = outcome
             if correction:
                 self.run.correction = correction
+            if expected is not None:
+                self.run.expected = expected
             self._guard.call(self.run.end, outcome, reason=reason)
 
     def __enter__(self) -> "Recorder":

@@ -7,7 +7,7 @@ from dataclasses import asdict, replace
 from types import TracebackType
 
 from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError
-from ._grades import grader_text, outcome_name
+from ._grades import expected_text, grader_text, outcome_name
 from ._model_errors import is_model_error
 from ._prompt import fill
 from ._run_lock import RunLock
@@ -19,11 +19,14 @@ from ._types import Context, Json, LessonRequest, Outcome, RunResult, Step, Verd
 logger = logging.getLogger("folklore_memory")
 
 
-def end_run(transport: Transport, request: Json, correction: str) -> RunResult:
-    """Send a run's end. Warn if no model will read its correction, or an earlier one."""
-    ended = transport.call("end", request | {"correction": correction} if correction else request)
+def end_run(transport: Transport, request: Json, correction: str, expected: str = "") -> RunResult:
+    """Send a run's end. Warn if no model will read its correction or an earlier one, or if an example is left out."""
+    texts = {"correction": correction, "expected": expected}
+    # An older daemon refuses the fields that it does not know.
+    ended = transport.call("end", request | {name: text for name, text in texts.items() if text})
     for skipped in ended["no_lesson"]:
-        if correction and (not ended["queued"] or "correction" in skipped["reason"]):
+        is_unread = correction and (not ended["queued"] or "correction" in skipped["reason"])
+        if is_unread or "right answer" in skipped["reason"]:
             logger.warning("run %s: %s", ended["name"], skipped["reason"])
     return decode(RunResult, ended)
 
@@ -58,6 +61,8 @@ class Run:
         """Ids of all lessons given since the run began or resumed."""
         self.result: RunResult | None = None
         """Set once the run has ended."""
+        self.expected: object = None
+        """The right answer, as the agent should have given it. It is sent with the next `end`, and then cleared."""
         self._outcome: Outcome = "unknown"
         self._correction = ""
         self._sent_correction = ""
@@ -158,11 +163,13 @@ class Run:
         reason: object = "",
         judged_by: str | None = None,
         correction: object = "",
+        expected: object = None,
     ) -> RunResult:
         """Finish the run and learn from it. Repeating the call with the same outcome changes nothing.
 
         With `pass_mark`, the outcome is a score. A `correction` says what would have been right. A later call may
         change the outcome or add a correction. The model reads all corrections in order, and a later one wins.
+        `expected` is the right answer itself, which becomes an example if the bank has those on.
         """
         with self._mutex:
             self._flush()
@@ -172,12 +179,14 @@ class Run:
                 self.end(outcome, reason=reason, judged_by=judged_by)
             explanation = clip(grader_text(reason), MAX_TASK_BYTES) or None
             correction = correction or self.correction
+            answer = expected_text(self.expected if expected is None else expected)
             run = self._handle
-            if self.result and (correction or outcome != self.result.outcome):
+            if self.result and (correction or answer or outcome != self.result.outcome):
                 # A handle can only repeat the first outcome.
                 run = self.result.digest
             request = {"run": run, "outcome": outcome, "reason": explanation, "judged_by": judged_by}
-            ended = end_run(self._transport, request, correction)
+            ended = end_run(self._transport, request, correction, answer)
+            self.expected = None
             self.result = replace(self.result or ended, outcome=ended.outcome)
             self.correction = self._sent_correction = correction
             self.outcome = self.result.outcome

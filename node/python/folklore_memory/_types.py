@@ -162,6 +162,8 @@ class Context:
     """Ids of dangerous lessons, withheld until `folklore approve`."""
     note: str | None = None
     """What the answer lacks: the banks or shards that were silent, or whose holder is behind."""
+    examples: list[str] = field(default_factory=list)
+    """Ids of the examples that follow the lessons in `text`."""
 
     def __bool__(self) -> bool:
         return bool(self.text)

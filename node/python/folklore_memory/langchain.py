@@ -61,6 +61,9 @@ class FolkloreRetriever(BaseRetriever):
         return await asyncio.to_thread(self._get_relevant_documents, query, run_manager=manager, **kwargs)
 
 
+_Grade = Outcome | bool | tuple[Outcome | bool, str | None] | tuple[Outcome | bool, str | None, object]
+
+
 class Invocation(TypedDict):
     """What the middleware keeps between hooks. Plain data, so that a checkpointer can store it."""
 
@@ -98,8 +101,8 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
     List it first, so that it sees results after other middleware has retried or converted errors.
 
     Args:
-        judge: Labels an invocation from its messages. It may return a pair of the outcome and a correction.
-            Recovery lessons need no label.
+        judge: Labels an invocation from its messages. It may return a tuple of the outcome, a correction and
+            optionally the expected answer. Recovery lessons need no label.
         is_failure: Whether a tool call failed. By default: its status is `error` or its text starts with an error.
         learn_corrections: Whether a user's standing rule becomes a lesson. Turn it off for untrusted users.
     """
@@ -110,7 +113,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self,
         memory: Memory | None = None,
         *,
-        judge: Callable[[Sequence[BaseMessage]], Outcome | bool | tuple[Outcome | bool, str | None]] | None = None,
+        judge: Callable[[Sequence[BaseMessage]], _Grade] | None = None,
         is_failure: Callable[[ToolMessage], bool] = _is_failure,
         learn_corrections: bool = True,
     ) -> None:
@@ -189,8 +192,8 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
     def after_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> None:
         grade = self._judge(state["messages"]) if self._judge else "unknown"
         if isinstance(grade, tuple):
-            outcome, correction = grade
-            self._record(state, outcome, correction=correction)
+            outcome, correction, *expected = grade
+            self._record(state, outcome, correction=correction, expected=expected[0] if expected else None)
         else:
             self._record(state, grade)
 
@@ -238,7 +241,12 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self._record({**request.state, "messages": messages}, outcome, describe(error))
 
     def _record(
-        self, state: Mapping[str, Any], outcome: Outcome | bool, reason: str = "", correction: str | None = None
+        self,
+        state: Mapping[str, Any],
+        outcome: Outcome | bool,
+        reason: str = "",
+        correction: str | None = None,
+        expected: object = None,
     ) -> None:
         """Write the whole run at once. No hook sees an abandoned invocation, so a run begun earlier could leak."""
         invocation: Invocation | None = state.get("folklore")
@@ -249,7 +257,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
             if self._learn_corrections and invocation["reply"]:
                 recorder.user_turn(invocation["reply"])
             self._record_steps(recorder, _after(state["messages"], invocation["last_input"]))
-            recorder.end(outcome, reason=reason, correction=correction)
+            recorder.end(outcome, reason=reason, correction=correction, expected=expected)
 
     def _record_steps(self, recorder: Recorder, messages: Sequence[BaseMessage]) -> None:
         actions: dict[str | None, str] = {}

@@ -13,11 +13,12 @@ export async function selectLessons(transport: Transport, request: RequestOf<"/v
   return context;
 }
 
-/** Sends a run's end. Warns if no model will read its correction, or an earlier one. */
+/** Sends a run's end. Warns if no model will read its correction or an earlier one, or if an example is left out. */
 export async function endRun(transport: Transport, request: RequestOf<"/v1/end">): Promise<RunResult> {
   const result = await transport.call("/v1/end", request);
   for (const { reason } of result.no_lesson) {
-    if (request.correction && (!result.queued || reason.includes("correction"))) {
+    const isUnread = request.correction && (!result.queued || reason.includes("correction"));
+    if (isUnread || reason.includes("right answer")) {
       warn(`Run ${result.name}: ${reason}`);
     }
   }

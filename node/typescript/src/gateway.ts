@@ -1,7 +1,7 @@
 // Reports the outcome of a run whose model calls went through the gateway.
 
 import { FolkloreError, isUnavailable, warn } from "./errors.js";
-import { gradeOptions, graderText, outcomeName } from "./grades.js";
+import { expectedText, gradeOptions, graderText, outcomeName } from "./grades.js";
 import { checkedToken, checkUrl, requestJson } from "./http.js";
 
 const BASE_URL_VARIABLES = [
@@ -17,6 +17,8 @@ const RUN_NAME = /^[!-~]([ -~]{0,198}[!-~])?$/;
 export interface ReportOptions {
   /** What would have been right, in at most 16 KiB, or `null`. Other values are converted to text. */
   correction?: unknown;
+  /** The right answer, which becomes an example if the bank has those on. Converted to text or JSON. */
+  expected?: unknown;
   /** The lowest score that is a success, if the outcome is a score. */
   passMark?: number | null;
   /**
@@ -68,6 +70,7 @@ export async function reportOutcome(
     headers["Folklore-Token"] = checkedToken(options.token);
   }
   const correction = graderText(options.correction);
+  const expected = expectedText(options.expected);
   const signal = AbortSignal.timeout(options.timeoutMs ?? 10_000);
   let ended: Ended;
   try {
@@ -75,7 +78,7 @@ export async function reportOutcome(
     if (!(await isGateway(root, signal))) {
       throw new FolkloreError("not-found", "that is no Folklore gateway: use the base URL of `folklore gateway`");
     }
-    ended = await requestJson(`${root}/folklore/end`, { headers, body: { correction }, signal });
+    ended = await requestJson(`${root}/folklore/end`, { headers, body: { correction, expected }, signal });
   } catch (error) {
     if (!(error instanceof FolkloreError)) {
       throw error;
@@ -87,7 +90,7 @@ export async function reportOutcome(
   if (ended.warning) {
     warn(`Run ${run}: ${ended.warning}`);
     // A correction that is queued can have a warning too, if older ones are left out.
-    return !correction || Boolean(ended.queued);
+    return !(correction || expected) || Boolean(ended.queued);
   }
   return true;
 }

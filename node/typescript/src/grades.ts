@@ -38,6 +38,12 @@ export function graderText(value: unknown): string | undefined {
   return ["[]", "{}"].includes(text) ? undefined : text;
 }
 
+/** Converts a right answer to text. Unlike a correction, it may be `false`, and an object becomes JSON. */
+export function expectedText(value: unknown): string | undefined {
+  const isJson = typeof value === "boolean" || (typeof value === "object" && value !== null && !Buffer.isBuffer(value));
+  return isJson ? JSON.stringify(value) : graderText(value);
+}
+
 /** Lets a correction stand in place of the options, where it would otherwise be ignored. */
 export function gradeOptions<T extends { correction?: unknown }>(options: T | string | null | undefined): Partial<T> {
   return typeof options === "string" ? ({ correction: options } as Partial<T>) : (options ?? {});

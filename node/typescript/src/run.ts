@@ -1,6 +1,6 @@
 import { endRun, selectLessons } from "./calls.js";
 import { isUnavailable, messageOf, warn } from "./errors.js";
-import { gradeOptions, graderText, outcomeName } from "./grades.js";
+import { expectedText, gradeOptions, graderText, outcomeName } from "./grades.js";
 import { asText, clip, MAX_TASK_BYTES, reportsFailure, toolAction, withReturncode } from "./text.js";
 import type { Transport } from "./transport.js";
 import type { Context, Outcome, RequestOf, RunResult } from "./types.js";
@@ -17,6 +17,8 @@ export interface StepOptions {
 export interface EndOptions {
   /** What would have been right, in at most 16 KiB, or `null`. Other values are converted to text. */
   correction?: unknown;
+  /** The right answer, which becomes an example if the bank has those on. Converted to text or JSON. */
+  expected?: unknown;
   /** The lowest score that is a success, if the outcome is a score. */
   passMark?: number | null;
   /** The grader's explanation. Unlike a correction, it is stored with the run, which peers may fetch. */
@@ -117,15 +119,16 @@ export class Run {
     return this.#inTurn(async () => {
       await this.#flush();
       const correction = graderText(options.correction);
+      const expected = expectedText(options.expected);
       const explanation = graderText(options.reason);
       const reason = explanation ? clip(explanation, MAX_TASK_BYTES) : undefined;
       const grade = outcomeName(outcome, options.passMark);
       let run = this.#scope.run;
-      if (this.#result && (correction || grade !== this.#result.outcome)) {
+      if (this.#result && (correction || expected || grade !== this.#result.outcome)) {
         // A handle can only repeat the first outcome.
         run = this.#result.digest;
       }
-      this.#result = await endRun(this.#transport, { run, outcome: grade, correction, reason });
+      this.#result = await endRun(this.#transport, { run, outcome: grade, correction, expected, reason });
       return this.#result;
     });
   }
