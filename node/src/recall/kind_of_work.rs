@@ -120,10 +120,23 @@ pub(super) fn tagged_tools(tags: &[String]) -> Vec<&str> {
     tags.iter().filter_map(|tag| tag.strip_prefix(TOOL_PREFIX)).collect()
 }
 
-/// The words in lower case. Names, numbers and addresses are left out, so that a sketch confirms no guess about them.
+/// The words without capitals, digits or the signs of an address, so that a sketch confirms no guess about those. In
+/// a script without spaces, each character is a word.
 fn plain_words(text: &str) -> impl Iterator<Item = &str> {
-    let words = text.split_whitespace().map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()));
-    words.filter(|word| !word.is_empty() && word.chars().all(|c| c.is_lowercase() || "_-'".contains(c)))
+    let words = text
+        .split_whitespace()
+        .flat_map(|word| word.split_inclusive(is_unspaced))
+        .map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()));
+    words.filter(|word| !word.is_empty() && word.chars().all(is_plain))
+}
+
+fn is_plain(c: char) -> bool {
+    if c.is_ascii() { c.is_lowercase() || "_-'".contains(c) } else { !c.is_uppercase() && !c.is_numeric() }
+}
+
+/// Thai, Lao, Tibetan, Burmese, Khmer, Japanese and Chinese.
+fn is_unspaced(c: char) -> bool {
+    matches!(c, '\u{e00}'..='\u{109f}' | '\u{1780}'..='\u{17ff}' | '\u{3040}'..='\u{9fff}')
 }
 
 fn sketch(items: &[String]) -> String {
@@ -167,6 +180,13 @@ mod tests {
             (agent(ROUTER, "find book cancel"), agent(HELPER, "find book cancel pay"), Fit::Same),
             (agent(ROUTER, ""), agent("You book refunds for a shop.", ""), Fit::Other),
             (agent(HELPER, "find book cancel"), agent(HELPER, "refund"), Fit::Other),
+            (
+                agent("请把银行客户的消息分到正确的队列。", ""),
+                agent("请把银行客户的消息分到正确的队列，要快。", ""),
+                Fit::Same,
+            ),
+            (agent("请把银行客户的消息分到正确的队列。", ""), agent("你负责为商店办理退款。", ""), Fit::Other),
+            (agent("आप बैंक के संदेश छाँटते हैं", ""), agent("दुकान का पैसा वापस करें", ""), Fit::Other),
             (agent(ROUTER, ""), agent("", ""), Fit::Unknown),
             (agent(ROUTER, ""), vec!["work:night:shift".to_owned()], Fit::Unknown),
         ] {
