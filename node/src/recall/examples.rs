@@ -5,6 +5,8 @@ mod remote;
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
 use folklore_protocol::{BankId, LessonId};
 use folklore_store::{
     catalogue::{ExampleQuery, NearestExamples, RemoteHits, StoredExample},
@@ -14,9 +16,11 @@ use serde::{Deserialize, Serialize};
 
 use self::block::Layout;
 pub(super) use self::remote::serve;
-use super::{Danger, Eligibility, Library, kind_of_work::Fit, network_recall::RERANK_UNASKED};
+use super::{Danger, Eligibility, Library, kind_of_work::Fit};
 use crate::privacy::sanitize::{redacted, without_markers};
 
+/// The re-ranker's time for a prompt, after the search for lessons has had its own.
+const RERANK_WITHIN: Duration = Duration::from_millis(200);
 const MAX_EXAMPLES: usize = 5;
 /// The characters of all of a run's examples. Added text stays in a conversation.
 const RUN_CHARS: usize = 16_000;
@@ -87,7 +91,7 @@ impl Eligibility<'_> {
         {
             note = Some("no complete answer from a holder of the bank: examples may be missing".to_owned());
         }
-        let rerank_within = RERANK_UNASKED.min(self.audience.time_left() / 2);
+        let rerank_within = RERANK_WITHIN.min(self.audience.time_left() / 2);
         let query = ExampleQuery::new(&self.own, self.projects(), &situation, rerank_within);
         let NearestExamples { examples, template, .. } = self.library.catalogue.nearest_examples(&query, &remote);
         let mut chosen = self.choose(examples, &remote);

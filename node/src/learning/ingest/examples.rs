@@ -17,7 +17,6 @@ use folklore_store::{
     run::Run,
 };
 
-pub(super) use self::change::Streaks;
 use self::{
     change::{Change, Source},
     ledger::RunExamples,

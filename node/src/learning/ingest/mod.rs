@@ -25,6 +25,7 @@ mod results;
 mod retraction;
 mod signer;
 mod sources;
+mod streaks;
 mod transcripts;
 pub(crate) mod unattended;
 pub(crate) mod upload;

@@ -14,11 +14,11 @@ use parking_lot::Mutex;
 
 use super::{
     error::{IngestError, Result},
-    examples::Streaks,
     imports::Imports,
     origins::Origins,
     provenance_index::ProvenanceIndex,
     signer,
+    streaks::Streaks,
 };
 use crate::{
     banks::{

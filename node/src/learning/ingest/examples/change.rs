@@ -1,12 +1,12 @@
 //! The claims and ledger entries that make some answers current, and take this node's support from others.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use folklore_protocol::{Assessment, BankId, Claim, Lesson, LessonId, Outcome, Standing, VoteKind};
 use folklore_store::{
     bank::Batch,
     catalogue::{RemoteHits, StoredExample},
-    example::{self, Example, MAX_ANSWER_BYTES, Sample, SituationKey},
+    example::{self, Example, MAX_ANSWER_BYTES, Sample},
     jobs::Settings,
 };
 use parking_lot::MutexGuard;
@@ -16,32 +16,16 @@ use crate::{
     api::NoExample,
     banks::shards::Shards,
     learning::ingest::{
-        error::Result, import_history::ImportLog, relabel::was_undone, retraction::CORRECTED, writer::Ingest,
+        error::Result, import_history::ImportLog, relabel::was_undone, retraction::CORRECTED, streaks::Streaks,
+        writer::Ingest,
     },
 };
 
 /// Up to this round, any pass changes a situation's answer. Each further change needs one more equal pass in a row, so
 /// answers that vary from run to run stop growing the bank.
 const FREE_ROUNDS: u32 = 4;
-const MAX_STREAKS: usize = 16_384;
 /// One part in this many of a member's quota is kept for lessons.
 const RESERVED_PARTS: usize = 4;
-
-/// For each situation, the answer that has lately differed from the current one, and in how many passes in a row.
-#[derive(Default)]
-pub(in crate::learning::ingest) struct Streaks(HashMap<SituationKey, (blake3::Hash, u32)>);
-
-impl Streaks {
-    fn add(&mut self, example: &Example) -> u32 {
-        if self.0.len() >= MAX_STREAKS {
-            self.0.clear();
-        }
-        let answer = blake3::hash(example.answer_text().as_bytes());
-        let before = self.0.get(&example.key).filter(|(other, _)| *other == answer).map_or(0, |(_, passes)| *passes);
-        self.0.insert(example.key, (answer, before + 1));
-        before + 1
-    }
-}
 
 /// Why an answer is right.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -133,7 +117,7 @@ impl<'a> Change<'a> {
         if !is_current && source == Source::Pass && self.streaks.add(example) <= round.saturating_sub(FREE_ROUNDS) {
             return Ok((is_own && counted.contains(&id)).then_some(id));
         }
-        self.streaks.0.remove(&example.key);
+        self.streaks.end(example.key);
         if !is_current || !is_own {
             self.teach(shard, lesson, round)?;
         }

@@ -123,7 +123,8 @@ mod tests {
         fn stopping_early_does_not_change_whether_bags_overlap(texts in vec("([a-f]x ){0,12}", 2..5), min in 0f32..1.0) {
             let mut index = LexicalIndex::new();
             (0..).zip(&texts).for_each(|(slot, text)| index.add(slot, &[text]));
-            let [a, b] = [0, 1].map(|slot| index.weigh_bag(&index.bag(slot).unwrap(), index.len(), &mut Default::default()));
+            let bags = [0, 1].map(|slot| index.bag(slot).unwrap());
+            let [a, b] = bags.map(|bag| index.weigh_bag(&bag, index.len(), &mut Default::default()));
             for min in [min, a.overlap(&b)] {
                 prop_assert_eq!(a.overlaps_by(&b, min), a.overlap(&b) >= min);
             }
