@@ -45,6 +45,8 @@ pub(crate) struct LoadHealth {
 pub(crate) struct ModelLoad {
     /// The routine jobs that were dropped because the queue was full. The count returns to 0 after a day without a drop.
     pub dropped_jobs: Incidents,
+    /// The corrections that are kept on disk until the queue, which is full of corrections, has room.
+    pub overflow_corrections: u64,
     /// Why the lessons of other nodes wait for the model's verdict. Null unless screening is paused.
     pub screening_paused: Option<String>,
 }
@@ -56,6 +58,11 @@ impl ModelLoad {
              induction.calls_an_hour and induction.tokens_an_hour, or have fewer runs read with induction.sample",
             self.dropped_jobs.count, self.dropped_jobs.latest?
         ))
+    }
+
+    pub fn describe_overflow(&self) -> Option<String> {
+        let count = self.overflow_corrections;
+        (count > 0).then(|| format!("{count} more wait on disk, and are queued as the model works off the others"))
     }
 
     pub fn describe_screening(&self) -> Option<String> {

@@ -52,6 +52,7 @@ fn text(JobsReport { queue: response, load }: &JobsReport) -> String {
     let again = response.retry_in_s.map_or_else(String::new, |seconds| format!(" (again in {seconds} s)"));
     parts.extend(response.error.as_ref().map(|error| format!("{error}{again}")));
     parts.extend(load.describe_drops().map(|drops| format!("routine jobs: {drops}")));
+    parts.extend(load.describe_overflow().map(|overflow| format!("corrections: {overflow}")));
     parts.extend(load.describe_screening().map(|pause| format!("screening is {pause}")));
     let row = |job: &JobView| {
         let state = match job.state {

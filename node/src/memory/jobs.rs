@@ -78,7 +78,11 @@ impl Jobs {
 
     pub fn model_load(&self) -> api::ModelLoad {
         let induction = &self.induction;
-        api::ModelLoad { dropped_jobs: induction.dropped_jobs(), screening_paused: induction.screening_pause() }
+        api::ModelLoad {
+            dropped_jobs: induction.dropped_jobs(),
+            overflow_corrections: self.reflections.overflow_count(),
+            screening_paused: induction.screening_pause(),
+        }
     }
 
     /// When the oldest job was queued that waits for a model, and not for a person.

@@ -11,11 +11,16 @@ use std::{
 
 use common::Running;
 use fake_model::{Act, Fake, good_answer};
-use folklore_node::{home::Home, induction::InductionOptions, service::ChatProvider, settings::UpOptions};
-use folklore_protocol::{Access, Keypair, Policy, Record, canonical, claim::Claim};
+use folklore_node::{
+    home::Home,
+    induction::{Ask, InductionOptions, Plan},
+    service::ChatProvider,
+    settings::UpOptions,
+};
+use folklore_protocol::{Access, BankId, Keypair, Policy, Record, canonical, claim::Claim};
 use folklore_store::{
     bank::{BankInfo, Batch, Incoming, OpenOptions, Store},
-    jobs::{Job, Jobs, MAX_JOBS},
+    jobs::{Job, JobId, Jobs, MAX_JOBS, RESERVED_JOBS},
 };
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
@@ -168,14 +173,38 @@ async fn manual_one_import_fills_the_whole_queue() {
     import_more_than_fits(MAX_JOBS).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_correction_waits_on_disk_while_the_queue_is_full_of_corrections() {
+    let dir = tempfile::tempdir().unwrap();
+    let home = dir.path().join("home");
+    let fake = Fake::new([]).await;
+    fake.plan([], Some(Act::Status(503, None)));
+    let work = Plan::of(&options(&fake).induction).unwrap().work(BankId([1; 32]), Ask::Lessons, Vec::new());
+    let correction = |n: usize| canonical::encode(&(&work, None::<u64>, format!("digest:{n}-correction")));
+    create_home_with_failed_jobs(&home, (0..MAX_JOBS + RESERVED_JOBS).map(correction).collect());
+    let node = Running::start(&home, options(&fake)).await;
+    let run = node.post("begin", &json!({"task": "Quote the freight rate."})).await["run"].take();
+    node.post("step", &json!({"run": run, "n": 1, "action": "respond: 7"})).await;
+    node.post("end", &json!({"run": run, "outcome": "failure", "correction": "Quote in euros."})).await;
+    assert_eq!(node.get("health").await["load"]["overflow_corrections"], 1);
+
+    node.post("jobs/drop", &json!({"id": JobId::of(&correction(0)).to_string()})).await;
+    assert_eq!(node.get("health").await["load"]["overflow_corrections"], 0);
+    assert_eq!(node.get("status").await["jobs"]["waiting"], 1);
+    node.stop().await;
+}
+
 /// Creates a home whose queue has only `room` free slots. Failed jobs take the others.
 fn create_home_with_room(dir: &Path, room: usize) {
+    create_home_with_failed_jobs(dir, (room..MAX_JOBS).map(|n| n.to_le_bytes().to_vec()).collect());
+}
+
+fn create_home_with_failed_jobs(dir: &Path, works: Vec<Vec<u8>>) {
     let (home, _) = Home::create(dir, "home").unwrap();
     let store = Store::open(&home.store_dir(), OpenOptions::default()).unwrap().store;
     let bank = home.bank().unwrap();
     store.add_bank(bank.clone()).unwrap();
-    let works = (room..MAX_JOBS).map(|n| n.to_le_bytes().to_vec()).collect();
-    let mut settings = Jobs::open(store.clone()).0.queue(works, 0).unwrap().settings();
+    let mut settings = Jobs::open(store.clone()).0.queue_urgent(works, 0).unwrap().settings();
     for (_, value) in &mut settings {
         let job = canonical::decode::<Job, 1024>(value).unwrap();
         *value = canonical::encode(&Job { failure: "no answer".into(), ..job });

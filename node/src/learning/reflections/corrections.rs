@@ -14,6 +14,7 @@ use super::{
 use crate::{
     api::{Answer, OLDEST_LEFT_OUT},
     banks::archive::run_in_bank,
+    config::private_files as files,
     learning::{
         induction::{
             Ask, CORRECTION_SUFFIX, Plan, Work,
@@ -24,8 +25,8 @@ use crate::{
     privacy::sanitize::{Strictness, mask_message, redacted},
 };
 
-const QUEUE_FULL: &str = "the outcome is stored, but its correction is not queued, because the queue is full of \
-    corrections: see 'folklore jobs', and send it again later";
+const QUEUE_FULL: &str = "the outcome is stored, but its correction is not queued, because too many corrections \
+    wait for the model: see 'folklore jobs', and send it again later";
 
 /// What became of a request's corrections.
 #[derive(Default)]
@@ -125,11 +126,19 @@ impl Reflections {
         let id = digest_id(plan, &part, &conversation.digest) + CORRECTION_SUFFIX;
         conversation.digest.source.correction = Some(correction.clone());
         let job = self.save_digest(plan, id.clone(), &conversation.digest)?;
+        let settings = ledger.into_settings();
         if import_stamp_ms.is_some() {
-            self.queue_jobs(bank, vec![job], ledger.into_settings())?;
-        } else if self.queue_run_jobs(bank, vec![job], ledger.into_settings())? == 0 {
-            tracing::warn!("{QUEUE_FULL}");
-            return Ok(QueuedCorrection { jobs: 0, warning: Some(QUEUE_FULL.into()) });
+            self.queue_jobs(bank, vec![job], settings)?;
+            self.remove_overflow(&conversation)?;
+        } else if self.queue_run_jobs(bank, vec![job], settings.clone())? > 0 {
+            self.remove_overflow(&conversation)?;
+        } else {
+            files::remove(&self.path(&id))?;
+            if !self.put_overflow(&conversation, &id)? {
+                tracing::warn!("{QUEUE_FULL}");
+                return Ok(QueuedCorrection { jobs: 0, warning: Some(QUEUE_FULL.into()) });
+            }
+            self.write(bank, &settings)?;
         }
         // Only now, so that a full disk does not cost the earlier correction too.
         self.drop_digests(|other| other != id && waiting.iter().any(|it| it == other))?;

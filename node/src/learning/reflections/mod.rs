@@ -10,6 +10,7 @@ mod inquiries;
 mod kept_corrections;
 mod known;
 mod ledger;
+mod overflow;
 mod runs;
 mod sample;
 mod selective;
@@ -220,6 +221,7 @@ impl Reflections {
     /// Deletes a conversation's corrections, its waiting lessons and digests, and their jobs.
     pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {
         self.erase_corrections(conversation)?;
+        self.erase_overflow(conversation)?;
         self.ingest.waiting().erase(&[SourceId::conversation(conversation)])?;
         let name = short_hash(conversation);
         self.drop_digests(|id| id.split('-').nth(1) == Some(&name)).map(drop)
@@ -244,8 +246,14 @@ impl Reflections {
         }
     }
 
-    /// Deletes the digests that no job names, after a drop or a crash.
+    /// Queues the corrections that have waited for room, and deletes the digests that no job names.
     pub fn sweep(&self) -> Answer<()> {
+        let queued = self.queue_overflow();
+        self.delete_unused_digests().and(queued)
+    }
+
+    /// A drop or a crash leaves such digests behind.
+    fn delete_unused_digests(&self) -> Answer<()> {
         let _updating = self.updating.lock();
         let stored = files::list(&self.home.join(DIR))?;
         if stored.is_empty() {

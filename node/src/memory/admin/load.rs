@@ -43,6 +43,7 @@ impl Admin {
         let uptime = self.metrics.started.elapsed().as_secs();
         checks.extend(check_job_queue(waiting + failed, age, uptime));
         let model = self.jobs.model_load();
+        checks.extend(model.describe_overflow().map(|detail| Check::new("corrections", false, detail)));
         checks.extend(model.describe_drops().map(|detail| Check::new("routine jobs", false, detail)));
         checks
             .extend(model.describe_screening().map(|pause| Check::new("screening", true, format!("warning: {pause}"))));

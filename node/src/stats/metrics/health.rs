@@ -102,6 +102,7 @@ fn encode_load(encoder: &mut DescriptorEncoder<'_>, load: &LoadHealth) -> fmt::R
     for (name, help, value) in [
         ("folklore_hook_events_queued", "Events that wait in the spool", load.queued_events),
         ("folklore_induction_oldest_job_seconds", "Age of the oldest waiting or running model job, or 0", oldest_job),
+        ("folklore_induction_overflow_corrections", "Corrections beyond the queue", load.model.overflow_corrections),
         ("folklore_screening_paused", "Whether the model has stopped judging incoming lessons for now", is_paused),
     ] {
         gauge(value).encode(encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)?;
