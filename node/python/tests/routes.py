@@ -52,6 +52,7 @@ class Job:
     answer: str
     outcome: str
     correction: str | None = None
+    expected: str | None = None
 
     def steps(self) -> list[Json]:
         steps = [{"action": call.action, "observation": call.result} for call in self.calls]
@@ -74,6 +75,7 @@ class Site:
     checkout: Path
     """A git checkout of `PROJECT`, in which commands run."""
     model_url: str
+    """Empty if the site has no model."""
 
     def command(self, *args: str, stdin: str = "") -> str:
         command = [str(PROGRAM), "--data", str(self.daemon.home), *args]
@@ -92,9 +94,8 @@ class Site:
         return Memory(home=self.daemon.home, bank=BANK, project=PROJECT, autostart=False)
 
     def grade(self, run: str, job: Job) -> None:
-        self.command(
-            "end", run, "--outcome", job.outcome, *(["--correction", job.correction] if job.correction else [])
-        )
+        texts = {"correction": job.correction, "expected": job.expected}
+        self.command("end", run, "--outcome", job.outcome, *(f"--{key}={text}" for key, text in texts.items() if text))
 
     def latest_run(self) -> str | None:
         """The name under which `runs` lists the latest job. It lists no imports."""
@@ -118,7 +119,7 @@ def through_gateway(site: Site, job: Job) -> str:
             for end in range(1, len(messages), 2):
                 body = {"model": "m", "messages": messages[:end], "tools": tools}
                 client.post(f"{url}/v1/chat/completions", json=body).raise_for_status()
-        assert report_outcome(job.name, job.outcome, correction=job.correction, gateway=url)
+        assert report_outcome(job.name, job.outcome, correction=job.correction, expected=job.expected, gateway=url)
         return model.received[-1].body.decode()
 
 
@@ -142,7 +143,7 @@ def through_hooks(site: Site, job: Job) -> str:
 def through_python(site: Site, job: Job) -> str:
     with site.memory() as memory, memory.run(job.task, name=job.name) as run:
         given = run.context.text + "".join(run.step(**step).text for step in job.steps())
-        run.end(job.outcome, correction=job.correction)
+        run.end(job.outcome, correction=job.correction, expected=job.expected)
     return given
 
 
@@ -170,7 +171,7 @@ def through_langchain(site: Site, job: Job) -> str:
     names = {call.tool for call in job.calls}
     tools = [StructuredTool.from_function(tool, name=name, handle_tool_error=True) for name in names]
     with site.memory() as memory:
-        middleware = FolkloreMiddleware(memory, judge=lambda _: (job.outcome, job.correction))
+        middleware = FolkloreMiddleware(memory, judge=lambda _: (job.outcome, job.correction, job.expected))
         create_agent(model, tools, middleware=[middleware]).invoke({"messages": [job.task]})
     return prompts[-1]
 
@@ -183,7 +184,7 @@ console.log(run.context.text);
 for (const step of steps) {
   console.log((await run.step(step.action, step.observation)).text);
 }
-await run.end(job.outcome, { correction: job.correction });
+await run.end(job.outcome, { correction: job.correction, expected: job.expected });
 """
 
 
@@ -213,7 +214,7 @@ def through_mcp(site: Site, job: Job) -> str:
             [run] = re.findall(r"Began run (\S+)\.", given)
             for number, step in enumerate(job.steps(), 1):
                 given += await call("record_step", run=run, n=number, **step)
-            await call("end_run", run=run, outcome=job.outcome, correction=job.correction)
+            await call("end_run", run=run, outcome=job.outcome, correction=job.correction, expected=job.expected)
             return given
 
     return asyncio.run(play())
@@ -247,8 +248,9 @@ def through_otlp(site: Site, job: Job) -> str:
     grade = {"evaluation.name": "correctness", "evaluation.score.label": job.outcome}
     if job.correction:
         grade["evaluation.explanation"] = job.correction
+    expected = {"key": "folklore.expected", "value": {"stringValue": job.expected or ""}}
     ids = {"traceId": secrets.token_hex(16), "spanId": secrets.token_hex(8)}
-    event = {"name": "gen_ai.evaluation.result", "timeUnixNano": "2", "attributes": attributes(grade)}
+    event = {"name": "gen_ai.evaluation.result", "timeUnixNano": "2", "attributes": [*attributes(grade), expected]}
     span = {**ids, "name": "chat", "startTimeUnixNano": "1", "attributes": attributes(chat), "events": [event]}
     headers = site.daemon.headers | {"Folklore-Project": PROJECT}
     body = {"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]}
@@ -262,9 +264,11 @@ def through_import(site: Site, job: Job) -> str:
     runs.write_text(json.dumps({"id": job.name, "messages": job.messages()}) + "\n")
     grades = runs.with_suffix(".csv")
     with grades.open("w", newline="") as file:
-        csv.writer(file).writerows([("id", "outcome", "correction"), (job.name, job.outcome, job.correction)])
+        csv.writer(file).writerows(
+            [("id", "outcome", "correction", "expected"), (job.name, job.outcome, job.correction, job.expected)]
+        )
     model = ["--induce", "openai", "--model", "writer", "--base-url", site.model_url]
-    site.command("import", str(runs), "--outcomes", str(grades), "--bank", BANK, *model)
+    site.command("import", str(runs), "--outcomes", str(grades), "--bank", BANK, *(model if site.model_url else []))
     return ""
 
 

@@ -85,10 +85,14 @@ def site(new_daemon: Callable[[], Daemon], upstream: Upstream, tmp_path: Path) -
     # A trial would withhold lessons at random.
     daemon.cli("fleet", "init", "--upstream", upstream.url, "--model", "writer", "--trials", "off")
     daemon.stop()
-    checkout = tmp_path / "desk"
+    return Site(daemon.start(), new_checkout(tmp_path), upstream.url)
+
+
+def new_checkout(folder: Path) -> Path:
+    checkout = folder / "desk"
     subprocess.run(["git", "init", "-q", checkout], check=True)
     subprocess.run(["git", "-C", checkout, "remote", "add", "origin", f"https://{PROJECT}.git"], check=True)
-    return Site(daemon.start(), checkout, upstream.url)
+    return checkout
 
 
 def lessons_in(text: str) -> set[str]:
@@ -143,6 +147,26 @@ def observe(route: str, site: Site, writer: Upstream) -> Observed:
 @pytest.mark.parametrize("route", ROUTES)
 def test_routes_differ_only_as_the_manual_says(route: str, site: Site, upstream: Upstream) -> None:
     assert observe(route, site, upstream) == documented(route)
+
+
+@pytest.mark.parametrize("route", ROUTES)
+def test_every_route_makes_and_gives_the_same_examples(
+    route: str, new_daemon: Callable[[], Daemon], tmp_path: Path
+) -> None:
+    daemon = new_daemon()
+    daemon.speedup = 10
+    daemon.cli("fleet", "init", "--customer-data", "no", "--examples", "on")
+    daemon.stop()
+    site = Site(daemon.start(), new_checkout(tmp_path), "")
+    ROUTES[route](site, RECOVERED)
+    ROUTES[route](site, Job("kiln", "My kiln does not heat up.", [], "billing", "failure", expected="repairs"))
+    wait_for(lambda: daemon.cli("list", "--examples")["total"] >= 4, "the examples")
+    answers = [example["title"].split(" → ")[1] for example in daemon.cli("list", "--examples")["lessons"]]
+    assert sorted(answers) == [RECOVERED.answer, RECOVERY[2].action, "repairs", RECOVERY[1].action]
+    if documented(route).given:
+        given = ROUTES[route](site, Job("again", "Can you refund my visit?", RECOVERY[1:], "Done.", "success"))
+        shown = re.findall(r"\| (?:Tool call|Answer): (\w+)", given)
+        assert shown == ["request_review", "refund", "It"]
 
 
 def test_a_route_that_asks_only_after_failures_is_noticed(
