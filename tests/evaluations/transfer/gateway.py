@@ -30,6 +30,9 @@ class Gateway:
         headers = {"Folklore-Run": run, "Folklore-Outcome": "success" if attempt.solved else "failure"}
         self._post("/folklore/end", {} if attempt.solved else {"correction": attempt.correction}, headers)
 
+    def grade(self, run: str, fields: Json) -> None:
+        self._post("/folklore/end", fields, {"Folklore-Run": run})
+
     def _post(self, path: str, body: Json, headers: dict[str, str]) -> httpx.Response:
         response = self._client.post(path, json=body, headers=headers)
         if response.is_error:

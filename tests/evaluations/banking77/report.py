@@ -1,0 +1,68 @@
+"""The results as Markdown tables."""
+
+from statistics import fmean
+
+from ..agent_benchmark.intervals import paired_difference, proportion
+from .experiment import Arm, Result
+
+CHARS_PER_TOKEN = 4
+
+
+def render(results: list[Result]) -> str:
+    sections = [
+        "Tasks solved in %, with 95 % intervals:",
+        _solved_table(results),
+        "Tasks whose examples have the right label, in %:",
+        _search_table(results),
+        f"After {results[-1].runs:,} runs:",
+        _memory_table(results[-1]),
+    ]
+    return "\n\n".join(sections) + "\n"
+
+
+def _solved_table(results: list[Result]) -> str:
+    columns = [f"{result.runs:,} runs, {len(result.solved[Arm.FLEET]):,} tasks" for result in results]
+    last = results[-1].solved
+    rows = []
+    for arm in Arm:
+        shares = [_share(result.solved[arm]) for result in results]
+        if arm is Arm.NONE:
+            shares[:-1] = [""] * (len(results) - 1)
+        lead = "" if arm is Arm.FLEET else _lead(last[Arm.FLEET], last[arm])
+        rows.append([arm.value, *shares, lead])
+    return _table(["arm", *columns, "the fleet's final lead"], rows)
+
+
+def _search_table(results: list[Result]) -> str:
+    rows = []
+    for result in results:
+        fleet = result.searches[Arm.FLEET].nearest_right
+        for arm, search in result.searches.items():
+            lead = "" if arm is Arm.FLEET else _lead(fleet, search.nearest_right)
+            shares = [_share(search.any_right), _share(search.nearest_right)]
+            rows.append([f"{result.runs:,}", f"{len(fleet):,}", arm.value, *shares, lead])
+    return _table(["runs", "tasks", "arm", "any example", "the nearest", "the fleet's lead in the nearest"], rows)
+
+
+def _memory_table(result: Result) -> str:
+    rows = []
+    for arm, search in result.searches.items():
+        snapshot = search.snapshot
+        tokens = round(fmean(map(len, snapshot.blocks)) / CHARS_PER_TOKEN)
+        counts = [snapshot.examples, tokens, snapshot.blocks.count(""), snapshot.reranked]
+        rows.append([arm.value, *(f"{count:,}" for count in counts)])
+    return _table(["arm", "examples stored", "tokens added to a task", "tasks given nothing", "tasks re-ranked"], rows)
+
+
+def _share(outcomes: list[bool]) -> str:
+    mean, low, high = (round(100 * value) for value in proportion(outcomes))
+    return f"{mean} ({low} to {high})"
+
+
+def _lead(fleet: list[bool], other: list[bool]) -> str:
+    mean, low, high = (round(100 * value) for value in paired_difference(fleet, other))
+    return f"{mean:+} ({low:+} to {high:+})"
+
+
+def _table(header: list[str], rows: list[list[str]]) -> str:
+    return "\n".join(f"| {' | '.join(row)} |" for row in [header, ["---"] * len(header), *rows])
