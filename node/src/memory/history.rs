@@ -21,7 +21,7 @@ use super::{
     runs::{Runs, States, current_outcome},
 };
 use crate::{
-    api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode},
+    api::{self, Answer, DropRunResponse, DroppedRun, ErrorCode},
     banks::{archive, service::Banks},
     conversations::Conversations,
     learning::{

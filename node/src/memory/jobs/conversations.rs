@@ -69,7 +69,7 @@ impl Jobs {
             self.ingest.usage().ended.link(&key, digest);
             let run = Run { outcome, ..run };
             if is_new_grade {
-                let earlier = if had_outcome { self.stored_versions(&bank, &run) } else { Vec::new() };
+                let earlier = if had_outcome { self.stored_versions(&bank, &run, searched) } else { Vec::new() };
                 let earlier: Vec<RunDigest> = earlier.into_iter().map(|(digest, _)| digest).collect();
                 let outcome = run.outcome.status.into();
                 let graded =
