@@ -78,6 +78,9 @@ impl CorrectionWords {
                     || is_made_like_password(sentence, at)
                     || (is_about_login || is_in_entered_phrase(sentence, at)) && may_be_password(sentence, at);
                 let is_label = operator.has_label(word.text) && !run.identities.suspects(word.text);
+                if may_be_secret {
+                    run.terms.remove(&word.lower);
+                }
                 let mut possible_names = run.possible_names(sentence, at);
                 possible_names.retain(|name| !is_known(&name.to_lowercase()));
                 if is_label || possible_names.is_empty() && !may_be_secret && run.keeps(sentence, at) {
@@ -227,10 +230,16 @@ impl RunReader {
         if !sentence.is_english || !is_word || word.is(PERSONS) || self.terms.contains(&word.lower) {
             return Vec::new();
         }
+        let is_short = |part: &str| part.trim_end_matches('s').len() <= MAX_ACRONYM_BYTES;
+        let is_acronym = word.case == Case::Upper && segments(word.text).all(is_short);
         if pieces(&word.lower).all(is_listed) {
-            let is_acronym = word.case == Case::Upper && word.text.len() <= MAX_ACRONYM_BYTES;
             let is_ordinary = word.class == WordClass::Common || is_acronym || self.usage.is_ordinary(&word.lower);
             return if is_ordinary { Vec::new() } else { segments(word.text).collect() };
+        }
+        if word.case == Case::Upper {
+            let is_ordinary = is_acronym || word.class == WordClass::Common || sentence.is_common_noun(at);
+            let is_used = word.rest.starts_with('(') || self.usage.is_in_capitals(&word.lower);
+            return if is_ordinary || is_used { Vec::new() } else { segments(word.text).collect() };
         }
         let mut parts: Vec<&str> = segments(word.text).filter(|part| !is_listed(&part.to_lowercase())).collect();
         if !self.is_in_customers_place(sentence, at) {
@@ -248,7 +257,7 @@ impl RunReader {
     /// Whether a word stands where a customer's name would. Even a frequent word may be a name there.
     fn is_in_customers_place(&self, sentence: &Sentence, at: usize) -> bool {
         let word = &sentence.words[at];
-        if word.case == Case::Upper || word.is_grammatical() || word.is_derived() || self.usage.is_kind(&word.lower) {
+        if word.is_grammatical() || word.is_derived() || self.usage.is_kind(&word.lower) {
             return false;
         }
         let precedes_record = sentence.next(at).is_some_and(|next| next.is(RECORDS) || next.is("account"));

@@ -8,7 +8,7 @@ use super::lexicon::{Lexicon, WordClass};
 use crate::privacy::sanitize::{
     terms::is_term,
     text::range_in,
-    words::{among, is_english_function_word, is_function_word, pieces},
+    words::{among, is_english_function_word, is_function_word, is_listed, pieces},
 };
 
 /// Nouns that a person's name may follow, in a sentence or as the key of a field.
@@ -23,6 +23,8 @@ const OTHER_GENERIC_ARTICLES: &str =
 const DEFINITE_ARTICLES: &str = "the my our your their its el la le les los las il het";
 /// Bounds the words that are read around each word.
 pub(super) const MAX_NAME_WORDS: usize = 6;
+/// So few unfamiliar words do not show that a text is in another language.
+const MAX_AMBIGUOUS_WORDS: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Case {
@@ -277,6 +279,13 @@ fn words<'t>(text: &'t str, lexicon: &mut Lexicon) -> Vec<Word<'t>> {
 fn is_english(words: &[Word]) -> bool {
     let has_introduction = words.windows(2).any(|pair| pair[0].is("i") && pair[1].is("am m"));
     if has_introduction || words.iter().any(|word| word.is("the and with should not please")) {
+        return true;
+    }
+    // A name can be the only long word, as in "pay okoro now".
+    let is_foreign =
+        |word: &Word| !word.text.is_ascii() || is_function_word(word.text) && !is_english_function_word(word.text);
+    let unlisted = words.iter().filter(|word| word.case != Case::Code && !is_listed(&word.lower)).count();
+    if unlisted <= MAX_AMBIGUOUS_WORDS && !words.iter().any(is_foreign) {
         return true;
     }
     let has_other_article = words.iter().any(|word| word.is(OTHER_GENERIC_ARTICLES) || word.is("el la le les los il"));

@@ -142,6 +142,7 @@ fn a_name_goes_however_it_is_written() {
         ("Help.", "Refund Ottilie Brandvold from the reserve.", "Ottilie Brandvold"),
         ("Help.", "Brandvold should get a refund.", "Brandvold"),
         ("Help.", "Close the Brandvold account.", "Brandvold"),
+        ("Help.", "Refund OKORO first.", "OKORO"),
         ("Help.", "Refund WEI CHEN first.", "WEI CHEN"),
         ("Help.", "refund oluwaseun adeyemi first", "oluwaseun adeyemi"),
         ("Help.", "give jennifer a voucher", "jennifer"),

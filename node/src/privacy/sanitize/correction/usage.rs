@@ -16,6 +16,8 @@ pub(super) struct Usage {
     kinds: BTreeSet<String>,
     /// The words that are used as no name is.
     ordinary: BTreeSet<String>,
+    /// The words that the conversation writes in capitals.
+    capitals: BTreeSet<String>,
 }
 
 impl Usage {
@@ -24,6 +26,9 @@ impl Usage {
         for (at, word) in sentence.words.iter().enumerate() {
             if word.article == Article::Generic {
                 self.kinds.insert(stem(&word.lower));
+            }
+            if word.case == Case::Upper && side != Side::Grader {
+                self.capitals.insert(stem(&word.lower));
             }
             let is_lower_case = word.case == Case::Lower;
             // An author who uses capitals would give a name one. The correction cannot vouch for itself in this way.
@@ -37,6 +42,10 @@ impl Usage {
 
     pub fn is_kind(&self, lower: &str) -> bool {
         self.kinds.contains(&stem(lower))
+    }
+
+    pub fn is_in_capitals(&self, lower: &str) -> bool {
+        self.capitals.contains(&stem(lower))
     }
 
     pub fn is_ordinary(&self, lower: &str) -> bool {
@@ -71,6 +80,8 @@ fn is_verb(sentence: &Sentence, at: usize) -> bool {
     let begins_clause = at == 0 || word.gap.contains([',', ';', ':']) || follows("and or then not");
     let has_object = sentence.next(at).is_some_and(|next| next.opens_noun_phrase || next.is("it them"));
     let is_participle = word.lower.ends_with("ed") && follows("is are be been was were have");
+    // In "Should brandvold pay?", the subject comes second.
+    let follows_modal = at > 1 && follows("must should can cannot will may");
     // The `t` is that of "don't".
-    follows("always never must should cannot t") || begins_clause && has_object || is_participle
+    follows_modal || follows("always never t") || begins_clause && has_object || is_participle
 }
