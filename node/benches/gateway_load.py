@@ -188,6 +188,7 @@ def main() -> int:
     parser.add_argument("home", type=Path, help="made unless it exists; the runs go to a copy")
     parser.add_argument("--litellm", type=Path, help="the `litellm` program of litellm[proxy]")
     parser.add_argument("--lessons", type=int, default=2_000, help="in a new home [default: 2000]")
+    parser.add_argument("--fleet", action="store_true", help="make the new home with `fleet init`")
     parser.add_argument("--tool-calls", type=int, default=2, help="in each run [default: 2]")
     parser.add_argument("--runs", type=int, default=100, help="of a single agent [default: 100]")
     parser.add_argument("--agents", type=int, default=32, help="that never pause [default: 32]")
@@ -196,7 +197,7 @@ def main() -> int:
     parser.add_argument("--wait-ms", type=int, help="replaces the gateway's default")
     options = parser.parse_args()
     Model.tool_calls = options.tool_calls
-    make_home(options.program, options.home, options.data, options.lessons)
+    make_home(options.program, options.home, options.data, options.lessons, options.fleet)
     print("| proxy | agents | earlier runs | CPU for a request | first request, p50 / p99 | with lessons |")
     print("| --- | --- | --- | --- | --- | --- |")
     with tempfile.TemporaryDirectory() as scratch, upstream(Model) as model:

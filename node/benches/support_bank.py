@@ -65,11 +65,14 @@ def await_reranker(home: Path) -> None:
         time.sleep(POLL_SECONDS)
 
 
-def make_home(program: Path, home: Path, data: Path, count: int) -> None:
+def make_home(program: Path, home: Path, data: Path, count: int, is_fleet: bool = False) -> None:
     """Fills a new home. One that exists is kept, so that several benchmarks can share its vectors."""
     if home.exists():
         return
     subprocess.run([program, "--data", home, "init"], check=True, capture_output=True)
+    if is_fleet:
+        for words in ["fleet", "init"], ["down"]:
+            subprocess.run([program, "--data", home, *words], check=True, input=b"", capture_output=True)
     rule = {"kind": "strategy", "title": RULE, "content": RULE, "tags": [f"project:{PROJECT}", "project-fact"]}
     with daemon(program, home):
         import_lines(program, home, [rule, *lessons(data, count - 1)])

@@ -1,17 +1,11 @@
 """The gateway tells the daemon how long a request waits, and the daemon answers a request that cannot wait."""
 
-import json
-
 from daemons import TIMEOUT, Daemon
 from gateway_agents import HTTP, Conversation
 from gateways import Handler, Received, Upstream, gateway, serving
 
 RULE = "Check the ledger twice before any payout."
 WAIT_HEADER = "Folklore-Wait-Ms"
-
-
-def token_of(daemon: Daemon) -> str:
-    return str(json.loads((daemon.home / "daemon.json").read_text())["token"])
 
 
 def test_the_remaining_wait_travels_in_a_header(daemon: Daemon, upstream: Upstream) -> None:
@@ -22,8 +16,8 @@ def test_the_remaining_wait_travels_in_a_header(daemon: Daemon, upstream: Upstre
 
     with serving() as relay:
         relay.respond = forward
-        with gateway(daemon, upstream.url, f"--url={relay.url}", FOLKLORE_TOKEN=token_of(daemon)) as url:
-            Conversation(url, upstream, "Build geo").ask()
+        with gateway(daemon, upstream.url, f"--url={relay.url}", FOLKLORE_TOKEN=daemon.token) as url:
+            Conversation(url, upstream, "Build geo", Run="hurried").ask()
     [prompt] = [request for request in relay.received if request.path == "/v1/hook" and request.json.get("urgent")]
     assert int(prompt.headers[WAIT_HEADER]) > 1000 * TIMEOUT // 2
     # A released daemon refuses an event with an unknown field.
@@ -35,6 +29,6 @@ def test_any_wait_gets_the_briefing_and_a_malformed_one_is_refused(daemon: Daemo
     for wait, status, text in [("0", 200, RULE), (str(2**64 - 1), 200, RULE), ("soon", 400, WAIT_HEADER)]:
         origin = {"agent": "claude-code", "session": wait, "project": "shop", "bank": None}
         event = {"id": "1", "origin": origin, "kind": {"type": "prompt", "text": "Pay the supplier"}}
-        headers = {"Authorization": f"Bearer {token_of(daemon)}", WAIT_HEADER: wait}
+        headers = {"Authorization": f"Bearer {daemon.token}", WAIT_HEADER: wait}
         response = HTTP.post(f"{daemon.url}/v1/hook", json=event, headers=headers)
         assert (response.status_code, text in response.text) == (status, True), wait
