@@ -50,7 +50,7 @@ class Graph:
         return self.weights[f"{name}.weight"].T, self.weights[f"{name}.bias"]
 
     def add_and_normalise(self, name: str, value: str, residual: str, bias: Floats) -> str:
-        inputs = [value, residual, *self.parameters(f"{name}.LayerNorm"), bias]
+        inputs: list[str | Floats] = [value, residual, *self.parameters(f"{name}.LayerNorm"), bias]
         return self.node("SkipLayerNormalization", *inputs, epsilon=self.config["layer_norm_eps"], domain=FUSED)
 
     def output(self, name: str, value: str, residual: str) -> str:
