@@ -26,7 +26,7 @@ DATA = DataSet(
     test=[
         Task("Why does the kiln not heat?", KILN.label),
         Task("Our glaze came frozen.", GLAZE.label),
-        Task("My wheel wobbles.", WHEEL.label),
+        Task("Our wheel wobbles.", WHEEL.label),
     ],
 )
 
