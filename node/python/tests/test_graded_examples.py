@@ -84,7 +84,10 @@ def test_every_member_prefers_the_later_answer(owner: Site, new_daemon: NewDaemo
     agree(sites, LIKE_KILN, ["stoat"])
     assert owner.answers("Write a poem about autumn leaves.") == []
     assert owner.daemon.cli("list", "--examples")["total"] == 1
-    assert "stoat" not in json.dumps(owner.daemon.cli("list"))
+    for command in (["list"], ["export"], ["recall", KILN]):
+        shown = owner.daemon._run(*command)
+        assert shown.returncode == 0
+        assert "stoat" not in shown.stdout
 
     owner.daemon.cli("bank", "policy", BANK, "--customer-data", "yes")
     agree(sites, LIKE_KILN, [])

@@ -1,7 +1,7 @@
 //! Converts lessons and claims to their API form, redacting them for display.
 
 use folklore_protocol::{AuthorId, Claim, Lesson, LessonDraft, Record, Roster, Standing, State, Verdict, Voice};
-use folklore_store::catalogue::Listed;
+use folklore_store::{catalogue::Listed, example::MARKER_TAG};
 
 use crate::{api, privacy::sanitize::redacted};
 
@@ -15,7 +15,8 @@ pub(crate) fn to_view(lesson: &Lesson) -> api::LessonView {
         content: redacted(content),
         task: redacted(task),
         domain: redacted(domain),
-        tags: tags.iter().map(|tag| redacted(tag)).collect(),
+        // Redacted, the marker would look like a leaked secret.
+        tags: tags.iter().filter(|tag| *tag != MARKER_TAG).map(|tag| redacted(tag)).collect(),
     };
     api::LessonView { id: lesson.id().to_string(), fields }
 }

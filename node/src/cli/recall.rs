@@ -160,10 +160,11 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
     }
     let examples = examples_for_run(&client, &request).await?;
     if !examples.is_empty() && (context.out.is_json() || format == Format::Text) {
-        let lessons = text(&client::typed(&answer)?);
+        let found: DetailedRecall = client::typed(&answer)?;
+        let lessons = if found.hits.is_empty() { String::new() } else { text(&found) + "\n\n" };
         let mut report: serde_json::Map<String, serde_json::Value> = client::typed(&answer)?;
         report.insert("examples".into(), examples.as_str().into());
-        return context.show_own(&report, |_| format!("{lessons}\n\n{examples}"));
+        return context.show_own(&report, |_| format!("{lessons}{examples}"));
     }
     if context.out.is_json() || format == Format::Text {
         return context.show(&answer, text);
@@ -171,7 +172,9 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
     let mut response: DetailedRecall = client::typed(&answer)?;
     if response.hits.is_empty() {
         // stdout goes into a prompt, so explain on stderr.
-        context.out.note(&format!("folklore: {}", nothing(&response)));
+        if examples.is_empty() {
+            context.out.note(&format!("folklore: {}", nothing(&response)));
+        }
     } else {
         for hit in &mut response.hits {
             hit.hit.lesson.fields.content = with_rivals(hit);

@@ -6,6 +6,7 @@ mod standing;
 use std::{collections::BTreeMap, time::Duration};
 
 use clap::Args;
+use folklore_store::example::{Situation, SituationKey};
 
 use super::{
     Context,
@@ -145,9 +146,12 @@ fn text(detailed: &DetailedShow, warning: &str) -> String {
         history.push(format!("  To see {}, use --offset {next}.", count(left, "more claim")));
     }
     let history = history.join("\n");
-    let trail = trail.as_ref().map(|trail| super::trail::text(trail) + "\n\n").unwrap_or_default();
+    // An example has no results and no trials.
+    let is_example = SituationKey::in_tags(&lesson.tags).is_some() && Situation::is_group(&lesson.domain);
+    let (kind, trail) = if is_example { ("example", None) } else { (lesson.kind.as_str(), trail.as_ref()) };
+    let trail = trail.map(|trail| super::trail::text(trail) + "\n\n").unwrap_or_default();
     format!(
-        "{} [{}]\n{about}\n\n{}\n\n{trail}What members have claimed, with times by their own clocks:\n{history}",
-        lesson.title, lesson.kind, lesson.content
+        "{} [{kind}]\n{about}\n\n{}\n\n{trail}What members have claimed, with times by their own clocks:\n{history}",
+        lesson.title, lesson.content
     )
 }

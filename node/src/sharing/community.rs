@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, State};
-use folklore_store::bank::BankInfo;
+use folklore_store::{bank::BankInfo, example::is_example};
 
 use super::{
     joining::Joining,
@@ -113,6 +113,9 @@ impl Community {
             self.banks.catalogue.lesson(id)?.filter(|_| !matches!(state, Some(State::Withdrawn | State::Quarantined)));
         let original =
             original.ok_or_else(|| ApiError::refused("a withdrawn or quarantined lesson cannot be shared"))?;
+        if is_example(&original) {
+            return Err(ApiError::refused("an example has a user's words, so it stays in its private bank"));
+        }
         if let Err(reason) = Readers::Public.admit(&Source::of_stored(&original, &self.mailboxes.readers(&source))) {
             let remedy = "to publish its advice, write it anew with 'folklore teach --bank'";
             return Err(ApiError::refused(format!(

@@ -2,6 +2,7 @@
 
 use folklore_formats::{EXPORTED, IMPORTED};
 use folklore_protocol::{Outcome, claim::CREDIT_PREFIX};
+use folklore_store::example;
 
 use crate::{
     api::{ClaimView, EvidenceView, MCP_AGENT, SHELL_AGENT},
@@ -48,6 +49,10 @@ fn is_by_agent(evidence: &EvidenceView) -> bool {
 fn authorship(evidence: &EvidenceView) -> Option<String> {
     let writing = match evidence.induced_by.as_str() {
         "" if evidence.attempts == 0 => return None,
+        example::INDUCED_BY if evidence.outcome == Outcome::Success => {
+            return Some("A grade or a table says that this answer is right.".to_owned());
+        }
+        example::INDUCED_BY => return Some("No run at that site supports this answer any more.".to_owned()),
         "" => "It was learned".to_owned(),
         "extractive" => "Folklore's built-in rules extracted it".to_owned(),
         "person" if !is_by_agent(evidence) => "A person wrote it".to_owned(),

@@ -7,6 +7,7 @@ use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Standing};
 use folklore_store::{
     bank::BankInfo,
     catalogue::{Listed, Wish},
+    example::is_example,
     sameness::Advice,
 };
 
@@ -63,6 +64,11 @@ impl Lessons {
                     )));
                 }
             };
+            if is_example(old) {
+                return Err(ApiError::bad_request(
+                    "that is an example: change it with 'folklore end RUN --expected', or import a table with its task",
+                ));
+            }
             if bank.is_public() && request.bank.is_none() {
                 return Err(supersede::implicit_public_bank(&bank.name));
             }

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, State};
-use folklore_store::bank::BankInfo;
+use folklore_store::{bank::BankInfo, example::is_example};
 
 use super::cannot;
 use crate::{
@@ -58,7 +58,9 @@ impl Export<'_> {
         let Some((bank, state, standing)) = visible.filter(|_| catalogue.kept_back_by(&id).is_none()) else {
             return Ok(None);
         };
-        let Some(lesson) = self.ingest.store().lesson(&id)?.filter(|lesson| self.is_wanted(lesson)) else {
+        let Some(lesson) =
+            self.ingest.store().lesson(&id)?.filter(|lesson| !is_example(lesson) && self.is_wanted(lesson))
+        else {
             return Ok(None);
         };
         // Files for agents get committed. Naming the bank asks for its private lessons too.

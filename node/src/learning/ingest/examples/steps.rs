@@ -2,14 +2,19 @@
 
 use std::collections::HashMap;
 
-use folklore_fixes::step::{message_action, message_words};
+use folklore_fixes::{
+    ToolKind,
+    step::{message_action, message_words},
+};
 use folklore_protocol::{Evidence, LessonDraft, LessonKind, Outcome};
 use folklore_store::{
     example::{Example, INDUCED_BY, Situation, called_tool},
     run::{Run, Step},
 };
 
-use crate::privacy::sanitize::{Caller, Redactions, Strictness, Supplied, strip_injected, without_markers};
+use crate::privacy::sanitize::{
+    Caller, Redactions, Strictness, Supplied, is_local_work, strip_injected, without_markers,
+};
 
 /// A longer run gives its first and its last steps.
 const MAX_STEPS: usize = 32;
@@ -22,7 +27,11 @@ pub(super) fn right_steps(run: &Run, outcome: Outcome, expected: Option<&str>) -
     let mut right = Vec::new();
     for step in &run.steps[..end] {
         let before = situation.clone();
-        if situation.advance(step) && has_passed {
+        if step.is_call() && ToolKind::of_action(&step.action) == ToolKind::Edit && is_local_work(&step.action) {
+            // The text of a file stays at its node, like a tool's output.
+            let tool = step.action.split_whitespace().next().unwrap_or_default();
+            situation.advance(&Step { action: tool.to_owned(), ..step.clone() });
+        } else if situation.advance(step) && has_passed {
             right.push((before, step.action.clone()));
         }
     }
@@ -143,6 +152,12 @@ mod tests {
         );
         assert_eq!(right(&REFUND[..1], Outcome::Failure, Some("No.")), ["respond: Which order? > respond: No."]);
         assert_eq!(right(&[], Outcome::Failure, Some("No.")), [" > respond: No."]);
+    }
+
+    #[test]
+    fn the_text_of_an_edited_file_is_in_no_example() {
+        let steps = [(r#"Write {"content":"plan","file_path":"a.md"}"#, "ok"), ("update_address {}", "ok")];
+        assert_eq!(right(&steps, Outcome::Success, None), ["Write > update_address {}"]);
     }
 
     #[test]
