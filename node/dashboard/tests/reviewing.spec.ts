@@ -138,4 +138,11 @@ test("markup in a run, its grade and its example stays text", async ({ ui, daemo
   }
   await expect(ui.locator(".planted")).toHaveCount(0);
   await expectAccessible(ui);
+
+  const run = await daemon.record(markup("task"), [], { tags: [`project:${markup("project")}`] });
+  await daemon.post("context", { run, query: markup("task") });
+  await daemon.post("end", { run, outcome: false });
+  await ui.reload();
+  await button(ui, "Previous run").click();
+  await expect(card(ui, "What it was given")).toContainText(markup("expected"));
 });

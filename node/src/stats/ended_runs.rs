@@ -13,7 +13,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{BankId, Outcome, RunDigest};
+use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -61,6 +61,9 @@ pub(crate) struct EndedRun {
     /// The storage key of the finished run.
     #[serde(default, with = "encoding::digest")]
     pub digest: Option<RunDigest>,
+    /// The first examples that a recorded run was given. A conversation has them in its journal.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "encoding::lessons")]
+    pub given_examples: Vec<LessonId>,
 }
 
 impl EndedRun {
@@ -128,6 +131,7 @@ impl EndedRuns {
         let mut table = self.table.lock();
         if let Some(known) = table.row(key) {
             run.digest = run.digest.or(known.digest);
+            run.given_examples.clone_from(&known.given_examples);
             if run.outcome == Outcome::Unknown {
                 run.outcome = known.outcome;
             }

@@ -339,6 +339,7 @@ export interface Job {
 
 export interface ModelLoad {
   dropped_jobs?: { count: number };
+  overflow_corrections?: number;
   screening_paused?: string | null;
 }
 

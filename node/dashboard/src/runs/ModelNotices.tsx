@@ -2,7 +2,7 @@ import type { ModelLoad } from "../api/types";
 import { plural, sentence } from "../format";
 
 /** The work that this site's model has left undone. */
-export function ModelNotices({ dropped_jobs, screening_paused }: ModelLoad) {
+export function ModelNotices({ dropped_jobs, overflow_corrections, screening_paused }: ModelLoad) {
   return (
     <>
       {!!dropped_jobs?.count && (
@@ -11,6 +11,7 @@ export function ModelNotices({ dropped_jobs, screening_paused }: ModelLoad) {
           corrections are never dropped.
         </p>
       )}
+      {!!overflow_corrections && <p class="notice warn">The model's queue is full, with {plural(overflow_corrections, "more correction")} waiting on disk.</p>}
       {screening_paused && (
         <p class="notice warn">
           Screening is paused, so only the rules check other sites' new lessons. {sentence(screening_paused)}

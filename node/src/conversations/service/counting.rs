@@ -26,6 +26,7 @@ impl Conversations {
             project: project::main_name(&session.projects()),
             outcome: session.outcome.unwrap_or(Outcome::Unknown),
             digest: None,
+            given_examples: Vec::new(),
         };
         self.ingest.usage().ended.note(&self.run_key(session), run);
     }

@@ -53,6 +53,7 @@ impl History {
         let mut detail = page(summary, &run, offset);
         if let Some(row) = row {
             detail.run.touched = TimeMs(row.at_ms);
+            detail.given_examples = self.shown_examples(&row.given_examples)?;
             // Lessons may name the conversation that it was made from.
             detail.lessons = self.lessons_of(&RunSummary { id: row.id.clone(), ..detail.run.clone() }, None)?;
         }
@@ -68,11 +69,15 @@ impl History {
         {
             let stored = self.finder.load(ended.digest)?;
             let mut detail = page(summary, &stored.run, offset);
+            if let Some(row) = self.finder.ingest.usage().ended.find(|row| row.id == detail.run.id) {
+                detail.given_examples = self.shown_examples(&row.given_examples)?;
+            }
             self.add_stored(&mut detail, &stored)?;
             return Ok(detail);
         }
         let mut detail = page(summary, &to_run(store.checkpoint_of(&info.id)?), offset);
         detail.lessons = self.lessons_of(&detail.run, None)?;
+        detail.given_examples = self.shown_examples(&self.runs.given_examples(&info))?;
         detail.gradable = info.copy_of.is_none() && !info.is_state();
         Ok(detail)
     }

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use folklore_protocol::LessonId;
 use folklore_store::{run::Step, runs::log::RunInfo};
 
 use super::Runs;
@@ -12,9 +13,19 @@ use crate::{
     workspace::project,
 };
 
+/// Bounds a row of the index.
+const MAX_GIVEN_EXAMPLES: usize = 10;
+
 impl Runs {
+    /// The first examples that a run was given, while it is open or has just ended.
+    pub(in crate::memory) fn given_examples(&self, info: &RunInfo) -> Vec<LessonId> {
+        let progress = self.deliveries.progress(&TrialRun::of(info).key);
+        let progress = progress.lock();
+        progress.examples.iter().flat_map(|given| &given.ids).take(MAX_GIVEN_EXAMPLES).copied().collect()
+    }
+
     /// Ignores a run that is open, a copy or a state log.
-    pub(super) fn index_ended(&self, info: &RunInfo) -> Answer<()> {
+    pub(super) fn index_ended(&self, info: &RunInfo, given_examples: Vec<LessonId>) -> Answer<()> {
         let Some(ended) = info.ended else { return Ok(()) };
         if info.copy_of.is_some() || info.is_state() {
             return Ok(());
@@ -27,6 +38,7 @@ impl Runs {
             project: project::main_name(&info.tags),
             outcome: self.banks.store.run_outcome(&ended.digest).unwrap_or(ended.outcome),
             digest: Some(ended.digest),
+            given_examples,
         };
         self.ingest.usage().ended.note(&TrialRun::of(info).key, run);
         Ok(())
@@ -36,7 +48,7 @@ impl Runs {
     pub(in crate::memory) fn backfill_index(&self, known: &HashSet<&str>) -> Answer<()> {
         let mut runs = self.banks.store.runs_here();
         runs.retain(|info| !known.contains(info.id.to_string().as_str()));
-        runs.iter().try_for_each(|info| self.index_ended(info))
+        runs.iter().try_for_each(|info| self.index_ended(info, Vec::new()))
     }
 
     /// Counts the model request that follows a step, unless the step is the agent's answer.

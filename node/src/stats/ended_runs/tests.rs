@@ -18,6 +18,7 @@ fn run(age_ms: u64, outcome: Outcome) -> EndedRun {
         project: "refunds".into(),
         outcome,
         digest: None,
+        given_examples: vec![LessonId([3; 32])],
     }
 }
 

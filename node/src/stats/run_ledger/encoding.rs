@@ -43,6 +43,20 @@ pub(in crate::stats) mod bank {
     }
 }
 
+pub(in crate::stats) mod lessons {
+    use folklore_protocol::LessonId;
+    use serde::{Deserialize, Deserializer, Serializer, de::Error};
+
+    pub fn serialize<S: Serializer>(ids: &[LessonId], serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(ids.iter().map(ToString::to_string))
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<LessonId>, D::Error> {
+        let ids = Vec::<String>::deserialize(deserializer)?;
+        ids.iter().map(|id| id.parse::<LessonId>().map_err(D::Error::custom)).collect()
+    }
+}
+
 pub(in crate::stats) mod digest {
     use data_encoding::HEXLOWER;
     use folklore_protocol::RunDigest;
