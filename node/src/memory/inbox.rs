@@ -32,8 +32,8 @@ impl Inbox {
         open.extend(statements);
         open.retain(|it| banks.iter().any(|bank| bank.id == it.bank));
         open.retain(|it| !self.has_lesson(it));
-        let runs = live_runs(&self.banks, conversations)?;
         let page = open.iter().skip(request.offset).take(api::RUN_PAGE);
+        let runs = live_runs(&self.banks, conversations, |id| page.clone().any(|it| it.conversation == id))?;
         Ok(api::EpisodeList {
             episodes: page.map(|it| to_view(&self.episodes, it, &runs)).collect(),
             total: open.len(),
@@ -86,10 +86,14 @@ fn is_learned_by_rules(episode: &Episode) -> bool {
     last.is_some_and(|step| !corrections("", &[Step::from(step)]).is_empty())
 }
 
-/// The recorded runs and hook conversations, open or finished.
-pub(super) fn live_runs(banks: &Banks, conversations: &Conversations) -> Answer<Vec<RunSummary>> {
+/// The recorded runs and the hook conversations whose id is wanted, open or finished.
+pub(super) fn live_runs(
+    banks: &Banks,
+    conversations: &Conversations,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Answer<Vec<RunSummary>> {
     let stored = banks.view.runs(&banks.store).into_iter().map(super::runs::to_summary);
-    Ok(stored.chain(conversations.runs(true, banks.view.bank)?).collect())
+    Ok(stored.chain(conversations.with_ids(banks.view.bank, is_wanted)?.into_iter().map(|(_, run)| run)).collect())
 }
 
 /// The run that an episode happened in. A hook conversation is named by its id, a recorded run by its name.

@@ -65,6 +65,11 @@ impl LessonSightings {
         Update { store: &self.store, changed: uncommitted.into_iter().collect(), _exclusive }
     }
 
+    /// Whether the rules found a lesson in any run of a project.
+    pub fn was_seen(&self, project_tag: &str, lesson: &LessonId) -> bool {
+        self.store.setting(&counter_key(project_tag, lesson)).is_some()
+    }
+
     /// Whether the rules found a lesson in the live `session` of a project.
     pub fn was_seen_in(&self, project_tag: &str, lesson: &LessonId, session: &str) -> bool {
         let (_, recent): Counter = decode(self.store.setting(&counter_key(project_tag, lesson)));

@@ -86,6 +86,15 @@ impl Conversations {
         self.list(only, |_, _| true)
     }
 
+    /// Like [`Self::all`], and reads only those whose id is wanted.
+    pub(crate) fn with_ids(
+        &self,
+        only: Option<BankId>,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Answer<Vec<(Origin, RunSummary)>> {
+        self.list(only, |id, _| is_wanted(id))
+    }
+
     /// Like [`Self::all`], for those that have not ended.
     pub(crate) fn active(&self, only: Option<BankId>) -> Answer<Vec<(Origin, RunSummary)>> {
         self.list(only, |_, has_ended| !has_ended)

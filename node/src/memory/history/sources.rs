@@ -1,7 +1,11 @@
 //! Finds the runs and conversations on this node that a lesson was learned from, and the lessons of each.
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeSet, HashSet},
+};
 
+use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::{Claim, LessonId, RunDigest};
 use folklore_store::{
     run::{Run, digest_hex},
@@ -27,16 +31,17 @@ use crate::{
 
 impl History {
     pub fn sources(&self, conversations: &Conversations, id: &LessonId) -> Answer<api::LessonSources> {
-        let live = live_runs(&self.banks, conversations)?;
         let mut episodes = self.episodes.all()?;
         episodes.retain(|it| it.state == State::Answered(*id));
-        let mut runs = self.origins(id, &live)?;
+        let sources = self.source_ids(id)?;
+        let is_named = |conversation: &str| {
+            let source = SourceId::conversation(conversation);
+            sources.iter().any(|ids| ids.contains(&source)) || episodes.iter().any(|it| it.conversation == conversation)
+        };
+        let live = live_runs(&self.banks, conversations, is_named)?;
+        let mut runs = self.origins(sources, &live)?;
         runs.extend(episodes.iter().filter_map(|episode| run_of(episode, &live)).cloned());
-        // The rules cite a conversation as it was at that moment, which is not stored, but they count its session.
-        let recorded = conversations.all(None)?.into_iter();
-        let was_seen =
-            |origin: &_| self.finder.ingest.library().sightings.was_seen_in(&main_tag(origin), id, &origin.session);
-        runs.extend(recorded.filter(|(origin, _)| was_seen(origin)).map(|(_, run)| run));
+        runs.extend(self.seen_in(conversations, id)?);
         runs.sort_by_key(|run| (Reverse(run.touched), run.id.clone()));
         runs.dedup_by(|a, b| a.id == b.id);
         runs.truncate(api::RUN_PAGE);
@@ -44,8 +49,22 @@ impl History {
         Ok(api::LessonSources { runs, episodes })
     }
 
+    /// The rules cite a conversation as it was at that moment, which is not stored, but they count its session.
+    fn seen_in(&self, conversations: &Conversations, id: &LessonId) -> Answer<Vec<RunSummary>> {
+        let sightings = &self.finder.ingest.library().sightings;
+        // The ended conversations of a project in which the lesson was never seen need not be read.
+        let ended = self.finder.ingest.usage().ended.newest_first();
+        let mut projects: HashSet<&str> = ended.iter().map(|run| run.project.as_str()).collect();
+        projects.retain(|project| sightings.was_seen(&format!("{PROJECT_PREFIX}{project}"), id));
+        let unrelated = ended.iter().filter(|run| !projects.contains(run.project.as_str()));
+        let unrelated: HashSet<&str> = unrelated.map(|run| run.id.as_str()).collect();
+        let mut found = conversations.with_ids(None, |conversation| !unrelated.contains(conversation))?;
+        found.retain(|(origin, _)| sightings.was_seen_in(&main_tag(origin), id, &origin.session));
+        Ok(found.into_iter().map(|(_, run)| run).collect())
+    }
+
     /// The runs that a lesson's evidence names, and the runs and conversations that a reflection wrote it from.
-    fn origins(&self, id: &LessonId, live: &[RunSummary]) -> Answer<Vec<RunSummary>> {
+    fn source_ids(&self, id: &LessonId) -> Answer<Vec<Vec<SourceId>>> {
         let mut sources = Vec::new();
         for bank in self.banks.all().iter().filter(|bank| self.banks.catalogue.standing(id, Some(&bank.id)).is_some()) {
             sources.extend(self.finder.ingest.sources().writers(&bank.id, id));
@@ -58,6 +77,11 @@ impl History {
                 }
             }
         }
+        Ok(sources)
+    }
+
+    /// Those of `sources` that are still stored. Each has all the ids of one run.
+    fn origins(&self, sources: Vec<Vec<SourceId>>, live: &[RunSummary]) -> Answer<Vec<RunSummary>> {
         let recorded = self.banks.view.runs(&self.banks.store);
         let mut runs = Vec::new();
         for ids in sources {
