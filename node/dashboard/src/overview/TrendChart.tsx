@@ -17,7 +17,7 @@ export function TrendChart({ trend, stepSeconds }: { trend: TrendPoint[]; stepSe
   const bottom = axisBottom(trend);
   const most = Math.max(...trend.map(({ graded }) => graded));
   const time = ({ start }: TrendPoint) =>
-    shortDate(start) + (stepSeconds < DAY_SECONDS ? `, ${start.slice(11, 16)}` : "");
+    shortDate(start) + (stepSeconds < DAY_SECONDS ? `, ${start.slice(11, 16)} UTC` : "");
   const summary = (point: TrendPoint) => `${time(point)}: ${passRate(point)} of ${plural(point.graded, "run")}`;
   const ticks = [...new Set([trend[0], trend.at(-1)])];
   return (
@@ -29,7 +29,6 @@ export function TrendChart({ trend, stepSeconds }: { trend: TrendPoint[]; stepSe
         <span>
           <i class="volume" /> Graded runs (up to {number(most)})
         </span>
-        <span>UTC</span>
       </figcaption>
       <div class="y-axis" aria-hidden>
         {[100, (100 + bottom) / 2, bottom].map((value) => (

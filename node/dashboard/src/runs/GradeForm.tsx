@@ -29,7 +29,7 @@ export function GradeForm({ run }: { run: Run }) {
       if (warnings.length === 0) {
         drafts.delete(run.id);
         setDraft(BLANK);
-        form.current?.focus();
+        form.current?.focus({ preventScroll: true });
       }
       const graded = outcome === "success" ? "Marked as passed." : "Marked as failed.";
       return hasText && reply.queued ? `${graded} The model will read your correction.` : graded;

@@ -1,5 +1,5 @@
 import type { ModelLoad } from "../api/types";
-import { plural, sentence } from "../format";
+import { plural } from "../format";
 
 /** The work that this site's model has left undone. */
 export function ModelNotices({ dropped_jobs, overflow_corrections, screening_paused }: ModelLoad) {
@@ -11,10 +11,14 @@ export function ModelNotices({ dropped_jobs, overflow_corrections, screening_pau
           corrections are never dropped.
         </p>
       )}
-      {!!overflow_corrections && <p class="notice warn">The model's queue is full, with {plural(overflow_corrections, "more correction")} waiting on disk.</p>}
+      {!!overflow_corrections && (
+        <p class="notice warn">
+          The model's queue is full, with {plural(overflow_corrections, "more correction")} waiting on disk.
+        </p>
+      )}
       {screening_paused && (
         <p class="notice warn">
-          Screening is paused, so only the rules check other sites' new lessons. {sentence(screening_paused)}
+          Screening is paused, so only the rules check other sites' new lessons: {screening_paused}
         </p>
       )}
     </>

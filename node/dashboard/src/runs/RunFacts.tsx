@@ -4,6 +4,11 @@ import { plural, shortNode } from "../format";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
 
+/** The name in a conversation's `Folklore-Run` header. */
+export function gatewayName({ name }: Run): string | undefined {
+  return /^hook:gateway:(.+)\.\w+\.\d+$/.exec(name)?.[1];
+}
+
 export function OutcomeBadge({ run }: { run: Run }) {
   return <Badge state={run.outcome === "unknown" ? "not-graded" : (run.outcome ?? "active")} />;
 }
@@ -13,7 +18,7 @@ export function RunFacts({ run, project }: { run: Run; project?: string }) {
   return (
     <>
       <OutcomeBadge run={run} />
-      <span>{run.agent}</span>
+      <span>{gatewayName(run) ?? run.agent}</span>
       {project && <span>project {project}</span>}
       {run.copy_of && <span>on node {shortNode(run.copy_of)}</span>}
       <span>{plural(run.steps, "step")}</span>

@@ -10,7 +10,7 @@ import { Page } from "../ui/Page";
 import { Pager } from "../ui/Pager";
 import type { RunFilters } from "./filters";
 import { GradeForm } from "./GradeForm";
-import { OutcomeBadge, RunFacts } from "./RunFacts";
+import { gatewayName, OutcomeBadge, RunFacts } from "./RunFacts";
 import { RunLessons } from "./RunLessons";
 import { RunNavigation } from "./RunNavigation";
 import { StepItem } from "./StepItem";
@@ -29,21 +29,21 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
         {(detail) => (
           <div class="columns uneven run">
             <div class="stack">
-              <Card title="Task" aside={<samp class="meta">{detail.run.name}</samp>}>
+              <Card title="Task" aside={<samp class="meta">{gatewayName(detail.run) ?? detail.run.name}</samp>}>
                 <p class="verbatim">{detail.run.task || "No prompt was recorded."}</p>
               </Card>
               <Card title="Answer">
                 {detail.answer ? <p class="verbatim">{detail.answer}</p> : <p class="meta">None was recorded.</p>}
               </Card>
               <Steps detail={detail} offset={offset} onPage={setOffset} />
+              <RunLessons title="What it was given" ids={detail.given} examples={detail.given_examples}>
+                Nothing.
+              </RunLessons>
             </div>
             <div class="stack">
               <Grade detail={detail} />
               <RunLessons title="What it taught" ids={detail.lessons} examples={detail.examples}>
                 Nothing so far. Its lessons go to bank {bankName(banks, detail.run.bank)}, or wait in the view Review.
-              </RunLessons>
-              <RunLessons title="What it was given" ids={detail.given} examples={detail.given_examples}>
-                Nothing.
               </RunLessons>
             </div>
           </div>
