@@ -59,7 +59,11 @@ fn parse(path: &Path) -> Result<Table, Problem> {
     let mut table = match text.content.trim_start().chars().next() {
         None => return Err(Problem::Empty),
         Some('[' | '{') => objects::read(&text)?,
-        Some(_) => delimited::read(&text)?,
+        Some(_) => match delimited::read(&text) {
+            // A comment or a broken line may precede JSON lines.
+            Err(problem) if !problem.follows_header() && objects::is_json_lines(&text.content) => objects::read(&text)?,
+            read => read?,
+        },
     };
     if text.is_windows_1252 {
         table.reading.push_str("; it is not UTF-8, and was read as Windows-1252");

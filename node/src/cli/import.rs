@@ -34,6 +34,7 @@ use crate::{
 
 /// Number of distinct "no lesson" reasons listed in the summary.
 const SHOWN_REASONS: usize = 5;
+const EXAMPLES_HINT: &str = "\n  the lessons from a table are examples: 'folklore list --examples' shows them";
 
 #[derive(Debug, Args)]
 pub(super) struct ImportArgs {
@@ -192,9 +193,12 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
                 let undo =
                     bank.iter().filter(|_| has_added).map(|_| "; 'folklore import --undo' takes it back".to_owned());
                 let notes = done.notes.iter().map(|note| format!("\n  {}", note_line(note)));
+                let has_table = done.notes.iter().any(|note| note.kind == NoteKind::Table);
+                let examples = if has_table && has_added { EXAMPLES_HINT } else { "" };
                 [summary(&response.totals)]
                     .into_iter()
                     .chain(notes)
+                    .chain([examples.to_owned()])
                     .chain([in_bank(bank.as_ref().map(|bank| target_label(bank, shard)).as_ref())])
                     .chain(undo)
                     .chain(team.filter(|_| response.totals.lessons > 0 && !personal).map(|team| team::hint(&team.bank)))

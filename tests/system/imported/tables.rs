@@ -46,6 +46,16 @@ fn right_answers_reach_their_project_until_the_import_is_undone() {
 }
 
 #[test]
+fn the_last_spelling_of_a_task_wins_across_batches() {
+    let node = fleet();
+    let others: Vec<String> = (0..1024).map(|number| format!("{number},a")).collect();
+    let table = format!("input,answer\nCOLD  KILN,desk_otter\n{}\ncold kiln,desk_heron\n", others.join("\n"));
+    let report = import(&node, &write(node.scratch(), "history.csv", table.as_bytes()), &[]);
+    assert!(report["lessons"] == 1025 && report["duplicates"] == 1, "{report}");
+    assert!(advice(&node, "desk", "cold kiln").contains("desk_heron"));
+}
+
+#[test]
 fn a_bank_without_examples_refuses_a_table_and_names_the_option() {
     let node = Node::started("a");
     let report = node.run_with(["import", "-"], "text,label\nMy kiln is cold.,desk_heron\n").code(6).json();

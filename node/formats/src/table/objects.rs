@@ -83,7 +83,7 @@ fn for_each_object(
     Ok(())
 }
 
-fn is_json_lines(text: &str) -> bool {
+pub(super) fn is_json_lines(text: &str) -> bool {
     let text = text.trim_start();
     let is_object = |line: &str| line.starts_with('{') && Fields::parse(line.as_bytes()).is_some();
     !text.starts_with('[') && text.lines().take(SNIFF_LINES).any(is_object)

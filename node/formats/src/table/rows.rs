@@ -160,7 +160,14 @@ fn verdict<'a>(columns: &Columns, cells: &'a [String]) -> Result<Verdict<'a>, Ro
     let status = match columns.grade {
         Some(at) => {
             let value = cell(cells, Some(at));
-            status(value).ok_or_else(|| RowError::BadGrade { column: columns.name(at), value: value.to_owned() })?
+            match (status(value), columns.answer) {
+                (Some(status), _) => status,
+                // A row of totals has no answer, and says nothing about the scale of the grades.
+                (None, Some(answer)) if cell(cells, Some(answer)).is_empty() => {
+                    return Err(RowError::Blank(columns.name(answer)));
+                }
+                (None, _) => return Err(RowError::BadGrade { column: columns.name(at), value: value.to_owned() }),
+            }
         }
         // A missing expected answer may mean that the row was never reviewed.
         None if columns.expected.is_some() => RunStatus::Unknown,

@@ -18,9 +18,6 @@ pub(super) struct Text {
 impl Text {
     /// Decodes UTF-8 or Windows-1252. The source of the bytes has undone UTF-16.
     pub fn decode(bytes: Vec<u8>) -> Result<Self, Problem> {
-        if bytes.contains(&0) {
-            return Err(Problem::Binary);
-        }
         let mut text = match String::from_utf8(bytes) {
             Ok(content) => Self { content, is_windows_1252: false, is_damaged: false },
             Err(error) => Self::decode_invalid(error.as_bytes())?,
@@ -34,6 +31,9 @@ impl Text {
     }
 
     fn decode_invalid(bytes: &[u8]) -> Result<Self, Problem> {
+        if bytes.contains(&0) {
+            return Err(Problem::Binary);
+        }
         if is_mostly_utf8(bytes) {
             let content = String::from_utf8_lossy(bytes).into_owned();
             return Ok(Self { content, is_windows_1252: false, is_damaged: true });

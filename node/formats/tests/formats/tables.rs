@@ -82,6 +82,17 @@ fn bad_rows_are_reported_by_line() {
 }
 
 #[test]
+fn a_comment_a_total_or_a_stray_byte_does_not_refuse_the_table() {
+    let commented = table_of("a.jsonl", "// exported\n{\"input\":\"a\",\"answer\":\"b\"}\n").unwrap();
+    assert_eq!(pairs(&commented), [("a", "b")]);
+    assert_eq!(bad_places(&commented), ["line 1"]);
+
+    let totalled = table_of("a.csv", "input,answer,score\na,b,1\nc\0,d,1\nTotal,,2\n").unwrap();
+    assert_eq!(totalled.solved.len(), 2);
+    assert_eq!(bad_places(&totalled), ["line 4"]);
+}
+
+#[test]
 fn an_unclear_table_is_refused_with_the_remedy() {
     let cases: [(&str, &[u8], &str); 10] = [
         ("a.csv", b"Title\nFrage;Antwort\na;b\n", "its columns are 'Frage', 'Antwort'; to import"),

@@ -7,15 +7,19 @@ mod change;
 mod ledger;
 mod steps;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use folklore_fixes::step::message_action;
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::{
     catalogue::RemoteHits,
-    example::{Example, Situation},
+    example::{Example, Situation, SituationKey},
     run::Run,
 };
+use rayon::prelude::*;
 
 use self::{
     change::{Change, Source},
@@ -43,6 +47,15 @@ pub(crate) struct ExampleRow {
     pub project: Option<String>,
     pub task: String,
     pub answer: String,
+}
+
+impl ExampleRow {
+    fn into_example(self) -> (Example, Redactions) {
+        let situation = Situation::new(&folklore_formats::task::unescaped(&self.task));
+        let mut scrubber = Scrubber::new(&situation.prompt, &[]);
+        let example = scrubber.example(&situation, &message_action(&self.answer), self.project.as_ref());
+        (example, scrubber.redactions)
+    }
 }
 
 #[derive(Default)]
@@ -133,24 +146,29 @@ impl Ingest {
     }
 
     /// Stores a batch of rows, of which a later one wins. Without a `log`, it is a dry run.
+    ///
+    /// `answered` collects the situations of one table, whose batches must come from the last to the first.
     pub fn import_examples(
         &self,
         bank: &BankId,
         rows: Vec<ExampleRow>,
+        answered: &mut BTreeSet<SituationKey>,
         log: Option<&ImportLog<'_>>,
     ) -> Result<ExampleReport> {
         let mut report = ExampleReport::default();
         let mut examples = Vec::new();
-        for ExampleRow { project, task, answer } in rows {
-            let situation = Situation::new(&folklore_formats::task::unescaped(&task));
-            let mut scrubber = Scrubber::new(&situation.prompt, &[]);
-            examples.push(scrubber.example(&situation, &message_action(&answer), project.as_ref()));
-            report.redactions.merge(scrubber.redactions);
+        // Redaction is most of an import's work.
+        let redacted: Vec<(Example, Redactions)> = rows.into_par_iter().map(ExampleRow::into_example).collect();
+        for (example, redactions) in redacted {
+            examples.push(example);
+            report.redactions.merge(redactions);
         }
         let mut change = Change::new(self, bank, RemoteHits::default());
         change.sample_from(&examples);
         for (at, example) in latest_answers(&examples) {
-            if let Err(reason) = change.affirm(example, Source::Table, &[]) {
+            if answered.insert(example.key)
+                && let Err(reason) = change.affirm(example, Source::Table, &[])
+            {
                 report.skipped.push((at, reason.as_str()));
             }
         }

@@ -1,6 +1,6 @@
 //! Stores the rows of a table of tasks and answers as examples.
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
 use folklore_protocol::BankId;
 
@@ -83,8 +83,11 @@ impl Reader<'_> {
         let file_bytes = path.metadata().map_or(0, |metadata| metadata.len());
         // A template is recognised among the rows of a batch, so the last batch must not be a small one.
         let batches = solved.len().div_ceil(BATCH_ROWS).max(1);
-        for (at, batch) in solved.chunks(solved.len().div_ceil(batches).max(1)).enumerate() {
-            let report = ingest.import_examples(&bank, batch.iter().map(example).collect(), log)?;
+        // Different rows may have one situation once they are redacted. Going backwards stores only the last one's
+        // answer, so that a second import has nothing to replace.
+        let mut answered = BTreeSet::new();
+        for (at, batch) in solved.rchunks(solved.len().div_ceil(batches).max(1)).enumerate() {
+            let report = ingest.import_examples(&bank, batch.iter().map(example).collect(), &mut answered, log)?;
             self.publish_if_long(file);
             file.lessons.extend(report.stored.iter().map(ToString::to_string));
             file.duplicates += report.known;
