@@ -1,6 +1,7 @@
 """The phases of the evaluation. Each keeps its result in a folder, so that a repeated command resumes."""
 
 import json
+import logging
 import shutil
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -12,8 +13,10 @@ from ..transfer.models import Models
 from ..transfer.writer import lesson_writer
 from .agents import Agents
 from .dialogues import Assistant, DataError, read_dialogues, reply_with
-from .replay import open_replay
+from .replay import await_reranker, open_replay, reranker_counts
 from .training import CountedWriter, GradedRun, Progress, train
+
+logger = logging.getLogger(__package__)
 
 WITHOUT_MEMORY = ["none", "none-again"]
 ARMS = [*WITHOUT_MEMORY, "file", "lessons", "examples"]
@@ -82,8 +85,11 @@ class Experiment:
         with node.running():
             if arm == "lessons":
                 node.cli("bank", "policy", BANK, "--examples", "off")
+            await_reranker(node)
             with open_replay(node, self._assistant) as replay:
-                return [replay.play(f"test-{item.name}", [*item.history, reply_with("pending")]) for item in self.tests]
+                seen = [replay.play(f"test-{item.name}", [*item.history, reply_with("pending")]) for item in self.tests]
+            logger.info("%s: the re-ranker's counts are %s", arm, reranker_counts(node))
+        return seen
 
     def _ask(self, agents: Agents, name: str, requests: list[Json], batch: int) -> list[str] | None:
         actions: list[str] = []

@@ -1,7 +1,9 @@
 """Plays recorded conversations through a real gateway, one request for each of the assistant's turns."""
 
 import json
+import os
 import subprocess
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -13,6 +15,7 @@ from .dialogues import Assistant
 
 # With the default, the result would depend on how busy the machine is.
 WAIT_MS = 10_000
+RERANK = "FOLKLORE_RECALL_RERANK"
 
 
 class RecordedModel:
@@ -47,6 +50,26 @@ class Replay:
         response = self._client.post(path, json=body, headers={"Folklore-Run": run})
         if response.is_error:
             raise SiteError(f"the gateway answered {path} with {response.status_code}: {response.text}")
+
+
+def reranker_counts(node: Node) -> Json | None:
+    counts: Json | None = node.memory.request("status").get("reranking")
+    return counts
+
+
+def await_reranker(node: Node) -> None:
+    """Wait until it has embedded the whole bank, as it would have at a site that has run for a while."""
+    if os.environ.get(RERANK) == "false":
+        return
+    previous = None
+    deadline = time.monotonic() + TIMEOUT_S
+    while not (counts := reranker_counts(node)) or counts["waiting"]:
+        if counts != previous:
+            previous = counts
+            deadline = time.monotonic() + TIMEOUT_S
+        if time.monotonic() > deadline:
+            raise SiteError(f"the re-ranker of {node.home} makes no progress; {RERANK}=false measures without it")
+        time.sleep(0.5)
 
 
 @contextmanager

@@ -12,7 +12,7 @@ from .experiment import Experiment
 from .training import Progress
 
 # The line of an example that says what the agent did.
-EXAMPLE_ANSWER = re.compile(r"^\| Answer: (\w+)", re.MULTILINE)
+EXAMPLE_ANSWER = re.compile(r"^\| (?:Answer|Tool call): (\w+)", re.MULTILINE)
 
 
 def report(experiment: Experiment, actions: dict[str, list[str] | None]) -> str:

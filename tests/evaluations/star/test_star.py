@@ -9,6 +9,7 @@ from ..transfer.chat import Json, text_of
 from .agents import ANSWERS, FolderAgents, api_agents
 from .dialogues import Assistant, DataError, read_dialogues, reply_with
 from .experiment import ARMS, Experiment, Plan
+from .replay import RERANK
 from .report import report
 
 RIGHT = "kiln_ask_glaze"
@@ -63,7 +64,10 @@ def test_a_folder_hides_the_arm_and_the_answer_and_needs_every_reply(clone: Path
     assert agents("none", requests) is None
 
 
-def test_each_arm_gets_its_own_memory_from_the_other_site(clone: Path, tmp_path: Path) -> None:
+def test_each_arm_gets_its_own_memory_from_the_other_site(
+    clone: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(RERANK, "false")
     program = os.environ["FOLKLORE_PROGRAM"]
     experiment = Experiment(clone, Plan(tests=2, training=3, attempted=1), program, tmp_path / "out")
     agents = api_agents(lambda label: nullcontext(scripted_model))

@@ -12,7 +12,7 @@ from ..transfer.chat import Chat, Json, serve, text_of
 from ..transfer.driver import await_jobs, current_lessons, save_lessons, write_whole
 from ..transfer.trials.sites import settle
 from .dialogues import Assistant, Dialogue, as_text, reply_with
-from .replay import open_replay
+from .replay import RERANK, await_reranker, open_replay
 
 logger = logging.getLogger(__package__)
 
@@ -96,6 +96,7 @@ def train(program: str, folder: Path, assistant: Assistant, runs: list[GradedRun
                 if progress.runs % 100 == 0:
                     logger.info("graded %d of %d training runs", progress.runs, len(runs))
         settle(a, b)
+        await_reranker(b)
         lessons = current_lessons(b)
     save_lessons(folder, lessons)
 
@@ -104,6 +105,8 @@ def train(program: str, folder: Path, assistant: Assistant, runs: list[GradedRun
 def _fleet(program: str, folder: Path, writer_url: str) -> Iterator[tuple[Node, Node]]:
     """Site B owns the bank, so that a copy of it can turn examples off. A resumed command joins again."""
     a, b = (Node(program, folder / name) for name in "ab")
+    # No model reads what site A's gateway adds, and re-ranking it would take much of the evaluation's time.
+    a.command = ["env", f"{RERANK}=false", *a.command]
     with ExitStack() as cleanup:
         for node in (a, b):
             cleanup.callback(node.cli, "down")
