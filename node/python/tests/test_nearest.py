@@ -91,7 +91,7 @@ def test_lessons_that_are_all_alike_reach_their_own_agent(new_daemon: Callable[[
             for system in (ROUTER, SHOP):
                 with memory.run(TASK, system_prompt=system, resume=False) as run:
                     assert (LATE in run.context.text) == (system == ROUTER)
-            assert len(memory.context("When will the card arrive?", k=1).lessons) == 1
+            assert len(memory.request("context", {"query": "When will the card arrive?", "k": 1})["lessons"]) == 1
 
 
 def test_a_lesson_comes_for_the_task_that_taught_it(new_daemon: Callable[[], Daemon], upstream: Upstream) -> None:

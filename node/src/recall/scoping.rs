@@ -10,7 +10,7 @@ use folklore_protocol::Lesson;
 
 use super::{
     Candidate, Eligibility,
-    kind_of_work::{Fit, tagged_tools},
+    kind_of_work::{Fit, tagged_tools, work_tags},
 };
 use crate::{
     api::SetAsideReason,
@@ -56,11 +56,14 @@ impl Eligibility<'_> {
         self.has_tool_of(lesson) && self.fit(lesson) != Fit::Other
     }
 
-    /// Agents of different kinds may share tools, and then the lessons about those.
+    /// Agents of different kinds may share tools, and then the lessons about those. Where no prompt or tool was ever
+    /// sent, a project stands for one kind of work.
     pub(super) fn fit(&self, lesson: &Lesson) -> Fit {
         let named = tagged_tools(&lesson.tags);
+        let is_untagged = self.audience.work.is_empty() && work_tags(&lesson.tags).next().is_none();
         match Fit::of(&self.audience.work, &lesson.tags) {
             Fit::Other if !named.is_empty() && named.iter().all(|name| self.has_tool(name)) => Fit::Unknown,
+            Fit::Unknown if is_untagged && self.is_of_project(lesson) => Fit::Same,
             fit => fit,
         }
     }

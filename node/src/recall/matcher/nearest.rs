@@ -23,7 +23,7 @@ use crate::recall::{
 };
 
 /// A lesson with less than this share of the best one's score is seldom the right one.
-const MIN_SHARE_OF_BEST: f32 = 0.75;
+const MIN_SHARE_OF_BEST: f32 = 0.7;
 /// The size of a second search, if other agents' lessons filled the first.
 const CROWDED_CANDIDATES: usize = 192;
 /// The lessons for a later prompt, in a conversation that has had its nearest ones.
@@ -34,6 +34,8 @@ struct Neighbor {
     candidate: Candidate,
     scored: Scored,
     fit: Fit,
+    /// False if it is held or stopped. The selection then only notes it.
+    is_available: bool,
 }
 
 /// What the searches have found for a prompt.
@@ -122,13 +124,15 @@ impl Selector<'_> {
         let has_near = |fit: Fit| neighbors.iter().any(|it| it.fit == fit && fit.admits(it.scored.gate));
         let is_same_work = has_near(Fit::Same);
         let is_similar_work = has_near(Fit::Unknown);
-        neighbors.retain(|Neighbor { candidate, scored, fit }| match fit {
+        neighbors.retain(|Neighbor { candidate, scored, fit, .. }| match fit {
             Fit::Same => is_same_work,
             Fit::Unknown => is_similar_work,
             Fit::Other if triggers::has_phrase_in(&candidate.lesson, task) => Fit::Unknown.admits(scored.gate),
             Fit::Other => fit.admits(scored.gate),
         });
-        let best = neighbors.first().map_or(0.0, |it| it.scored.fused);
+        // A lesson that the agent will not get must not displace others.
+        let best = neighbors.iter().find(|it| it.is_available).or(neighbors.first());
+        let best = best.map_or(0.0, |it| it.scored.fused);
         neighbors.retain(|it| it.scored.fused >= MIN_SHARE_OF_BEST * best);
         drop_other_subjects(&mut neighbors, task);
         self.without_further_wordings(neighbors)
@@ -175,7 +179,8 @@ impl Selector<'_> {
             return None;
         }
         let fit = self.eligibility.fit(lesson);
-        Some(Neighbor { candidate, scored, fit })
+        let is_available = !self.eligibility.is_held(lesson) && !self.eligibility.is_stopped(&candidate);
+        Some(Neighbor { candidate, scored, fit, is_available })
     }
 
     fn is_ranked(&self, Candidate { lesson, bank, .. }: &Candidate) -> bool {
@@ -188,7 +193,8 @@ fn drop_other_subjects(neighbors: &mut Vec<Neighbor>, task: &str) {
     let mut has_subject = false;
     neighbors.retain(|neighbor| {
         let lesson = &neighbor.candidate.lesson;
-        has_subject |= lesson.tags.has(ONE_SUBJECT_TAG) && triggers::has_phrase_in(lesson, task);
+        has_subject |=
+            neighbor.is_available && lesson.tags.has(ONE_SUBJECT_TAG) && triggers::has_phrase_in(lesson, task);
         !has_subject || !triggers::is_for_another_subject(lesson, task)
     });
 }
