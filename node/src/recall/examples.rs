@@ -22,6 +22,8 @@ use crate::privacy::sanitize::{redacted, without_markers};
 /// The re-ranker's time for a prompt, after the search for lessons has had its own.
 const RERANK_WITHIN: Duration = Duration::from_millis(200);
 const MAX_EXAMPLES: usize = 5;
+/// A step has little room, and a later step may need the further examples with the same answer.
+const STEP_EXAMPLES_PER_ANSWER: usize = 2;
 /// The characters of all of a run's examples. Added text stays in a conversation.
 const RUN_CHARS: usize = 16_000;
 const TASK_CHARS: usize = 4_000;
@@ -70,7 +72,7 @@ impl Library {
 }
 
 impl Eligibility<'_> {
-    /// The nearest examples that are new to the run. No weaker one takes the place of one that it has had.
+    /// The nearest examples that are new to the run.
     pub fn examples(&self, request: ExampleRequest<'_>, may_ask_holders: bool) -> ExampleAdvice {
         let left = RUN_CHARS.saturating_sub(request.earlier.iter().map(|it| it.chars).sum());
         let situation = request.situation.map(|text| redacted(&without_markers(text)));
@@ -94,8 +96,9 @@ impl Eligibility<'_> {
         let rerank_within = RERANK_WITHIN.min(self.audience.time_left() / 2);
         let query = ExampleQuery::new(&self.own, self.projects(), &situation, rerank_within);
         let NearestExamples { examples, template, .. } = self.library.catalogue.nearest_examples(&query, &remote);
-        let mut chosen = self.choose(examples, &remote);
-        chosen.retain(|it| request.earlier.iter().all(|given| !given.ids.contains(&it.lesson.id())));
+        let is_new = |it: &StoredExample| request.earlier.iter().all(|given| !given.ids.contains(&it.lesson.id()));
+        let per_answer = if situation.actions.is_empty() { MAX_EXAMPLES } else { STEP_EXAMPLES_PER_ANSWER };
+        let chosen = choose(self.of_own_work(examples), per_answer, |it| is_new(it) && self.may_give(it, &remote));
 
         let layout = Layout {
             situation: &situation,
@@ -113,17 +116,12 @@ impl Eligibility<'_> {
         ExampleAdvice { block, note }
     }
 
-    fn choose(&self, mut nearest: Vec<(StoredExample, f32)>, remote: &RemoteHits) -> Vec<StoredExample> {
+    fn of_own_work(&self, mut nearest: Vec<(StoredExample, f32)>) -> Vec<StoredExample> {
         let fit = |stored: &StoredExample| Fit::of(&self.audience.work, &stored.lesson.tags);
         let own_scores = nearest.iter().filter(|(stored, _)| fit(stored) == Fit::Same).map(|(_, score)| *score);
         let bar = own_scores.fold(MIN_OTHER_AGENT_SCORE, f32::max);
         nearest.retain(|(stored, score)| fit(stored) != Fit::Other || *score > bar);
-        nearest
-            .into_iter()
-            .map(|(stored, _)| stored)
-            .filter(|it| self.may_give(it, remote))
-            .take(MAX_EXAMPLES)
-            .collect()
+        nearest.into_iter().map(|(stored, _)| stored).collect()
     }
 
     fn may_give(&self, StoredExample { bank, lesson, example, .. }: &StoredExample, remote: &RemoteHits) -> bool {
@@ -136,6 +134,22 @@ impl Eligibility<'_> {
         let is_safe = || Danger::of(answer, &[]).is_none() || self.approvals.holds(lesson).is_none();
         has_tool && is_trusted() && is_safe()
     }
+}
+
+/// The first allowed examples, at most `per_answer` of which agree.
+fn choose(
+    nearest: Vec<StoredExample>,
+    per_answer: usize,
+    is_allowed: impl Fn(&StoredExample) -> bool,
+) -> Vec<StoredExample> {
+    let mut chosen: Vec<StoredExample> = Vec::new();
+    for next in nearest {
+        let agreeing = chosen.iter().filter(|it| it.example.answer_text() == next.example.answer_text()).count();
+        if chosen.len() < MAX_EXAMPLES && agreeing < per_answer && is_allowed(&next) {
+            chosen.push(next);
+        }
+    }
+    chosen
 }
 
 /// The characters for one block, if the run has `left`.
