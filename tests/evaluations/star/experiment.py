@@ -20,6 +20,8 @@ logger = logging.getLogger(__package__)
 
 WITHOUT_MEMORY = ["none", "none-again"]
 ARMS = [*WITHOUT_MEMORY, "file", "lessons", "examples"]
+# A writer at a terminal is then replaced. Without repeated system prompts, it has read about 100,000 tokens.
+WRITER_CHARS = 550_000
 
 
 @dataclass(frozen=True)
@@ -56,7 +58,7 @@ class Experiment:
             return False
         attempts = {dialogue.name: action for dialogue, action in zip(self._attempted, actions, strict=True)}
         runs = [GradedRun.of(item, attempts.get(item.name, item.right_action)) for item in self._training]
-        with lesson_writer(writers, self.folder / "writer") as model:
+        with lesson_writer(writers, self.folder / "writer", max_chars=WRITER_CHARS) as model:
             writer = CountedWriter(model, Progress.read(self.folder), max_calls_on_passes)
             train(self._program, self.folder, self._assistant, runs, writer)
         return True

@@ -20,11 +20,12 @@ GATHER_S = 1.5
 class Writer:
     """One model serves all sites. At a terminal, it answers their requests in one turn."""
 
-    def __init__(self, models: Models, cache: Path, label: str, sites: int) -> None:
+    def __init__(self, models: Models, cache: Path, label: str, sites: int, max_chars: int) -> None:
         self._models = models
         self._cache = cache
         self._label = label
         self._sites = sites
+        self._max_chars = max_chars
         self._model: Chat | None = None
         self._open_model = ExitStack()
         self._chars_read = 0
@@ -68,7 +69,7 @@ class Writer:
     def _ask(self, requests: list[Json]) -> list[Json]:
         messages = [message for request in requests for message in request["messages"]]
         are_new_conversations = all(message["role"] != "assistant" for message in messages)
-        if self._model is None or (self._chars_read > WRITER_CHARS and are_new_conversations):
+        if self._model is None or (self._chars_read > self._max_chars and are_new_conversations):
             self._open_model.close()
             self._model = self._open_model.enter_context(self._models(self._label))
             self._chars_read = 0
@@ -77,10 +78,12 @@ class Writer:
 
 
 @contextmanager
-def lesson_writer(models: Models, cache: Path, label: str = "writer", sites: int = 1) -> Iterator[Chat]:
+def lesson_writer(
+    models: Models, cache: Path, label: str = "writer", sites: int = 1, max_chars: int = WRITER_CHARS
+) -> Iterator[Chat]:
     """The model is opened at the first request that `cache` cannot answer."""
     cache.mkdir(parents=True, exist_ok=True)
-    writer = Writer(models, cache, label, sites)
+    writer = Writer(models, cache, label, sites, max_chars)
     try:
         yield writer
     finally:
