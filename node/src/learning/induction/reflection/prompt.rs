@@ -357,9 +357,27 @@ fn schema(omitted: &[&str]) -> Value {
     });
     if let Some(fields) = operation["properties"].as_object_mut() {
         fields.retain(|name, _| !omitted.contains(&name.as_str()));
-        let required: Vec<String> = fields.keys().cloned().collect();
-        operation["required"] = json!(required);
     }
+    // The quote comes first, so that the model has picked out its evidence before it advises.
+    let mut required = vec![
+        "quote",
+        "action",
+        "id",
+        "kind",
+        "text",
+        "when",
+        "task",
+        "paths",
+        "os",
+        "team",
+        "always",
+        "temporary",
+        "risky",
+        "safety",
+        "personal",
+    ];
+    required.retain(|name| !omitted.contains(name));
+    operation["required"] = json!(required);
     json!({
         "type": "object",
         "properties": {"operations": {"type": "array", "items": operation}},
