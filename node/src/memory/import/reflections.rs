@@ -21,7 +21,8 @@ use crate::{
 
 /// The judge of a trace that its evaluations have labelled.
 const EVALUATION_EVENT: &str = "gen_ai.evaluation.result";
-const EVALUATIONS_OFF: &str = "a model gets a trace's evaluations only with hooks.evaluations = true";
+const EVALUATIONS_OFF: &str =
+    "the traces are imported without their evaluations, which a model gets only with hooks.evaluations = true";
 
 /// What is known about the conversations of one file.
 #[derive(Default)]
