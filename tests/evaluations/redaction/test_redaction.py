@@ -48,8 +48,9 @@ def test_each_arm_is_counted_and_a_second_run_asks_no_model(tmp_path: Path) -> N
         (Route.GATEWAY, "declared", [Fate.WHOLE]),
         (Route.GATEWAY, "undeclared", [Fate.WAITING]),
     ]
-    assert [is_objection(request) for request in requests].count(False) == len(cases)
-    assert len(requests) == 2 * len(cases)
+    # The arms share no answer, because only an undeclared bank asks for the task in general words.
+    assert [is_objection(request) for request in requests].count(False) == len(arms) * len(cases)
+    assert [is_objection(request) for request in requests].count(True) == len(cases)
     assert "| undeclared | pots | 2 | 2 | 2 | 0 | 1 | 0 | 0 | 1 | 0 | 0 |" in table(results)
     assert "words: Ottilie" in listing(results)
 
