@@ -103,6 +103,7 @@ fn ordinary_words_and_codes_stay() {
         ("Mi paquete llegó dañado.", "Un paquete dañado se carga a la cuenta de reserva."),
         ("I cannot get in.", "For an expired password, unblock the badge."),
         ("Upgrade us.", "Don't promise a sofa if she doesn't ask, and don't apologise."),
+        ("My passcode doesn't work.", "If a passcode doesn't work or a password won’t work, reset it."),
         ("Remind me next week.", "Copy the date phrase verbatim."),
     ] {
         assert_eq!(Case { task, correction, ..NEW_BANK }.copy(), correction);

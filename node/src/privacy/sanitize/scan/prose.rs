@@ -405,9 +405,18 @@ fn is_participle(word: &Word<'_>) -> bool {
     !word.is_quoted && is_lower_case(word.text) && ["ed", "ly", "able"].iter().any(|it| word.text.ends_with(it))
 }
 
+/// As in "my passcode doesn't work".
+fn is_negated_verb(word: &str) -> bool {
+    let verb = word.strip_suffix("n't").or(word.strip_suffix("n’t"));
+    verb.is_some_and(|verb| is_function_word(verb) || among(verb, "wo ca"))
+}
+
 /// Whether a word in the place of a value can be one, rather than the sentence's next word.
 fn could_be_chosen(word: &Word<'_>) -> bool {
     let text = word.text;
+    if !word.is_quoted && is_negated_verb(text) {
+        return false;
+    }
     let is_reference = is_variable_name(text) && text.contains('_') || text.starts_with('-') || text.contains(['(', '='])
         // A pattern, such as `user:{id}`.
         || text.contains('{') && text.contains('}') && Shape::of(text) != Shape::Opaque;
