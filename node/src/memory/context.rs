@@ -158,9 +158,11 @@ impl Contexts {
         let is_confined = self.banks.view.bank.is_some() || may_leak;
         let is_runs_task = (run.is_some() || request.upcoming_run.is_some()) && request.budget.is_none();
         let domain = run.map(|run| &run.domain).or(request.upcoming_run.as_ref().map(|run| &run.begin.domain));
+        // MCP's `begin_run` asks explicitly, but for the lessons of the run's task.
+        let is_opening = request.k.is_none() && run.is_some_and(|run| run.steps == 0);
         let is_coding = domain.is_some_and(|domain| domain == CODING) || self.mailboxes.of_bank(&bank.id).is_some();
         Ok(Audience {
-            is_fleet: !request.explicit && !is_coding && self.ingest.library().is_fleet_bank(&bank.id),
+            is_fleet: (is_opening || !request.explicit) && !is_coding && self.ingest.library().is_fleet_bank(&bank.id),
             nearest: request.k.unwrap_or(recall::NEAREST_LESSONS),
             work: run.iter().flat_map(|run| recall::kind_of_work::work_tags(&run.tags)).cloned().collect(),
             gets_personal: self.gets_personal(&bank, run.is_some())?,
