@@ -45,8 +45,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 const STOP_GRACE: Duration = Duration::from_secs(10);
 /// How much of the upstream's error the gateway quotes in its own.
 const MAX_QUOTED_BYTES: usize = 500;
-const NO_AUTHOR: &str = "no model reflects on conversations, so only errors that the rules recognise will teach: run \
-                         'folklore fleet set --model NAME' on the daemon's machine, or pass --induce";
+const NO_AUTHOR: &str = "no model reflects on conversations, so only errors that the rules recognise become lessons: \
+                         run 'folklore fleet set --model NAME' on the daemon's machine, or pass --induce";
 
 struct Gateway {
     upstream: Upstream,
