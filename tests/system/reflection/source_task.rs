@@ -22,12 +22,24 @@ fn where_runs_may_have_customers_a_lesson_keeps_the_writers_wording_without_thei
 #[test]
 fn without_customers_a_lesson_keeps_the_task_itself() {
     let site = Site::new("a");
-    site.node.run(["bank", "policy", "--customer-data", "no"]).ok();
+    site.node.run(["bank", "policy", "--customer-data", "no", "--correction-words", "yes"]).ok();
     site.answer(&[rule("add", RULE)]);
     correct(&site.node, &answer_wrongly(&site.node), EXPECTED);
     site.reflected(1);
     assert!(!site.model.heard().contains("one general sentence"));
     assert!(site.lessons()[0]["lesson"]["task"].as_str().unwrap().ends_with("What is its dividend yield?"));
+}
+
+#[test]
+fn a_bank_with_the_policy_of_an_earlier_release_gets_only_the_writers_wording() {
+    let site = Site::new("a");
+    site.node.run(["bank", "policy", "--customer-data", "no", "--correction-words", "no"]).ok();
+    let mut operation = rule("add", RULE);
+    operation["task"] = json!("Work out a dividend yield");
+    site.answer(&[operation]);
+    correct(&site.node, &answer_wrongly(&site.node), EXPECTED);
+    site.reflected(1);
+    assert_eq!(site.lessons()[0]["lesson"]["task"], "Work out a dividend yield");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Gives a lesson the task that taught it, by which similar tasks find it.
 
-use folklore_protocol::{LessonId, Outcome};
+use folklore_protocol::{BankId, LessonId, Outcome};
 
 use super::Reflections;
 use crate::{
@@ -23,12 +23,16 @@ impl Reflections {
         if !source.serves_callers || !is_graded || is_revision {
             return TaskWording::Omitted;
         }
-        let has_no_customers = self.ingest.library().strictness(&source.bank) == Strictness::SecretsOnly;
-        if has_no_customers && !self.ingest.is_public(&source.bank) {
-            TaskWording::Verbatim
-        } else {
-            TaskWording::General
-        }
+        if self.may_share_tasks(&source.bank) { TaskWording::Verbatim } else { TaskWording::General }
+    }
+
+    /// Up to release 0.1.2, an owner who declared that there are no customers did not agree to this. So it also takes
+    /// a choice that only a newer bank has, or that the owner has made since.
+    fn may_share_tasks(&self, bank: &BankId) -> bool {
+        let library = self.ingest.library();
+        let Some(info) = library.bank_info(bank).filter(|info| !info.is_public()) else { return false };
+        let keeps_words = library.decisions(&info).is_ok_and(|decisions| decisions.corrections.keeps_words());
+        library.strictness(bank) == Strictness::SecretsOnly && (keeps_words || library.has_examples(bank))
     }
 
     /// The task for `lesson`, without what redaction takes from it. It is never a reason for the lesson to wait.
