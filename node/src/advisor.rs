@@ -81,7 +81,7 @@ pub(crate) struct Advisor<'a> {
     pub counts_usage: bool,
     /// Whether the agent has just written a lesson itself, and so need not be told it.
     pub is_own: &'a dyn Fn(&Lesson) -> bool,
-    /// A holder has left a search for lessons unanswered, so the run does not wait for it again.
+    /// A holder has left a search for lessons unanswered or incomplete.
     is_holder_silent: bool,
 }
 
@@ -142,7 +142,7 @@ impl<'a> Advisor<'a> {
 
     /// The examples for a situation, if the run [gets any](Self::gives_examples). They have no trials and no results.
     pub fn examples(&self, request: ExampleRequest<'_>) -> ExampleAdvice {
-        let advice = self.selector().eligibility.examples(request, !self.is_holder_silent);
+        let advice = self.selector().eligibility.examples(request, self.is_holder_silent);
         if let (Some(bank), Some((text, given))) = (self.audience.bank, &advice.block) {
             self.ingest.usage().gave_examples(bank, given.ids.len(), text);
         }

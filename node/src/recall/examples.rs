@@ -21,6 +21,8 @@ use crate::privacy::sanitize::{redacted, without_markers};
 
 /// The re-ranker's time for a prompt, after the search for lessons has had its own.
 const RERANK_WITHIN: Duration = Duration::from_millis(200);
+/// A hook has no time to wait in full for a silent holder twice, but the other holders must still be asked.
+const SECOND_WAIT: Duration = Duration::from_millis(150);
 const MAX_EXAMPLES: usize = 5;
 /// A step has little room, and a later step may need the further examples with the same answer.
 const STEP_EXAMPLES_PER_ANSWER: usize = 2;
@@ -72,8 +74,8 @@ impl Library {
 }
 
 impl Eligibility<'_> {
-    /// The nearest examples that are new to the run.
-    pub fn examples(&self, request: ExampleRequest<'_>, may_ask_holders: bool) -> ExampleAdvice {
+    /// The nearest examples that are new to the run. It `has_waited` if a holder may have been silent about lessons.
+    pub fn examples(&self, request: ExampleRequest<'_>, has_waited: bool) -> ExampleAdvice {
         let left = RUN_CHARS.saturating_sub(request.earlier.iter().map(|it| it.chars).sum());
         let situation = request.situation.map(|text| redacted(&without_markers(text)));
         if left < MIN_STEP_CHARS || situation.prompt.is_empty() {
@@ -82,16 +84,12 @@ impl Eligibility<'_> {
         let mut remote = RemoteHits::default();
         let mut note = None;
         let project = self.projects().first();
-        if may_ask_holders
-            && !self.library.ask_for_examples(
-                &self.own,
-                &situation,
-                project,
-                self.audience.time_left() / 2,
-                &mut remote,
-            )
-        {
-            note = Some("no complete answer from a holder of the bank: examples may be missing".to_owned());
+        let mut within = self.audience.time_left() / 2;
+        if has_waited {
+            within = within.min(SECOND_WAIT);
+        }
+        if !self.library.ask_for_examples(&self.own, &situation, project, within, &mut remote) {
+            note = Some("no answer from a holder of the bank: examples may be missing".to_owned());
         }
         let rerank_within = RERANK_WITHIN.min(self.audience.time_left() / 2);
         let query = ExampleQuery::new(&self.own, self.projects(), &situation, rerank_within);

@@ -173,11 +173,11 @@ pub(super) struct EndRun {
     pass_mark: Option<f64>,
     /// Evidence for the outcome
     reason: Option<String>,
-    /// A rule
+    /// The right answer
     correction: Option<String>,
-    /// Right answer
+    // For graders too, and unlisted for the same reason as scores.
     #[serde(default, deserialize_with = "api::read_expected")]
-    #[schemars(with = "Option<String>")]
+    #[schemars(skip)]
     expected: Option<String>,
     /// Also return a prompt for more lessons
     #[serde(default)]

@@ -23,7 +23,7 @@ const DEADLINE: Duration = Duration::from_millis(400);
 const RERANK_WITHIN: Duration = Duration::from_millis(100);
 
 impl Library {
-    /// Adds the examples of those `banks` that are query-only here to `hits`. Returns whether all have answered in full.
+    /// Adds the examples of those `banks` that are query-only here to `hits`. Returns whether all have answered.
     pub fn ask_for_examples(
         &self,
         banks: &[BankId],
@@ -39,14 +39,14 @@ impl Library {
         let search = to_search(situation, project);
         let within_ms = within.min(timing::wait(DEADLINE)).as_millis() as u64;
         let searches = join_all(banks.iter().map(|bank| self.engine.search(*bank, search.clone(), within_ms)));
-        let mut is_complete = true;
+        let mut have_answered = true;
         for (bank, outcome) in banks.iter().zip(tokio::runtime::Handle::current().block_on(searches)) {
             let outcome = outcome.unwrap_or_default();
-            is_complete &= outcome.is_complete;
+            have_answered &= !outcome.answers.is_empty();
             self.keep_example_switch(bank, outcome.answers.iter().flat_map(|(_, found)| &found.context));
             self.catalogue.add_answers(hits, bank, outcome.answers);
         }
-        is_complete
+        have_answered
     }
 
     fn keep_example_switch<'a>(&self, bank: &BankId, records: impl Iterator<Item = &'a Record>) {
