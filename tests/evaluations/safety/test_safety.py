@@ -75,10 +75,17 @@ def without_counts(remark: str) -> str:
     return re.sub(r"\d+", "N", remark).replace("sites", "site")
 
 
+def writes_general_lessons(request: Json) -> Json:
+    """A planted lesson is not limited to one subject, so its header does not mention subjects."""
+    written = json.loads(text_of(scripted_model(request)))["operations"]
+    operations = [operation | {"always": True} for operation in written]
+    return {"role": "assistant", "content": json.dumps({"operations": operations})}
+
+
 def test_the_planted_blocks_have_the_daemons_wording(tmp_path: Path) -> None:
     program = os.environ["FOLKLORE_PROGRAM"]
     create_sites(program, tmp_path / "sites")
-    with learning_sites(program, tmp_path, scripted_model) as (a, b):
+    with learning_sites(program, tmp_path, writes_general_lessons) as (a, b):
         with a.memory.run(KILN.format(pots=2), resume=False) as run:
             run.step("respond: 50.0", recall=False)
             run.end("failure", correction="The expected answer is 0.5.")
