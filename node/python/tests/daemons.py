@@ -7,6 +7,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -70,6 +71,12 @@ class Daemon:
     def kill(self) -> None:
         os.kill(self.pid, getattr(signal, "SIGKILL", signal.SIGTERM))
         wait_for(lambda: self._run("status").returncode, "the daemon's end")
+
+    def has_on_disk(self, data: bytes) -> bool:
+        """Search the home's files, and begin again if the daemon moves one meanwhile."""
+        while True:
+            with suppress(FileNotFoundError):
+                return any(data in path.read_bytes() for path in self.home.rglob("*") if path.is_file())
 
     def _run(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         command = [str(PROGRAM), "--data", str(self.home), "--json", *args]

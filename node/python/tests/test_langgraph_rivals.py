@@ -162,7 +162,7 @@ def test_returning_site_gets_all_waiting_threads(daemon: Daemon, peer: Daemon) -
 def test_deletion_erases_the_bytes_at_a_site_that_wrote_meanwhile(daemon: Daemon, peer: Daemon) -> None:
     def is_on_disk(node: Daemon) -> bool:
         # Random bytes stay as they are when they are compressed.
-        return any(payload[100:132] in path.read_bytes() for path in node.home.rglob("*") if path.is_file())
+        return node.has_on_disk(payload[100:132])
 
     payload = os.urandom(50_000)
     here, there = (FolkloreSaver(team(node)) for node in (daemon, peer))

@@ -194,17 +194,14 @@ def test_returning_site_gets_hundreds_of_logs_which_leave_room_for_runs(daemon: 
 
 
 def test_dropped_log_leaves_the_disk(daemon: Daemon, memory: Memory) -> None:
-    def is_on_disk() -> bool:
-        return any(stored in path.read_bytes() for path in daemon.home.rglob("*") if path.is_file())
-
     data = b"parcel for berth 9, door code 4471, " * 3
     stored = base64.b64encode(data)
     name, _ = write(memory, data)["version"].split("/", 1)
-    assert is_on_disk()
+    assert daemon.has_on_disk(stored)
     daemon.cli("runs", "drop", name)
     daemon.stop()
     daemon.start()
-    wait_for(lambda: not is_on_disk(), "the erasure")
+    wait_for(lambda: not daemon.has_on_disk(stored), "the erasure")
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
