@@ -28,6 +28,8 @@ pub const NAME: &str = "examples";
 pub const SHAPE: &str = "CSV or JSON lines with the columns input and answer, and optionally grade and expected";
 
 const MAX_BYTES: u64 = 256 * 1024 * 1024;
+/// The columns must be named within this many bytes. A large file that is no table is then refused unread.
+const START_BYTES: u64 = 1024 * 1024;
 const TABLE_EXTENSIONS: [&str; 5] = ["csv", "tsv", "xlsx", "xls", "ods"];
 
 /// Reads a file that the user has called a table.
@@ -55,7 +57,24 @@ pub fn read_refused(path: &Path, refusal: FileError) -> Result<Table, FileError>
 }
 
 fn parse(path: &Path) -> Result<Table, Problem> {
-    let text = Text::decode(read_bytes(path)?)?;
+    let start = read_start(path, START_BYTES)?;
+    if (start.len() as u64) < START_BYTES {
+        return parse_bytes(start);
+    }
+    if let Err(problem) = parse_bytes(start)
+        && !problem.follows_header()
+    {
+        return Err(problem);
+    }
+    let bytes = read_start(path, MAX_BYTES + 1)?;
+    if bytes.len() as u64 > MAX_BYTES {
+        return Err(Problem::TooLarge(MAX_BYTES));
+    }
+    parse_bytes(bytes)
+}
+
+fn parse_bytes(bytes: Vec<u8>) -> Result<Table, Problem> {
+    let text = Text::decode(bytes)?;
     let mut table = match text.content.trim_start().chars().next() {
         None => return Err(Problem::Empty),
         Some('[' | '{') => objects::read(&text)?,
@@ -71,7 +90,8 @@ fn parse(path: &Path) -> Result<Table, Problem> {
     Ok(table)
 }
 
-fn read_bytes(path: &Path) -> Result<Vec<u8>, Problem> {
+/// The first `limit` bytes of a file, after decompression.
+fn read_start(path: &Path, limit: u64) -> Result<Vec<u8>, Problem> {
     // Opening a pipe would wait for a writer.
     let metadata = path.metadata()?;
     if !metadata.is_file() {
@@ -82,9 +102,6 @@ fn read_bytes(path: &Path) -> Result<Vec<u8>, Problem> {
     }
     let mut source = DiskFile::new(path, None)?;
     let mut bytes = Vec::new();
-    source.text()?.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > MAX_BYTES {
-        return Err(Problem::TooLarge(MAX_BYTES));
-    }
+    source.text()?.take(limit).read_to_end(&mut bytes)?;
     Ok(bytes)
 }

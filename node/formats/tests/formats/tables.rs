@@ -111,3 +111,11 @@ fn an_unclear_table_is_refused_with_the_remedy() {
         assert!(error.starts_with(name) && error.contains(remedy), "{error}");
     }
 }
+
+#[test]
+fn a_long_table_is_read_beyond_the_start_that_shows_its_columns() {
+    let padding = "kiln ".repeat(1_000);
+    let rows: Vec<String> = (0..220).map(|n| format!(r#"{{"input":"{padding}{n}","answer":"heron"}}"#)).collect();
+    let table = table_of("long.json", format!("[{}]", rows.join(","))).unwrap();
+    assert_eq!((table.solved.len(), table.bad_rows.len()), (220, 0));
+}
