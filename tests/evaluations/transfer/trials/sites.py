@@ -20,7 +20,8 @@ REFLECTION_ONLY = "ended = false\nepisodes = true\nscreen = false\n"
 
 def create_sites(program: str, folder: Path) -> None:
     with _whole_folder(folder) as draft, two_sites(program, folder=draft) as (a, b):
-        a.cli("bank", "policy", BANK, "--trials", "on", "--customer-data", "no")
+        # A closed bank is a fleet's, whose tasks get their nearest lessons.
+        a.cli("bank", "policy", BANK, "--close", "--trials", "on", "--customer-data", "no")
         settle(a, b)
 
 
