@@ -63,8 +63,9 @@ impl Grades {
         let query = RunQuery { name: NameHash::of(&run), project: project.as_deref().map(NameHash::of) };
         let submission = Submission { grade, verdicts: Verdicts::default() };
         self.deliver(query, submission).await?.map_err(|missing| match lease {
-            Some(lease) if missing.have_all_answered() => RunError::Unknown(lease.name).into(),
-            _ => missing.into_error(&run),
+            // An agent must not wait for other members when its own node has lost its run.
+            Some(lease) => RunError::Unknown(lease.name).into(),
+            None => missing.into_error(&run),
         })
     }
 

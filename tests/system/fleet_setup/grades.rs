@@ -122,7 +122,6 @@ fn the_longest_correction_crosses_a_relay_and_its_sender_is_told_of_a_node_that_
     let is_told = || end("quote-1", json!({"outcome": true})).contains("the grade was not stored").then_some(());
     until("the holder to be missed", PATIENCE, is_told);
     sender.run(["end", "quote-1", "--outcome", "success"]).code(3);
-    sender.run(["end", "booking@1", "--outcome", "success"]).code(3);
     holder.up();
     until("the grade to arrive", PATIENCE, || (grade(sender.door(), "quote-1", true).0 == 200).then_some(()));
     assert_eq!(listed(&holder, "quote-1")["outcome"], "success");

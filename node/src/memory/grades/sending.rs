@@ -51,10 +51,6 @@ pub(super) struct Missing {
 }
 
 impl Missing {
-    pub fn have_all_answered(&self) -> bool {
-        self.silent.is_empty()
-    }
-
     pub fn into_error(self, run: &str) -> ApiError {
         let run = brief(&redacted(run));
         if self.silent.is_empty() && self.is_query_only {
