@@ -82,15 +82,16 @@ impl History {
         let mut runs = conversations.runs(true, self.banks.view.bank)?.into_iter();
         let run = runs.find(|run| run.name == name || run.id == name).ok_or(not_a_copy)?;
         may_erase?;
+        let mut left = Vec::new();
         if let (Ok(bank), Some((_, recorded))) = (run.bank.parse::<BankId>(), conversations.as_run(&run.id)?) {
             for (digest, _) in self.jobs.stored_runs_of_conversation(&bank, recorded) {
-                self.finder.ingest.erase_examples(&bank, &digest)?;
+                left.extend(self.erase_finished(run.name.clone(), digest)?.left);
             }
         }
         conversations.delete_run(&run.id)?;
-        let unsaved = self.finder.ingest.usage().erase_errors(&self.banks.home, &run.task_key);
+        left.extend(self.finder.ingest.usage().erase_errors(&self.banks.home, &run.task_key));
         let run = DropRunResponse { name: run.name, id: run.id, copy_of: String::new(), steps: run.steps };
-        Ok(DroppedRun { run, left: Vec::from_iter(unsaved), ..Default::default() })
+        Ok(DroppedRun { run, left, ..Default::default() })
     }
 
     /// Finds a finished run by its name, its id or a prefix of its digest. An open run of that name hides it.
