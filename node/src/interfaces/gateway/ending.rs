@@ -182,7 +182,7 @@ fn forget_old_graded(table: &mut Table) {
     let mut by_age: Vec<(u64, u64)> = graded.map(|(id, it)| (it.latest_request, *id)).collect();
     by_age.sort_unstable();
     for (_, id) in by_age.iter().rev().skip(MAX_GRADED) {
-        table.open.remove(id);
+        table.remove(*id);
     }
 }
 
