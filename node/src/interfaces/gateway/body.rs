@@ -45,7 +45,7 @@ pub(super) async fn grade(body: Body, outcome: Option<Outcome>) -> Result<Grade,
     let text = String::from_utf8_lossy(&bytes);
     let parsed = check_values(&bytes).ok().and_then(|()| serde_json::from_slice::<Map<String, Value>>(&bytes).ok());
     let needed: &[&str] =
-        if outcome.is_some() { &["correction", "expected"] } else { &["correction", "expected", "outcome", "score"] };
+        if outcome.is_some() { &["correction"] } else { &["correction", "expected", "outcome", "score"] };
     if parsed.is_none() && mentions_field(&text, needed) {
         return Err(ApiError::bad_request(SHAPE).into());
     }

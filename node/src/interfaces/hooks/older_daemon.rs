@@ -25,6 +25,9 @@ pub(super) async fn post(client: &Client, event: &Event) -> Result<Reply, CallEr
         }
         None => client.try_post("hook", event).await,
     };
+    if event.not_latest && answer.as_ref().is_err_and(is_unknown_format) {
+        answer = client.try_post("hook", &Event { not_latest: false, ..event.clone() }).await;
+    }
     if answer.as_ref().is_err_and(is_unknown_format) {
         let released = Event { operator: None, ..event.without_workplace() };
         if json!(released) != json!(event) {
