@@ -12,9 +12,13 @@ pub(crate) const NO_AUTHOR: &str = "the correction was not kept, because no mode
 pub(crate) const OLDEST_LEFT_OUT: &str = "the model does not get the run's oldest corrections, because only the latest \
                                           16 are kept, within 32 KiB and for at most 30 days: send again what still holds";
 
+/// The reply to a correction for which neither the queue nor its overflow has room.
+pub(crate) const QUEUE_FULL: &str = "the outcome is stored, but its correction is not queued, because too many \
+    corrections wait for the model: see 'folklore jobs', and send it again later";
+
 /// Whether a reason for "no lesson" warns the sender of a correction or of an example.
 pub(crate) fn is_about_correction(reason: &str) -> bool {
-    [NO_AUTHOR, OLDEST_LEFT_OUT].contains(&reason) || NoExample::is_reason(reason)
+    [NO_AUTHOR, OLDEST_LEFT_OUT, QUEUE_FULL].contains(&reason) || NoExample::is_reason(reason)
 }
 
 /// Refuses a correction that is too long. A blank one counts as none.

@@ -318,7 +318,7 @@ impl Gateway {
     async fn end(&self, labels: Labels, body: Body) -> Result<Response, GatewayError> {
         let run = labels.run.clone().ok_or(GatewayError::NoRun)?;
         let grade = body::grade(body, labels.outcome).await?;
-        let is_corrected = grade.correction.is_some();
+        let is_corrected = grade.correction.is_some() || grade.expected.is_some();
         let mut reply = match self.end_own_run(&run, &labels, &grade).await? {
             Some(reply) => reply,
             None => self.grade_other_run(run, labels.project, grade).await?,

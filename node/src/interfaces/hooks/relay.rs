@@ -135,10 +135,16 @@ impl Relay {
     /// `None` if the daemon has not stored the end.
     pub async fn end(&self, mut ending: Ending) -> Option<Ended> {
         let began = Instant::now();
+        let has_expected = ending.grade.as_ref().is_some_and(|grade| grade.expected.is_some());
         loop {
             if let Some(client) = self.delivery.client() {
-                let error = match client.try_post("hook/end", &ending).await {
-                    Ok(ended) => return Some(ended),
+                let error = match client.try_post::<Ended>("hook/end", &ending).await {
+                    Ok(mut ended) => {
+                        if has_expected && ending.grade.is_none() && ended.warning.is_none() {
+                            ended.warning = Some("the right answer was not kept: upgrade the daemon".into());
+                        }
+                        return Some(ended);
+                    }
                     Err(error) => error,
                 };
                 if older_daemon::is_unknown_format(&error) && ending.grade.take().is_some() {

@@ -12,7 +12,7 @@ use super::{
     short_hash, support,
 };
 use crate::{
-    api::{Answer, OLDEST_LEFT_OUT},
+    api::{Answer, OLDEST_LEFT_OUT, QUEUE_FULL},
     banks::archive::run_in_bank,
     config::private_files as files,
     learning::{
@@ -24,9 +24,6 @@ use crate::{
     },
     privacy::sanitize::{Strictness, mask_message, redacted},
 };
-
-const QUEUE_FULL: &str = "the outcome is stored, but its correction is not queued, because too many corrections \
-    wait for the model: see 'folklore jobs', and send it again later";
 
 /// What became of a request's corrections.
 #[derive(Default)]
