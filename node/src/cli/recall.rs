@@ -158,7 +158,11 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
     if wants_peers && !context.out.is_json() && client::typed::<DetailedRecall>(&answer)?.peers.asked.is_empty() {
         context.out.note("folklore: no peer was asked: none is connected ('folklore peers' tells why)");
     }
-    let examples = examples_for_run(&client, &request).await?;
+    let limit = (format == Format::Compact).then_some(budget);
+    let examples = examples_for_run(&client, &request, limit).await.unwrap_or_else(|error| {
+        context.out.note(&format!("folklore: no examples: {error}"));
+        String::new()
+    });
     if !examples.is_empty() && (context.out.is_json() || format == Format::Text) {
         let found: DetailedRecall = client::typed(&answer)?;
         let lessons = if found.hits.is_empty() { String::new() } else { text(&found) + "\n\n" };
@@ -199,7 +203,7 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
 }
 
 /// The block of examples for a run's task. Empty if there are none.
-async fn examples_for_run(client: &client::Client, recall: &RecallRequest) -> Answer<String> {
+async fn examples_for_run(client: &client::Client, recall: &RecallRequest, budget: Option<usize>) -> Answer<String> {
     if recall.run.is_none() || recall.step {
         return Ok(String::new());
     }
@@ -207,6 +211,7 @@ async fn examples_for_run(client: &client::Client, recall: &RecallRequest) -> An
         query: recall.task.clone(),
         run: recall.run.clone(),
         examples_only: true,
+        budget,
         ..ContextRequest::default()
     };
     match client.post("context", &request).await {

@@ -177,7 +177,9 @@ impl History {
                 Ok(found.map(|(summary, _)| RunSummary { outcome: Some(row.outcome), ..summary }))
             }
             Listed::Stored(row, digest, info) => {
-                let Some((stored, _)) = unless_erased(self.archived(*digest))? else { return Ok(None) };
+                let Some((stored, _)) = unless_unreadable(self.archived(*digest)) else {
+                    return Ok(info.as_deref().cloned().map(to_summary));
+                };
                 Ok(Some(match info.as_deref() {
                     Some(info) => RunSummary { task: stored.task, outcome: stored.outcome, ..to_summary(info.clone()) },
                     None => RunSummary { touched: TimeMs(row.at_ms), ..stored },
@@ -234,7 +236,7 @@ impl History {
                 Ok(words.are_in_run(&shown.run, &[&summary.task_key, shown.answer.as_deref().unwrap_or_default()]))
             }
             Listed::Stored(row, digest, _) if may_read(row) => {
-                let stored = unless_erased(archive::load(&self.banks.store, digest).map_err(Into::into))?;
+                let stored = unless_unreadable(archive::load(&self.banks.store, digest).map_err(Into::into));
                 Ok(stored.is_some_and(|(run, _)| words.are_in_run(&run, &[&run.source])))
             }
             _ => Ok(self.listed_summary(conversations, run)?.is_some_and(|it| words.are_in(&[&it.name, &it.task]))),
@@ -250,6 +252,14 @@ fn latest_projects(runs: &[Listed]) -> Vec<String> {
         }
     }
     projects.into_iter().map(String::from).collect()
+}
+
+/// One damaged run must not hide the others.
+fn unless_unreadable<T>(result: Answer<T>) -> Option<T> {
+    unless_erased(result).unwrap_or_else(|error| {
+        tracing::warn!("cannot read a stored run: {error}");
+        None
+    })
 }
 
 pub(super) fn unless_erased<T>(result: Answer<T>) -> Answer<Option<T>> {
