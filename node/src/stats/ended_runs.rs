@@ -150,6 +150,11 @@ impl EndedRuns {
         table.put(key, EndedRun { digest: Some(digest), ..run });
     }
 
+    /// The digest that the run was last [linked](Self::link) to.
+    pub fn digest_of(&self, key: &RunKey) -> Option<RunDigest> {
+        self.table.lock().row(row_key(key))?.digest
+    }
+
     /// Gives the run that is stored under `digest` a new outcome.
     pub fn regrade(&self, digest: &RunDigest, outcome: Outcome) {
         let mut table = self.table.lock();

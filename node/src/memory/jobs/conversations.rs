@@ -65,12 +65,12 @@ impl Jobs {
         let runs = versions.iter().map(|(_, run)| run.digest()).collect();
         let mut example_warning = None;
         if is_stored && let Some((digest, run)) = versions.pop() {
+            let previous = self.ingest.usage().ended.digest_of(&key);
             self.ingest.library().ledger.link(&key, digest)?;
             self.ingest.usage().ended.link(&key, digest);
             let run = Run { outcome, ..run };
             if is_new_grade {
-                let earlier = if had_outcome { self.stored_versions(&bank, &run, searched) } else { Vec::new() };
-                let earlier: Vec<RunDigest> = earlier.into_iter().map(|(digest, _)| digest).collect();
+                let earlier = if had_outcome { self.ends_with_examples(&bank, &run, previous) } else { Vec::new() };
                 let outcome = run.outcome.status.into();
                 let graded =
                     GradedRun { digest, earlier: &earlier, run: &dialogue, outcome, expected: expected.as_deref() };
@@ -109,6 +109,17 @@ impl Jobs {
     pub(in crate::memory) fn stored_runs_of_conversation(&self, bank: &BankId, mut run: Run) -> Vec<(RunDigest, Run)> {
         complete(&mut run, None);
         self.stored_versions(bank, &run, usize::MAX)
+    }
+
+    /// The earlier ends of a conversation that may have made examples. Usually that is only the `previous` one, which
+    /// saves reading every run with the same first prompt.
+    fn ends_with_examples(&self, bank: &BankId, run: &Run, previous: Option<RunDigest>) -> Vec<RunDigest> {
+        if let Some(digest) = previous
+            && (!self.ingest.library().has_examples(bank) || !self.ingest.run_examples(&digest).examples.is_empty())
+        {
+            return vec![digest];
+        }
+        self.stored_versions(bank, run, usize::MAX).into_iter().map(|(digest, _)| digest).collect()
     }
 
     /// The runs that earlier ends of a conversation stored, the longest last. Their digests may differ from that of
