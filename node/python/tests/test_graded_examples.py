@@ -239,3 +239,21 @@ def test_an_expected_answer_that_teaches_nothing_is_reported(memory: Memory, cap
     with memory.run(KILN) as run:
         run.end(False, expected="heron")
     assert "keeps no examples" in caplog.text
+
+
+def test_a_dropped_conversation_leaves_no_example_and_no_stored_copy(owner: Site, upstream: Upstream) -> None:
+    with gateway(owner.daemon, upstream.url, "--bank", BANK) as url:
+        converse(url, upstream, [KILN], ["heron"])
+    [run] = owner.daemon.cli("runs", "--all")["runs"]
+    assert owner.answers(KILN) == ["heron"]
+    owner.daemon.cli("runs", "drop", run["name"])
+    assert owner.answers(KILN) == []
+    wait_for(lambda: not owner.daemon.has_on_disk(KILN.encode()), "the erasure")
+
+
+def test_a_graders_own_text_does_not_cost_its_outcome(owner: Site, upstream: Upstream) -> None:
+    with gateway(owner.daemon, upstream.url, "--bank", BANK) as url:
+        headers = {"Folklore-Run": owner.work(KILN, "heron"), "Folklore-Outcome": "failure"}
+        with httpx.Client(headers=headers, timeout=TIMEOUT, trust_env=False) as client:
+            assert client.post(f"{url}/folklore/end", content="expected: 4, got: 5").status_code == 200
+    assert owner.answers(KILN) == []
