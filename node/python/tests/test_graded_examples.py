@@ -257,3 +257,12 @@ def test_a_graders_own_text_does_not_cost_its_outcome(owner: Site, upstream: Ups
         with httpx.Client(headers=headers, timeout=TIMEOUT, trust_env=False) as client:
             assert client.post(f"{url}/folklore/end", content="expected: 4, got: 5").status_code == 200
     assert owner.answers(KILN) == []
+
+
+def test_why_lists_the_examples_that_a_run_got_and_made(owner: Site, upstream: Upstream) -> None:
+    recorded = owner.work(KILN, "heron")
+    with gateway(owner.daemon, upstream.url, "--bank", BANK) as url:
+        converse(url, upstream, [LIKE_KILN], ["ibis"])
+    run = owner.daemon.cli("why", "--any-project")["run"]
+    assert run["given_examples"] == owner.daemon.cli("why", recorded)["run"]["examples"]
+    assert [example["title"] for example in run["examples"]] == [f"{LIKE_KILN} → ibis"]

@@ -55,6 +55,12 @@ pub(crate) struct RunReport {
     pub withheld: Vec<LessonInBank>,
     /// The lessons that a model or the rules drew from it, including those that were withdrawn or replaced since.
     pub learned: Vec<LessonInBank>,
+    /// The examples that it was given.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub given_examples: Vec<LessonName>,
+    /// The examples that its grade has made.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub examples: Vec<LessonName>,
     /// Its lessons that wait in `review`, because redaction would take an essential word.
     pub waiting_lessons: usize,
     /// For an agent that cannot be asked for a lesson, the command that teaches it a rule.

@@ -163,6 +163,7 @@ fn names(lessons: &[LessonInBank], whole: &Report) -> Vec<String> {
 fn recorded_run(run: &RunReport, whole: &Report) -> Vec<String> {
     let given = if run.given.is_empty() { NOTHING_GIVEN.to_owned() } else { names(&run.given, whole).join("\n") };
     let mut parts = vec![run::head(run, None), section("Given", &given)];
+    parts.extend(examples(run));
     if !run.withheld.is_empty() {
         parts.push(section("Withheld", &withheld(&run.withheld, whole)));
     }
@@ -171,6 +172,20 @@ fn recorded_run(run: &RunReport, whole: &Report) -> Vec<String> {
         parts.push(section("Results at all sites", &records(&whole.trails)));
     }
     parts
+}
+
+fn examples(run: &RunReport) -> Vec<String> {
+    let line = |example: &LessonName| {
+        let title = if example.title.is_empty() { "(not stored on this node)" } else { &example.title };
+        format!("{} {title}", short_id(&example.id))
+    };
+    let mut sections = Vec::new();
+    for (title, examples) in [("Examples given", &run.given_examples), ("Examples from its grade", &run.examples)] {
+        if !examples.is_empty() {
+            sections.push(section(title, &examples.iter().map(line).collect::<Vec<_>>().join("\n")));
+        }
+    }
+    sections
 }
 
 fn learning(run: &RunReport, whole: &Report) -> [String; 2] {
@@ -190,6 +205,7 @@ fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
     let gateway_run = whole.run.as_ref().filter(|_| report.agent == GATEWAY_AGENT);
     let head = gateway_run.map_or_else(|| head(report), |run| run::head(run, Some(&report.project)));
     let mut parts = vec![head, section("Given", &given(report))];
+    parts.extend(whole.run.iter().flat_map(examples));
     if !report.withheld.is_empty() {
         parts.push(section("Withheld", &withheld(&report.withheld, whole)));
     }

@@ -115,7 +115,7 @@ impl History {
 
     /// `None` if the conversation has expired meanwhile.
     fn report_conversation(&self, conversations: &Conversations, id: &str) -> Answer<Option<RunReport>> {
-        let Some((summary, _)) = conversations.get(id, self.banks.view.bank)? else { return Ok(None) };
+        let Some((summary, shown)) = conversations.get(id, self.banks.view.bank)? else { return Ok(None) };
         let Some((origin, run)) = conversations.as_run(id)? else { return Ok(None) };
         let bank = self.shareable_bank(&summary);
         let bank_id = summary.bank.parse().map_err(|_| ApiError::failed("the conversation's bank has no valid id"))?;
@@ -125,7 +125,8 @@ impl History {
         let name = gateway_run_name(&summary).map_or_else(|| id.chars().take(ID_PREFIX_CHARS).collect(), String::from);
         let teach = origin.unattended.then(|| self.teach_command(bank.as_ref(), &origin.project));
         let report = self.report(conversations, summary, &[id.to_owned()], &stored, lessons)?;
-        Ok(Some(RunReport { name, teach, ..report }))
+        let given_examples = shown.given_examples.iter().map(|id| conversations.lesson_name(id)).collect();
+        Ok(Some(RunReport { name, teach, given_examples, ..report }))
     }
 
     fn report_recorded(&self, conversations: &Conversations, info: RunInfo) -> Answer<RunReport> {
@@ -140,6 +141,12 @@ impl History {
             }
         }
         let key = info.ended.map(|ended| ended.digest).filter(|key| self.banks.store.run_outcome(key).is_some());
+        let id = info.id.to_string();
+        let examples = match self.finder.ingest.usage().ended.find(|row| row.id == id) {
+            Some(row) => row.given_examples.to_vec(),
+            None => self.runs.given_examples(&info),
+        };
+        let given_examples = examples.iter().map(|id| conversations.lesson_name(id)).collect();
         let mut summary = to_summary(info);
         let mut names = vec![summary.name.clone()];
         let mut stored = Vec::new();
@@ -155,7 +162,8 @@ impl History {
         }
         let given = self.in_banks(conversations, given, &summary.bank);
         let withheld = self.in_banks(conversations, withheld, &summary.bank);
-        Ok(RunReport { given, withheld, ..self.report(conversations, summary, &names, &stored, BTreeSet::new())? })
+        let report = self.report(conversations, summary, &names, &stored, BTreeSet::new())?;
+        Ok(RunReport { given, withheld, given_examples, ..report })
     }
 
     /// Reflection knows the run under `names`, and induction as the `stored` runs. `lessons` are known to come from it.
@@ -179,6 +187,7 @@ impl History {
         jobs.retain(|job| reflections.contains(&job.id) || job.runs.iter().any(|run| digests.contains(run)));
         let waiting = self.finder.ingest.waiting().all()?;
         let waiting = waiting.iter().filter(|lesson| lesson.sources.iter().any(|source| sources.contains(source)));
+        let examples = stored.iter().flat_map(|(key, _)| self.finder.ingest.run_examples(key).examples);
         Ok(RunReport {
             name: summary.name.clone(),
             bank: self.shareable_bank(&summary).as_ref().map(Into::into),
@@ -189,6 +198,8 @@ impl History {
             given: Vec::new(),
             withheld: Vec::new(),
             learned: self.in_banks(conversations, lessons, &summary.bank),
+            given_examples: Vec::new(),
+            examples: examples.map(|id| conversations.lesson_name(&id)).collect(),
             waiting_lessons: waiting.count(),
             teach: None,
             summary,
