@@ -88,7 +88,7 @@ impl Eligibility<'_> {
         if has_waited {
             within = within.min(SECOND_WAIT);
         }
-        if !self.library.ask_for_examples(&self.own, &situation, project, within, &mut remote) {
+        if !self.library.ask_for_examples(&self.banks_to_ask(&situation), &situation, project, within, &mut remote) {
             note = Some("no answer from a holder of the bank: examples may be missing".to_owned());
         }
         let rerank_within = RERANK_WITHIN.min(self.audience.time_left() / 2);
@@ -120,6 +120,15 @@ impl Eligibility<'_> {
         let bar = own_scores.fold(MIN_OTHER_AGENT_SCORE, f32::max);
         nearest.retain(|(stored, score)| fit(stored) != Fit::Other || *score > bar);
         nearest.into_iter().map(|(stored, _)| stored).collect()
+    }
+
+    /// A coding agent's commands and later prompts go to a holder only if its user has opted in.
+    fn banks_to_ask(&self, situation: &Situation) -> Vec<BankId> {
+        let mut banks = self.own.to_vec();
+        if self.audience.is_hook && !self.audience.is_fleet && !situation.actions.is_empty() {
+            banks.retain(|bank| self.library.catalogue.query_only(bank).is_some_and(|it| it.hook_queries));
+        }
+        banks
     }
 
     fn may_give(&self, StoredExample { bank, lesson, example, .. }: &StoredExample, remote: &RemoteHits) -> bool {
