@@ -31,7 +31,7 @@ pub(crate) struct Progress {
     /// The lessons from before that step, so that a repeated request gets the step's own again.
     pub earlier_lessons: Vec<LessonId>,
     pub examples: Vec<GivenExamples>,
-    /// Where its requests have led. Only a run that is not recorded yet needs this.
+    /// Its current situation. Only a run that is not recorded yet needs this.
     pub situation: Situation,
 }
 

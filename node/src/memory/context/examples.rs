@@ -44,7 +44,7 @@ impl Contexts {
         Ok(())
     }
 
-    /// `None` after a failed call, which leaves the situation as it was, and after the agent's last words.
+    /// `None` after a failed call, which leaves the situation as it was, and after the agent's final answer.
     fn situation(
         &self,
         request: &ContextRequest,

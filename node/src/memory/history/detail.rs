@@ -20,7 +20,7 @@ use crate::{
 };
 
 impl History {
-    /// One page of a run's steps. A hook conversation is shown only if `may_read_conversations` is no refusal.
+    /// One page of a run's steps. A hook conversation is shown only if `may_read_conversations` is `Ok`.
     pub fn show(
         &self,
         conversations: &Conversations,

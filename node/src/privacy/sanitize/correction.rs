@@ -168,7 +168,7 @@ struct RunReader {
     identities: Identities,
     codes: RunCodes,
     usage: Usage,
-    /// The words of the correction that stay on the writer's word, in lower case.
+    /// The words of the correction that the writer lists as terms, in lower case.
     terms: BTreeSet<String>,
 }
 

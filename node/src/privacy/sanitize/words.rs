@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, sync::LazyLock};
 
-/// Words of grammar in English. None is a value.
+/// English function words. None is a value.
 const FUNCTION_WORDS: &str = "a about above after again against all already also an and another are as at be because \
     been before being below between both but by can cannot comes could did do does during each either else even every \
     for from given goes had has have here how if in inside instead into is it its itself just lives may might more \

@@ -32,7 +32,7 @@ pub(super) struct Identities {
     suspected: BTreeSet<String>,
     /// The words that are capitalised inside a sentence and have no article.
     proper_names: BTreeSet<String>,
-    /// The words that go wherever they stand. One in lower case goes in any case, and another only as it is written.
+    /// The words that are always removed. One in lower case matches in any case, and another only as it is written.
     removed: BTreeSet<String>,
 }
 

@@ -14,7 +14,7 @@ use crate::privacy::sanitize::words::{is_function_word, segments};
 pub(super) struct Usage {
     /// The words that name a kind of thing, as in "a chargeback".
     kinds: BTreeSet<String>,
-    /// The words that are used as no name is.
+    /// The words that are used where a name cannot be.
     ordinary: BTreeSet<String>,
     /// The words that the conversation writes in capitals.
     capitals: BTreeSet<String>,
