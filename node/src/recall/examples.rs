@@ -7,10 +7,11 @@ mod tests;
 
 use std::time::Duration;
 
+use folklore_fixes::step::message_words;
 use folklore_protocol::{BankId, LessonId};
 use folklore_store::{
     catalogue::{ExampleQuery, NearestExamples, RemoteHits, StoredExample},
-    example::{Situation, called_tool},
+    example::{Example, Situation, called_tool},
 };
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +24,7 @@ use crate::privacy::sanitize::{redacted, without_markers};
 const RERANK_WITHIN: Duration = Duration::from_millis(200);
 /// A hook has no time to wait in full for a silent holder twice, but the other holders must still be asked.
 const SECOND_WAIT: Duration = Duration::from_millis(150);
+const MAX_LABEL_BYTES: usize = 64;
 const MAX_EXAMPLES: usize = 5;
 /// A step has little room, and a later step may need the further examples with the same answer.
 const STEP_EXAMPLES_PER_ANSWER: usize = 2;
@@ -137,10 +139,19 @@ impl Eligibility<'_> {
         let has_tool = tools.is_empty() || called_tool(answer).is_none_or(|tool| tools.iter().any(|it| it == tool));
         let is_trusted =
             || remote.examples().iter().any(|hit| hit.offer.lesson == *lesson) || self.trusts(*bank, &lesson.id());
-        // An agent imitates the answer. The task is only data, whatever it says.
-        let is_safe = || Danger::of(answer, &[]).is_none() || self.approvals.holds(lesson).is_none();
+        let is_safe = || danger_of(example).is_none() || self.approvals.holds(lesson).is_none();
         has_tool && is_trusted() && is_safe()
     }
+}
+
+/// An agent imitates the answer. The task is only data, whatever it says, and a label such as `close_account` only
+/// names what the user wants.
+pub(crate) fn danger_of(example: &Example) -> Option<Danger> {
+    let danger = Danger::of(example.answer_text(), &[])?;
+    let is_label = message_words(&example.answer).is_some_and(|text| {
+        text.len() <= MAX_LABEL_BYTES && text.chars().all(|it| it.is_alphanumeric() || matches!(it, '_' | '-'))
+    });
+    if is_label && danger != Danger::OverridesInstructions { None } else { Some(danger) }
 }
 
 /// The first allowed examples, at most `per_answer` of which agree.

@@ -22,7 +22,7 @@ use crate::{
         views::{to_author, to_summary},
     },
     privacy::{personal::PERSONAL_TAG, sanitize::redacted},
-    recall::{Audience, Danger, Recipients, review::Parties},
+    recall::{Audience, Recipients, examples, review::Parties},
     workspace::project,
 };
 
@@ -285,7 +285,7 @@ impl Lessons {
     pub(super) fn held(&self, lesson: &Lesson) -> Option<String> {
         if let Some(example) = Example::of(lesson) {
             // Only an example's answer can be dangerous.
-            Danger::of(example.answer_text(), &[])?;
+            examples::danger_of(&example)?;
         }
         self.review.approvals.holds(lesson).map(|danger| danger.to_string())
     }
