@@ -52,9 +52,14 @@ fn runs_of_both_kinds_count_once_through_new_grades_a_crash_and_an_upgrade() {
         assert_eq!(finished(&node, filters.clone()).len(), count, "{filters}");
     }
 
-    // The stored run outlasts its conversation, and can still be reviewed.
+    // The stored run outlasts a conversation that has expired, and can still be reviewed.
+    let conversation = text(&finished(&node, json!({"outcome": "failure"}))[0]["id"]);
+    node.stop();
+    let mut journals = fs::read_dir(node.data().join("hooks/runs")).unwrap().map(|entry| entry.unwrap().path());
+    fs::remove_file(journals.find(|path| path.to_string_lossy().contains(&conversation)).unwrap()).unwrap();
+    node.up();
     let failed = || finished(&node, json!({"outcome": "failure"}))[0]["id"].clone();
-    node.json(["runs", "drop", &text(&failed())]);
+    assert_ne!(failed(), conversation);
     assert_eq!(post(&node, "runs/show", json!({"id": failed()}))["answer"], "That is all.");
     post(&node, "end", json!({"run": failed(), "outcome": true}));
     assert_has(&typed(&node, &["stats"]).ok().stdout, &["3 of 3 graded runs passed"]);
