@@ -2,7 +2,7 @@
 """What a gateway request costs as a bank's examples grow. Linux only.
 
 Each task joins the first half of one text to the second half of another with the same label, so the bank has real
-words and many near neighbours. The re-ranker is off at every size: by default only the small bank would pay for it.
+words and many near neighbours. The re-ranker is off, because it would first have to embed every example.
 """
 
 import argparse
@@ -56,6 +56,7 @@ def await_idle(pid: int) -> None:
 
 
 def first_token_times_ms(proxy: str, tasks: Iterable[Json]) -> list[float]:
+    """The times of the requests that were given examples."""
     times = []
     with closing(HTTPConnection(proxy)) as connection:
         for task in tasks:
@@ -65,19 +66,25 @@ def first_token_times_ms(proxy: str, tasks: Iterable[Json]) -> list[float]:
             connection.request("POST", "/v1/chat/completions", json.dumps(request).encode(), headers)
             response = connection.getresponse()
             response.readline()
-            times.append(1000 * (time.perf_counter() - start))
+            milliseconds = 1000 * (time.perf_counter() - start)
             response.read()
-            if response.status != 200 or b"| Answer: " not in Upstream.latest_request:
-                raise SystemExit(f"no examples for {task['input']!r} (status {response.status})")
+            if response.status != 200:
+                raise SystemExit(f"status {response.status} for {task['input']!r}")
+            if b"| Answer: " in Upstream.latest_request:
+                times.append(milliseconds)
+    if not times:
+        raise SystemExit("no request was given examples")
     return times
 
 
 def measure(proxy: str, pids: list[int], tasks: list[Json]) -> str:
     first_token_times_ms(proxy, tasks[:WARM_UP_REQUESTS])
+    measured = tasks[WARM_UP_REQUESTS:]
     before = sum(map(cpu_seconds, pids))
-    times = first_token_times_ms(proxy, tasks[WARM_UP_REQUESTS:])
-    cpu_ms = 1000 * (sum(map(cpu_seconds, pids)) - before) / len(times)
-    return f"{cpu_ms:.1f} ms | {quantile(times, 0.5):.1f} ms | {quantile(times, 0.95):.1f} ms"
+    times = first_token_times_ms(proxy, measured)
+    cpu_ms = 1000 * (sum(map(cpu_seconds, pids)) - before) / len(measured)
+    given = f"{len(times)} of {len(measured)}"
+    return f"{given} | {cpu_ms:.1f} ms | {quantile(times, 0.5):.1f} ms | {quantile(times, 0.95):.1f} ms"
 
 
 def main() -> None:
@@ -91,7 +98,8 @@ def main() -> None:
     tasks = distinct_tasks(options.table)
     queries = list(islice(tasks, WARM_UP_REQUESTS + options.requests))
     QUIET["FOLKLORE_RECALL_RERANK"] = "false"
-    print("| examples | CPU for a request | first token, p50 | p95 | the daemon's memory |\n" + "| --- " * 5 + "|")
+    print("| examples | requests given some | CPU for a request | first token, p50 | p95 | the daemon's memory |")
+    print("| --- " * 6 + "|")
     with tempfile.TemporaryDirectory() as scratch, upstream() as model:
         home = Path(scratch) / "home"
         folklore = [program, "--data", home, "--json"]
