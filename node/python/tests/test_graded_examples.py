@@ -231,7 +231,7 @@ def test_a_long_template_is_neither_matched_nor_repeated(owner: Site, upstream: 
         [with_tools] = converse(url, upstream, task(LIKE_KILN), ["heron"], tools=tools)
     assert answers_in(added) == ["heron"]
     assert "Rule" not in added
-    assert added.endswith(f"END FOLKLORE\n\nTask: {LIKE_KILN}")
+    assert added.endswith(f"END FOLKLORE\n\nTask: {LIKE_KILN}\nAnswer:")
     assert with_tools.endswith("END FOLKLORE")
 
 

@@ -47,7 +47,7 @@ impl Layout<'_> {
         let task = self.varying(&self.situation.prompt);
         // The model might copy a placeholder instead of the value in its real task.
         if self.may_repeat_task && are_answers && task.len() <= MAX_REPEATED_BYTES && !placeholder::occurs_in(&task) {
-            format!("{block}\n\nTask: {task}")
+            format!("{block}\n\nTask: {task}\nAnswer:")
         } else {
             block
         }
