@@ -17,7 +17,7 @@ fn the_nearest_example_comes_last_and_a_short_task_is_repeated() {
     let examples = [&example("near", "respond: heron"), &example("far", "respond: ibis")];
     let text = block(&Situation::new("Cold kiln"), &examples, RUN_CHARS);
     assert!(text.find("ibis") < text.find("heron"));
-    assert!(text.ends_with("Task: Cold kiln"), "{text}");
+    assert!(text.ends_with("Task: Cold kiln\nAnswer:"), "{text}");
 }
 
 #[test]
