@@ -81,7 +81,7 @@ impl Reflections {
         Ok(jobs)
     }
 
-    /// Lets a run be read anew if it has turned out to be a failure, or no failure after all.
+    /// Lets a run be read again if it has turned out to be a failure, or no failure after all.
     pub(super) fn reopen_if_regraded(&self, Conversation { identity, digest, .. }: &Conversation) -> Answer<()> {
         let source = &digest.source;
         let ledger = Ledger::new(self.ingest.store());
