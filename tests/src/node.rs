@@ -180,10 +180,16 @@ impl Node {
         self.daemon.as_ref().unwrap_or_else(|| panic!("{} is not up", self.name))
     }
 
-    /// The HTTP door of the running daemon.
+    /// A client for the HTTP API of the running daemon.
+    #[track_caller]
+    pub fn http(&self) -> &Door {
+        &self.daemon().door
+    }
+
+    /// The older name of [`Node::http`].
     #[track_caller]
     pub fn door(&self) -> &Door {
-        &self.daemon().door
+        self.http()
     }
 
     /// Process id of the running daemon.
