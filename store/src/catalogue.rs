@@ -607,6 +607,13 @@ impl Catalogue {
         query_only::cached_ids(&self.index, bank)
     }
 
+    /// The cached lessons of a bank that have a tag for which `is_wanted` holds. The catalogue is locked meanwhile.
+    pub fn cached_with_tag(&self, bank: &BankId, is_wanted: fn(&str) -> bool) -> Vec<Lesson> {
+        let inner = self.index.read();
+        let lessons = inner.cache.of_bank(bank).map(|entry| &entry.lesson);
+        lessons.filter(|lesson| lesson.tags.iter().any(|tag| is_wanted(tag))).cloned().collect()
+    }
+
     /// The cached and stored lessons of a query-only bank, whose claims must be kept current.
     pub fn watched_ids(&self, bank: &BankId) -> Result<Vec<LessonId>, ReadError> {
         let mut ids = self.cached_ids(bank);

@@ -22,6 +22,7 @@ use crate::{
     banks::{engine::EngineHandle, handovers::Lineage},
     config::home::Home,
     privacy::{run_policy::BankUse, sanitize::Strictness},
+    scope::PATHS_TAG,
     stats::run_ledger::RunLedger,
 };
 
@@ -83,17 +84,12 @@ impl Library {
         }
     }
 
-    /// The lessons in a query-only bank's cache, which the catalogue's indexes of stored lessons lack.
-    pub(super) fn cached(&self, bank: &BankId) -> Vec<Lesson> {
-        self.catalogue.cached_ids(bank).iter().filter_map(|id| self.catalogue.lesson(id).ok()?).collect()
-    }
-
     /// The lessons for any of `files` that are stored, or cached for one of `banks`, each with the specificity of its
     /// pattern. The caller must check each.
     pub(super) fn lessons_for_files(&self, banks: &[BankId], files: &[String]) -> BTreeMap<LessonId, usize> {
         let mut found = self.paths.find(&self.catalogue, files);
         if !files.is_empty() {
-            for lesson in banks.iter().flat_map(|bank| self.cached(bank)) {
+            for lesson in banks.iter().flat_map(|bank| self.catalogue.cached_with_tag(bank, |tag| tag == PATHS_TAG)) {
                 if let Some(specificity) = best_specificity(&lesson, files) {
                     found.insert(lesson.id(), specificity);
                 }
