@@ -8,7 +8,7 @@ use std::{
     collections::{BTreeSet, btree_set::Range},
     io,
     iter::Peekable,
-    sync::Arc,
+    sync::{Arc, LazyLock},
 };
 
 use folklore_fixes::tags::{RECOVERY, TRIGGERS, Tags};
@@ -17,7 +17,10 @@ use folklore_protocol::{History, LessonDraft};
 use crate::{
     example::SituationKey,
     phrases::PhraseHash,
-    search::sections::{Sections, Writer},
+    search::{
+        index::SlotSet,
+        sections::{Sections, Writer},
+    },
 };
 
 /// Key (u64) and slot (u32), little-endian.
@@ -42,7 +45,8 @@ impl Key {
 
     /// The key of all [recovery lessons](is_recovery).
     pub fn recovery() -> Self {
-        Self::hash(&["recovery"])
+        static KEY: LazyLock<Key> = LazyLock::new(|| Key::hash(&["recovery"]));
+        *KEY
     }
 
     /// The key of all lessons whose tags name a lesson that they replace.
@@ -102,15 +106,29 @@ pub(super) struct KeyIndex {
     /// The catalogue file and the number of its section of sorted postings.
     stored: Option<(Arc<Sections>, usize)>,
     recent: BTreeSet<(Key, u32)>,
+    /// The slots under [`Key::recovery`], by which a search is filtered at most tool calls.
+    recoveries: SlotSet,
 }
 
 impl KeyIndex {
     pub fn open(file: Arc<Sections>, section: usize) -> Self {
-        Self { stored: Some((file, section)), recent: BTreeSet::new() }
+        let mut index = Self { stored: Some((file, section)), ..Self::default() };
+        index.recoveries = index.slots(Key::recovery()).collect();
+        index
     }
 
     pub fn insert(&mut self, slot: u32, keys: &[Key]) {
         self.recent.extend(keys.iter().map(|key| (*key, slot)));
+        if keys.contains(&Key::recovery()) {
+            self.recoveries.insert(slot);
+        }
+    }
+
+    /// The [recovery lessons](is_recovery) among `slots`.
+    pub fn recoveries_among(&self, slots: &SlotSet) -> SlotSet {
+        let mut recoveries = self.recoveries.clone();
+        recoveries.keep(slots);
+        recoveries
     }
 
     /// The slots indexed under `key`, ascending.

@@ -223,13 +223,13 @@ impl Search<'_> {
 
     /// The recovery lessons whose command the task names, scored like [`Search::score`].
     pub fn command_hits(&self, best_bm25: f32) -> Vec<Hit> {
-        let mut recoveries = self.inner.keys.slots(Key::recovery()).peekable();
-        let has_any = recoveries.peek().is_some() || self.remote.offers.iter().any(|offer| is_recovery(&offer.lesson));
+        let has_any =
+            self.inner.keys.has(Key::recovery()) || self.remote.offers.iter().any(|offer| is_recovery(&offer.lesson));
         if self.query.reports_failure() || !is_gated(self.options.min_score) || !has_any {
             return Vec::new();
         }
         let eligible = self.inner.eligible(self.options, &self.excluded_tasks);
-        let filter: SlotSet = recoveries.filter(|slot| eligible.contains(*slot)).collect();
+        let filter = self.inner.keys.recoveries_among(&eligible);
         let options = RankOptions {
             k: COMMAND_CANDIDATES,
             min_score: Some(0.0),

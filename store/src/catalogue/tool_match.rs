@@ -7,7 +7,6 @@ use folklore_fixes::ToolError;
 use super::{
     Listed, Wish, excluded_tasks, index::Index, keys::Key, rescan::matching_rule, state::Inner, tags::support,
 };
-use crate::search::index::SlotSet;
 
 /// The lessons that are checked from each index.
 const CANDIDATES: usize = 8;
@@ -16,7 +15,7 @@ const CANDIDATES: usize = 8;
 pub(super) fn for_tool_error(index: &Index, inner: &Inner, error: &ToolError, options: &Wish) -> Vec<Listed> {
     let eligible = inner.eligible(options, &excluded_tasks(&options.exclude_tasks));
     // A fix quotes its tool and error, so the keyword index finds it. A model's lesson may have only the tag.
-    let fixes: SlotSet = inner.keys.slots(Key::recovery()).filter(|slot| eligible.contains(*slot)).collect();
+    let fixes = inner.keys.recoveries_among(&eligible);
     let mut slots = Vec::new();
     if !fixes.is_empty() {
         slots = inner.ranker.nearest_by_rare_words(&error.words(), CANDIDATES, Some(&fixes));
