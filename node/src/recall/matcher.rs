@@ -234,7 +234,9 @@ impl Selector<'_> {
     }
 
     fn ask_for_nearest(&mut self, task: &str, with_project: bool) {
-        self.ask_holders(&self.refine(Query::new(task)), with_project, None);
+        if self.library.has_query_only_bank() {
+            self.ask_holders(&self.refine(Query::new(task)), with_project, None);
+        }
     }
 
     /// Like [`Self::task_matches`], but no holder is asked.

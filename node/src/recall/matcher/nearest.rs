@@ -42,6 +42,8 @@ struct Neighbor {
 struct Nearest {
     /// The prompt without its template.
     task: String,
+    /// The query for `task`. It keeps its analysis and its vectors for a further search.
+    query: Query,
     /// Best first.
     neighbors: Vec<Neighbor>,
 }
@@ -49,23 +51,25 @@ struct Nearest {
 impl Selector<'_> {
     /// Ranks the stored lessons, and those that holders have sent.
     fn nearest(&self, prompt: &str) -> Nearest {
-        let mut neighbors = self.neighbors(prompt);
+        let mut query = neighbor_query(prompt);
+        let mut neighbors = self.neighbors(&query);
         let own: Vec<_> =
             neighbors.iter().filter(|it| it.fit != Fit::Other).map(|it| it.candidate.lesson.fields()).collect();
         let task = boilerplate::without_template(prompt, &own);
         if task != prompt {
-            neighbors = self.neighbors(&task);
+            query = neighbor_query(&task);
+            neighbors = self.neighbors(&query);
         }
-        Nearest { neighbors: self.shortlist(neighbors, &task), task }
+        Nearest { neighbors: self.shortlist(neighbors, &task), task, query }
     }
 
     /// Selects the lessons for a task. Apart from the first and those with a phrase in it, they must fit `room`.
     pub(in crate::recall) fn take_nearest(&mut self, prompt: &str, room: usize) {
-        let Nearest { task, neighbors } = self.nearest(prompt);
+        let Nearest { task, query, neighbors } = self.nearest(prompt);
         let before = self.selection.injected.len();
         let count = self.eligibility.audience.nearest;
-        // Fixes, procedures and strangers' lessons keep their threshold.
-        let mut matches = self.best_for_task(&task, &self.refine(Query::new(&task)));
+        // Fixes, procedures and strangers' lessons keep their threshold, so they need a gated search.
+        let mut matches = self.best_for_task(&task, &self.refine(query));
         matches.retain(|it| self.eligibility.is_for_agent(&it.lesson));
         matches.retain(|it| !self.is_ranked(it) || it.lesson.tags.errors().next().is_some());
         self.take(matches, 1);
@@ -150,16 +154,15 @@ impl Selector<'_> {
     }
 
     /// By similarity alone: among lessons that are all alike, a popular one would otherwise displace the right one.
-    fn neighbors(&self, text: &str) -> Vec<Neighbor> {
+    fn neighbors(&self, query: &Query) -> Vec<Neighbor> {
         let mut neighbors: Vec<Neighbor> = Vec::new();
-        if text.trim().is_empty() {
+        if query.text().trim().is_empty() {
             return neighbors;
         }
-        let query = Query::new(text).strict(true).with_scores();
         for k in [CANDIDATES, CROWDED_CANDIDATES] {
             let hits = self.trusted_hits(k, |options, remote| {
                 let options = Wish { min_score: Some(0.0), kinds: TASK_KINDS.to_vec(), ..options };
-                self.library.catalogue.recall_query(&query, &[options], remote).pop().unwrap_or_default().hits
+                self.library.catalogue.recall_query(query, &[options], remote).pop().unwrap_or_default().hits
             });
             let last = hits.get(k - 1).and_then(|hit| hit.scored);
             let may_have_more = last.is_some_and(|scored| Fit::Same.admits(scored.gate));
@@ -186,6 +189,10 @@ impl Selector<'_> {
     fn is_ranked(&self, Candidate { lesson, bank, .. }: &Candidate) -> bool {
         lesson.kind != LessonKind::Procedure && !lesson.tags.has(RECOVERY) && !self.eligibility.public.contains(bank)
     }
+}
+
+fn neighbor_query(text: &str) -> Query {
+    Query::new(text).strict(true).with_scores()
 }
 
 /// After the lesson for a subject that `task` names, those for similar subjects could only mislead.
