@@ -188,7 +188,12 @@ impl<'a> Advisor<'a> {
         match briefing {
             Briefing::Whole => self.give(self.selector().for_task(task)),
             Briefing::Project => {
-                let mut selection = self.selector().for_task(task);
+                // This briefing is due again at each call, until the project has a lesson.
+                let selector = self.selector();
+                if !selector.may_find_project_lessons(task) {
+                    return self.give(Selection::default());
+                }
+                let mut selection = selector.for_task(task);
                 selection.injected.retain(|it| it.lesson.tags.has_project());
                 self.give_unless_own(selection)
             }

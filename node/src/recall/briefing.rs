@@ -6,6 +6,7 @@ use std::{
 };
 
 use folklore_fixes::{
+    Analysis,
     lesson_text::leading_code,
     tags::{ALL_PROJECTS, Tags},
 };
@@ -87,6 +88,14 @@ impl Selector<'_> {
             has_place
         });
         *facts = [others, routine].concat();
+    }
+
+    /// False if the briefing for `task` cannot have a lesson that belongs to a project. This needs no search.
+    pub fn may_find_project_lessons(&self, task: &str) -> bool {
+        let has_own = self.eligibility.projects.iter().any(|tag| self.library.catalogue.has_tagged(&[tag]));
+        // A pin, or an error that the task quotes, also brings another project's lesson.
+        let may_have_foreign = || !self.readable_pins().is_empty() || Analysis::of_prompt(task).is_some();
+        has_own || self.library.has_query_only_bank() || may_have_foreign()
     }
 
     /// The rules that a briefing has no room for, even without a task.
