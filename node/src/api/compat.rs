@@ -36,7 +36,7 @@ pub struct RecallResponse {
 impl From<RecallResponse> for DetailedRecall {
     fn from(RecallResponse { hits, reason, embedder, peers, note, explain }: RecallResponse) -> Self {
         let hits = hits.into_iter().map(DetailedHit::from).collect();
-        Self { hits, reason, embedder, peers, note, explain, unanswered: Vec::new() }
+        Self { hits, reason, embedder, peers, note, explain, unanswered: Vec::new(), gives_examples: false }
     }
 }
 

@@ -265,6 +265,7 @@ mod tests {
             note: None,
             explain: None,
             unanswered: vec![],
+            gives_examples: false,
         };
         let value = serde_json::to_value(answer).unwrap();
         assert_eq!(value["reason"], Value::Null);

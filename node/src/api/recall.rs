@@ -322,6 +322,9 @@ pub struct DetailedRecall {
     /// The banks that were to be asked and did not answer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<UnansweredBank>,
+    /// Whether the request named a run whose bank has examples on. `context` with `examples_only` returns them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub gives_examples: bool,
 }
 
 impl DetailedRecall {

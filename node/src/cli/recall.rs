@@ -12,9 +12,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, ContextRequest, ContextResponse, DEFAULT_K, DetailedHit, DetailedRecall, EmptyReason,
-        ErrorCode, Hit, HitExplanation, MAX_K, MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest,
-        Scope,
+        Answer, ApiError, ContextRequest, ContextResponse, DEFAULT_K, DetailedHit, DetailedRecall, EmptyReason, Hit,
+        HitExplanation, MAX_K, MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest, Scope,
     },
     interfaces::client,
     recall::compact,
@@ -159,10 +158,13 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
         context.out.note("folklore: no peer was asked: none is connected ('folklore peers' tells why)");
     }
     let limit = (format == Format::Compact).then_some(budget);
-    let examples = examples_for_run(&client, &request, limit).await.unwrap_or_else(|error| {
-        context.out.note(&format!("folklore: no examples: {error}"));
-        String::new()
-    });
+    let mut examples = String::new();
+    if request.run.is_some() && !request.step && client::typed::<DetailedRecall>(&answer)?.gives_examples {
+        match examples_for_run(&client, &request, limit).await {
+            Ok(block) => examples = block,
+            Err(error) => context.out.note(&format!("folklore: no examples: {error}")),
+        }
+    }
     if !examples.is_empty() && (context.out.is_json() || format == Format::Text) {
         let found: DetailedRecall = client::typed(&answer)?;
         let lessons = if found.hits.is_empty() { String::new() } else { text(&found) + "\n\n" };
@@ -204,9 +206,6 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
 
 /// The block of examples for a run's task. Empty if there are none.
 async fn examples_for_run(client: &client::Client, recall: &RecallRequest, budget: Option<usize>) -> Answer<String> {
-    if recall.run.is_none() || recall.step {
-        return Ok(String::new());
-    }
     let request = ContextRequest {
         query: recall.task.clone(),
         run: recall.run.clone(),
@@ -214,12 +213,7 @@ async fn examples_for_run(client: &client::Client, recall: &RecallRequest, budge
         budget,
         ..ContextRequest::default()
     };
-    match client.post("context", &request).await {
-        Ok(answer) => Ok(client::typed::<ContextResponse>(&answer)?.text),
-        // A daemon of an earlier release has no examples.
-        Err(error) if matches!(error.code, ErrorCode::BadRequest | ErrorCode::NotFound) => Ok(String::new()),
-        Err(error) => Err(error),
-    }
+    Ok(client::typed::<ContextResponse>(&client.post("context", &request).await?)?.text)
 }
 
 /// Renders a compact block, and reports on stderr how many hits did not fit.
@@ -476,6 +470,7 @@ mod tests {
             note: None,
             explain: None,
             unanswered: vec![],
+            gives_examples: false,
         }
     }
 

@@ -6,7 +6,7 @@ use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Standing, message:
 use folklore_store::{
     catalogue::{Explained, Hit, Query, Recalled, RemoteHits, RemoteLesson, Wish},
     recall::TASK_KINDS,
-    runs::log::Lease,
+    runs::log::{Lease, RunInfo},
 };
 
 use crate::{
@@ -181,14 +181,21 @@ impl Recall {
         }
         // An agent that gets other lessons is not distracted with this.
         let names_stopped = options.explain || recalled.hits.is_empty();
-        let mut stopped_hits = Vec::new();
-        if names_stopped || lease.is_some() {
-            stopped_hits = self.stopped_hits(&query, &with_stopped, &gathered.hits, &stopped);
+        let run = lease.as_ref().map(|lease| self.deliveries.leased_run(lease)).transpose()?;
+        let run_in_trials = run.as_ref().filter(|run| self.library.runs_trials(&run.bank));
+        let mut stopped_hits: Vec<Hit> = if options.explain && !is_step {
+            recalled.hits.iter().filter(|hit| stopped.contains(&hit.lesson.id())).cloned().collect()
+        } else if names_stopped || run_in_trials.is_some() {
+            self.stopped_hits(&query, &with_stopped, &gathered.hits, &stopped)
+        } else {
+            Vec::new()
+        };
+        let stop_note = if names_stopped { stop_note(&stopped_hits) } else { None };
+        if let Some(run) = run_in_trials {
+            self.withhold(run, &mut stopped_hits);
+            self.withhold(run, &mut recalled.hits);
         }
-        let stop_note = stop_note(&stopped_hits).filter(|_| names_stopped);
         if let Some(lease) = &lease {
-            self.withhold(lease, &mut stopped_hits)?;
-            self.withhold(lease, &mut recalled.hits)?;
             self.deliveries.record(lease, &recalled)?;
         }
         let ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
@@ -197,6 +204,7 @@ impl Recall {
         let standings: Vec<Standing> = recalled.hits.iter().map(|hit| hit.standing.clone()).collect();
         let lessons: Vec<Lesson> = recalled.hits.iter().map(|hit| hit.lesson.clone()).collect();
         let mut response = self.to_response(recalled, &gathered, options.explain);
+        response.gives_examples = run.is_some_and(|run| self.library.has_examples(&run.bank));
         let rerank_note = query.rerank_error().map(|error| format!("not re-ranked: {error}"));
         response.note =
             [response.note, rerank_note, stop_note].into_iter().flatten().reduce(|a, b| format!("{a}; {b}"));
@@ -249,17 +257,13 @@ impl Recall {
     }
 
     /// Enters a run in the trials of its hits, and drops those that it is denied.
-    fn withhold(&self, lease: &Lease, hits: &mut Vec<Hit>) -> Answer<()> {
-        let run = self.deliveries.leased_run(lease)?;
-        if self.library.runs_trials(&run.bank) {
-            let shards = Shards::of(&self.banks.store, &run.bank);
-            let ids = hits.iter().map(|hit| hit.lesson.id());
-            let mut lessons: Vec<_> = ids.map(|id| (shards.holding(&self.banks.catalogue, &id), id)).collect();
-            lessons.retain(|(shard, id)| self.library.may_withhold(shard, id, Recipients::ThisNode));
-            let withheld = self.library.withhold(&TrialRun::of(&run), lessons);
-            hits.retain(|hit| !withheld.contains(&hit.lesson.id()));
-        }
-        Ok(())
+    fn withhold(&self, run: &RunInfo, hits: &mut Vec<Hit>) {
+        let shards = Shards::of(&self.banks.store, &run.bank);
+        let ids = hits.iter().map(|hit| hit.lesson.id());
+        let mut lessons: Vec<_> = ids.map(|id| (shards.holding(&self.banks.catalogue, &id), id)).collect();
+        lessons.retain(|(shard, id)| self.library.may_withhold(shard, id, Recipients::ThisNode));
+        let withheld = self.library.withhold(&TrialRun::of(run), lessons);
+        hits.retain(|hit| !withheld.contains(&hit.lesson.id()));
     }
 
     /// Caches the remote rivals too, so that the caller can settle the conflict.
@@ -325,6 +329,7 @@ impl Recall {
             note: gathered.note().into_iter().chain(note).reduce(|a, b| format!("{a}; {b}")),
             explain: explanation,
             unanswered: unanswered.collect(),
+            gives_examples: false,
         }
     }
 }
