@@ -5,5 +5,6 @@ pub(crate) mod coding_agents;
 mod glob;
 pub(crate) mod notes;
 pub(crate) mod project;
+pub(crate) mod tool_call;
 pub(crate) mod touched;
 pub(crate) mod wildcards;

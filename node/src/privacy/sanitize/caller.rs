@@ -26,6 +26,7 @@ use super::{
     word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
     words::{is_digits, is_listed, pieces, segments},
 };
+use crate::workspace::tool_call;
 
 /// The agent of the gateway's conversations and runs.
 pub(crate) const GATEWAY_AGENT: &str = "gateway";
@@ -281,11 +282,10 @@ pub(crate) fn is_local_work(action: &str) -> bool {
 
 /// The tool and the arguments of a call that is neither a shell command nor work on a file.
 fn service_call(action: &str) -> Option<(&str, Json)> {
-    let (tool, arguments) = action.split_once(' ')?;
-    let arguments: Json = serde_json::from_str(arguments).ok().filter(Json::is_object)?;
-    let has = |keys: [&str; 2]| keys.iter().any(|key| arguments.get(key).is_some());
+    let (tool, arguments) = tool_call::parse(action)?;
+    let has = |keys: [&str; 2]| keys.iter().any(|key| arguments.contains_key(*key));
     let is_shell = ToolKind::of_tool(tool) == ToolKind::Execute && has(["command", "cmd"]);
-    (!is_shell && !has(["path", "file_path"])).then_some((tool, arguments))
+    (!is_shell && !has(["path", "file_path"])).then_some((tool, Json::Object(arguments)))
 }
 
 /// Whether an action begins with an assignment or a function call, as no shell command does.

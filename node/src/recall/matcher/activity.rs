@@ -4,6 +4,7 @@ use folklore_fixes::{ToolKind, step::StepKind};
 use serde_json::{Map, Value};
 
 use super::source;
+use crate::workspace::tool_call;
 
 /// The open items of a plan that are searched at one call. Later ones follow when the plan is updated.
 const MAX_PLAN_ITEMS: usize = 4;
@@ -27,7 +28,7 @@ impl Activity {
         if StepKind::of(action) != StepKind::Call || source::shows_source(action) {
             return None;
         }
-        let command = match source::tool_call(action) {
+        let command = match tool_call::parse(action) {
             Some((tool, arguments)) if is_planning_tool(tool) => return Some(Self::Plan(open_items(&arguments))),
             Some((tool, arguments)) if ToolKind::of_tool(tool) == ToolKind::Execute => {
                 source::script(&arguments).unwrap_or(action).to_owned()

@@ -6,6 +6,8 @@ use folklore_fixes::ToolKind;
 use regex::Regex;
 use serde_json::{Map, Value};
 
+use crate::workspace::tool_call;
+
 /// The arguments by which a tool is known to work on files.
 const FILE_ARGUMENTS: &str =
     "file file_path filePath path paths absolute_path target_file notebook_path pattern glob_pattern";
@@ -37,7 +39,7 @@ fn pattern(text: &str) -> Regex {
 
 /// Whether `action` only reads, searches or edits files other than logs.
 pub(super) fn shows_source(action: &str) -> bool {
-    let Some((tool, arguments)) = tool_call(action) else { return only_views(action) };
+    let Some((tool, arguments)) = tool_call::parse(action) else { return only_views(action) };
     match ToolKind::of_tool(tool) {
         ToolKind::Execute => script(&arguments).is_some_and(only_views),
         ToolKind::Read | ToolKind::Search | ToolKind::Edit => {
@@ -50,15 +52,9 @@ pub(super) fn shows_source(action: &str) -> bool {
 
 /// The names of the files, if `action` is a call of a tool that edits them.
 pub(super) fn edited_files(action: &str) -> Option<String> {
-    let (_, arguments) = tool_call(action).filter(|(tool, _)| ToolKind::of_tool(tool) == ToolKind::Edit)?;
+    let (_, arguments) = tool_call::parse(action).filter(|(tool, _)| ToolKind::of_tool(tool) == ToolKind::Edit)?;
     let files: Vec<&str> = FILE_ARGUMENTS.split(' ').filter_map(|key| arguments.get(key)?.as_str()).collect();
     (!files.is_empty()).then(|| files.join("\n"))
-}
-
-/// The name and the arguments of a structured call.
-pub(super) fn tool_call(action: &str) -> Option<(&str, Map<String, Value>)> {
-    let (name, arguments) = action.split_once(' ')?;
-    Some((name, serde_json::from_str(arguments).ok()?))
 }
 
 /// The shell commands in the arguments of a tool that runs them.

@@ -16,6 +16,7 @@ use serde_json::{Map, Value};
 
 use self::syntax::{Command, Part};
 use super::{Platform, native};
+use crate::workspace::tool_call;
 
 /// A longer word is not taken for a path.
 pub(crate) const MAX_PATH_BYTES: usize = 512;
@@ -101,8 +102,8 @@ impl Reader {
 
     /// The mentions in a script, or in a tool's name followed by its arguments in JSON.
     pub fn read(mut self, action: &str) -> Vec<Mention> {
-        match action.split_once(' ').and_then(|(_, rest)| serde_json::from_str::<Map<_, _>>(rest).ok()) {
-            Some(arguments) => self.arguments(&arguments),
+        match tool_call::parse(action) {
+            Some((_, arguments)) => self.arguments(&arguments),
             None => {
                 self.patch(action);
                 self.script(&Platform::CURRENT.posix(action));
