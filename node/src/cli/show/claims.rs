@@ -32,35 +32,56 @@ fn evidence(evidence: &EvidenceView) -> Vec<String> {
     [authorship(evidence), judgement(evidence)].into_iter().flatten().collect()
 }
 
-/// Whether a model, an agent or the built-in rules wrote the lesson that this evidence teaches.
-pub(super) fn is_machine_written(evidence: &EvidenceView) -> bool {
-    match evidence.induced_by.as_str() {
-        "" => evidence.attempts > 0,
-        "person" => is_by_agent(evidence),
-        IMPORTED | EXPORTED => false,
-        _ => true,
+/// What wrote the lesson that a piece of evidence teaches.
+enum Writer<'a> {
+    Unknown,
+    /// It comes from runs, but the evidence does not say how.
+    UnnamedLearner,
+    Grade,
+    Extractor,
+    Person,
+    Agent,
+    Import,
+    Tidy,
+    Model(&'a str),
+}
+
+impl<'a> Writer<'a> {
+    fn of(evidence: &'a EvidenceView) -> Self {
+        match evidence.induced_by.as_str() {
+            "" if evidence.attempts == 0 => Self::Unknown,
+            "" => Self::UnnamedLearner,
+            example::INDUCED_BY => Self::Grade,
+            "extractive" => Self::Extractor,
+            "person" if ![MCP_AGENT, SHELL_AGENT].contains(&evidence.agent.as_str()) => Self::Person,
+            "person" | "agent" => Self::Agent,
+            IMPORTED | EXPORTED => Self::Import,
+            TIDY_AUTHOR => Self::Tidy,
+            model => Self::Model(model),
+        }
     }
 }
 
-fn is_by_agent(evidence: &EvidenceView) -> bool {
-    [MCP_AGENT, SHELL_AGENT].contains(&evidence.agent.as_str())
+/// Whether a model, an agent or the built-in rules wrote the lesson that this evidence teaches.
+pub(super) fn is_machine_written(evidence: &EvidenceView) -> bool {
+    !matches!(Writer::of(evidence), Writer::Unknown | Writer::Person | Writer::Import)
 }
 
 fn authorship(evidence: &EvidenceView) -> Option<String> {
-    let writing = match evidence.induced_by.as_str() {
-        "" if evidence.attempts == 0 => return None,
-        example::INDUCED_BY if evidence.outcome == Outcome::Success => {
+    let writing = match Writer::of(evidence) {
+        Writer::Unknown => return None,
+        Writer::Grade if evidence.outcome == Outcome::Success => {
             return Some("A grade or a table says that this answer is right.".to_owned());
         }
-        example::INDUCED_BY => return Some("No run at that site supports this answer any more.".to_owned()),
-        "" => "It was learned".to_owned(),
-        "extractive" => "Folklore's built-in rules extracted it".to_owned(),
-        "person" if !is_by_agent(evidence) => "A person wrote it".to_owned(),
-        "person" | "agent" => "An agent wrote it".to_owned(),
-        IMPORTED | EXPORTED if evidence.attempts == 0 => "It was imported".to_owned(),
-        IMPORTED | EXPORTED => "It was imported, and comes".to_owned(),
-        TIDY_AUTHOR => "A tidy pass wrote it".to_owned(),
-        model => format!("The model {model} wrote it"),
+        Writer::Grade => return Some("No run at that site supports this answer any more.".to_owned()),
+        Writer::UnnamedLearner => "It was learned".to_owned(),
+        Writer::Extractor => "Folklore's built-in rules extracted it".to_owned(),
+        Writer::Person => "A person wrote it".to_owned(),
+        Writer::Agent => "An agent wrote it".to_owned(),
+        Writer::Import if evidence.attempts == 0 => "It was imported".to_owned(),
+        Writer::Import => "It was imported, and comes".to_owned(),
+        Writer::Tidy => "A tidy pass wrote it".to_owned(),
+        Writer::Model(model) => format!("The model {model} wrote it"),
     };
     if evidence.attempts == 0 {
         return Some(format!("{writing}."));
