@@ -53,6 +53,9 @@ pub(crate) struct RunReport {
     /// The lessons that such a run would have got, but for a trial or because they are stopped.
     #[serde(default)]
     pub withheld: Vec<LessonInBank>,
+    /// The other lessons that match such a run and are stopped now.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub set_aside: Vec<SetAsideLesson>,
     /// The lessons that a model or the rules drew from it, including those that were withdrawn or replaced since.
     pub learned: Vec<LessonInBank>,
     /// The examples that it was given.

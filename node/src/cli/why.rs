@@ -171,6 +171,10 @@ fn recorded_run(run: &RunReport, whole: &Report) -> Vec<String> {
     if !whole.trails.is_empty() {
         parts.push(section("Results at all sites", &records(&whole.trails)));
     }
+    if !run.set_aside.is_empty() {
+        let rows: Vec<String> = run.set_aside.iter().map(set_aside).collect();
+        parts.push(section("Set aside", &rows.join("\n")));
+    }
     parts
 }
 

@@ -239,6 +239,18 @@ fn why_names_a_stopped_lesson_of_no_project_in_a_new_agents_first_conversation()
     }
     assert_prints(node, &["why", "storage"], &[&format!("Set aside {} {BAD} It is stopped", &id[..20])]);
     assert_eq!(node.json(["why", "button"])["conversation"]["set_aside"], json!([]));
+
+    let begin_as_newcomer = |name: &str, task: &str| {
+        post(node, "begin", json!({"name": name, "task": task, "bank": bank, "agent": "clerk"}))["run"].take()
+    };
+    let run = begin_as_newcomer("quote", "Quote the storage fee.");
+    let set_aside = format!("Set aside {} {BAD} It is stopped", &id[..20]);
+    assert_prints(node, &["why", "quote"], &[&set_aside]);
+    post(node, "step", json!({"run": run, "n": 1, "action": "respond: 2"}));
+    post(node, "end", json!({"run": run, "outcome": "success"}));
+    assert_prints(node, &["why", "quote"], &[&set_aside]);
+    begin_as_newcomer("rename", "Rename a button.");
+    assert!(!node.run(["why", "rename"]).ok().stdout.contains("Set aside"));
 }
 
 #[test]

@@ -24,12 +24,14 @@ use crate::{
         episodes::{Episode, State, Watch, trial::Trial},
         ingest::{Relation, SourceId},
     },
-    recall::{Audience, Place, redacted},
+    recall::{Audience, Place, Selector, redacted},
     workspace::project,
 };
 
 const MAX_TEXT_BYTES: usize = 160;
 const MAX_SET_ASIDE: usize = 20;
+/// The last steps of a recorded run in which the phrases of stopped lessons are looked for.
+const MAX_SEARCHED_STEPS: usize = 256;
 
 /// An error, with the first step that had it.
 struct Occurrence<'a> {
@@ -152,18 +154,33 @@ impl Conversations {
         let offers = session.contexts().flat_map(|(_, context)| context.offers.values());
         let mut listed: BTreeSet<LessonId> = offers.map(|offer| offer.lesson).collect();
         let selector = self.episodes.selector(audience);
-        let texts = trigger_texts(session);
+        let texts = trigger_texts(&session.task, session.numbered_steps().map(|(.., step)| step));
         let folded = texts.iter().flat_map(|(text, place)| selector.folded_in(text, *place));
         let folded = folded
             .filter(|(candidate, _)| is_within(self.ingest.store(), only, &candidate.bank))
             .map(|(candidate, latest)| (candidate.lesson.id(), SetAsideReason::Folded, latest.to_string()));
-        let stopped = selector.stopped_matches(&session.task, &texts).into_iter().filter_map(|candidate| {
-            let (reason, detail) = selector.eligibility.obstacle(&candidate.lesson, only)?;
-            Some((candidate.lesson.id(), reason, detail))
-        });
+        let stopped = stopped_matches(&selector, &session.task, &texts, only);
         let tagged = selector.eligibility.set_aside(&tags, only);
         let found = folded.chain(stopped).chain(tagged).filter(|(id, ..)| listed.insert(*id));
-        let row = |(id, reason, detail): (_, _, String)| SetAsideLesson {
+        found.take(MAX_SET_ASIDE).map(|it| self.set_aside_lesson(it)).collect()
+    }
+
+    /// The stopped lessons that match a run of `begin` and `end`, apart from those that its report has `listed`.
+    pub fn stopped_for_run(
+        &self,
+        audience: Audience<'_>,
+        task: &str,
+        steps: &[Step],
+        mut listed: BTreeSet<LessonId>,
+    ) -> Vec<SetAsideLesson> {
+        let texts = trigger_texts(task, steps.iter().rev().take(MAX_SEARCHED_STEPS));
+        let mut found = stopped_matches(&self.episodes.selector(audience), task, &texts, None);
+        found.retain(|(id, ..)| listed.insert(*id));
+        found.into_iter().take(MAX_SET_ASIDE).map(|it| self.set_aside_lesson(it)).collect()
+    }
+
+    fn set_aside_lesson(&self, (id, reason, detail): Obstacle) -> SetAsideLesson {
+        SetAsideLesson {
             lesson: self.lesson_name(&id),
             reason: match reason {
                 SetAsideReason::Folded => SetAsideReason::Replaced,
@@ -173,8 +190,7 @@ impl Conversations {
             detail: if reason == SetAsideReason::Stopped { detail } else { brief(&detail) },
             stopped: reason == SetAsideReason::Stopped,
             folded: reason == SetAsideReason::Folded,
-        };
-        found.take(MAX_SET_ASIDE).map(row).collect()
+        }
     }
 
     /// The rules that the project's briefing has no room for now, and that the conversation did not get otherwise.
@@ -231,10 +247,26 @@ impl Conversations {
     }
 }
 
-/// The texts of a conversation in which phrases were looked for.
-fn trigger_texts(session: &Session) -> Vec<(&str, Place)> {
-    let mut texts = vec![(session.task.as_str(), Place::Prompt)];
-    for (.., Step { action, observation, .. }) in session.numbered_steps() {
+/// A lesson that cannot be given, with the reason and that reason's detail.
+type Obstacle = (LessonId, SetAsideReason, String);
+
+fn stopped_matches(
+    selector: &Selector<'_>,
+    task: &str,
+    texts: &[(&str, Place)],
+    only: Option<BankId>,
+) -> Vec<Obstacle> {
+    let stopped = selector.stopped_matches(task, texts).into_iter().filter_map(|candidate| {
+        let (reason, detail) = selector.eligibility.obstacle(&candidate.lesson, only)?;
+        Some((candidate.lesson.id(), reason, detail))
+    });
+    stopped.collect()
+}
+
+/// The texts of a run in which phrases were looked for.
+fn trigger_texts<'a>(task: &'a str, steps: impl Iterator<Item = &'a Step>) -> Vec<(&'a str, Place)> {
+    let mut texts = vec![(task, Place::Prompt)];
+    for Step { action, observation, .. } in steps {
         if action == PROMPT_ACTION {
             texts.push((observation, Place::Prompt));
         } else {

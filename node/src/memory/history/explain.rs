@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{LessonId, Outcome, RunDigest, results::Arm};
 use folklore_store::{
     bank::BankInfo,
@@ -17,9 +18,12 @@ use crate::{
     learning::{ingest::SourceId, reflections::imported_conversation},
     memory::{briefings::main_tag, runs::to_summary},
     privacy::sanitize::{brief, redacted},
-    recall::results::{
-        TrialRun,
-        wording::{bank_argument, is_plain_argument},
+    recall::{
+        Audience,
+        results::{
+            TrialRun,
+            wording::{bank_argument, is_plain_argument},
+        },
     },
 };
 
@@ -147,7 +151,7 @@ impl History {
             None => self.runs.given_examples(&info),
         };
         let given_examples = examples.iter().map(|id| conversations.lesson_name(id)).collect();
-        let mut summary = to_summary(info);
+        let mut summary = to_summary(info.clone());
         let mut names = vec![summary.name.clone()];
         let mut stored = Vec::new();
         if let Some(key) = key {
@@ -160,10 +164,19 @@ impl History {
             given.extend(run.injected.iter().filter_map(|id| id.parse::<LessonId>().ok()));
             stored.push((key, run));
         }
+        // The ledger lacks the stopped lessons of a run outside trials, such as a new agent's first.
+        let (task, tags, steps) = match stored.first() {
+            Some((_, run)) => (&run.task, &run.tags, run.steps.as_slice()),
+            None => (&info.task, &info.tags, &[][..]),
+        };
+        let projects = tags.projects().cloned().collect();
+        let audience = Audience { projects, ..Audience::new(Some(info.bank), api::OtherBanks::None) };
+        let listed = given.iter().chain(&withheld).copied().collect();
+        let set_aside = conversations.stopped_for_run(audience, task, steps, listed);
         let given = self.in_banks(conversations, given, &summary.bank);
         let withheld = self.in_banks(conversations, withheld, &summary.bank);
         let report = self.report(conversations, summary, &names, &stored, BTreeSet::new())?;
-        Ok(RunReport { given, withheld, given_examples, ..report })
+        Ok(RunReport { given, withheld, set_aside, given_examples, ..report })
     }
 
     /// Reflection knows the run under `names`, and induction as the `stored` runs. `lessons` are known to come from it.
@@ -197,6 +210,7 @@ impl History {
             jobs,
             given: Vec::new(),
             withheld: Vec::new(),
+            set_aside: Vec::new(),
             learned: self.in_banks(conversations, lessons, &summary.bank),
             given_examples: Vec::new(),
             examples: examples.map(|id| conversations.lesson_name(&id)).collect(),
