@@ -25,7 +25,7 @@ pub(crate) struct Models {
     pub reflection: Option<Plan>,
     /// The request has named the model, in place of the configured ones.
     pub is_requested: bool,
-    /// The setting `induction.sample`: a run gets one reading at most, and most routine runs get none.
+    /// The setting `induction.sample`: a run gets one reflection at most, and most routine runs get none.
     pub samples: bool,
 }
 
@@ -83,17 +83,17 @@ impl RunFacts {
 
 /// Why a model reads a run beside its project's lessons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reading {
+pub(crate) enum ReflectionKind {
     Correction,
     Guess,
-    Reflection,
+    Routine,
     /// One reflection in place of all routine jobs, if the run is of [`interest`].
     Selective,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct JobPlan {
-    pub reading: Option<(Reading, Plan)>,
+    pub reflection: Option<(ReflectionKind, Plan)>,
     /// The induction jobs about the stored run.
     pub inductions: Vec<(Ask, Plan)>,
     /// No model induces lessons, so the extractor learns from the grade.
@@ -108,9 +108,12 @@ impl JobPlan {
         self.inductions.iter().map(move |(ask, model)| model.work(bank, *ask, vec![digest]))
     }
 
-    /// Whether the reading takes the place of the routine jobs.
+    /// Whether the reflection takes the place of the routine jobs.
     pub fn replaces_routine(&self) -> bool {
-        matches!(self.reading, Some((Reading::Correction | Reading::Guess | Reading::Selective, _)))
+        matches!(
+            self.reflection,
+            Some((ReflectionKind::Correction | ReflectionKind::Guess | ReflectionKind::Selective, _))
+        )
     }
 }
 
@@ -118,16 +121,16 @@ impl JobPlan {
 pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
     let is_corrected = run.is_corrected && models.author().is_some();
     if run.is_unanswered && !is_corrected {
-        let reading = models.reflection.clone().map(|model| (Reading::Reflection, model));
-        return JobPlan { reading: reading.filter(|_| run.has_steps), ..JobPlan::default() };
+        let reflection = models.reflection.clone().map(|model| (ReflectionKind::Routine, model));
+        return JobPlan { reflection: reflection.filter(|_| run.has_steps), ..JobPlan::default() };
     }
     let extracts = run.is_graded() && models.induction.is_none() && !is_corrected;
     let contrasts = extracts || (run.is_graded() && !run.is_conversation && !run.is_late);
     let mut plan = JobPlan { extracts, contrasts, ..JobPlan::default() };
 
     if is_corrected || (run.outcome == Some(Outcome::Failure) && run.is_under_trials && !run.is_private) {
-        let reading = if is_corrected { Reading::Correction } else { Reading::Guess };
-        plan.reading = models.author().map(|model| (reading, model.clone()));
+        let kind = if is_corrected { ReflectionKind::Correction } else { ReflectionKind::Guess };
+        plan.reflection = models.author().map(|model| (kind, model.clone()));
         return plan;
     }
     if let Some(model) = &models.induction
@@ -140,12 +143,12 @@ pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
     if models.samples && may_reflect && !is_judged {
         // Only a reflection is shown the existing lessons, so only it can tell that a run teaches nothing new.
         plan.inductions.retain(|(ask, _)| *ask != Ask::Lessons);
-        plan.reading = models.reflection.clone().map(|model| (Reading::Selective, model));
+        plan.reflection = models.reflection.clone().map(|model| (ReflectionKind::Selective, model));
         return plan;
     }
     // Induction reads the whole run too, so a further call pays only if there is a project to keep lessons for.
     if may_reflect && !run.is_regraded && (run.has_project || plan.inductions.is_empty()) {
-        plan.reading = models.reflection.clone().map(|model| (Reading::Reflection, model));
+        plan.reflection = models.reflection.clone().map(|model| (ReflectionKind::Routine, model));
     }
     plan
 }
@@ -184,7 +187,7 @@ pub(crate) enum Interest {
     Instructive,
 }
 
-/// Decides about a [selective](Reading::Selective) reading, given the steps that no earlier one has covered.
+/// Decides about a [selective](ReflectionKind::Selective) reflection, given the steps that no earlier one has covered.
 pub(crate) fn interest(source: &Source, unread: &Transcript) -> Interest {
     if matches!(source.outcome, Outcome::Failure | Outcome::Partial) || has_obstacle(&unread.steps) {
         return Interest::Instructive;

@@ -272,7 +272,7 @@ impl Runs {
         let plan = self.plan(&bank, RunFacts { is_corrected, ..RunFacts::of(&run) });
         let mut report = self.ingest.end_run(&bank, &run, &ending, &plan)?;
         // The run has ended, so a full queue is reported and is no error.
-        let reflections = self.queue_reading(&plan, &info, &run).unwrap_or_else(|error| {
+        let reflections = self.queue_planned_reflection(&plan, &info, &run).unwrap_or_else(|error| {
             report.no_lesson.push(api::NoLesson { run: run.source.clone(), reason: error.message });
             0
         });
@@ -312,12 +312,12 @@ impl Runs {
         let given: Vec<LessonId> = run.injected.iter().filter_map(|id| id.parse().ok()).collect();
         if let Some(mut info) = info.filter(|info| info.ended.is_some_and(|ended| ended.digest == digest)) {
             info.given = given;
-            response.queued += self.queue_reading(&plan, &info, run)?;
+            response.queued += self.queue_planned_reflection(&plan, &info, run)?;
         } else if plan.replaces_routine() {
             // The store no longer has the run's id, so the guess cannot know what a trial withheld from the run.
             let trial = TrialRun { key: RunKey::new(&response.digest, bank, &run.agent, ""), given: &given };
             let conversation = Conversation::of_recorded(*bank, run, Some(&response.name), &self.ingest);
-            response.queued += self.reflections.queue_reading(&plan, conversation, &trial)?;
+            response.queued += self.reflections.queue_planned_reflection(&plan, conversation, &trial)?;
         }
         response.outcome = run.outcome.status.into();
         response.known = false;
@@ -329,13 +329,13 @@ impl Runs {
         plan_jobs(&RunFacts { is_under_trials, ..facts }, &self.reflections.models())
     }
 
-    fn queue_reading(&self, plan: &JobPlan, info: &RunInfo, run: &Run) -> Answer<u64> {
-        if plan.reading.is_none() || self.ingest.check_may_write(&info.bank).is_err() {
+    fn queue_planned_reflection(&self, plan: &JobPlan, info: &RunInfo, run: &Run) -> Answer<u64> {
+        if plan.reflection.is_none() || self.ingest.check_may_write(&info.bank).is_err() {
             return Ok(0);
         }
         let mut conversation = Conversation::of_recorded(info.bank, run, Some(&info.name), &self.ingest);
         conversation.digest.source.began_ms = info.began_ms;
-        self.reflections.queue_reading(plan, conversation, &TrialRun::of(info))
+        self.reflections.queue_planned_reflection(plan, conversation, &TrialRun::of(info))
     }
 
     pub fn resume(&self, request: &api::ResumeRequest) -> Answer<api::ResumeResponse> {

@@ -47,8 +47,8 @@ const IN_REPOSITORY: &str = "; the repository's own docs outrank them";
 pub(crate) const FOOTER: &str = "END FOLKLORE";
 const QUOTE: &str = "| ";
 const TRUNCATED: &str = " [truncated]\n";
-/// Without a source, an agent prefers its own method to a convention. The line is quoted like the lesson, because only
-/// its author vouches for it.
+/// Without a source, an agent prefers its own method to a convention. The line is quoted like the lesson, because it is
+/// only its author's claim.
 const REVIEWED: &str = "Source: a reviewer corrected an agent that did otherwise.";
 const REVIEWED_AGAIN: &str = "Source: a reviewer.";
 /// Ends the header if a lesson is for one subject. Without a limit, an agent applies a convention everywhere.

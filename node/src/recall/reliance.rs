@@ -64,7 +64,7 @@ pub(crate) fn record(evaluation: &Evaluation) -> Option<String> {
     }
     text.push('.');
     if has_only_failures {
-        // The runs that nobody has complained about may still be open.
+        // The runs without a complaint may still be open.
         text += &format!(" {ONLY_FAILURES}");
     }
     if complaints > 0 {

@@ -194,7 +194,7 @@ section! {
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct ThreadSettings {
-        /// A thread that nobody has written for this long is deleted, at every member of its bank. By default none is.
+        /// A thread without a write for this long is deleted, at every member of its bank. By default none is.
         #[setting(kind = Kind::Seconds)]
         pub keep_seconds: Option<u64>,
     }

@@ -11,7 +11,7 @@ use crate::{
         session::Session,
     },
     learning::{
-        job_plan::{Models, Reading, RunFacts, plan_jobs},
+        job_plan::{Models, ReflectionKind, RunFacts, plan_jobs},
         reflections::Conversation,
     },
     privacy::readers::PRIVATE_TAG,
@@ -59,11 +59,11 @@ impl Conversations {
         let facts = RunFacts { is_corrected, ..self.facts(&conversation, Some(&event))? };
         let plan = plan_jobs(&facts, models);
         let mut corrected = None;
-        match plan.reading {
-            Some((Reading::Correction, _)) => corrected = self.take_for_correction(&conversation, &event)?,
+        match plan.reflection {
+            Some((ReflectionKind::Correction, _)) => corrected = self.take_for_correction(&conversation, &event)?,
             // The end itself queues it, after the extractor has learned.
-            Some((Reading::Reflection, _)) if !models.is_requested => {}
-            _ => logged("queue a model job", self.queue_reading(&plan, &conversation, Some(&event), reason)),
+            Some((ReflectionKind::Routine, _)) if !models.is_requested => {}
+            _ => logged("queue a model job", self.queue_planned_reflection(&plan, &conversation, Some(&event), reason)),
         }
         self.handle(event)?;
         self.journals.with(&conversation, |journal| {

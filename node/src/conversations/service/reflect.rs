@@ -15,7 +15,7 @@ use crate::{
     },
     learning::{
         induction::reflection::{Digest, Source},
-        job_plan::{JobPlan, Reading, RunFacts, plan_jobs},
+        job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
         reflections::Conversation,
     },
     privacy::run_policy::RunPolicy,
@@ -56,7 +56,7 @@ impl Conversations {
     pub(super) fn reflect_at(&self, id: &str, is_ending: bool) -> Answer<()> {
         let mut facts = self.facts(id, None)?;
         facts.is_under_trials &= is_ending;
-        self.queue_reading(&plan_jobs(&facts, &self.reflections.models()), id, None, "")
+        self.queue_planned_reflection(&plan_jobs(&facts, &self.reflections.models()), id, None, "")
     }
 
     /// What a conversation's jobs depend on. `end` is its last event, which is not recorded yet.
@@ -80,14 +80,20 @@ impl Conversations {
     }
 
     /// Queues the guess or the reflection of a plan. `reason` is the grader's, and may be empty.
-    pub(super) fn queue_reading(&self, plan: &JobPlan, id: &str, end: Option<&Event>, reason: &str) -> Answer<()> {
-        let is_about_grade = match plan.reading {
-            Some((Reading::Selective, _)) => end.is_some(),
+    pub(super) fn queue_planned_reflection(
+        &self,
+        plan: &JobPlan,
+        id: &str,
+        end: Option<&Event>,
+        reason: &str,
+    ) -> Answer<()> {
+        let is_about_grade = match plan.reflection {
+            Some((ReflectionKind::Selective, _)) => end.is_some(),
             _ => plan.replaces_routine(),
         };
         let found = self.journals.with(id, |journal| {
             // A conversation that ended while reflection was off gets no model call when it expires.
-            if plan.reading.is_none() || !journal.exists() || (journal.is_ended() && !is_about_grade) {
+            if plan.reflection.is_none() || !journal.exists() || (journal.is_ended() && !is_about_grade) {
                 return Ok(None);
             }
             let session = journal.session();
@@ -100,7 +106,7 @@ impl Conversations {
         }
         self.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
         let given: Vec<LessonId> = given.into_iter().map(|(_, lesson)| lesson).collect();
-        self.reflections.queue_reading(plan, conversation, &TrialRun { key, given: &given }).map(drop)
+        self.reflections.queue_planned_reflection(plan, conversation, &TrialRun { key, given: &given }).map(drop)
     }
 
     /// The whole conversation, even if it has ended. It gets no ordinary reflection after this call.

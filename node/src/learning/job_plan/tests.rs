@@ -7,9 +7,9 @@ fn configured() -> Models {
     Models { is_requested: false, ..Models::requested(&Plan { judge: true, procedures: true, ..model }) }
 }
 
-fn jobs(run: RunFacts, models: &Models) -> (Option<Reading>, Vec<Ask>) {
+fn jobs(run: RunFacts, models: &Models) -> (Option<ReflectionKind>, Vec<Ask>) {
     let plan = plan_jobs(&run, models);
-    (plan.reading.map(|(reading, _)| reading), plan.inductions.into_iter().map(|(ask, _)| ask).collect())
+    (plan.reflection.map(|(kind, _)| kind), plan.inductions.into_iter().map(|(ask, _)| ask).collect())
 }
 
 fn recorded(outcome: Outcome) -> RunFacts {
@@ -24,21 +24,24 @@ fn conversation(outcome: Outcome) -> RunFacts {
 fn a_correction_or_a_guess_replaces_the_routine_jobs_on_every_route() {
     for run in [recorded(Outcome::Failure), conversation(Outcome::Failure)] {
         let run = RunFacts { is_under_trials: true, ..run };
-        assert_eq!(jobs(run, &configured()), (Some(Reading::Guess), vec![]));
-        assert_eq!(jobs(RunFacts { is_corrected: true, ..run }, &configured()), (Some(Reading::Correction), vec![]));
+        assert_eq!(jobs(run, &configured()), (Some(ReflectionKind::Guess), vec![]));
+        assert_eq!(
+            jobs(RunFacts { is_corrected: true, ..run }, &configured()),
+            (Some(ReflectionKind::Correction), vec![])
+        );
     }
 }
 
 #[test]
 fn a_providers_outage_brings_no_guess() {
     let run = RunFacts { is_under_trials: true, is_unanswered: true, ..conversation(Outcome::Failure) };
-    assert_eq!(jobs(run, &configured()), (Some(Reading::Reflection), vec![]));
+    assert_eq!(jobs(run, &configured()), (Some(ReflectionKind::Routine), vec![]));
     assert_eq!(jobs(RunFacts { has_steps: false, ..run }, &configured()), (None, vec![]));
 }
 
 #[test]
 fn routine_jobs_are_those_that_earlier_releases_paid_for() {
-    let reflection = Some(Reading::Reflection);
+    let reflection = Some(ReflectionKind::Routine);
     for (run, expected) in [
         (recorded(Outcome::Success), (None, vec![Ask::Lessons, Ask::Procedures])),
         (recorded(Outcome::Unknown), (None, vec![Ask::Lessons])),
@@ -59,21 +62,24 @@ fn routine_jobs_are_those_that_earlier_releases_paid_for() {
 fn without_a_model_the_extractor_learns_from_every_grade() {
     for run in [recorded(Outcome::Failure), conversation(Outcome::Failure)] {
         let plan = plan_jobs(&RunFacts { is_corrected: true, is_under_trials: true, ..run }, &Models::default());
-        assert!(plan.extracts && plan.contrasts && plan.reading.is_none() && plan.inductions.is_empty());
+        assert!(plan.extracts && plan.contrasts && plan.reflection.is_none() && plan.inductions.is_empty());
     }
 }
 
 #[test]
-fn with_sampling_every_route_plans_one_reading_and_only_the_inductions_that_were_turned_on() {
+fn with_sampling_every_route_plans_one_reflection_and_only_the_inductions_that_were_turned_on() {
     let with_extras = Models { samples: true, ..configured() };
     let induction = configured().induction.map(|model| Plan { judge: false, procedures: false, ..model });
     let models = Models { samples: true, induction, ..configured() };
-    let selective = Some(Reading::Selective);
+    let selective = Some(ReflectionKind::Selective);
     for outcome in [Outcome::Success, Outcome::Failure, Outcome::Unknown] {
         for run in [recorded(outcome), conversation(outcome)] {
             assert_eq!(jobs(run, &models), (selective, vec![]));
             assert_eq!(jobs(RunFacts { is_regraded: true, ..run }, &models), (selective, vec![]));
-            assert_eq!(jobs(RunFacts { is_corrected: true, ..run }, &models), (Some(Reading::Correction), vec![]));
+            assert_eq!(
+                jobs(RunFacts { is_corrected: true, ..run }, &models),
+                (Some(ReflectionKind::Correction), vec![])
+            );
         }
     }
     assert_eq!(jobs(recorded(Outcome::Success), &with_extras), (selective, vec![Ask::Procedures]));

@@ -22,7 +22,7 @@ pub(super) fn covered(bank: &BankId, transcript: &str) -> Key {
     key(&format!("covered {bank} {transcript}"))
 }
 
-/// The grade that a transcript had when it was selected for a reading, or passed over.
+/// The grade that a transcript had when it was selected for a reflection, or passed over.
 pub(super) fn graded(bank: &BankId, transcript: &str) -> Key {
     key(&format!("graded {bank} {transcript}"))
 }

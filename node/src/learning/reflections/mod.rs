@@ -41,7 +41,7 @@ use super::{
         reflection::{Digest, Source},
     },
     ingest::{Backend, ImportHistory, Ingest, IngestError, Reflected, SourceId},
-    job_plan::{JobPlan, Models, Reading, is_worth_reflection},
+    job_plan::{JobPlan, Models, ReflectionKind, is_worth_reflection},
 };
 use crate::{
     api::{Answer, ApiError},
@@ -100,20 +100,25 @@ impl Reflections {
     }
 
     /// Durably queues the guess or the reflection of a plan. A correction is left to the caller, who has its text.
-    pub fn queue_reading(&self, plan: &JobPlan, conversation: Conversation, run: &TrialRun<'_>) -> Answer<u64> {
-        match &plan.reading {
-            Some((Reading::Guess, model)) => {
+    pub fn queue_planned_reflection(
+        &self,
+        plan: &JobPlan,
+        conversation: Conversation,
+        run: &TrialRun<'_>,
+    ) -> Answer<u64> {
+        match &plan.reflection {
+            Some((ReflectionKind::Guess, model)) => {
                 self.reopen_if_regraded(&conversation)?;
                 self.queue_guess(model, conversation, run)
             }
-            Some((Reading::Selective, model)) => {
+            Some((ReflectionKind::Selective, model)) => {
                 self.reopen_if_regraded(&conversation)?;
                 self.queue_selective(model, conversation)
             }
-            Some((Reading::Reflection, model)) => {
+            Some((ReflectionKind::Routine, model)) => {
                 self.queue(model, conversation.digest.source.bank, vec![conversation])
             }
-            Some((Reading::Correction, _)) | None => Ok(0),
+            Some((ReflectionKind::Correction, _)) | None => Ok(0),
         }
     }
 

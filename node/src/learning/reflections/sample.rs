@@ -24,9 +24,9 @@ const MAX_KINDS: usize = 4_096;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Kind {
-    /// One in this many runs is read. Zero until the first reading.
+    /// One in this many runs is read. Zero until the first reflection.
     interval: u32,
-    /// The runs since the last reading.
+    /// The runs since the last reflection.
     runs: u32,
 }
 
@@ -89,7 +89,7 @@ pub(super) fn kinds_of(Digest { source, transcript }: &Digest) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn readings(sample: &Sample, tool: &str, runs: u32, do_runs_teach: bool) -> u32 {
+    fn reflections(sample: &Sample, tool: &str, runs: u32, do_runs_teach: bool) -> u32 {
         let kinds = [tool.to_owned()];
         let mut count = 0;
         for _ in 0..runs {
@@ -107,19 +107,19 @@ mod tests {
     fn the_sample_shrinks_without_lessons_and_grows_with_them_up_to_a_limit() {
         let home = tempfile::tempdir().unwrap();
         let sample = Sample::open(home.path());
-        assert_eq!(readings(&sample, "refund", 128, false), 8);
-        assert_eq!(readings(&sample, "refund", 1_280, false), 10);
-        readings(&sample, "refund", 256, true);
-        assert_eq!(readings(&sample, "refund", 1_280, true), 160);
+        assert_eq!(reflections(&sample, "refund", 128, false), 8);
+        assert_eq!(reflections(&sample, "refund", 1_280, false), 10);
+        reflections(&sample, "refund", 256, true);
+        assert_eq!(reflections(&sample, "refund", 1_280, true), 160);
     }
 
     #[test]
     fn a_new_tool_is_read_at_once_and_a_restart_keeps_the_counts() {
         let home = tempfile::tempdir().unwrap();
         let sample = Sample::open(home.path());
-        readings(&sample, "refund", 128, false);
+        reflections(&sample, "refund", 128, false);
         assert!(sample.draw(&["refund".into(), "exchange".into()]));
         sample.save().unwrap();
-        assert_eq!(readings(&Sample::open(home.path()), "refund", 100, false), 0);
+        assert_eq!(reflections(&Sample::open(home.path()), "refund", 100, false), 0);
     }
 }

@@ -1,4 +1,4 @@
-//! Queues the one reading that a run gets under `induction.sample`, and undoes it when the run's grade changes.
+//! Queues the one reflection that a run gets under `induction.sample`, and undoes it when the run's grade changes.
 
 use folklore_protocol::{Claim, Outcome};
 
@@ -41,7 +41,7 @@ impl Reflections {
         support::note_reading(&mut ledger, &conversation);
         let Conversation { identity, steps, mut digest } = conversation;
         digest.transcript = digest.transcript.after(covered);
-        digest.source.is_only_reading = true;
+        digest.source.replaces_induction = true;
         let is_read = match interest(&digest.source, &digest.transcript) {
             Interest::Trivial => return Ok(0),
             Interest::Instructive => true,
@@ -56,12 +56,12 @@ impl Reflections {
             return self.write(bank, &ledger.into_settings()).map(|()| 0);
         }
         ledger.set(&ledger::followed(&bank, &digest.source.session), 1);
-        let jobs = self.save_reading(plan, &identity, digest)?;
+        let jobs = self.save_selective_digests(plan, &identity, digest)?;
         self.queue_run_jobs(bank, jobs, ledger.into_settings())
     }
 
-    /// Writes the digests of a reading, and returns their jobs. Only a user's long conversation is read in parts.
-    fn save_reading(&self, plan: &Plan, identity: &str, digest: Digest) -> Answer<Vec<Vec<u8>>> {
+    /// Writes the digests of a reflection, and returns their jobs. Only a user's long conversation is read in parts.
+    fn save_selective_digests(&self, plan: &Plan, identity: &str, digest: Digest) -> Answer<Vec<Vec<u8>>> {
         let Digest { source, mut transcript } = digest;
         if !source.serves_callers {
             transcript.shorten_outputs();

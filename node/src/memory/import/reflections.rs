@@ -120,7 +120,7 @@ impl<'a> ImportedConversations<'a> {
         // The file's project is no part of the stored run, whose digest names the conversation.
         let mut facts = RunFacts::of(&run);
         facts.has_project |= self.file.project.is_some();
-        if plan_jobs(&facts, &Models::requested(&self.plan)).reading.is_some() {
+        if plan_jobs(&facts, &Models::requested(&self.plan)).reflection.is_some() {
             self.push(Conversation::of_any_run(self.bank, &run, self.file.modified_ms));
         }
     }

@@ -1,9 +1,9 @@
 //! The ordinary words and codes of a correction, which a lesson keeps if its bank says so.
 //!
 //! The team writes its corrections, but it also names customers in them. A frequent word stays unless the run shows it
-//! to [identify someone](identities), or it is written and placed as a name is. A rare word stays only if something
-//! vouches for it: the application, its [usage], its form, or the writer's [`WordJudgement`]. Words with digits are left to
-//! [`codes`].
+//! to [identify someone](identities), or it is written and placed as a name is. A rare word stays only if the
+//! application, its [usage], its form or the writer's [`WordJudgement`] shows that it is no name. Words with digits are
+//! left to [`codes`].
 
 mod codes;
 mod fields;

@@ -65,8 +65,8 @@ pub(crate) struct Source {
     #[serde(default)]
     pub reason: String,
     /// No induction reads the run, so this reflection must also learn from its grade.
-    #[serde(default)]
-    pub is_only_reading: bool,
+    #[serde(default, rename = "is_only_reading")]
+    pub replaces_induction: bool,
     /// Present for a routine run that is read as one of a sample: its kinds of work, which the sample counts.
     #[serde(default)]
     pub sampled_kinds: Option<Vec<String>>,
@@ -111,7 +111,7 @@ impl Source {
             run: None,
             work: Vec::new(),
             reason: String::new(),
-            is_only_reading: false,
+            replaces_induction: false,
             sampled_kinds: None,
             task_wording: TaskWording::Omitted,
         }
@@ -124,7 +124,7 @@ impl Source {
 
     /// Whether the model is asked what the run's grade shows.
     pub fn learns_from_grade(&self) -> bool {
-        self.is_graders_case() || (self.is_only_reading && self.outcome != Outcome::Unknown)
+        self.is_graders_case() || (self.replaces_induction && self.outcome != Outcome::Unknown)
     }
 
     /// The grader's reason, if the model gets it by itself. A correction has its own.

@@ -39,7 +39,7 @@ impl Induction {
         saved.filter(|it| it.latest.is_some_and(is_recent)).unwrap_or_default()
     }
 
-    /// Drops the readings of the sample first, and otherwise the oldest jobs. Returns how many it has dropped.
+    /// Drops the sampled reflections first, and otherwise the oldest jobs. Returns how many it has dropped.
     fn drop_routine_jobs(&self, wanted: usize) -> usize {
         let mut candidates = self.jobs.list();
         candidates.retain(|(job, is_running)| !is_running && !Work::is_correction(&job.work));
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
     use crate::learning::induction::{Ask, InductionOptions, Plan, Subject};
 
-    fn reading(id: &str) -> Vec<u8> {
+    fn reflection_job(id: &str) -> Vec<u8> {
         let options = InductionOptions { model: Some("writer".into()), ..InductionOptions::default() };
         let plan = Plan::of(&options.with_provider("openai").unwrap()).unwrap();
         plan.work(BankId([1; 32]), Ask::Lessons, Vec::new()).to_bytes_about(&Subject::Digest(id.into()))
@@ -97,9 +97,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
         let induction = Induction::new(InductionOptions::default(), Jobs::open(store.clone()).0, store);
-        let queue = |id: &str| induction.queue_making_room(vec![reading(id)], 0).map(Queued::keep);
+        let queue = |id: &str| induction.queue_making_room(vec![reflection_job(id)], 0).map(Queued::keep);
         let has = |id: &str| {
-            let work = reading(id);
+            let work = reflection_job(id);
             induction.jobs.list().iter().any(|(job, _)| job.work == work)
         };
         for id in ["first-correction", "old", "pass-sample"] {

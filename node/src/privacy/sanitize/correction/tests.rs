@@ -228,7 +228,7 @@ fn a_lesson_cannot_keep_a_name_by_changing_its_case() {
 }
 
 #[test]
-fn a_rare_word_stays_only_if_something_vouches_for_it() {
+fn a_rare_word_stays_only_with_evidence_that_it_is_no_name() {
     let case = Case { correction: "Order a blood test for patients on warfarin.", ..NEW_BANK };
     case.assert_loses("warfarin");
     for case in [
@@ -246,7 +246,7 @@ fn a_rare_word_stays_only_if_something_vouches_for_it() {
 }
 
 #[test]
-fn the_writer_cannot_vouch_for_a_known_name_an_id_or_a_password() {
+fn the_writer_cannot_exempt_a_known_name_an_id_or_a_password() {
     for (task, correction, private) in [
         ("It is for Brandvold.", "Refund brandvold first.", "brandvold"),
         ("Help.", "Refund Mrs Brandvold first.", "Brandvold"),

@@ -31,7 +31,7 @@ impl Usage {
                 self.capitals.insert(stem(&word.lower));
             }
             let is_lower_case = word.case == Case::Lower;
-            // An author who uses capitals would give a name one. The correction cannot vouch for itself in this way.
+            // An author who uses capitals would give a name one. The correction's own spelling is no evidence.
             let lacks_capital = is_lower_case && has_capitals && word.gap == " ";
             let is_ordinary_in_run = side != Side::Grader && (word.follows_article || lacks_capital);
             if is_ordinary_in_run || is_lower_case && excludes_name(sentence, at) {
