@@ -1,8 +1,6 @@
 """Plays recorded conversations through a real gateway, one request for each of the assistant's turns."""
 
-import json
 import os
-import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -10,7 +8,8 @@ from contextlib import contextmanager
 import httpx
 
 from ..agent_benchmark.sites import TIMEOUT_S, Node, SiteError
-from ..transfer.chat import Json, serve
+from ..transfer.chat import Json
+from ..transfer.gateway import gateway_client, post
 from .dialogues import Assistant
 
 # With the default, the result would depend on how busy the machine is.
@@ -47,9 +46,7 @@ class Replay:
         self._post("/folklore/end", run, grade)
 
     def _post(self, path: str, run: str, body: Json) -> None:
-        response = self._client.post(path, json=body, headers={"Folklore-Run": run})
-        if response.is_error:
-            raise SiteError(f"the gateway answered {path} with {response.status_code}: {response.text}")
+        post(self._client, path, body, {"Folklore-Run": run})
 
 
 def reranker_counts(node: Node) -> Json | None:
@@ -75,15 +72,5 @@ def await_reranker(node: Node) -> None:
 @contextmanager
 def open_replay(node: Node, assistant: Assistant) -> Iterator[Replay]:
     model = RecordedModel()
-    with serve(model) as url:
-        command = [*node.command, "gateway", "--upstream", url, "--listen", "127.0.0.1:0", "--wait-ms", str(WAIT_MS)]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
-            try:
-                assert process.stdout
-                if not (line := process.stdout.readline()):
-                    raise SiteError(f"folklore gateway exited with {process.wait()}")
-                address = json.loads(line)["url"].removesuffix("/v1")
-                with httpx.Client(base_url=address, timeout=TIMEOUT_S, trust_env=False) as client:
-                    yield Replay(client, model, assistant)
-            finally:
-                process.terminate()
+    with gateway_client(node, model, ["--wait-ms", str(WAIT_MS)], TIMEOUT_S) as client:
+        yield Replay(client, model, assistant)

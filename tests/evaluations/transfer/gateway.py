@@ -21,23 +21,17 @@ class Gateway:
         self.added = ""
 
     def chat(self, run: str, request: Json) -> Json:
-        response = self._post("/v1/chat/completions", {"model": "agent", **request}, {"Folklore-Run": run})
+        response = post(self._client, "/v1/chat/completions", {"model": "agent", **request}, {"Folklore-Run": run})
         pairs = zip(request["messages"], self._forwarded.pop()["messages"], strict=True)
         self.added = "".join(text_of(seen).removeprefix(text_of(sent)) for sent, seen in pairs)
         return dict(response.json()["choices"][0]["message"])
 
     def end(self, run: str, attempt: Attempt) -> None:
         headers = {"Folklore-Run": run, "Folklore-Outcome": "success" if attempt.solved else "failure"}
-        self._post("/folklore/end", {} if attempt.solved else {"correction": attempt.correction}, headers)
+        post(self._client, "/folklore/end", {} if attempt.solved else {"correction": attempt.correction}, headers)
 
     def grade(self, run: str, fields: Json) -> None:
-        self._post("/folklore/end", fields, {"Folklore-Run": run})
-
-    def _post(self, path: str, body: Json, headers: dict[str, str]) -> httpx.Response:
-        response = self._client.post(path, json=body, headers=headers)
-        if response.is_error:
-            raise SiteError(f"the gateway answered {path} with {response.status_code}: {response.text}")
-        return response
+        post(self._client, "/folklore/end", fields, {"Folklore-Run": run})
 
 
 @contextmanager
@@ -48,15 +42,29 @@ def open_gateway(node: Node, model: Chat) -> Iterator[Gateway]:
         forwarded.append(request)
         return model(request)
 
-    with serve(upstream) as url:
-        command = [*node.command, "gateway", "--upstream", url, "--listen", "127.0.0.1:0", "--bank", BANK]
+    with gateway_client(node, upstream, ["--bank", BANK], timeout_s=None) as client:
+        yield Gateway(client, forwarded)
+
+
+@contextmanager
+def gateway_client(node: Node, model: Chat, options: list[str], timeout_s: float | None) -> Iterator[httpx.Client]:
+    """Runs `folklore gateway` with `options` in front of `model`."""
+    with serve(model) as url:
+        command = [*node.command, "gateway", "--upstream", url, "--listen", "127.0.0.1:0", *options]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
             try:
                 assert process.stdout
                 if not (line := process.stdout.readline()):
                     raise SiteError(f"folklore gateway exited with {process.wait()}")
                 address = json.loads(line)["url"].removesuffix("/v1")
-                with httpx.Client(base_url=address, timeout=None, trust_env=False) as client:
-                    yield Gateway(client, forwarded)
+                with httpx.Client(base_url=address, timeout=timeout_s, trust_env=False) as client:
+                    yield client
             finally:
                 process.terminate()
+
+
+def post(client: httpx.Client, path: str, body: Json, headers: dict[str, str]) -> httpx.Response:
+    response = client.post(path, json=body, headers=headers)
+    if response.is_error:
+        raise SiteError(f"the gateway answered {path} with {response.status_code}: {response.text}")
+    return response
