@@ -86,14 +86,56 @@ fn entries(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
     object.as_object().into_iter().flatten()
 }
 
+/// The first release had no OpenAPI document.
+fn released_document(release: &str) -> Value {
+    let mut unpack = Command::new("gzip");
+    unpack.arg("-dc").arg(fixtures().join(release).join("openapi.json.gz"));
+    finish(unpack, None).ok().json()
+}
+
+fn served_document() -> Value {
+    let node = Node::started("node");
+    serde_json::from_str(&node.http().request("GET", "/openapi.json", "").unwrap().1).unwrap()
+}
+
+/// What a generated client names its types and methods after.
+fn names(document: &Value) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    for (kind, components) in entries(&document["components"]) {
+        names.extend(entries(components).map(|(name, _)| format!("{kind}/{name}")));
+    }
+    for (path, methods) in entries(&document["paths"]) {
+        for (method, operation) in entries(methods) {
+            names.insert(format!("{} for {method} {path}", text(&operation["operationId"])));
+        }
+    }
+    names
+}
+
+#[test]
+fn schemas_and_operations_keep_their_names() {
+    let new = served_document();
+    let current_names = names(&new);
+    for release in RELEASES_WITH_HOOKS {
+        let old = released_document(release);
+        let released_names = names(&old);
+        assert!(released_names.len() > 100, "{release}: {released_names:?}");
+        let missing: Vec<_> = released_names.difference(&current_names).collect();
+        assert!(missing.is_empty(), "names of {release} are gone: {missing:?}");
+        // A name that now stands for another type is as much of a break.
+        for (name, schema) in entries(&old["components"]["schemas"]) {
+            let current = Fields::of(&new["components"]["schemas"][name], &new);
+            let removed = current.removed_since(&Fields::of(schema, &old));
+            assert!(removed.is_empty(), "{name} of {release}: {removed:?}");
+        }
+    }
+}
+
 #[test]
 fn routes_keep_their_request_and_response_fields() {
+    let new = served_document();
     for release in RELEASES_WITH_HOOKS {
-        let mut unpack = Command::new("gzip");
-        unpack.arg("-dc").arg(fixtures().join(release).join("openapi.json.gz"));
-        let old = finish(unpack, None).ok().json();
-        let node = Node::started("node");
-        let new: Value = serde_json::from_str(&node.door().request("GET", "/openapi.json", "").unwrap().1).unwrap();
+        let old = released_document(release);
         let (mut breaks, mut compared) = (Vec::new(), 0);
         for (path, methods) in entries(&old["paths"]) {
             for (method, before) in entries(methods) {
