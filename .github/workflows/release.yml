@@ -1,5 +1,6 @@
-# Builds the wheels, archives and install scripts. A tag drafts a release with them; a manual run only keeps them.
-# Publishing the draft uploads its wheels to PyPI, if the repository's variable PUBLISH_TO_PYPI is "true".
+# Builds the wheels, archives, install scripts, source distribution and npm package.
+# A tag drafts a release with those that were built; a manual run only keeps them.
+# Publishing the draft uploads its Python packages to PyPI, if the repository's variable PUBLISH_TO_PYPI is "true".
 name: Release
 
 on:
@@ -25,6 +26,7 @@ jobs:
           - { runner: macos-15, target: aarch64-apple-darwin }
           - { runner: windows-2025, target: x86_64-pc-windows-msvc }
     runs-on: ${{ matrix.runner }}
+    timeout-minutes: 180
     defaults:
       run:
         shell: bash
@@ -83,9 +85,54 @@ jobs:
           name: ${{ matrix.target }}
           path: release
 
+  sdist:
+    if: github.event_name != 'release'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+      - uses: PyO3/maturin-action@v1
+        with:
+          command: sdist
+          args: --out release
+      - uses: actions/upload-artifact@v6
+        with:
+          name: sdist
+          path: release
+          if-no-files-found: error
+
+  npm:
+    if: github.event_name != 'release'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 22
+      - name: Pack the package
+        run: |
+          mkdir release
+          cd node/typescript
+          npm ci
+          npm pack --pack-destination ../../release
+      - name: Install and import it
+        run: |
+          mkdir "$RUNNER_TEMP/project"
+          cd "$RUNNER_TEMP/project"
+          npm init --yes
+          npm install "$GITHUB_WORKSPACE"/release/*.tgz
+          node --input-type=module --eval 'import { Memory } from "folklore-memory"'
+      - uses: actions/upload-artifact@v6
+        with:
+          name: npm
+          path: release
+          if-no-files-found: error
+
+  # Runs after failed builds too. Each job uploads its files last, so a failed one contributes none.
   draft:
-    if: github.ref_type == 'tag'
-    needs: build
+    if: ${{ !cancelled() && github.event_name == 'push' }}
+    needs: [build, sdist, npm]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -96,15 +143,46 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           path: artifacts
-      - name: Draft the release
+      - name: Collect the files and check their version
         run: |
-          mkdir release
-          for target in artifacts/*; do cp "$target"/* release; done
-          if ! compgen -G "release/folklore_memory-${GITHUB_REF_NAME#v}-*.whl"; then
-            echo "the tag $GITHUB_REF_NAME does not match the version in Cargo.toml" >&2
+          mkdir -p artifacts release
+          find artifacts -type f -exec cp {} release ';'
+          if ! compgen -G 'release/folklore[_-]memory-*'; then
+            echo "no package was built" >&2
             exit 1
           fi
-          gh release create "$GITHUB_REF_NAME" release/* --draft --verify-tag --notes "See CHANGELOG.md."
+          version=${GITHUB_REF_NAME#v}
+          for package in release/folklore[_-]memory-*; do
+            case ${package#*memory-} in
+              "$version"-*.whl | "$version".tar.gz | "$version".tgz) ;;
+              *)
+                echo "the tag $GITHUB_REF_NAME does not match $package: check Cargo.toml and package.json" >&2
+                exit 1
+                ;;
+            esac
+          done
+      - name: Draft the release
+        env:
+          IS_INCOMPLETE: ${{ contains(needs.*.result, 'failure') || contains(needs.*.result, 'cancelled') }}
+        run: |
+          notes="See CHANGELOG.md."
+          if [[ $IS_INCOMPLETE == true ]]; then
+            notes+=" Some builds failed, so their files are missing: $GITHUB_SERVER_URL/$GH_REPO/actions/runs/$GITHUB_RUN_ID"
+          fi
+          # Re-running a failed build runs this job again, and the release exists by then.
+          is_draft=$(gh release view "$GITHUB_REF_NAME" --json isDraft --jq .isDraft || true)
+          if [[ $is_draft == false ]]; then
+            # A published file is never replaced.
+            published=$(gh release view "$GITHUB_REF_NAME" --json assets --jq '.assets[].name')
+            for file in release/*; do
+              grep -qxF "${file#release/}" <<< "$published" || gh release upload "$GITHUB_REF_NAME" "$file"
+            done
+            exit 0
+          fi
+          if [[ $is_draft == true ]]; then
+            gh release delete "$GITHUB_REF_NAME" --yes
+          fi
+          gh release create "$GITHUB_REF_NAME" release/* --draft --verify-tag --notes "$notes"
 
   # Uploads the files that were reviewed, and builds nothing. PyPI trusts this workflow, so there is no token to keep.
   pypi:
@@ -117,12 +195,12 @@ jobs:
       contents: read
       id-token: write
     steps:
-      - name: Download the release's wheels
+      - name: Download the release's wheels and source distribution
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
-        run: gh release download "$GITHUB_REF_NAME" --pattern '*.whl' --dir dist
+        run: gh release download "$GITHUB_REF_NAME" --pattern '*.whl' --pattern 'folklore_memory-*.tar.gz' --dir dist
       - uses: pypa/gh-action-pypi-publish@release/v1
         with:
-          # A second attempt uploads the wheels that the first one did not.
+          # A second attempt uploads the files that the first one did not.
           skip-existing: true
