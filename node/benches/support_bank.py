@@ -56,7 +56,7 @@ def await_reranker(home: Path) -> None:
     while True:
         checks = call(home, "doctor", {"verify": False})["checks"]
         state = next(check["detail"] for check in checks if check["name"] == "re-ranking")
-        if state.startswith("cannot") or "HF_HUB_OFFLINE" in state:
+        if state.startswith("cannot") or "_OFFLINE is set" in state:
             raise SystemExit(state)
         if not state.startswith("downloading"):
             break

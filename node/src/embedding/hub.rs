@@ -27,7 +27,7 @@ pub(crate) enum HubError {
     Name,
     #[error("there is no cache folder; set HF_HOME")]
     NoCache,
-    #[error("it is not in the cache, and HF_HUB_OFFLINE is set")]
+    #[error("it is not in the cache, and {} is set", offline_variable())]
     Offline,
     #[error("HF_ENDPOINT is not a URL; correct or unset it")]
     Endpoint,
@@ -148,9 +148,15 @@ impl Snapshot {
     }
 }
 
-/// Whether `HF_HUB_OFFLINE` forbids downloads.
+/// The variable that decides about downloads. As in `huggingface_hub`, the older name counts only without the newer.
+pub(crate) fn offline_variable() -> &'static str {
+    if variable("HF_HUB_OFFLINE").is_some() { "HF_HUB_OFFLINE" } else { "TRANSFORMERS_OFFLINE" }
+}
+
+/// Whether the environment forbids downloads.
 pub(crate) fn is_offline() -> bool {
-    variable("HF_HUB_OFFLINE").is_some_and(|value| ["1", "on", "yes", "true"].contains(&value.to_lowercase().as_str()))
+    variable(offline_variable())
+        .is_some_and(|value| ["1", "on", "yes", "true"].contains(&value.to_lowercase().as_str()))
 }
 
 async fn is_intact(path: &Path, etag: &str) -> io::Result<bool> {

@@ -117,7 +117,7 @@ impl Reranker {
             State::Disabled => "off, as recall.rerank says".to_owned(),
             State::Superseded => "off: the configured embedder ranks the lessons".to_owned(),
             State::Preparing => format!("downloading or loading {MODEL}; recall works without it meanwhile"),
-            State::Offline => format!("off: {MODEL} is not in the cache, and HF_HUB_OFFLINE is set"),
+            State::Offline => format!("off: {MODEL} is not in the cache, and {} is set", hub::offline_variable()),
             State::Failed(error) => format!(
                 "cannot get {MODEL}: {error}. Recall works without it, and it is tried again later; \
                  recall.rerank = false stops that"

@@ -84,8 +84,16 @@ async fn an_older_home_a_setting_and_offline_mode_download_nothing() {
         await_report(&node, report);
         assert!(!node.logged().contains("download"));
     }
+    let mut node = online(&hub.url);
+    set(&mut node, "HF_HUB_OFFLINE", "");
+    set(&mut node, "TRANSFORMERS_OFFLINE", "Yes");
+    node.up();
+    await_report(&node, "TRANSFORMERS_OFFLINE is set");
+    assert!(!node.logged().contains("download"));
     assert!(hub.requests().is_empty());
 
+    // This node has HF_HUB_OFFLINE=0, which takes precedence.
+    set(&mut older, "TRANSFORMERS_OFFLINE", "1");
     fs::write(older.data().join("folklore.toml"), "[recall]\nrerank = true\n").unwrap();
     older.up();
     await_report(&older, "HTTP 503");

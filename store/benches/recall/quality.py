@@ -46,7 +46,7 @@ class Node:
         while True:
             checks = self.call("doctor", verify=False)["checks"]
             state = next((check["detail"] for check in checks if check["name"] == "re-ranking"), "")
-            if state.startswith("cannot") or "HF_HUB_OFFLINE" in state:
+            if state.startswith("cannot") or "_OFFLINE is set" in state:
                 raise SystemExit(f"{state}\nFOLKLORE_RECALL_RERANK=false measures without re-ranking")
             if not state.startswith("downloading"):
                 break

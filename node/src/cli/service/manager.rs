@@ -15,7 +15,7 @@ use super::definition::Definition;
 use crate::{api::ApiError, cli::install::program_path, config::private_files::optional, interfaces::client::detach};
 
 /// What the daemon needs to find `git`, a coding agent, its models and certificates. None holds a secret.
-const VARIABLES: [&str; 9] = [
+const VARIABLES: [&str; 10] = [
     "HOME",
     "PATH",
     "XDG_CACHE_HOME",
@@ -25,6 +25,7 @@ const VARIABLES: [&str; 9] = [
     "HF_HOME",
     "HF_HUB_CACHE",
     "HF_HUB_OFFLINE",
+    "TRANSFORMERS_OFFLINE",
 ];
 /// The kinds of launchd domain: that of a desktop login, and the one that a login over SSH has too.
 const DESKTOP_DOMAIN: &str = "gui";
