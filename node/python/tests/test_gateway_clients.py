@@ -12,6 +12,7 @@ import agents
 import anthropic
 import openai
 import pytest
+from websockets.exceptions import InvalidStatus
 
 from daemons import ROOT, TIMEOUT, Daemon, wait_for
 from gateways import KEY, gateway, link_error, log_of, serving
@@ -151,3 +152,36 @@ def test_an_error_that_one_client_fixes_reaches_another_at_a_second_node(
         site.stop()
         for file in [log_of(site), *site.home.rglob("*")]:
             assert not file.is_file() or KEY.encode() not in file.read_bytes(), file
+
+
+def test_websocket_clients_fail_and_the_log_names_settings_that_work(
+    daemon: Daemon, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in ("NO_PROXY", "no_proxy"):
+        monkeypatch.setenv(name, "*")
+    agents.set_tracing_disabled(True)
+
+    @agents.function_tool
+    def bash(command: str) -> str:
+        return shell_json(json.dumps({"command": command}))
+
+    async def run_agent(base_url: str, use_websocket: bool) -> Any:
+        async with openai.AsyncOpenAI(base_url=base_url, api_key=KEY) as client:
+            provider = agents.OpenAIProvider(openai_client=client, use_responses_websocket=use_websocket)
+            agent = agents.Agent(name="builder", tools=[bash], model=provider.get_model("m"))
+            return (await agents.Runner.run(agent, "Build geo")).final_output
+
+    with serving() as upstream, gateway(daemon, upstream.url) as url:
+        api = openai.OpenAI(base_url=f"{url}/v1", api_key=KEY).responses
+        with pytest.raises(InvalidStatus, match="426"):
+            api.connect().enter()
+        with pytest.raises(InvalidStatus, match="426"):
+            asyncio.run(run_agent(f"{url}/v1", use_websocket=True))
+        assert not upstream.received
+
+        assert api.create(model="m", input="Build map").status == "completed"
+        assert asyncio.run(run_agent(f"{url}/v1", use_websocket=False)) == "found out"
+
+    [warning] = [line for line in log_of(daemon).read_text().splitlines() if "WebSockets" in line]
+    for words in ("was refused", "responses.create()", "use_responses_websocket=False"):
+        assert words in warning

@@ -11,4 +11,5 @@ pub(crate) mod gateway;
 pub(crate) mod hooks;
 pub mod http;
 pub(crate) mod install;
+mod log_limit;
 pub(crate) mod mcp;

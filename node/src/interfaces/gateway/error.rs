@@ -9,6 +9,11 @@ use serde_json::json;
 
 use crate::api::ApiError;
 
+/// For both the response and the log, because clients show only the status of a failed handshake.
+pub(super) const NO_WEBSOCKETS: &str = "WebSockets are not proxied: use HTTP. OpenAI's libraries do not switch by \
+    themselves: call responses.create() instead of responses.connect(), or set use_responses_websocket=False in the \
+    Agents SDK. A realtime client must connect to its provider directly";
+
 #[derive(Debug, thiserror::Error)]
 pub(super) enum GatewayError {
     #[error("no token: put one from 'folklore token create' into the base URL (/token/TOKEN/v1) or Folklore-Token")]
@@ -41,7 +46,7 @@ pub(super) enum GatewayError {
          upstream said: {1}"
     )]
     Signed(StatusCode, String),
-    #[error("WebSockets are not proxied: use HTTP")]
+    #[error("{NO_WEBSOCKETS}")]
     Websocket,
     #[error(
         "the upstream refused the conversation, perhaps because it lacks text that only the daemon has kept, and the \

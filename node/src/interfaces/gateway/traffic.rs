@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use serde::Serialize;
 
-/// Why a call passed unread. The messages follow "passed unread:".
+use super::error::NO_WEBSOCKETS;
+use crate::interfaces::log_limit::is_power_of_ten;
+
+/// Why a call was not read. The messages follow "passed unread:" or "was refused:".
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Unread {
@@ -24,7 +27,7 @@ pub(super) enum Unread {
     Malformed,
     #[error("it continues a conversation that only the daemon can identify, and the daemon did not answer")]
     NoDaemon,
-    #[error("the gateway does not proxy WebSockets, and told the client to use HTTP")]
+    #[error("{NO_WEBSOCKETS}")]
     Websocket,
 }
 
@@ -69,7 +72,8 @@ impl Traffic {
             // An id or a key in the path stays out of the log.
             let is_word = name.len() <= 32 && name.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'-');
             let name = if is_word { name } else { "…" };
-            tracing::warn!("a call of '{name}' passed unread ({count} so far): {reason}");
+            let effect = if reason == Unread::Websocket { "was refused" } else { "passed unread" };
+            tracing::warn!("a call of '{name}' {effect} ({count} so far): {reason}");
         }
     }
 
@@ -88,8 +92,4 @@ impl Traffic {
     pub fn counts(&self) -> Counts {
         self.0.lock().clone()
     }
-}
-
-fn is_power_of_ten(count: u64) -> bool {
-    count.checked_ilog10().is_some_and(|digits| 10_u64.pow(digits) == count)
 }
