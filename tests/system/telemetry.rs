@@ -1,5 +1,6 @@
 //! OTLP over HTTP, with the requests that real exporters sent. `tests/integrations/telemetry` runs the exporters.
 
+mod errors;
 mod evaluations;
 
 use std::{collections::BTreeMap, fs, path::PathBuf};
@@ -219,7 +220,7 @@ fn other_spans_are_dropped_and_a_trace_without_messages_is_reported() {
 #[test]
 fn a_bad_request_is_refused_with_its_reason() {
     let node = node();
-    let expanding = zstd::encode_all(&vec![0; 32 * 1024 * 1024 + 1][..], 1).unwrap();
+    let expanding = zstd::encode_all(&vec![0; 64 * 1024 * 1024 + 1][..], 1).unwrap();
     let cases: [(String, &[u8], u16, &str); 9] = [
         ("Content-Type: application/grpc\r\n".into(), b"", 400, "gRPC is not served"),
         (PROTOBUF.into(), b"\x0a\x05ab", 400, "not valid OTLP"),
@@ -228,7 +229,7 @@ fn a_bad_request_is_refused_with_its_reason() {
         (JSON.into(), br#"{"resource_spans": []}"#, 400, "without underscores"),
         (format!("{JSON}Content-Encoding: br\r\n"), b"{}", 400, "use gzip"),
         (format!("{JSON}Content-Encoding: gzip\r\n"), b"{}", 400, "cannot decompress"),
-        (format!("{PROTOBUF}Content-Encoding: zstd\r\n"), &expanding, 413, "33554432 bytes"),
+        (format!("{PROTOBUF}Content-Encoding: zstd\r\n"), &expanding, 413, "67108864 bytes"),
         (format!("{JSON}Folklore-Project: {}\r\n", "p".repeat(201)), b"{}", 400, "at most 200 bytes"),
     ];
     for (headers, body, expected, reason) in cases {

@@ -9,6 +9,7 @@ mod json;
 mod protobuf;
 
 pub use export::{Encoding, Export, ExportError, Signal, response};
+pub use protobuf::protobuf_status;
 
 pub use super::spans::{Evaluation, Trace};
 use super::{

@@ -2,12 +2,16 @@
 
 import gzip
 import json
+import socket
+import ssl
+import subprocess
 import zlib
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
-from daemons import Daemon, wait_for
+from daemons import TIMEOUT, Daemon, wait_for
 from gateway_agents import CHAT, HTTP, Conversation, learn, steps_by_run
 from gateways import LESSON, Handler, Json, Received, Upstream, chat, gateway, link_error, log_of
 
@@ -146,6 +150,19 @@ def test_unread_calls_and_a_missing_author_are_reported(url: str, upstream: Upst
         ["unknown_api", "malformed", "encoding", "too_long", "websocket"], 1
     )
     assert "a call of 'invoke' passed unread" in log_of(daemon).read_text()
+
+
+def test_a_tls_client_that_offers_only_http2_is_reported(upstream: Upstream, daemon: Daemon, tmp_path: Path) -> None:
+    certificate, key = tmp_path / "certificate.pem", tmp_path / "key.pem"
+    openssl = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=gateway -addext subjectAltName=IP:127.0.0.1"
+    subprocess.run([*openssl.split(), "-out", certificate, "-keyout", key], capture_output=True, check=True)
+    with gateway(daemon, upstream.url, f"--tls-cert={certificate}", f"--tls-key={key}") as url:
+        address = ("127.0.0.1", int(url.rpartition(":")[2]))
+        for protocols, is_reported in [(["h2", "http/1.1"], False), (["h2"], True)]:
+            context = ssl.create_default_context(cafile=certificate)
+            context.set_alpn_protocols(protocols)
+            with context.wrap_socket(socket.create_connection(address, TIMEOUT), server_hostname="127.0.0.1"):
+                assert ("gRPC or HTTP/2" in log_of(daemon).read_text()) is is_reported
 
 
 def test_agents_that_rebuild_their_prompt_make_one_run_each(url: str, upstream: Upstream, daemon: Daemon) -> None:

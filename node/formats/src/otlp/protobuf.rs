@@ -102,6 +102,15 @@ struct PartialSuccess {
     error_message: String,
 }
 
+/// `google.rpc.Status`, without its details.
+#[derive(Message)]
+struct RpcStatus {
+    #[prost(int32, tag = "1")]
+    code: i32,
+    #[prost(string, tag = "2")]
+    message: String,
+}
+
 /// The spans or log records of a request, not yet decoded.
 pub(super) fn records(bytes: &[u8]) -> Result<Vec<Vec<u8>>, DecodeError> {
     let scopes = Request::decode(bytes)?.resources.into_iter().flat_map(|resource| resource.scopes);
@@ -132,6 +141,11 @@ pub(super) fn log(bytes: &[u8]) -> Result<Span, DecodeError> {
 
 pub(super) fn partial_success(rejected: u64, reason: &str) -> Vec<u8> {
     Response { partial_success: Some(PartialSuccess { rejected, error_message: reason.to_owned() }) }.encode_to_vec()
+}
+
+/// The body of the response to a failed request in protobuf: a `google.rpc.Status`.
+pub fn protobuf_status(code: i32, message: &str) -> Vec<u8> {
+    RpcStatus { code, message: message.to_owned() }.encode_to_vec()
 }
 
 fn attributes(pairs: Vec<KeyValue>) -> Attributes {

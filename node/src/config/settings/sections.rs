@@ -245,6 +245,8 @@ section! {
         /// Let [OpenTelemetry evaluations](telemetry.md#evaluations) grade runs at a node that has a model, which then
         /// reads those runs and the explanations. Off unless set. The first `fleet init` or `fleet join` sets it.
         pub evaluations: Option<bool>,
+        /// The largest [OpenTelemetry request](telemetry.md#limits), before and after decompression.
+        pub otlp_request_bytes: u32 = 64 * 1024 * 1024,
         /// A conversation that is idle for this long is learned from and ended. Its next step reopens it.
         pub idle_seconds: u64 = 30 * 60,
         /// An ended conversation is deleted after this time. Its lessons stay.

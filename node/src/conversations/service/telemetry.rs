@@ -36,6 +36,11 @@ const SESSION_DIGITS: usize = 16;
 const ID_DIGITS: usize = 12;
 
 impl Conversations {
+    /// The limit on a request, before and after decompression.
+    pub(crate) fn otlp_request_bytes(&self) -> usize {
+        self.settings.otlp_request_bytes as usize
+    }
+
     /// Durably stores the traces of a request, and counts in `export` the records that are refused.
     ///
     /// Every error is one on which exporters retry. What was stored before it is recognised then.

@@ -67,6 +67,11 @@ impl LimitedBody {
         Self { chunks, limit, declared, is_declared, received: 0, patience: MAX_LAG }
     }
 
+    /// Replaces the route's limit, for a route that has a setting for it.
+    pub fn set_limit(&mut self, limit: usize) {
+        self.limit = limit;
+    }
+
     /// The most that reading the body can yield.
     pub fn max_bytes(&self) -> Result<usize, RequestError> {
         self.check_size()?;
@@ -146,9 +151,11 @@ pub(super) fn error_response(error: ApiError) -> Response {
     reply_error(StatusCode::from_u16(error.code.http_status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), &error)
 }
 
-/// An error response with an explicit status.
+/// An error response with an explicit status. Outer layers find the error in its extensions.
 pub(super) fn reply_error(status: StatusCode, error: &ApiError) -> Response {
-    json(status, &ErrorBody { error: error.clone() })
+    let mut response = json(status, &ErrorBody { error: error.clone() });
+    response.extensions_mut().insert(error.clone());
+    response
 }
 
 fn json<T: Serialize>(status: StatusCode, value: &T) -> Response {

@@ -17,10 +17,10 @@ use tokio::{
     sync::Semaphore,
     time,
 };
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor, rustls::server::Acceptor, server::TlsStream};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use super::{STOP_GRACE, calls::MAX_CALLS};
+use super::{STOP_GRACE, calls::MAX_CALLS, http2};
 
 /// Connection limits.
 #[derive(Debug, Clone, Copy)]
@@ -128,9 +128,17 @@ async fn handshake(stream: TcpStream, tls: Option<TlsAcceptor>, limits: Limits) 
     // Responses are small and latency matters.
     let _ = stream.set_nodelay(true);
     Ok(match tls {
-        Some(tls) => Box::new(time::timeout(limits.head, tls.accept(stream)).await??),
+        Some(tls) => Box::new(time::timeout(limits.head, accept_tls(stream, &tls)).await??),
         None => Box::new(stream),
     })
+}
+
+async fn accept_tls(stream: TcpStream, tls: &TlsAcceptor) -> io::Result<TlsStream<TcpStream>> {
+    let started = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+    if http2::is_required_by(&started.client_hello()) {
+        http2::warn_unsupported();
+    }
+    started.into_stream(Arc::clone(tls.config())).await
 }
 
 async fn serve_one(stream: Box<dyn Transport>, router: Router, stop: CancellationToken, limits: Limits) {
@@ -148,8 +156,10 @@ async fn serve_one(stream: Box<dyn Transport>, router: Router, stop: Cancellatio
             connection.await
         }
     };
-    if let Err(error) = ended {
-        tracing::debug!(%error, "HTTP connection failed");
+    match ended {
+        Ok(()) => {}
+        Err(error) if error.is_parse_version_h2() => http2::warn_unsupported(),
+        Err(error) => tracing::debug!(%error, "HTTP connection failed"),
     }
 }
 

@@ -16,10 +16,12 @@ mod dashboard;
 #[cfg(test)]
 pub(crate) mod double;
 mod guard;
+mod http2;
 mod import;
 mod openapi;
 mod operation;
 mod otlp;
+mod otlp_errors;
 mod proxy;
 mod remote;
 mod routes;

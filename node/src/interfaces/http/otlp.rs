@@ -9,13 +9,14 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::{
     MAX_BODY_BYTES,
-    body::{LimitedBody, Reply, RequestError, with_type},
+    body::{LimitedBody, Reply, RequestError, reply_error, with_type},
     budget,
     operation::{Call, Content, Route, streamed},
 };
 use crate::{
     api::{Answer, ApiError},
     banks::visibility::short_bank_id,
+    config::settings::HookSettings,
     conversations::Origin,
     formats::otlp::{self, Encoding, Export, Signal},
     interfaces::{
@@ -25,17 +26,19 @@ use crate::{
     privacy::sanitize::{GATEWAY_AGENT, redact_name},
 };
 
-const PROTOBUF: &str = "application/x-protobuf";
+pub(super) const TRACES_PATH: &str = "/v1/traces";
+pub(super) const LOGS_PATH: &str = "/v1/logs";
+pub(super) const PROTOBUF: &str = "application/x-protobuf";
 const JSON: &str = "application/json";
-/// The limit on a request, before and after decompression.
-const MAX_EXPORT_BYTES: usize = 32 * 1024 * 1024;
+/// The most that a request takes of the [`budget`]. That leaves room for other routes, but not for a second such request.
+const MAX_RESERVED_BYTES: usize = 32 * 1024 * 1024;
 const PROJECT_HEADER: &str = "Folklore-Project";
 /// The gateway's default, so that its agents get these lessons.
 const DEFAULT_PROJECT: &str = "gateway";
 const MAX_PROJECT_BYTES: usize = 200;
 const PASS_MARK_HEADER: &str = "Folklore-Pass-Mark";
 
-/// A small request can expand to [`MAX_EXPORT_BYTES`], so only this many are decoded at once.
+/// A small request can expand to `hooks.otlp_request_bytes`, so only this many are decoded at once.
 static DECODING: Semaphore = Semaphore::const_new(2);
 
 pub(super) fn routes() -> Vec<Route> {
@@ -43,16 +46,36 @@ pub(super) fn routes() -> Vec<Route> {
     let spans = "Learn from OpenTelemetry spans: OTLP in JSON or protobuf";
     let logs = "Learn from OpenTelemetry log records: OTLP in JSON or protobuf";
     let routes = [
-        streamed("/v1/traces", RecordRuns, spans, message, |s, call| receive(s, call, Signal::Traces).boxed()),
-        streamed("/v1/logs", RecordRuns, logs, message, |s, call| receive(s, call, Signal::Logs).boxed()),
+        streamed(TRACES_PATH, RecordRuns, spans, message, |s, call| receive(s, call, Signal::Traces).boxed()),
+        streamed(LOGS_PATH, RecordRuns, logs, message, |s, call| receive(s, call, Signal::Logs).boxed()),
     ];
     let project = "The project that the lessons belong to. The default is `gateway`.";
     let pass_mark = "The lowest score that is a success, for evaluations whose label does not say.";
-    let routes = routes.map(|route| route.request(message).body_limit(MAX_EXPORT_BYTES));
+    let default_limit = HookSettings::default().otlp_request_bytes as usize;
+    let routes = routes.map(|route| route.request(message).body_limit(default_limit));
     routes.map(|route| route.header(PROJECT_HEADER, project).header(PASS_MARK_HEADER, pass_mark)).into()
 }
 
-async fn receive(s: Authorized, Call { headers, body, calls }: Call, signal: Signal) -> Reply {
+async fn receive(s: Authorized, call: Call, signal: Signal) -> Reply {
+    match store_export(s, call, signal).await {
+        Err(RequestError::TooLarge(limit)) => Ok(reply_error(StatusCode::PAYLOAD_TOO_LARGE, &too_large(limit, signal))),
+        reply => reply,
+    }
+}
+
+fn too_large(limit: usize, signal: Signal) -> ApiError {
+    let batch_size = match signal {
+        Signal::Traces => "OTEL_BSP_MAX_EXPORT_BATCH_SIZE",
+        Signal::Logs => "OTEL_BLRP_MAX_EXPORT_BATCH_SIZE",
+    };
+    ApiError::bad_request(format!(
+        "the request is longer than {limit} bytes: lower the exporter's {batch_size}, or raise hooks.otlp_request_bytes"
+    ))
+}
+
+async fn store_export(s: Authorized, Call { headers, mut body, calls }: Call, signal: Signal) -> Reply {
+    let limit = s.conversations.otlp_request_bytes();
+    body.set_limit(limit);
     let encoding = encoding(&headers)?;
     let project = project(&headers)?;
     let pass_mark = pass_mark(&headers)?;
@@ -62,8 +85,8 @@ async fn receive(s: Authorized, Call { headers, body, calls }: Call, signal: Sig
         let _held = (room, turn);
         s.recheck()?;
         let origin = origin(s, project)?;
-        let body = decompress(&headers, &body, MAX_EXPORT_BYTES).map_err(|error| match error {
-            DecompressError::TooLong => RequestError::TooLarge(MAX_EXPORT_BYTES),
+        let body = decompress(&headers, &body, limit).map_err(|error| match error {
+            DecompressError::TooLong => RequestError::TooLarge(limit),
             other => ApiError::bad_request(other.to_string()).into(),
         })?;
         let mut export =
@@ -83,18 +106,21 @@ async fn read(mut body: LimitedBody) -> Result<(Bytes, Option<SemaphorePermit<'s
     while let Some(chunk) = body.chunk().await? {
         bytes.extend_from_slice(&chunk);
         if room.is_none() && bytes.len() > MAX_BODY_BYTES {
-            room = budget::reserve_request(body.max_bytes()?).await?;
+            room = budget::reserve_request(body.max_bytes()?.min(MAX_RESERVED_BYTES)).await?;
         }
     }
     Ok((bytes.into(), room))
 }
 
-fn encoding(headers: &HeaderMap) -> Answer<Encoding> {
+pub(super) fn encoding(headers: &HeaderMap) -> Answer<Encoding> {
     let value = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     match value.split(';').next().unwrap_or_default().trim().to_ascii_lowercase().as_str() {
         PROTOBUF => Ok(Encoding::Protobuf),
         JSON => Ok(Encoding::Json),
-        _ => Err(ApiError::bad_request(format!("the Content-Type must be {PROTOBUF} or {JSON}; gRPC is not served"))),
+        _ => Err(ApiError::bad_request(format!(
+            "the Content-Type must be {PROTOBUF} or {JSON}; gRPC is not served, so set \
+             OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf"
+        ))),
     }
 }
 

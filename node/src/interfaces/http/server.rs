@@ -23,6 +23,7 @@ use super::{
     dashboard,
     guard::{self, Authenticate, Guard, Hosts},
     operation::Route,
+    otlp_errors,
     routes::{Readiness, TABLE},
 };
 use crate::{
@@ -92,6 +93,7 @@ impl<C: Clone + Send + Sync + 'static> Endpoint<C> {
             .method_not_allowed_fallback(wrong_method)
             .layer(middleware::from_fn(note_activity))
             .layer(middleware::from_fn_with_state(guard, guard::guard::<C>))
+            .layer(middleware::from_fn(otlp_errors::translate))
             .layer(Extension(calls.clone()));
         connections::serve(self.listener, self.tls, router, stop, self.limits).await;
         calls.tasks.close();
