@@ -5,6 +5,9 @@
 //!
 //! A coding agent's node strips what it has seen itself. A fleet's sites must agree, so they strip only what the
 //! lessons show: a sentence of most of their tasks, or one that most of them [name by its code](Boilerplate::tag).
+//!
+//! Examples keep their prompts, so [their templates](folklore_store::example::Template) are found by comparing exact
+//! clauses. Here only hashes of sentences are available, and numbers are ignored.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

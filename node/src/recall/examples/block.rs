@@ -81,7 +81,8 @@ fn field(label: &str, text: &str) -> String {
     format!("{label}: {}\n", text.replace('\n', "\n  "))
 }
 
-/// The start and the end of a long text, either of which may have its question.
+/// The start and the end of a long text, either of which may have its question. They get equal room, unlike in a
+/// digest for the lesson writer, and a text without spaces is cut instead of dropped.
 fn ends(text: &str, bytes: usize) -> String {
     if text.len() <= bytes {
         return text.to_owned();
