@@ -114,7 +114,10 @@ fn is_unknown(cure: &Cure) -> bool {
 fn line(cure: &Cure) -> Answer<&str> {
     cure.agents_md.as_deref().ok_or_else(|| match &cure.held {
         Some(id) => ApiError::refused(format!("its lesson {id} is held as dangerous: see 'folklore review'")),
-        None => ApiError::not_found("no lesson is known for this error: run 'folklore scan', or 'folklore teach' one"),
+        None => ApiError::not_found(
+            "no lesson is known for this error: run 'folklore scan', or 'folklore teach' one. In a checkout, \
+             words find only that project's errors; for others, give the whole error line or a lesson id",
+        ),
     })
 }
 
