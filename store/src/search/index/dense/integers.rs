@@ -11,6 +11,8 @@ use crate::raw::{Kernels, as_i8};
 const ROW_STEP: usize = 64;
 /// Size of the scale after each row.
 const SCALE_BYTES: usize = 4;
+/// The largest error of an 8-bit component, in units of its row's scale. It is rounded to a sixteenth first.
+const ERROR_MAX: f32 = 17.0 / 32.0;
 
 /// Integers of a vector of `dim` components, the padding too.
 fn row_len(dim: usize) -> usize {
@@ -150,6 +152,31 @@ impl Query {
     }
 }
 
+/// Bounds the inner product of a query with unit vectors from above, given only their 8-bit rows.
+pub(super) struct UpperBound {
+    query: Query,
+    /// The most that a row's rounding can hide, in units of its scale.
+    row_error: f32,
+    /// About twice the most that the query's rounding can hide. The rest covers floating-point errors.
+    query_error: f32,
+}
+
+impl UpperBound {
+    pub fn new(query: &[f32], kernels: Kernels) -> Self {
+        let rounded = Query::new(query, kernels);
+        let row_error = ERROR_MAX * query.iter().map(|x| x.abs()).sum::<f32>();
+        let query_error = rounded.unit * (query.len() as f32).sqrt();
+        Self { query: rounded, row_error, query_error }
+    }
+
+    /// Infinite for a packed row, and never NaN.
+    pub fn of(&self, row: &[u8]) -> f32 {
+        let Some((product, (_, scale))) = self.query.product(row).zip(read(row)) else { return f32::INFINITY };
+        let bound = product + scale * self.row_error + self.query_error;
+        if bound.is_nan() { f32::INFINITY } else { bound }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::{super::samples::gaussian_unit, *};
@@ -168,6 +195,25 @@ mod tests {
             }
         }
         assert_eq!(Query::new(&[1.0; 64], Kernels::best()).product(&[]), None);
+    }
+
+    #[test]
+    fn the_upper_bound_holds_for_a_query_that_collects_every_rounding_error() {
+        for dim in [2, 64, 100, 256, 1536] {
+            for seed in 0..20 {
+                let vector = gaussian_unit(dim, seed);
+                let mut row = vec![0; row_bytes(dim)];
+                write(&vector, &mut row);
+                let (integers, scale) = read(&row).unwrap();
+                let errors = vector.iter().zip(integers).map(|(x, integer)| x - f32::from(*integer) * scale);
+                let worst: Vec<f32> = errors.map(|error| error.signum() / (dim as f32).sqrt()).collect();
+                for query in [worst, vector.clone(), vec![0.0; dim]] {
+                    let exact: f32 = vector.iter().zip(&query).map(|(a, b)| a * b).sum();
+                    let bound = UpperBound::new(&query, Kernels::best()).of(&row);
+                    assert!((exact..exact + 0.05).contains(&bound), "{dim}: {bound} for {exact}");
+                }
+            }
+        }
     }
 
     #[test]

@@ -1,6 +1,12 @@
 //! The query path: scan binary codes, rescore with integers, then score exactly.
 
-use std::{borrow::Cow, cmp::Reverse, collections::HashSet, ops::Range, sync::atomic::Ordering};
+use std::{
+    borrow::Cow,
+    cmp::Reverse,
+    collections::{BinaryHeap, HashSet},
+    ops::Range,
+    sync::atomic::Ordering,
+};
 
 use ndarray::ArrayView1;
 
@@ -47,8 +53,6 @@ const PROBED_ONE_IN: usize = 3;
 const PARALLEL_ROWS_MIN: usize = 2_000_000;
 /// A slot set that covers at most one in this many vectors is read slot by slot instead of filtering a scan.
 const WALK_ONE_IN: usize = 16;
-/// How far apart two sums of the same products may be, made in different orders.
-const ROUNDING: f32 = 1e-5;
 /// Prefetch distance for integer rescoring, in vectors.
 const PREFETCH_INTEGERS: usize = 16;
 /// Prefetch distance for exact scoring, in vectors.
@@ -56,7 +60,7 @@ const PREFETCH_VECTORS: usize = 3;
 
 /// A nearest-neighbour candidate. Score and tie-breaker are packed into one key, higher is better, for fast selection.
 /// Final results break ties by slot; earlier stages use the row, to avoid slot lookups.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
     key: u64,
     row: u32,
@@ -435,28 +439,37 @@ impl DenseIndex {
         scored.collect()
     }
 
-    /// All vectors that pass, scored exactly; the best `keep`.
+    /// The best `keep` of all vectors that pass, exactly. A vector is read only if its upper bound can compete.
     fn score_all(&self, query: &[f32], keep: usize, filter: Option<&Filter<'_>>) -> Vec<Candidate> {
-        let query_view = ArrayView1::from(query);
+        let mut bounds = self.upper_bounds(query, filter);
         let mut best = Best::new(keep.min(self.slots.live()));
-        for (number, block) in self.blocks().enumerate() {
-            let products = block.vectors().map(|vectors| vectors.dot(&query_view));
-            for at in 0..block.rows {
-                let row = (number * BLOCK_ROWS + at) as u32;
-                let Some(slot) = self.slots.slot(row) else { continue };
-                // Skip the filter for rows that score below the current threshold.
-                let estimate = products.as_ref().and_then(|p| p.get(at)).copied();
-                if estimate.is_some_and(|score| score + ROUNDING < best.bar)
-                    || filter.is_some_and(|filter| !filter(slot))
-                {
-                    continue;
-                }
-                if let Some(score) = self.cosine(query, row) {
-                    best.push(Candidate::new(score, slot, row));
-                }
+        while let Some(bound) = bounds.pop()
+            && bound.score() >= best.bar
+        {
+            if let Some((slot, score)) = self.slots.slot(bound.row).zip(self.cosine(query, bound.row)) {
+                best.push(Candidate::new(score, slot, bound.row));
+            }
+            // The candidates come nearly in order, so the earliest threshold is nearly the final one.
+            if best.bar == f32::NEG_INFINITY {
+                best.cut();
             }
         }
         best.finish()
+    }
+
+    /// The vectors that pass, each with a score that its exact cosine cannot exceed.
+    fn upper_bounds(&self, query: &[f32], filter: Option<&Filter<'_>>) -> BinaryHeap<Candidate> {
+        let bound = integers::UpperBound::new(query, self.kernels);
+        let mut bounds = Vec::with_capacity(self.slots.live());
+        for (number, block) in self.blocks().enumerate() {
+            for at in 0..block.rows {
+                let row = (number * BLOCK_ROWS + at) as u32;
+                if self.passes(row, filter) {
+                    bounds.push(Candidate::of_row(bound.of(block.row(at)), row));
+                }
+            }
+        }
+        bounds.into()
     }
 
     /// The exact cosine of one vector, unless it is damaged.

@@ -128,6 +128,22 @@ fn index_of(vectors: &[Vec<f32>]) -> DenseIndex {
 }
 
 #[test]
+fn a_small_index_is_exact_among_vectors_that_differ_less_than_their_integers() {
+    let centre = gaussian_unit(64, 0);
+    let near = |seed| unit(&Vec::from_iter(centre.iter().zip(gaussian_unit(64, seed)).map(|(c, x)| c + x / 500.0)));
+    let mut vectors = clustered(64, 2_500, 20, 2);
+    vectors.extend((1..500).map(near));
+    let index = index_of(&vectors);
+    for query in vectors.iter().step_by(149) {
+        let mut expected = Vec::from_iter((0..2_999).map(|slot| (slot, index.similarity(query, slot).unwrap())));
+        for k in [600, 40, 1] {
+            keep_best(&mut expected, k);
+            assert_eq!(index.search(query, k, None), expected);
+        }
+    }
+}
+
+#[test]
 fn the_nearest_of_many_are_found() {
     for (vectors, kind) in [
         (clustered(128, 12_000, 300, 1), "clustered"),
