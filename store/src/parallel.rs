@@ -6,8 +6,6 @@ use std::{convert::Infallible, sync::mpsc::sync_channel, thread};
 
 /// Blocks of results that wait for whoever takes them in, for each thread. Bounds the memory.
 const WAITING: usize = 2;
-/// The same where a block is one item: what is worth handing out alone is large.
-const WAITING_ALONE: usize = 0;
 
 /// Threads that a machine has for such work.
 pub(crate) fn threads() -> usize {
@@ -45,7 +43,7 @@ pub(crate) fn in_order<T: Sync, S, R: Send, E>(
     thread::scope(|scope| {
         let mut results = Vec::with_capacity(threads);
         for first in 0..threads {
-            let (send, receive) = sync_channel::<Vec<R>>(if block > 1 { WAITING } else { WAITING_ALONE });
+            let (send, receive) = sync_channel::<Vec<R>>(WAITING);
             let (start, work) = (&start, &work);
             scope.spawn(move || {
                 let mut state = start();

@@ -60,15 +60,18 @@ impl Index {
         }
         inner.refresh(&self.store, bank, touched);
         // Lesson bodies are shared between banks, so records in other banks may refer to the new ones.
-        if !new.is_empty() {
+        let new_ids = new.ids();
+        if !new_ids.is_empty() {
             let others: Vec<BankId> = inner.banks().map(|(_, s)| s.info.id).filter(|other| other != bank).collect();
             for other in &others {
                 let is_awaited =
                     |id: &LessonId| inner.bank_state(other).is_some_and(|state| state.claims.speaks_of(id));
-                let awaited = new.iter().copied().filter(is_awaited).collect();
+                let awaited = new_ids.iter().copied().filter(is_awaited).collect();
                 inner.refresh(&self.store, other, awaited);
             }
         }
+        // This takes two cores, so it comes last: until then, an import prepares its next batch on the other one.
+        inner.make_searchable(new);
         policy_changed
     }
 

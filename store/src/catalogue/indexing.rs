@@ -1,7 +1,5 @@
 //! Indexes lesson bodies in two steps: analysis on all cores with no lock held, then insertion.
 
-use std::collections::BTreeSet;
-
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{Fingerprint, Lesson, LessonId};
 use rayon::prelude::*;
@@ -90,10 +88,23 @@ pub(super) fn analyse(lessons: &[Lesson]) -> Vec<Analysis> {
     lessons.par_iter().with_min_len(LESSONS_PER_TASK).map(Analysis::of).collect()
 }
 
+/// Lessons that have consecutive slots, but are not in the keyword and vector indexes yet.
+#[must_use]
+pub(super) struct NewLessons<'a> {
+    first: u32,
+    documents: Vec<Document<'a>>,
+}
+
+impl NewLessons<'_> {
+    pub fn ids(&self) -> Vec<LessonId> {
+        self.documents.iter().map(|document| LessonId(document.id)).collect()
+    }
+}
+
 impl Inner {
-    /// Indexes the lessons that are new and returns their ids. The caller must then [refresh](Inner::refresh) them in
-    /// each bank.
-    pub fn add_lessons<'a>(&mut self, lessons: impl IntoIterator<Item = &'a Analysis>) -> BTreeSet<LessonId> {
+    /// Gives slots to the lessons that are new. The caller must then [refresh](Inner::refresh) them in each bank and
+    /// [make them searchable](Inner::make_searchable), in either order.
+    pub fn add_lessons<'a>(&mut self, lessons: impl IntoIterator<Item = &'a Analysis>) -> NewLessons<'a> {
         let (first, mut documents) = (self.entries.len() as u32, Vec::new());
         for Analysis { lesson, text, vectors, keys, secret, task, fingerprint, .. } in lessons {
             if self.slot(&lesson.id()).is_some() {
@@ -119,7 +130,11 @@ impl Inner {
             let task = if entry.is_example() { "" } else { lesson.task.as_str() };
             documents.push(Document { id: lesson.id().0, texts: [task, text], vectors });
         }
-        self.ranker.add_batch(first, &documents);
-        documents.iter().map(|document| LessonId(document.id)).collect()
+        NewLessons { first, documents }
+    }
+
+    /// Adds lessons to the keyword and vector indexes.
+    pub fn make_searchable(&mut self, new: NewLessons<'_>) {
+        self.ranker.add_batch(new.first, &new.documents);
     }
 }

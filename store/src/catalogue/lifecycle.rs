@@ -197,7 +197,10 @@ impl Inner {
     fn replay(&mut self, store: &Store, arrivals: Range<u64>) -> Result<(), ReadError> {
         let (mut batch, mut bodies) = (Vec::new(), BTreeSet::new());
         let mut index = |batch: &mut Vec<Lesson>| {
-            let new = self.add_lessons(&analyse(&std::mem::take(batch)));
+            let analyses = analyse(&std::mem::take(batch));
+            let added = self.add_lessons(&analyses);
+            let new = added.ids();
+            self.make_searchable(added);
             // A lesson's records may all be in the catalogue file, so the replay below might not refresh it.
             bodies.extend(new.into_iter().filter(|id| self.bank_states.iter().any(|bank| bank.claims.speaks_of(id))));
         };

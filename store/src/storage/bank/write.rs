@@ -324,34 +324,34 @@ impl<'a> Plan<'a> {
             numbered.push(PendingClaim { body, what: ClaimAction::Sign(this, claim) });
         }
         let sign = |(): &mut (), claim: &PendingClaim| match &claim.what {
-            ClaimAction::Known(_) => None,
-            ClaimAction::Sign(seq, claim) => Some(Record::sign(keypair, bank, *seq, at_ms, claim.clone())),
+            ClaimAction::Known(source) => Ok(SignedClaim::Known(*source)),
+            ClaimAction::Sign(seq, claim) => {
+                Record::sign(keypair, bank, *seq, at_ms, claim.clone()).map(SignedClaim::New)
+            }
         };
-        let mut signed = Vec::with_capacity(numbered.len());
-        let keep = |record: Option<Result<Record, _>>| {
-            let index = signed.len();
-            record.transpose().map(|record| signed.push(record)).map_err(|source| WriteError::Claim { index, source })
-        };
-        in_order(&numbered, SIGNED_AT_ONCE, || (), sign, keep)?;
         let mut written = Written::default();
-        for (PendingClaim { body, what }, record) in numbered.iter().zip(&signed) {
-            if let Some(body) = body {
+        // This thread packs and compresses records while the later ones are signed.
+        let pack = |signed: Result<SignedClaim, _>| -> Result<(), WriteError> {
+            let index = written.claims.len();
+            let signed = signed.map_err(|source| WriteError::Claim { index, source })?;
+            if let Some(body) = &numbered[index].body {
                 self.own_lesson(body)?;
             }
-            let outcome = match (record, what) {
-                (Some(record), _) => {
-                    self.record(record)?;
-                    ClaimOutcome::Written(record.clone())
+            let outcome = match signed {
+                SignedClaim::New(record) => {
+                    self.record(&record)?;
+                    ClaimOutcome::Written(record)
                 }
-                (None, ClaimAction::Known(ClaimSource::Record(id))) => ClaimOutcome::Known(*id),
-                (None, ClaimAction::Known(ClaimSource::Claim(at))) => {
-                    let record = signed.get(*at).and_then(Option::as_ref);
-                    ClaimOutcome::Known(record.map_or(RecordId([0; 32]), Record::id))
-                }
-                (None, ClaimAction::Sign(..)) => continue,
+                SignedClaim::Known(ClaimSource::Record(id)) => ClaimOutcome::Known(id),
+                SignedClaim::Known(ClaimSource::Claim(earlier)) => match &written.claims[earlier] {
+                    ClaimOutcome::Written(record) => ClaimOutcome::Known(record.id()),
+                    ClaimOutcome::Known(id) => ClaimOutcome::Known(*id),
+                },
             };
             written.claims.push(outcome);
-        }
+            Ok(())
+        };
+        in_order(&numbered, SIGNED_AT_ONCE, || (), sign, pack)?;
         for run in &batch.runs {
             written.runs.push(self.run(run)?);
         }
@@ -403,6 +403,12 @@ enum ClaimAction {
     Known(ClaimSource),
     /// To be signed under a number.
     Sign(u64, Claim),
+}
+
+/// The result of a [`ClaimAction`].
+enum SignedClaim {
+    Known(ClaimSource),
+    New(Record),
 }
 
 /// An author's latest teaching or withdrawal of a lesson.

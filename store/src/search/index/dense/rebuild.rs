@@ -25,6 +25,8 @@ const COMPACT_MIN: usize = 8 * BLOCK_ROWS;
 const UNLISTED_ONE_IN: usize = 6;
 /// Rows fetched into the cache together. Those of a list are scattered.
 const PREFETCHED_ROWS: usize = 16;
+/// Blocks that a thread encodes at a time. Full blocks tend to alternate with the short ends of their lists.
+const BLOCKS_PER_TASK: usize = 2;
 
 /// Returns false to cancel a rebuild.
 pub(crate) type Proceed<'a> = &'a (dyn Fn() -> bool + Sync);
@@ -160,7 +162,7 @@ impl DenseIndex {
         let write = |(block, slots): (OpenBlock, Vec<u32>)| {
             (proceed() && fresh.put_block(block, &slots).is_ok()).then_some(()).ok_or(())
         };
-        in_order(&blocks, 1, || (), |(), rows| self.block_of_list(rows, shape, Some(basis)), write).ok()
+        in_order(&blocks, BLOCKS_PER_TASK, || (), |(), rows| self.block_of_list(rows, shape, Some(basis)), write).ok()
     }
 
     /// A block with these vectors, given by list and number, all of one list; and their slots.
