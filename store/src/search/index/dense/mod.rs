@@ -73,6 +73,8 @@ const LEARNED_AGAIN: usize = 4;
 /// The retraining growth factor for a small index, where new vectors are most likely to cover new topics.
 const LEARNED_AGAIN_AT_FIRST: usize = 2;
 const FIRST_ROWS: usize = 4 * BLOCK_ROWS;
+/// A batch of this many vectors is taken for a part of a bulk load.
+const BULK_ROWS: usize = BLOCK_ROWS / 4;
 
 /// Why a vector was not added. The index is unchanged.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -325,12 +327,16 @@ impl DenseIndex {
     }
 
     /// Runs `add` and logs its vectors in one write, except those that a full block has stored by then.
+    ///
+    /// A bulk load of a large index is not logged, because its next batches fill the block. If none follow, the next
+    /// open lacks less than one block, so the vectors must be cheap to compute again.
     pub(crate) fn batch<R>(&mut self, add: impl FnOnce(&mut Self) -> R) -> R {
         let first = self.open_base() + self.open.rows();
         self.in_batch = true;
         let result = add(self);
         self.in_batch = false;
-        if self.stored.is_none() && self.is_on_disk() {
+        let is_bulk = !self.shape.is_exact() && self.open_base() + self.open.rows() >= first + BULK_ROWS;
+        if self.stored.is_none() && self.is_on_disk() && !is_bulk {
             let frames = self.open_frames(first.saturating_sub(self.open_base()));
             self.write(|files| files.log(&frames));
         }

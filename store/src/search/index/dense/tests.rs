@@ -467,6 +467,21 @@ fn an_index_that_keeps_no_exact_vectors_finds_the_same_and_stays_so() {
 }
 
 #[test]
+fn only_the_unlogged_end_of_a_bulk_load_is_computed_again_and_only_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut index, _) = DenseIndex::open_compact(dir.path(), &identity()).unwrap();
+    index.settle().unwrap();
+    index.batch(|index| (0..2_500).for_each(|slot| add_pair(index, slot)));
+    index.batch(|index| (2_500..2_510).for_each(|slot| add_pair(index, slot)));
+    drop(index);
+    for missing in [2_500 - BLOCK_ROWS / 2, 0] {
+        let (index, made, notes) = load(dir.path(), 2_510);
+        assert_eq!((made, notes), (missing, vec![]));
+        assert_holds_nearly(&index, 2_510);
+    }
+}
+
+#[test]
 fn a_partition_is_there_at_the_next_opening() {
     let dir = tempfile::tempdir().unwrap();
     let (mut index, ..) = load(dir.path(), 5_000);
