@@ -802,7 +802,7 @@ impl Drop for Catalogue {
 
 /// Hashes a task, ignoring case and white space.
 fn task_key(task: &str) -> u64 {
-    let plain = task.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
+    let plain = keys::fold_case_and_spacing(task);
     let hash = blake3::hash(plain.as_bytes());
     u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }

@@ -24,18 +24,30 @@ pub(super) fn claim_key(record: &Record) -> ClaimKey {
 
 /// Record keys by lesson. One flat set, because most lessons have one record and a set of one costs 500 bytes.
 #[derive(Debug, Default)]
-pub(super) struct Claims(BTreeSet<(LessonId, ClaimKey)>);
+pub(super) struct Claims(BTreeSet<SortedClaim>);
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct SortedClaim {
+    /// The start of the lesson's id. It decides most comparisons without a call of `memcmp`, and in the same way.
+    prefix: u64,
+    claim: (LessonId, ClaimKey),
+}
+
+impl SortedClaim {
+    fn new(lesson: LessonId, key: ClaimKey) -> Self {
+        Self { prefix: u64::from_be_bytes(lesson.0.first_chunk().copied().unwrap_or_default()), claim: (lesson, key) }
+    }
+}
 
 impl Claims {
     /// Adds a record and returns whether it is new.
     pub fn insert(&mut self, lesson: LessonId, key: ClaimKey) -> bool {
-        self.0.insert((lesson, key))
+        self.0.insert(SortedClaim::new(lesson, key))
     }
 
     /// A lesson's records, ordered by author and sequence number.
     pub fn of(&self, lesson: &LessonId) -> impl Iterator<Item = ClaimKey> {
-        let (first, last) = ((0, 0, RecordId([0; 32])), (u64::MAX, u64::MAX, RecordId([u8::MAX; 32])));
-        self.0.range((*lesson, first)..=(*lesson, last)).map(|(_, key)| *key)
+        self.starting_at(*lesson).take_while(move |(id, _)| id == lesson).map(|(_, key)| *key)
     }
 
     /// Whether any record is about a lesson.
@@ -45,12 +57,16 @@ impl Claims {
 
     /// The lesson of each record, ascending from `first`.
     pub fn lessons_from(&self, first: LessonId) -> impl Iterator<Item = LessonId> {
-        self.0.range((first, (0, 0, RecordId([0; 32])))..).map(|(lesson, _)| *lesson)
+        self.starting_at(first).map(|(lesson, _)| *lesson)
+    }
+
+    fn starting_at(&self, first: LessonId) -> impl Iterator<Item = &(LessonId, ClaimKey)> {
+        self.0.range(SortedClaim::new(first, (0, 0, RecordId([0; 32])))..).map(|sorted| &sorted.claim)
     }
 
     /// All claims, ordered by lesson.
     pub fn iter(&self) -> impl Iterator<Item = &(LessonId, ClaimKey)> {
-        self.0.iter()
+        self.0.iter().map(|sorted| &sorted.claim)
     }
 }
 

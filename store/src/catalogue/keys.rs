@@ -39,8 +39,8 @@ impl Key {
 
     /// Title and task, ignoring case, white space and a final full stop. Versions of one lesson share this key.
     pub fn topic(lesson: &LessonDraft) -> Self {
-        let fold = |text: &str| text.trim_end_matches('.').split_whitespace().collect::<Vec<_>>().join(" ");
-        Self::hash(&["topic", &fold(&lesson.title).to_lowercase(), &fold(&lesson.task).to_lowercase()])
+        let fold = |text: &str| fold_case_and_spacing(text.trim_end_matches('.'));
+        Self::hash(&["topic", &fold(&lesson.title), &fold(&lesson.task)])
     }
 
     /// The key of all [recovery lessons](is_recovery).
@@ -94,6 +94,15 @@ impl Key {
         }
         keys
     }
+}
+
+/// The words of a text in lower case, separated by single spaces.
+pub(super) fn fold_case_and_spacing(text: &str) -> String {
+    let text = text.trim();
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) && !text.contains("  ") {
+        return text.to_ascii_lowercase();
+    }
+    text.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase()
 }
 
 /// Whether a lesson is the fix for one specific error. The word "recovery" alone may be a user's own tag.
@@ -266,6 +275,14 @@ mod tests {
         assert_eq!(found(&[3, 2]), Vec::from_iter((0..1_000).step_by(6)));
         assert!(found(&[1, 7]).is_empty());
         assert!(found(&[]).is_empty());
+    }
+
+    #[test]
+    fn case_and_spacing_are_folded_alike_in_ascii_and_other_text() {
+        for text in ["Run Make", " run make\n", "RUN  make", "run\tmake", "run\u{b}make", "run\u{a0}make"] {
+            assert_eq!(fold_case_and_spacing(text), "run make");
+        }
+        assert_eq!(fold_case_and_spacing("Über Make"), "über make");
     }
 
     #[test]

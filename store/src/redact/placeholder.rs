@@ -57,8 +57,9 @@ pub fn is_all_redacted(text: &str) -> bool {
 
 /// The ranges of `text` between placeholders, in order. Any well-formed kind counts, even one that no rule has.
 pub(super) fn gaps(text: &str) -> impl Iterator<Item = Range<usize>> {
-    let placeholders = text.match_indices(OPEN).filter_map(|(at, _)| {
-        let rest = &text.as_bytes()[at + OPEN.len()..];
+    // Most texts are searched for a character in less time than a search for a string takes to set up.
+    let placeholders = text.match_indices('[').filter_map(|(at, _)| {
+        let rest = text[at..].strip_prefix(OPEN)?.as_bytes();
         let kind = rest.iter().take(MAX_KIND_BYTES).take_while(|byte| is_kind_byte(**byte)).count();
         (kind > 0 && rest.get(kind) == Some(&b']')).then_some(at..at + OPEN.len() + kind + 1)
     });

@@ -150,9 +150,7 @@ impl LexicalIndex {
     /// Indexes `texts` together as the document of `slot`, replacing any previous document.
     pub fn add(&mut self, slot: u32, texts: &[&str]) {
         self.remove(slot);
-        texts.iter().for_each(|text| chunks(text, |chunk| self.chunks.prefetch(chunk)));
-        let mut ids: Vec<u32> = Vec::with_capacity(TYPICAL_TERMS);
-        texts.iter().for_each(|text| chunks(text, |chunk| self.chunk(chunk, &mut ids)));
+        let mut ids = self.intern_texts(texts);
         let length = u32::try_from(ids.len()).unwrap_or(REMOVED).min(REMOVED - 1);
         ids.sort_unstable();
         // Slots are u32, and compaction keeps document numbers below twice the slot count. A document whose number
@@ -261,6 +259,25 @@ impl LexicalIndex {
             None => self.base.document(place as usize),
             Some(own) => self.documents.get(own),
         }
+    }
+
+    /// The ids of the terms of `texts`, with repetitions.
+    fn intern_texts(&mut self, texts: &[&str]) -> Vec<u32> {
+        let mut words: Vec<&str> = Vec::with_capacity(TYPICAL_TERMS);
+        for word in texts.iter().flat_map(|text| text.split_whitespace()) {
+            self.chunks.prefetch(word);
+            words.push(word);
+        }
+        let mut ids = Vec::with_capacity(TYPICAL_TERMS);
+        for word in words {
+            // An ASCII word is a chunk already, and splitting costs as much as the lookup.
+            if word.is_ascii() {
+                self.chunk(word, &mut ids);
+            } else {
+                chunks(word, |chunk| self.chunk(chunk, &mut ids));
+            }
+        }
+        ids
     }
 
     /// Appends the terms of a chunk of text.

@@ -66,7 +66,10 @@ fn parts_of(x: f32, scale: f32) -> (i8, i8) {
 pub(super) fn left_of(vector: &[f32]) -> Vec<u8> {
     let scale = scale_of(vector);
     let left = |x: &f32| (parts_of(*x, scale).1 + 8).cast_unsigned();
-    vector.chunks(2).map(|pair| pair.first().map_or(0, left) | pair.get(1).map_or(0, left) << 4).collect()
+    // Two passes, so that each of them vectorises.
+    let mut nibbles: Vec<u8> = vector.iter().map(left).collect();
+    nibbles.resize(vector.len().next_multiple_of(2), 0);
+    nibbles.as_chunks::<2>().0.iter().map(|pair| pair[0] | (pair[1] << 4)).collect()
 }
 
 /// Writes a vector as integers and their scale into a row of zeros.
