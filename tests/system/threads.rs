@@ -3,7 +3,8 @@
 use std::{
     collections::BTreeSet,
     fs,
-    path::PathBuf,
+    io::Write,
+    path::{Path, PathBuf},
     sync::atomic::{AtomicUsize, Ordering},
     thread,
 };
@@ -11,6 +12,7 @@ use std::{
 use folklore_tests::{
     Link, Node, PATIENCE,
     files::{contains, files, find},
+    inside::{inside, is_inside},
     node::{join, same_root, text},
     until,
 };
@@ -63,8 +65,16 @@ fn list(node: &Node, bank: &str) -> Value {
 }
 
 fn only_file(node: &Node) -> PathBuf {
-    let [file] = files(&node.data().join("threads")).unwrap().try_into().unwrap();
+    let mut found = files(&node.data().join("threads")).unwrap();
+    found.retain(|file| file.extension().is_none());
+    let [file] = found.try_into().unwrap();
     file
+}
+
+/// Whether a failed check of `doctor` has this text.
+fn doctor_reports(node: &Node, finding: &str) -> bool {
+    let report = node.http().post("doctor", &json!({})).1;
+    report["checks"].as_array().unwrap().iter().any(|it| it["ok"] == false && text(&it["detail"]).contains(finding))
 }
 
 fn doctor_check(node: &Node) -> Value {
@@ -231,6 +241,7 @@ fn a_write_that_was_cut_off_is_undone_without_an_alarm() {
         node.up();
         assert_eq!(ids(&read(&node, &bank)), ["1"], "cut at {length}");
         assert_eq!(doctor_check(&node)["ok"], true);
+        assert!(!doctor_reports(&node, "damage"));
         write_chain(&node, &bank, Some("1"), &["3"]);
     }
 }
@@ -254,9 +265,12 @@ fn damage_is_reported_and_repaired_from_a_member() {
     assert!(status == 500 && reply.to_string().contains("damaged"), "{reply}");
     let page = read(&a, &bank);
     assert_eq!((ids(&page), &page["incomplete"]), (vec!["3".to_owned(), "1".to_owned()], &json!(true)));
-    assert!(text(&doctor_check(&a)["detail"]).contains("1 with a damaged file"));
+    assert_eq!(page["lost"], "history");
+    let name = file.file_name().unwrap().to_string_lossy();
+    assert!(doctor_reports(&a, &name));
     link.heal_to_equal(&a, &b, &bank);
     a.run(["sync", "--wait"]).ok();
+    assert!(!doctor_reports(&a, &name));
     assert_eq!(read(&a, &bank)["chunks"][0]["data"], SECRET.0);
     assert_eq!(list(&a, &bank)["threads"], list(&b, &bank)["threads"]);
 }
@@ -367,4 +381,55 @@ fn a_bad_write_stores_nothing_and_a_repeated_one_stores_nothing_more() {
     let before = list(&node, &bank);
     write_chain(&node, &bank, None, &["1", "2"]);
     assert_eq!(list(&node, &bank), before);
+}
+
+#[test]
+fn a_fork_stays_behind_the_latest_checkpoint_when_its_thread_is_shared() {
+    let node = Node::started("a");
+    let bank = node.default_bank();
+    call(&node, "write", json!({"key": KEY, "checkpoints": [{"id": "1"}, {"id": "2", "parent": "1"}]}));
+    let fork =
+        [("a", "1"), ("b", "a"), ("c", "b")].map(|(id, parent)| json!({"id": id, "parent": parent, "fork": true}));
+    call(&node, "write", json!({"key": KEY, "checkpoints": fork}));
+    assert_eq!(read(&node, &bank)["tips"], json!(["2", "c"]));
+    call(&node, "write", json!({"bank": bank, "key": KEY, "writes": [{"checkpoint": "2"}]}));
+    assert_eq!(read(&node, &bank)["tips"], json!(["2", "c"]));
+}
+
+#[test]
+#[ignore = "needs permission to create namespaces"]
+fn a_full_disk_is_reported_until_pruning_or_deleting_a_thread_frees_room() {
+    if !is_inside() {
+        let name = "a_full_disk_is_reported_until_pruning_or_deleting_a_thread_frees_room";
+        return inside(&["-m"], "mount -t tmpfs -o size=16m tmpfs /mnt", name);
+    }
+    let mut node = Node::new_on(Path::new("/mnt"), "a");
+    node.up();
+    let large = |id: u32| json!({"key": KEY, "checkpoints": [{"id": id.to_string(), "data": "AAAA".repeat(10_000)}]});
+    for id in 0..130 {
+        call(&node, "write", large(id));
+    }
+    let mut filler = fs::File::create("/mnt/filler").unwrap();
+    let mut erase_on_full_disk = |operation: &str, request: Value| {
+        while filler.write_all(&[0; 4096]).is_ok() {}
+        assert_eq!(node.http().post("threads/write", &large(999)).0, 500);
+        assert_eq!(node.http().request("GET", "/readyz", "").unwrap().0, 503);
+        assert!(doctor_reports(&node, "threads cannot be saved"));
+        call(&node, operation, request);
+        assert!(!doctor_reports(&node, "threads cannot be saved"));
+    };
+    let older: Vec<Value> = (0..100).map(|id| json!({"id": id.to_string()})).collect();
+    erase_on_full_disk("write", json!({"key": KEY, "drop": older}));
+    assert_eq!(ids(&call(&node, "read", json!({"key": KEY, "limit": 100}))).len(), 30);
+    // Another thread, so that its deletion leaves room for a new reserve.
+    for id in 0..60 {
+        let mut request = large(id);
+        request["key"] = json!("other");
+        call(&node, "write", request);
+    }
+    // A disk that an earlier release has filled has no reserve.
+    fs::remove_file(node.data().join("threads/reserve.tmp")).unwrap();
+    erase_on_full_disk("delete", json!({"key": "other"}));
+    call(&node, "write", large(999));
+    assert_eq!(call(&node, "list", json!({}))["total"], 1);
 }

@@ -37,6 +37,9 @@ pub(crate) struct NewCheckpoint {
     /// Up to 32 KiB, in base64. It is stored and copied without redaction.
     #[serde(default)]
     pub data: String,
+    /// Orders it before the namespace's latest checkpoint, which stays the latest.
+    #[serde(default)]
+    pub fork: bool,
 }
 
 /// A batch of pending writes to store.
@@ -168,6 +171,16 @@ pub(crate) struct StoredCheckpoint {
     pub writes: Vec<StoredWrites>,
 }
 
+/// What damage to its file has cost a thread.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ThreadLoss {
+    /// Entries before the latest checkpoint.
+    History,
+    /// The newest entries, so that the thread has fallen back to an earlier state.
+    Latest,
+}
+
 /// Response of `threads/read`.
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub(crate) struct ThreadPage {
@@ -185,6 +198,8 @@ pub(crate) struct ThreadPage {
     pub chunks: Vec<ThreadChunk>,
     /// Whether a member did not answer, has entries that did not arrive in time, or a damaged part was dropped.
     pub incomplete: bool,
+    /// Set until the entries that were lost to damage are back.
+    pub lost: Option<ThreadLoss>,
     /// Whether a state log with this key exists, from which a client may import checkpoints.
     pub state_log: bool,
 }

@@ -4,12 +4,17 @@
 
 mod cache;
 mod catalogue;
+mod disk;
+mod health;
+mod inventory;
 mod log;
+mod loss;
 mod records;
 mod replica;
 mod scan;
 
 use std::{
+    io,
     path::{Path, PathBuf},
     sync::Arc,
     time::Instant,
@@ -23,9 +28,14 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
-use self::{cache::Cache, catalogue::Catalogue};
+use self::{
+    cache::Cache,
+    catalogue::{Catalogue, Fault},
+    disk::Disk,
+};
 pub(crate) use self::{
     catalogue::{Listing, Totals},
+    health::{ThreadDamage, verify_files},
     log::{LogError, ThreadLog},
     replica::LastEntry,
     scan::keep_erasures,
@@ -71,6 +81,7 @@ impl ThreadId {
 pub(crate) struct ThreadStore {
     dir: PathBuf,
     me: AuthorId,
+    disk: Arc<Disk>,
     locks: Vec<Mutex<()>>,
     cache: Mutex<Cache>,
     catalogue: Mutex<Catalogue>,
@@ -90,12 +101,16 @@ pub(crate) struct Locked<'a> {
 impl ThreadStore {
     /// Threads can be read and written at once. The catalogue fills in the background.
     pub fn open(home: &Path, me: AuthorId) -> Arc<Self> {
+        let dir = home.join(DIR);
+        let expected =
+            inventory::take(&dir).inspect_err(|error| tracing::warn!(%error, "cannot read the threads' inventory"));
         let store = Arc::new(Self {
-            dir: home.join(DIR),
+            disk: Arc::new(Disk::new(dir.clone())),
+            dir,
             me,
             locks: (0..LOCKS).map(|_| Mutex::new(())).collect(),
             cache: Mutex::default(),
-            catalogue: Mutex::default(),
+            catalogue: Mutex::new(Catalogue::expecting(expected.unwrap_or_default())),
             catalogue_changed: Condvar::new(),
             has_changes: Notify::new(),
         });
@@ -143,9 +158,15 @@ impl ThreadStore {
         self.catalogue.lock().totals(space)
     }
 
-    /// The number of files in which damage was found since the start.
-    pub fn damaged(&self) -> usize {
-        self.catalogue.lock().damaged.len()
+    /// Lets the next start notice files that are truncated or missing. Threads may still grow afterwards.
+    pub fn save_inventory(&self) -> io::Result<()> {
+        let mut catalogue = self.catalogue.lock();
+        let threads = catalogue.inventory();
+        if threads.is_empty() {
+            return Ok(());
+        }
+        catalogue.is_inventory_saved = true;
+        inventory::write(&self.dir, &threads)
     }
 
     pub fn summaries(&self, bank: BankId) -> Vec<(ThreadKey, Summary)> {
@@ -164,8 +185,31 @@ impl ThreadStore {
         !self.catalogue_changed.wait_while_until(&mut self.catalogue.lock(), is_unchanged, deadline).timed_out()
     }
 
+    fn load(&self, id: &ThreadId) -> Result<ThreadLog, LogError> {
+        let known = self.catalogue.lock().known(id);
+        ThreadLog::empty(id.path_in(&self.dir), id.clone(), self.me, Arc::clone(&self.disk)).load(known)
+    }
+
+    fn note_health(&self, id: &ThreadId, log: &ThreadLog) {
+        let mut catalogue = self.catalogue.lock();
+        if log.loss().is_some() {
+            catalogue.faults.insert(log.path().to_owned(), Fault::Loss(id.clone()));
+        } else {
+            catalogue.faults.remove(log.path());
+        }
+    }
+
     fn note(&self, id: &ThreadId, listing: Listing) {
-        if self.catalogue.lock().set(id, listing) {
+        let mut catalogue = self.catalogue.lock();
+        if catalogue.set(id, listing) {
+            // The next start must not miss a file that was removed on purpose.
+            if listing.bytes == 0
+                && catalogue.is_inventory_saved
+                && let Err(error) = inventory::discard(&self.dir)
+            {
+                tracing::warn!(%error, "cannot remove the threads' outdated inventory");
+            }
+            drop(catalogue);
             self.catalogue_changed.notify_all();
             if id.space.is_shared {
                 self.has_changes.notify_one();
@@ -186,23 +230,25 @@ impl Locked<'_> {
         let cached = store.cache.lock().take(&id);
         let mut log = match cached {
             Some(log) => log,
-            None => ThreadLog::load(id.path_in(&store.dir), id.clone(), store.me)?,
+            None => store.load(&id)?,
         };
-        if log.was_damaged {
-            store.catalogue.lock().damaged.insert(id.path_in(&store.dir));
-        }
+        log.review_loss();
         let result = work(&mut log);
         if log.is_stale() {
             // Loading repairs the file. If that fails too, the next use reports it.
             drop(log);
-            let Ok(reloaded) = ThreadLog::load(id.path_in(&store.dir), id.clone(), store.me) else { return result };
+            let Ok(reloaded) = store.load(&id) else { return result };
             log = reloaded;
         }
+        store.note_health(&id, &log);
         store.note(&id, log.listing());
-        if !log.index().is_empty() || log.was_damaged {
+        if !log.index().is_empty() || log.loss().is_some() {
             log.close();
             store.cache.lock().put(id, log);
         }
         result
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -17,7 +17,7 @@ use folklore_store::bank::BankInfo;
 
 use super::runs::{StateLogs, States};
 use crate::{
-    api::{Answer, ApiError},
+    api::{Answer, ApiError, ThreadLoss},
     banks::{
         engine::local_bank::is_local,
         service::Banks,
@@ -58,7 +58,12 @@ impl Threads {
 
     /// Where the thread is, or would begin. One that was kept on this node stays there until a write shares it.
     fn locate(&self, locked: &Locked<'_>, target: &Target) -> Answer<Space> {
-        let has_content = |space| locked.with(space, |log| Ok::<_, LogError>(log.index().has_content()));
+        // A thread that has lost all its entries must not pass for a new one.
+        let has_content = |space| {
+            locked.with(space, |log| {
+                Ok::<_, LogError>(log.index().has_content() || log.loss() == Some(ThreadLoss::Latest))
+            })
+        };
         let local = Space::local(target.bank.id);
         let shared = Space::shared(target.bank.id);
         if !can_share(&target.bank) || has_content(local)? {

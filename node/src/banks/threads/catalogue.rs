@@ -27,6 +27,20 @@ pub(crate) struct Listing {
     pub bytes: u64,
 }
 
+impl Listing {
+    /// Grows with every entry that a thread gets, tombstones included.
+    pub(super) fn progress(&self) -> (u32, u32, u32) {
+        (self.summary.generation, self.summary.dropped, self.summary.entries)
+    }
+}
+
+/// What is wrong with a file.
+#[derive(Debug, Clone)]
+pub(super) enum Fault {
+    Loss(ThreadId),
+    Unreadable(String),
+}
+
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Totals {
     /// Without the deleted ones.
@@ -47,12 +61,39 @@ pub(super) struct Catalogue {
     spaces: BTreeMap<Space, SpaceCatalogue>,
     changed: BTreeMap<BankId, BTreeMap<ThreadKey, Summary>>,
     pub is_scanned: bool,
-    pub damaged: BTreeSet<PathBuf>,
+    pub faults: BTreeMap<PathBuf, Fault>,
+    /// The threads of the last stop's inventory whose files have not been seen yet.
+    pub expected: BTreeMap<ThreadId, Listing>,
+    pub is_inventory_saved: bool,
 }
 
 impl Catalogue {
+    pub fn expecting(expected: BTreeMap<ThreadId, Listing>) -> Self {
+        Self { expected, ..Self::default() }
+    }
+
+    /// The last state that the thread's file is known to have had.
+    pub fn known(&self, id: &ThreadId) -> Option<Listing> {
+        self.get(id.space, &id.key).or_else(|| self.expected.get(id).copied())
+    }
+
+    /// Every thread that should have a file.
+    pub fn inventory(&self) -> Vec<(ThreadId, Listing)> {
+        let mut threads = Vec::from_iter(self.expected.clone());
+        for &space in self.spaces.keys() {
+            threads.extend(self.all(space).map(|(key, listing)| (ThreadId { space, key: key.clone() }, *listing)));
+        }
+        threads
+    }
+
+    /// The size of the largest file.
+    pub fn largest_bytes(&self) -> Option<u64> {
+        self.spaces.values().flat_map(|space| space.listings.values()).map(|listing| listing.bytes).max()
+    }
+
     /// Returns whether anything changed. A listing without bytes removes the thread.
     pub fn set(&mut self, id: &ThreadId, listing: Listing) -> bool {
+        self.expected.remove(id);
         let old = self.get(id.space, &id.key).unwrap_or_default();
         if old == listing {
             return false;

@@ -1,10 +1,13 @@
 //! One thread's file and its index. Items are appended, and a tombstone has the file rewritten at once.
 
+mod load;
+
 use std::{
     cell::{Cell, OnceCell},
     fs::{self, File},
     io::{self, BufWriter, Write},
     path::{Path, PathBuf},
+    sync::Arc,
     time::SystemTime,
 };
 
@@ -16,20 +19,30 @@ use folklore_protocol::{
 
 use super::{
     Listing, ThreadId,
-    records::{self, Kind, Place, Records},
+    disk::{self, Disk},
+    loss::{DatedEntry, Loss, marker_of},
+    records::{self, Kind, Place},
 };
-use crate::api::ApiError;
+use crate::api::{ApiError, ThreadLoss};
 
 const FORMAT: u8 = 1;
+/// A file takes at least a multiple of this.
+const SECTOR_BYTES: u64 = 512;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LogError {
-    #[error("cannot use the thread's file: {0}; check the disk, and run 'folklore doctor'")]
+    #[error("cannot use the thread's file: {0}; {remedy}", remedy = disk::remedy(.0))]
     Io(#[from] io::Error),
     #[error("the thread's file is damaged: try again, to get the parts that are intact or that members have")]
     Damaged,
     #[error("the thread's file has format {0}, and this build reads format {FORMAT}: upgrade Folklore")]
     NewerFormat(u8),
+}
+
+impl LogError {
+    fn is_disk_full(&self) -> bool {
+        matches!(self, Self::Io(error) if disk::is_full(error))
+    }
 }
 
 impl From<LogError> for ApiError {
@@ -51,106 +64,105 @@ pub(crate) struct ThreadLog {
     path: PathBuf,
     id: ThreadId,
     me: AuthorId,
+    disk: Arc<Disk>,
     index: ThreadIndex,
     /// By position in the index.
     places: Vec<Place>,
+    entries: Vec<DatedEntry>,
     bytes: u64,
     has_own_entry: bool,
     /// Open only while the log is in use, because far more logs are cached than a process may open.
     file: OnceCell<File>,
     /// After an error, the index may differ from the file.
     is_stale: Cell<bool>,
-    /// Loading has dropped a damaged part.
-    pub was_damaged: bool,
+    loss: Option<Loss>,
+    /// The file still has damaged parts, and the loss may have no marker yet.
+    needs_repair: bool,
 }
 
 impl ThreadLog {
-    fn empty(path: PathBuf, id: ThreadId, me: AuthorId) -> Self {
+    pub(super) fn empty(path: PathBuf, id: ThreadId, me: AuthorId, disk: Arc<Disk>) -> Self {
         Self {
             path,
             id,
             me,
+            disk,
             index: ThreadIndex::default(),
             places: Vec::new(),
+            entries: Vec::new(),
             bytes: 0,
             has_own_entry: false,
             file: OnceCell::new(),
             is_stale: Cell::new(false),
-            was_damaged: false,
+            loss: None,
+            needs_repair: false,
         }
     }
 
     fn cleared(&self) -> Self {
-        Self::empty(self.path.clone(), self.id.clone(), self.me)
-    }
-
-    /// Reads and checks the whole file. A write that a crash has cut off is undone, and damaged items are dropped.
-    pub(super) fn load(path: PathBuf, id: ThreadId, me: AuthorId) -> Result<Self, LogError> {
-        let mut log = Self::empty(path, id, me);
-        let file = match open(&log.path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(log),
-            file => file?,
-        };
-        let len = file.metadata()?.len();
-        let mut records = Records::new(&file, len);
-        let mut is_damaged = false;
-        while let Some((place, id)) = records.next_record()? {
-            is_damaged |= records.has_skipped;
-            is_damaged |= !log.load_record(place, id, &records.payload, is_damaged)?;
-        }
-        if is_damaged || records.has_skipped {
-            tracing::error!(path = %log.path.display(), "dropping the damaged parts of a thread; members may have them");
-            drop(records);
-            drop(file);
-            log.rewrite((0..log.index.len()).collect(), Vec::new())?;
-            log.was_damaged = true;
-        } else if log.bytes == 0 {
-            drop(records);
-            drop(file);
-            log.erase()?;
-        } else if log.bytes < len {
-            file.set_len(log.bytes)?;
-            return Self::load(log.path, log.id, me);
-        }
-        Ok(log)
-    }
-
-    /// Returns false if the record cannot be used. After damage, an item may lack its chunks, or be a part of another
-    /// item's data that looks like a record.
-    fn load_record(&mut self, place: Place, id: ItemId, payload: &[u8], is_suspect: bool) -> Result<bool, LogError> {
-        match place.kind {
-            Kind::Header if place.offset > 0 => return Ok(false),
-            Kind::Header => return Ok(parse_header(payload)?.as_ref() == Some(&self.id)),
-            Kind::Commit => self.bytes = place.end(),
-            Kind::Leaf | Kind::Branch if !is_suspect => {
-                self.index.add_chunk(id);
-                self.places.push(place);
-            }
-            Kind::Leaf | Kind::Branch | Kind::Entry => {
-                let Some(item) = records::decode::<ThreadItem>(payload) else { return Ok(false) };
-                if is_suspect && !self.is_sound(id, &item) {
-                    return Ok(false);
-                }
-                self.add(place, id, &item);
-            }
-        }
-        Ok(true)
-    }
-
-    fn is_sound(&self, id: ItemId, item: &ThreadItem) -> bool {
-        let (bank, key) = self.name();
-        let is_authentic = match item {
-            ThreadItem::Entry(entry) => entry.is_authentic(bank, key),
-            _ => true,
-        };
-        let is_new = item.id(bank, key) == id && self.index.position(&id).is_none();
-        is_authentic && is_new && item.refs().iter().all(|id| self.index.has_chunk(id))
+        Self { loss: self.loss, ..Self::empty(self.path.clone(), self.id.clone(), self.me, Arc::clone(&self.disk)) }
     }
 
     fn add(&mut self, place: Place, id: ItemId, item: &ThreadItem) {
         self.index.add(id, item);
         self.places.push(place);
-        self.has_own_entry |= matches!(item, ThreadItem::Entry(entry) if entry.author == self.me);
+        if let ThreadItem::Entry(entry) = item {
+            self.entries.push(DatedEntry { id, at_ms: entry.at_ms });
+            self.has_own_entry |= entry.author == self.me;
+        }
+    }
+
+    /// What damage has cost the thread, until that is mended.
+    pub fn loss(&self) -> Option<ThreadLoss> {
+        self.loss.map(|loss| if loss.affects_latest(&self.index) { ThreadLoss::Latest } else { ThreadLoss::History })
+    }
+
+    /// Forgets a loss that is mended, or whose marker the operator has removed.
+    pub(super) fn review_loss(&mut self) {
+        let Some(loss) = self.loss else { return };
+        if self.needs_repair {
+            return;
+        }
+        let is_accepted = matches!(marker_of(&self.path).try_exists(), Ok(false));
+        if is_accepted || loss.is_mended(&self.index, &self.entries) {
+            self.forget_loss();
+        }
+    }
+
+    /// A marker that cannot be removed stays reported.
+    fn forget_loss(&mut self) {
+        if self.loss.is_some() && records::remove_file(&marker_of(&self.path)).is_ok() {
+            self.loss = None;
+        }
+    }
+
+    /// Rewrites the file without its damaged parts. The marker comes first, because the new file shows no damage.
+    fn repair(&mut self) -> Result<(), LogError> {
+        let all: Vec<u32> = (0..self.index.len()).collect();
+        self.with_room(|log| {
+            if let Some(loss) = log.loss {
+                create_parent(&log.path)?;
+                loss.write(&log.path)?;
+            }
+            log.rewrite(&all, &[])
+        })
+    }
+
+    /// Repeats `rewrite` in the reserved room if the disk is full.
+    fn with_room(&mut self, rewrite: impl Fn(&mut Self) -> Result<(), LogError>) -> Result<(), LogError> {
+        let disk = Arc::clone(&self.disk);
+        let mut result = rewrite(self);
+        if result.as_ref().is_err_and(LogError::is_disk_full) {
+            result = disk.with_reserve_freed(|| rewrite(self));
+        }
+        if matches!(result, Err(LogError::Io(_))) {
+            disk.note_failure(&self.path, 0);
+        }
+        result
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
     }
 
     pub fn name(&self) -> (&BankId, &ThreadKey) {
@@ -226,6 +238,9 @@ impl ThreadLog {
     /// Durably applies what the index has planned. After an error, all of it is stored or nothing.
     pub fn commit(&mut self, merge: Merge) -> Result<(), LogError> {
         let Merge { mut items, starts_over, sweep, .. } = merge;
+        if self.needs_repair && !starts_over {
+            self.repair()?;
+        }
         let old = if starts_over { 0 } else { self.index.len() };
         let result = match sweep {
             Some(mut sweep) => {
@@ -240,13 +255,18 @@ impl ThreadLog {
                     }
                 }
                 kept.reverse();
-                self.rewrite(kept, items)
+                self.with_room(|log| log.rewrite(&kept, &items))
             }
-            None if starts_over => self.rewrite(Vec::new(), items),
+            None if starts_over => self.start_over(&items),
             None if items.is_empty() => Ok(()),
-            None => self.append(items),
+            None => self.append(&items),
         };
-        result.inspect_err(|_| self.is_stale.set(true))
+        result.inspect_err(|_| self.is_stale.set(true))?;
+        if starts_over {
+            self.forget_loss();
+        }
+        self.review_loss();
+        Ok(())
     }
 
     /// Makes sure that what the log has is on disk. A killed process may have written it without a sync.
@@ -258,21 +278,38 @@ impl ThreadLog {
         Ok(())
     }
 
-    fn append(&mut self, items: Vec<(ItemId, ThreadItem)>) -> Result<(), LogError> {
-        let start = self.bytes;
+    /// Indexes the items, and returns the bytes that belong at the end of the file.
+    fn encode_batch(&mut self, items: &[(ItemId, ThreadItem)]) -> io::Result<Vec<u8>> {
         let mut batch = Vec::new();
+        if self.bytes == 0 {
+            self.write_header(&mut batch)?;
+        }
+        for (id, item) in items {
+            self.write_item(&mut batch, *id, item)?;
+        }
+        self.write_commit(&mut batch)?;
+        Ok(batch)
+    }
+
+    fn append(&mut self, items: &[(ItemId, ThreadItem)]) -> Result<(), LogError> {
+        let start = self.bytes;
+        let batch = self.encode_batch(items)?;
+        let result = self.write_batch(&batch, start);
+        if result.is_err() {
+            self.disk.note_failure(&self.path, batch.len() as u64 + self.disk.shortfall(self.bytes));
+        }
+        result
+    }
+
+    fn write_batch(&mut self, batch: &[u8], start: u64) -> Result<(), LogError> {
         if start == 0 {
             create_parent(&self.path)?;
             let file = private::options().read(true).write(true).create(true).truncate(true).open(&self.path)?;
             self.file = OnceCell::from(file);
-            self.write_header(&mut batch)?;
         }
-        for (id, item) in &items {
-            self.write_item(&mut batch, *id, item)?;
-        }
-        self.write_commit(&mut batch)?;
+        self.disk.reserve(self.bytes)?;
         let file = self.file()?;
-        if let Err(error) = file.write_all_at(&batch, start).and_then(|()| file.sync_data()) {
+        if let Err(error) = file.write_all_at(batch, start).and_then(|()| file.sync_data()) {
             // If this fails too, a batch that has reached the disk whole counts as written.
             file.set_len(start).ok();
             return Err(error.into());
@@ -283,37 +320,57 @@ impl ThreadLog {
         Ok(())
     }
 
+    /// Replaces the file by a later generation. On a full disk without a reserve, that reuses the file's own blocks.
+    fn start_over(&mut self, items: &[(ItemId, ThreadItem)]) -> Result<(), LogError> {
+        let result = self.with_room(|log| log.rewrite(&[], items));
+        if !result.as_ref().is_err_and(LogError::is_disk_full) {
+            return result;
+        }
+        let mut fresh = self.cleared();
+        let batch = fresh.encode_batch(items)?;
+        if fresh.bytes > self.bytes.next_multiple_of(SECTOR_BYTES) {
+            return result;
+        }
+        *self = fresh;
+        let file = self.file()?;
+        // In this order, a crash cannot leave deleted entries behind the tombstone.
+        file.set_len(self.bytes)?;
+        file.sync_all()?;
+        file.write_all_at(&batch, 0)?;
+        Ok(file.sync_data()?)
+    }
+
     /// Replaces the file by one with the items at the positions `kept`, followed by `new`.
-    fn rewrite(&mut self, kept: Vec<u32>, new: Vec<(ItemId, ThreadItem)>) -> Result<(), LogError> {
+    fn rewrite(&mut self, kept: &[u32], new: &[(ItemId, ThreadItem)]) -> Result<(), LogError> {
         create_parent(&self.path)?;
         let staged = Replacement::via(&self.path.with_extension("tmp"), &self.path)?;
         let mut fresh = self.cleared();
         let mut out = BufWriter::new(staged.file());
         fresh.write_header(&mut out)?;
         let ids: Vec<ItemId> = self.index.ids_from(0).collect();
-        for position in kept {
+        for &position in kept {
             fresh.write_item(&mut out, ids[position as usize], &self.read(position)?)?;
         }
-        for (id, item) in &new {
+        for (id, item) in new {
             fresh.write_item(&mut out, *id, item)?;
         }
         fresh.write_commit(&mut out)?;
         out.flush()?;
         drop(out);
         self.close();
-        staged.commit()?;
+        staged.file().sync_all()?;
+        staged.commit_unsynced()?;
         *self = fresh;
-        Ok(())
+        // The positions in `kept` no longer hold, so this error must not pass for a full disk and cause a retry.
+        Ok(file::sync_parent(&self.path).map_err(io::Error::other)?)
     }
 
     /// Removes the file, and leaves no tombstone.
     pub fn erase(&mut self) -> Result<(), LogError> {
         *self = self.cleared();
-        let result = match fs::remove_file(&self.path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed.and_then(|()| file::sync_parent(&self.path)),
-        };
-        Ok(result.inspect_err(|_| self.is_stale.set(true))?)
+        records::remove_file(&self.path).inspect_err(|_| self.is_stale.set(true))?;
+        self.forget_loss();
+        Ok(())
     }
 
     fn write_record(&mut self, out: &mut impl Write, kind: Kind, id: ItemId, payload: &[u8]) -> io::Result<Place> {

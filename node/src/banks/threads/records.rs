@@ -4,11 +4,12 @@
 //! these 25 bytes (4), and the payload. Numbers are little endian.
 
 use std::{
-    fs::File,
+    fs::{self, File},
     io::{self, BufReader, Read},
+    path::Path,
 };
 
-use folklore_os::file::FileExt;
+use folklore_os::file::{self, FileExt};
 use folklore_protocol::{canonical, thread::ItemId};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -18,7 +19,7 @@ const HEAD_BYTES: usize = 29;
 pub(super) const MAX_PAYLOAD_BYTES: usize = 64 * 1024;
 /// A commit is padded to a fixed size, so that the last one can be read without the rest of the file.
 const COMMIT_PAYLOAD_BYTES: usize = 48;
-const COMMIT_BYTES: usize = HEAD_BYTES + COMMIT_PAYLOAD_BYTES;
+pub(super) const COMMIT_BYTES: usize = HEAD_BYTES + COMMIT_PAYLOAD_BYTES;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -95,6 +96,10 @@ pub(super) fn commit_payload(listing: &Listing) -> Vec<u8> {
     payload
 }
 
+pub(super) fn parse_commit(payload: &[u8]) -> Option<Listing> {
+    decode(payload.get(1..=usize::from(*payload.first()?))?)
+}
+
 /// The payload of the record at `place`, or `None` if it is damaged.
 pub(super) fn read(file: &File, place: Place) -> io::Result<Option<Vec<u8>>> {
     let mut bytes = vec![0; HEAD_BYTES + place.payload_bytes as usize];
@@ -126,7 +131,7 @@ pub(super) fn last_commit(file: &File) -> io::Result<Option<Listing>> {
     let bytes = file.metadata()?.len();
     let Some(offset) = bytes.checked_sub(COMMIT_BYTES as u64) else { return Ok(None) };
     let payload = read(file, Place { kind: Kind::Commit, offset, payload_bytes: COMMIT_PAYLOAD_BYTES as u32 })?;
-    let listing = payload.and_then(|payload| decode::<Listing>(payload.get(1..=usize::from(*payload.first()?))?));
+    let listing = payload.and_then(|payload| parse_commit(&payload));
     Ok(listing.map(|listing| Listing { bytes, ..listing }))
 }
 
@@ -169,5 +174,13 @@ impl<'a> Records<'a> {
             self.has_skipped = true;
         }
         Ok(None)
+    }
+}
+
+/// Durably removes a file, if it exists.
+pub(super) fn remove_file(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.and_then(|()| file::sync_parent(path)),
     }
 }

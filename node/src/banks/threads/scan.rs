@@ -1,6 +1,7 @@
 //! Fills the catalogue after a start, from the first and the last record of each file.
 
 use std::{
+    collections::BTreeSet,
     fs::{self, File},
     io,
     path::{Path, PathBuf},
@@ -10,7 +11,13 @@ use std::{
 
 use walkdir::WalkDir;
 
-use super::{DIR, Listing, LogError, ThreadId, ThreadStore, log::parse_header, records};
+use super::{
+    DIR, Listing, LogError, ThreadId, ThreadStore,
+    catalogue::Fault,
+    log::parse_header,
+    loss::{MARKER_EXTENSION, marker_of},
+    records,
+};
 
 /// Threads with this many entries are indexed ahead, most recent first, so that their first read does not wait for it.
 const LONG_THREAD_ENTRIES: u32 = 500;
@@ -26,7 +33,7 @@ pub(super) fn start(store: &Arc<ThreadStore>) {
     }
 }
 
-fn files(dir: &Path) -> impl Iterator<Item = Result<PathBuf, walkdir::Error>> + use<> {
+pub(super) fn files(dir: &Path) -> impl Iterator<Item = Result<PathBuf, walkdir::Error>> + use<> {
     let is_missing = |error: &walkdir::Error| error.io_error().is_some_and(|it| it.kind() == io::ErrorKind::NotFound);
     let entries = WalkDir::new(dir).min_depth(2).max_depth(2).into_iter();
     entries.filter(move |entry| !entry.as_ref().is_err_and(is_missing)).map(|entry| Ok(entry?.into_path()))
@@ -37,28 +44,13 @@ fn scan(dir: &Path, store: &Weak<ThreadStore>, started: SystemTime) -> Option<()
     let mut long = Vec::new();
     for path in files(dir) {
         let store = store.upgrade()?;
-        let (path, found) = match path {
-            Ok(path) => (path.clone(), scan_file(&store, &path, started)),
-            Err(error) => (error.path().unwrap_or(dir).to_owned(), Err(LogError::Io(error.into()))),
-        };
-        match found {
-            Ok(Some((id, listing))) if listing.summary.entries >= LONG_THREAD_ENTRIES => {
-                long.push((listing.updated_ms, id));
-            }
-            Ok(_) => {}
-            Err(LogError::Io(error)) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => {
-                tracing::error!(path = %path.display(), %error, "cannot read a thread");
-                store.catalogue.lock().damaged.insert(path);
-            }
+        if let Some((id, listing)) = visit(&store, path, |path| scan_file(&store, path, started))
+            && listing.summary.entries >= LONG_THREAD_ENTRIES
+        {
+            long.push((listing.updated_ms, id));
         }
     }
-    {
-        let store = store.upgrade()?;
-        store.catalogue.lock().is_scanned = true;
-        store.catalogue_changed.notify_all();
-        store.has_changes.notify_one();
-    }
+    finish(store.upgrade()?.as_ref());
     long.sort();
     for (_, id) in long.into_iter().rev() {
         let store = store.upgrade().filter(|store| !store.cache.lock().is_half_full())?;
@@ -68,27 +60,104 @@ fn scan(dir: &Path, store: &Weak<ThreadStore>, started: SystemTime) -> Option<()
     Some(())
 }
 
+fn finish(store: &ThreadStore) {
+    let unseen: Vec<ThreadId> = store.catalogue.lock().expected.keys().cloned().collect();
+    for id in &unseen {
+        check_thread(store, id);
+    }
+    let largest_bytes = store.catalogue.lock().largest_bytes();
+    if let Some(bytes) = largest_bytes {
+        store.disk.start(bytes);
+    }
+    store.catalogue.lock().is_scanned = true;
+    store.catalogue_changed.notify_all();
+    store.has_changes.notify_one();
+}
+
+/// Calls `read` for a file, and records its failure as a fault.
+fn visit<T>(
+    store: &ThreadStore,
+    path: Result<PathBuf, walkdir::Error>,
+    read: impl FnOnce(&Path) -> Result<Option<T>, LogError>,
+) -> Option<T> {
+    let (path, found) = match path {
+        Ok(path) => (path.clone(), read(&path)),
+        Err(error) => (error.path().unwrap_or(&store.dir).to_owned(), Err(LogError::Io(error.into()))),
+    };
+    let problem = match found {
+        Ok(found) => return found,
+        Err(LogError::Io(error)) if error.kind() == io::ErrorKind::NotFound => return None,
+        Err(LogError::Damaged) => "the file is damaged, and its thread is unknown".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    tracing::error!(path = %path.display(), %problem, "cannot read a thread");
+    store.catalogue.lock().faults.insert(path, Fault::Unreadable(problem));
+    None
+}
+
+/// Reads a thread's whole file, even if its index is cached.
+pub(super) fn check_thread(store: &ThreadStore, id: &ThreadId) {
+    let locked = store.lock(&id.key);
+    store.cache.lock().take(id);
+    visit(store, Ok(id.path_in(&store.dir)), |_| locked.with(id.space, |_| Ok(Some(()))));
+}
+
+/// Reads the files that are not among the `checked` ones.
+pub(super) fn check_other_files(store: &ThreadStore, checked: &BTreeSet<PathBuf>) {
+    store.catalogue.lock().faults.retain(|path, fault| checked.contains(path) || matches!(fault, Fault::Loss(_)));
+    for path in files(&store.dir) {
+        if path.as_ref().is_ok_and(|path| is_temporary(path) || checked.contains(&path.with_extension(""))) {
+            continue;
+        }
+        if let Some(id) = visit(store, path, |path| identify(store, path)) {
+            check_thread(store, &id);
+        }
+    }
+}
+
+fn is_marker(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == MARKER_EXTENSION)
+}
+
+fn is_temporary(path: &Path) -> bool {
+    path.extension().is_some() && !is_marker(path)
+}
+
+/// The thread to which a file or a marker belongs.
+fn identify(store: &ThreadStore, path: &Path) -> Result<Option<ThreadId>, LogError> {
+    if is_marker(path) {
+        let id = identify(store, &path.with_extension("")).ok().flatten();
+        return id.map(Some).ok_or(LogError::Damaged);
+    }
+    let file = File::open(path)?;
+    // A new file is empty for a moment, and stays so after a crash.
+    if file.metadata()?.len() == 0 {
+        return Ok(None);
+    }
+    match records::header(&file)?.map(|payload| parse_header(&payload)).transpose()?.flatten() {
+        Some(id) if id.path_in(&store.dir) == path => Ok(Some(id)),
+        _ => Err(LogError::Damaged),
+    }
+}
+
 fn scan_file(store: &ThreadStore, path: &Path, started: SystemTime) -> Result<Option<(ThreadId, Listing)>, LogError> {
-    let is_old = || Ok::<_, io::Error>(fs::metadata(path)?.modified()? < started);
-    if path.extension().is_some() {
+    if is_temporary(path) {
         // A crash has interrupted a rewrite.
-        if is_old()? {
+        if fs::metadata(path)?.modified()? < started {
             fs::remove_file(path)?;
         }
         return Ok(None);
     }
-    let header = records::header(&File::open(path)?)?;
-    let Some(id) = header.map(|payload| parse_header(&payload)).transpose()?.flatten() else {
-        // A new file is empty for a moment, and stays so after a crash.
-        return if fs::metadata(path)?.len() > 0 && is_old()? { Err(LogError::Damaged) } else { Ok(None) };
-    };
-    if id.path_in(&store.dir) != path {
-        return Err(LogError::Damaged);
+    let Some(id) = identify(store, path)? else { return Ok(None) };
+    if is_marker(path) {
+        check_thread(store, &id);
+        return Ok(None);
     }
     let locked = store.lock(&id.key);
+    let known = store.catalogue.lock().known(&id);
     let listing = match records::last_commit(&File::open(path)?)? {
-        Some(listing) => listing,
-        None => locked.with(id.space, |log| Ok::<_, LogError>(log.listing()))?,
+        Some(listing) if known.is_none_or(|known| known.summary == listing.summary) => listing,
+        _ => locked.with(id.space, |log| Ok::<_, LogError>(log.listing()))?,
     };
     store.note(&id, listing);
     drop(locked);
@@ -107,6 +176,10 @@ pub(crate) fn keep_erasures(replaced: &Path, restored: &Path) -> io::Result<()> 
         if erasures(&current) > erasures(&path).or(Some((0, 0))) {
             fs::copy(&current, &path)?;
             folklore_os::file::sync(&path)?;
+            if marker_of(&current).exists() {
+                fs::copy(marker_of(&current), marker_of(&path))?;
+                folklore_os::file::sync(&marker_of(&path))?;
+            }
         }
     }
     Ok(())

@@ -83,7 +83,9 @@ impl Threads {
     /// The checks of `doctor`. A node without threads has none.
     pub fn checks(&self) -> Answer<Vec<Check>> {
         let mut checks = Vec::from_iter(self.check_state_logs());
-        let Some(store) = self.banks.engine.threads() else { return Ok(checks) };
+        if self.banks.engine.threads().is_none() {
+            return Ok(checks);
+        }
         let mut problems = Vec::new();
         for bank in self.banks.all() {
             let overdue = self.uncopied(&bank)?.overdue;
@@ -100,12 +102,6 @@ impl Threads {
                     brief(&bank.name)
                 ));
             }
-        }
-        if store.damaged() > 0 {
-            problems.push(format!(
-                "{} with a damaged file since the start: members supply what they have, and the log names the files",
-                store.damaged()
-            ));
         }
         let count = self.counts()?.0.count;
         if count > 0 || !problems.is_empty() {

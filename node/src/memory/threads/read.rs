@@ -77,7 +77,9 @@ struct PageReader<'a> {
 
 impl<'a> PageReader<'a> {
     fn new(log: &'a ThreadLog, limit: usize) -> Self {
-        let page = api::ThreadPage { generation: log.generation(), incomplete: log.was_damaged, ..Default::default() };
+        let lost = log.loss();
+        let page =
+            api::ThreadPage { generation: log.generation(), incomplete: lost.is_some(), lost, ..Default::default() };
         Self { log, limit, page, bytes: 0, refs: Vec::new() }
     }
 

@@ -67,7 +67,8 @@ impl Threads {
         let mut has_asked = false;
         while !awaited.is_empty() {
             let bytes = store.lock(key).with(space, |log| {
-                awaited.retain(|entry| !entry.is_known_to(log.index()));
+                // After damage, a member's last entry does not stand for the earlier ones.
+                awaited.retain(|entry| log.loss().is_some() || !entry.is_known_to(log.index()));
                 Ok::<_, LogError>(log.listing().bytes)
             })?;
             if awaited.is_empty() {

@@ -33,6 +33,11 @@ impl Threads {
                 tracing::warn!(%error, "cannot erase the threads that have expired");
             }
         }
+        if let Some(store) = self.banks.engine.threads().cloned()
+            && let Ok(Err(error)) = spawn_blocking(move || store.save_inventory()).await
+        {
+            tracing::warn!(%error, "cannot save the threads' inventory");
+        }
     }
 
     fn keep(&self) -> Option<Duration> {

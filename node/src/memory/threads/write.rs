@@ -1,7 +1,9 @@
 //! Adds entries to a thread, and deletes it.
 
+use std::collections::BTreeMap;
+
 use data_encoding::BASE64;
-use folklore_protocol::thread::{Address, Content, Entry, ItemId, MAX_DROPPED, Payload, ThreadItem};
+use folklore_protocol::thread::{Address, Content, Entry, ItemId, MAX_DROPPED, Payload, ThreadIndex, ThreadItem};
 
 use super::{Target, Threads, invalid, parse_id, parse_ids};
 use crate::{
@@ -19,7 +21,55 @@ const ITEMS_PER_BATCH: usize = 128;
 struct Batch {
     chunks: Vec<(ItemId, ThreadItem)>,
     /// Writes come first, because a checkpoint may build on those of its parent.
-    contents: Vec<Content>,
+    contents: Vec<(Content, Order)>,
+}
+
+/// Where an entry goes in the order of its thread.
+#[derive(Clone, Copy)]
+enum Order {
+    Last,
+    /// After its parent as far as possible, but before the latest checkpoint of its namespace.
+    Fork,
+    At(u64),
+}
+
+/// Gives the entries of one batch their Lamport clocks.
+struct Clocks<'a> {
+    index: &'a ThreadIndex,
+    highest: u64,
+    forks: BTreeMap<Address, u64>,
+}
+
+impl<'a> Clocks<'a> {
+    fn new(index: &'a ThreadIndex) -> Self {
+        Self { index, highest: index.clock(), forks: BTreeMap::new() }
+    }
+
+    fn assign(&mut self, content: &Content, order: Order) -> u64 {
+        let next = self.highest.saturating_add(1);
+        let clock = match order {
+            Order::Last => next,
+            Order::Fork => self.assign_to_fork(content).unwrap_or(next),
+            Order::At(clock) => clock,
+        };
+        self.highest = self.highest.max(clock);
+        clock
+    }
+
+    /// `None` if there is no other checkpoint to stay behind.
+    fn assign_to_fork(&mut self, content: &Content) -> Option<u64> {
+        let Content::Checkpoint { namespace, id, parent, .. } = content else { return None };
+        let address = Address::new(namespace, id);
+        let latest = self.of(self.index.latest(namespace).filter(|latest| *latest != address)?)?;
+        let parent = parent.as_ref().and_then(|parent| self.of(Address::new(namespace, parent)));
+        let clock = parent.unwrap_or(0).saturating_add(1).min(latest.saturating_sub(1));
+        self.forks.insert(address, clock);
+        Some(clock)
+    }
+
+    fn of(&self, address: Address) -> Option<u64> {
+        self.index.rank(&address).map(|(clock, _)| clock).or_else(|| self.forks.get(&address).copied())
+    }
 }
 
 fn payload(refs: &[String], data: &str) -> Answer<Payload> {
@@ -40,26 +90,24 @@ impl Batch {
         }
         for api::NewWrites { namespace, checkpoint, refs, data } in &request.writes {
             let payload = payload(refs, data)?;
-            batch.contents.push(Content::Writes {
-                namespace: namespace.clone(),
-                checkpoint: checkpoint.clone(),
-                payload,
-            });
+            let content = Content::Writes { namespace: namespace.clone(), checkpoint: checkpoint.clone(), payload };
+            batch.contents.push((content, Order::Last));
         }
-        for api::NewCheckpoint { namespace, id, parent, refs, data } in &request.checkpoints {
-            batch.contents.push(Content::Checkpoint {
+        for api::NewCheckpoint { namespace, id, parent, refs, data, fork } in &request.checkpoints {
+            let content = Content::Checkpoint {
                 namespace: namespace.clone(),
                 id: id.clone(),
                 parent: parent.clone(),
                 payload: payload(refs, data)?,
-            });
+            };
+            batch.contents.push((content, if *fork { Order::Fork } else { Order::Last }));
         }
         Ok(batch)
     }
 
     /// Whether the log has all contents already. Of a checkpoint's writes, only the `last` so many are compared.
     fn is_stored_in(&self, log: &ThreadLog, last: usize) -> Result<bool, LogError> {
-        for content in &self.contents {
+        for (content, _) in &self.contents {
             let Some(address) = content.address() else { return Ok(false) };
             let candidates: Vec<ItemId> = match content {
                 Content::Checkpoint { .. } => log.index().checkpoint(&address).into_iter().collect(),
@@ -115,7 +163,9 @@ impl Threads {
         locked.with(space, |log| {
             let mut dropped: Vec<Address> = request.drop.iter().map(|it| Address::new(&it.namespace, &it.id)).collect();
             dropped.retain(|address| !log.index().is_dropped(address));
-            batch.contents.extend(dropped.chunks(MAX_DROPPED).map(|some| Content::Dropped(some.to_vec())));
+            batch
+                .contents
+                .extend(dropped.chunks(MAX_DROPPED).map(|some| (Content::Dropped(some.to_vec()), Order::Last)));
             self.append(log, log.generation(), batch)?;
             Ok(api::ThreadGeneration { generation: log.generation() })
         })
@@ -126,9 +176,9 @@ impl Threads {
         let (bank, key) = log.name();
         let at_ms = self.ingest.now_ms();
         let mut items = batch.chunks;
-        let mut clock = log.index().clock();
-        for content in batch.contents {
-            clock = clock.saturating_add(1);
+        let mut clocks = Clocks::new(log.index());
+        for (content, order) in batch.contents {
+            let clock = clocks.assign(&content, order);
             let entry = Entry::sign(&self.banks.key, (bank, key), generation, clock, at_ms, content);
             let item = ThreadItem::Entry(Box::new(entry));
             items.push((item.id(bank, key), item));
@@ -150,7 +200,14 @@ impl Threads {
     fn share(&self, locked: &Locked<'_>, local: Space) -> Answer<Space> {
         let shared = Space::shared(local.bank);
         let append = |batch| locked.with(shared, |log| self.append(log, log.generation(), batch));
+        let base = locked.with(shared, |log| Ok::<_, LogError>(log.index().clock()))?;
         locked.with(local, |log| {
+            if log.loss().is_some() {
+                let (_, key) = log.name();
+                return Err(ApiError::failed(format!(
+                    "thread '{key}' is damaged and cannot be shared: run 'folklore doctor'"
+                )));
+            }
             let mut batch = Batch::default();
             let mut tombstones = Vec::new();
             for id in log.index().ids_from(0) {
@@ -158,8 +215,8 @@ impl Threads {
                     ThreadItem::Entry(entry) => match entry.content {
                         Content::Deleted => {}
                         // A sweep must not run between a chunk and the entry that needs it.
-                        tombstone @ Content::Dropped(_) => tombstones.push(tombstone),
-                        content => batch.contents.push(content),
+                        tombstone @ Content::Dropped(_) => tombstones.push((tombstone, Order::Last)),
+                        content => batch.contents.push((content, Order::At(base.saturating_add(entry.clock)))),
                     },
                     chunk => batch.chunks.push((id, chunk)),
                 }
@@ -215,12 +272,12 @@ impl Threads {
             locked.with(Space::shared(target.bank.id), |log| self.bury(log))?;
         }
         locked.with(Space::local(target.bank.id), |log| {
-            if target.shares && log.index().is_empty() { Ok(()) } else { self.bury(log) }
+            if target.shares && log.index().is_empty() && log.loss().is_none() { Ok(()) } else { self.bury(log) }
         })
     }
 
     pub(super) fn bury(&self, log: &mut ThreadLog) -> Answer<()> {
-        let batch = Batch { chunks: Vec::new(), contents: vec![Content::Deleted] };
+        let batch = Batch { chunks: Vec::new(), contents: vec![(Content::Deleted, Order::Last)] };
         self.append(log, log.generation().saturating_add(1), batch)
     }
 }
