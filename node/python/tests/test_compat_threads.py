@@ -4,6 +4,7 @@
 """
 
 import base64
+import hashlib
 import json
 import random
 import sys
@@ -159,6 +160,26 @@ def test_history_stays_whole_after_the_first_write(release: Path, start: Callabl
     home = start("writer")
     saver(home, thread).put(recorded[thread][-1]["config"], empty_checkpoint(), {}, {})
     assert history(home, thread)[1:] == recorded[thread]
+
+
+@pytest.mark.parametrize("release", [FIXTURES / "657bd4d"], ids=["657bd4d"])
+def test_late_steps_of_an_old_client_become_a_fork(
+    start: Callable[[str], Path], memory: Memory, caplog: pytest.LogCaptureFixture
+) -> None:
+    """Replays the entries that the release's client wrote, with newer turns in between."""
+    key = "langgraph-" + hashlib.sha256(b"finished").hexdigest()[:32]
+    entries = client(start("writer")).request("state/read", {"bank": "team", "key": key})["entries"]
+    graph = counter(FolkloreSaver(memory))
+    thread = config("finished")
+    version = None
+    for number, data in enumerate(entries):
+        if number == len(entries) // 2:
+            newer = graph.invoke({"goal": 8}, thread)
+        version = memory.request("state/write", {"key": key, "data": data, "version": version})["version"]
+    assert graph.get_state(thread).values == newer
+    assert "kept as a fork" in caplog.text
+    assert [graph.get_state(fork).values["done"] for fork in graph.checkpointer.forks(thread)] == [[0, 1, 2]]
+    assert graph.invoke({"goal": 9}, thread)["done"] == list(range(9))
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
+from langgraph.checkpoint.sqlite import SqliteSaver
 from langgraph.graph import START, StateGraph
 from langgraph.types import Command
 
@@ -71,6 +72,62 @@ def test_reading_between_the_steps_of_a_stream_does_not_stop_it(memory: Memory) 
     for _ in graph.stream({"goal": 10}, THREAD):
         graph.get_state(THREAD)
     assert graph.get_state(THREAD).values["done"] == list(range(10))
+
+
+def invoke_in_a_node(saver: Any, durability: str) -> Any:
+    graph = counter(saver, lambda _: say(chat(saver), "inner"))
+    graph.invoke({"goal": 3}, THREAD, durability=durability)
+    return graph
+
+
+def update_in_a_node(saver: Any, durability: str) -> Any:
+    graph = counter(saver, lambda _: graph.update_state(THREAD, {"payload": "note"}, START))
+    graph.invoke({"goal": 3}, THREAD, durability=durability)
+    return graph
+
+
+def update_during_a_stream(saver: Any, durability: str) -> Any:
+    graph = counter(saver)
+    for _ in graph.stream({"goal": 3}, THREAD, durability=durability):
+        graph.update_state(THREAD, {"payload": "note"}, START)
+    return graph
+
+
+@pytest.mark.parametrize("application", [invoke_in_a_node, update_in_a_node, update_during_a_stream])
+def test_graph_does_not_take_its_thread_from_itself(
+    memory: Memory, caplog: pytest.LogCaptureFixture, application: Callable[[Any, str], Any]
+) -> None:
+    saver = FolkloreSaver(memory)
+    for durability in ("sync", "async", "exit"):
+        with SqliteSaver.from_conn_string(":memory:") as sqlite:
+            expected = application(sqlite, durability).get_state(THREAD).values
+        assert application(saver, durability).get_state(THREAD).values == expected
+        assert saver.forks(THREAD)
+        saver.delete_thread("order-7")
+    assert "while its graph ran" in caplog.text
+
+
+async def test_async_node_invokes_graphs_on_its_own_thread_at_once(memory: Memory) -> None:
+    async def delegate(_: State) -> State:
+        results = await asyncio.gather(*(chat(saver).ainvoke({"done": [text]}, THREAD) for text in "ab"))
+        return {"done": [result["done"][-1] for result in results]}
+
+    saver = FolkloreSaver(memory)
+    graph = StateGraph(State).add_node(delegate).add_edge(START, "delegate").compile(checkpointer=saver)
+    await graph.ainvoke({}, THREAD)
+    assert graph.get_state(THREAD).values["done"] == ["re: a", "re: b"]
+
+
+def test_own_writes_do_not_excuse_a_turn_from_another_agents_update(memory: Memory) -> None:
+    def on_step(_: int) -> None:
+        chat(FolkloreSaver(memory)).update_state(THREAD, {"done": ["rival"]}, START)
+        graph.update_state(THREAD, {"payload": "note"}, START)
+        say(chat(graph.checkpointer), "inner")
+
+    graph = counter(FolkloreSaver(memory), on_step)
+    with pytest.raises(TakenOverError):
+        graph.invoke({"goal": 3}, THREAD, durability="sync")
+    assert graph.get_state(THREAD).values["done"] == ["rival", "inner", "re: inner"]
 
 
 @pytest.mark.parametrize("thread_id", ["order-7", uuid.UUID(int=7)])

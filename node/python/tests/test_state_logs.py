@@ -71,15 +71,24 @@ def test_log_is_copied_at_the_first_write_and_again_when_it_grows(memory: Memory
     save(saver, 3, latest)
     assert payloads(FolkloreSaver(memory), None) == [3, 2, 1]
     older.save(4)
-    assert payloads(FolkloreSaver(memory)) == [4, 3, 2, 1]
-    assert [load(saver, fork) for fork in saver.forks(THREAD)] == [3]
+    assert payloads(FolkloreSaver(memory)) == [3, 4, 2, 1]
+    assert [load(saver, fork) for fork in saver.forks(THREAD)] == [4]
 
     saver.prune(["order-7"])
     older.save(5)
-    assert payloads(saver) == [5, 4]
+    assert payloads(saver) == [3, 5]
     saver.delete_thread("order-7")
     assert payloads(saver, None) == []
     assert entries(memory) == []
+
+
+def test_log_stays_the_latest_while_only_the_older_client_adds_checkpoints(memory: Memory) -> None:
+    older = OlderClient(memory)
+    older.save(1)
+    saver = FolkloreSaver(memory)
+    saver.put_writes(saver.get_tuple(THREAD).config, [("payload", 0)], "task")
+    older.save(2)
+    assert payloads(saver) == [2, 1]
 
 
 def test_reading_does_not_share_a_local_log(memory: Memory, daemon: Daemon, peer: Daemon) -> None:

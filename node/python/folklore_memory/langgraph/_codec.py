@@ -41,12 +41,14 @@ def encode(entry: Entry, cipher: CipherProtocol | None, chunks: ChunkCache, new_
     packed = (pack(entry.header), pack(entry.values()))
     parts = [part if len(part) <= MAX_INLINE_BYTES else chunks.store(part, new_chunks) for part in packed]
     address = entry.header.address
-    item = {
+    item: Json = {
         "namespace": address.namespace,
         "refs": [part for part in parts if isinstance(part, str)],
         "data": base64.b64encode(seal(pack(parts), cipher)).decode(),
     }
     if isinstance(entry, CheckpointEntry):
+        if entry.is_fork:
+            item["fork"] = True
         return item | {"id": address.id, "parent": entry.header.parent_id}
     return item | {"checkpoint": address.id}
 

@@ -61,6 +61,8 @@ class CheckpointEntry(NamedTuple):
     header: CheckpointHeader
     # Loads one value for each channel, which may take a request.
     values: Callable[[], list[Serialized]]
+    # Whether it is to be stored behind its namespace's latest checkpoint.
+    is_fork: bool = False
 
 
 class WritesEntry(NamedTuple):

@@ -43,13 +43,15 @@ from ._entries import (
 )
 from ._listing import listed_threads, newest_first
 from ._serde import deserialize
-from ._thread import MAX_PAGE_CHECKPOINTS, Fence, Query, Thread, Threads
+from ._thread import MAX_PAGE_CHECKPOINTS, Fence, Query, Reading, Thread, Threads
 from ._turns import Turn, Turns
 from ._upgrade import prepare_write, read
 
 # The whole history, for a caller that may not need the values.
 _EVERYTHING = Query(with_values=False, first_page=MAX_PAGE_CHECKPOINTS)
 _DELTA_CHANNELS = "counters_since_delta_snapshot"
+_LOST_LATEST = "its latest steps are lost"
+_LOST_DELTAS = "a DeltaChannel may need the steps that are lost"
 
 logger = logging.getLogger("folklore_memory")
 
@@ -147,7 +149,7 @@ class FolkloreSaver(BaseCheckpointSaver[int]):
                 turn.save(thread, CheckpointEntry(_written_by(header, turn), lambda: values))
                 self._turns.end_update(thread)
             else:
-                thread.write([CheckpointEntry(header, lambda: values)], Fence())
+                self._put_without_read(thread, CheckpointEntry(header, lambda: values))
                 self._turns.end_update(thread)
         return _to_config(header.thread_id, header.address)
 
@@ -180,7 +182,10 @@ class FolkloreSaver(BaseCheckpointSaver[int]):
         with self._threads.using(_thread_id(config)) as thread:
             turn = self._turns.of_invocation(thread, config)
             query = Query(_namespace(config), get_checkpoint_id(config) or None, ancestors=True, refresh=not turn)
-            for child, saved in itertools.pairwise(read(thread, query).checkpoints):
+            reading = read(thread, query)
+            if reading.lost:
+                raise thread.damage_error(_LOST_DELTAS)
+            for child, saved in itertools.pairwise(reading.checkpoints):
                 for write in reversed(saved.writes_behind(child.header)):
                     if write.channel in unseeded:
                         found[write.channel]["writes"].append(self._to_pending(write))
@@ -212,7 +217,7 @@ class FolkloreSaver(BaseCheckpointSaver[int]):
                 if dropped and dropped & self._needed_by(headers, headers.keys() - dropped):
                     thread_id = headers[dropped.pop()].thread_id
                     raise StateError(f"a DeltaChannel of thread {thread_id!r} still needs these runs: use prune()")
-                _drop(thread, tuple(dropped), reading.generation)
+                self._drop(thread, reading, headers, tuple(dropped))
 
     def copy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
         thread_id = str(target_thread_id)
@@ -247,7 +252,7 @@ class FolkloreSaver(BaseCheckpointSaver[int]):
                 headers = {saved.header.address: saved.header for saved in reading.checkpoints}
                 latest = {address.namespace: address for address in reversed(headers)}
                 kept = self._needed_by(headers, latest.values())
-                _drop(thread, [address for address in reversed(headers) if address not in kept], reading.generation)
+                self._drop(thread, reading, headers, [address for address in reversed(headers) if address not in kept])
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         return await asyncio.to_thread(self.get_tuple, config)
@@ -300,17 +305,43 @@ class FolkloreSaver(BaseCheckpointSaver[int]):
 
     def _get_tuple(self, thread: Thread, config: RunnableConfig) -> CheckpointTuple | None:
         namespace = _namespace(config)
-        turn = self._turns.of_invocation(thread, config)
+        invocation = self._turns.of_invocation(thread, config)
+        turn = invocation or self._turns.new_update(thread)
         # A turn asks the other members only at its first read.
-        refresh = not (turn and turn.has_read)
-        query = Query(namespace, get_checkpoint_id(config) or None, refresh=refresh, first_page=1)
-        reading = read(thread, query, will_write=turn is not None)
+        query = Query(namespace, get_checkpoint_id(config) or None, refresh=not turn.has_read, first_page=1)
+        reading = read(thread, query, will_write=invocation is not None)
         saved = next(reading.checkpoints, None)
-        if saved and not turn:
-            turn = self._turns.begin_update(thread, saved.header.address)
-        if turn:
-            turn.observe(namespace, reading)
+        if reading.lost == "latest" and not query.id and not turn.has_read:
+            raise thread.damage_error(_LOST_LATEST)
+        if reading.lost and query.id and not saved:
+            raise thread.damage_error(f"checkpoint {query.id} is not among those that are left")
+        turn.observe(namespace, reading)
+        if saved and not invocation:
+            self._turns.begin_update(thread, saved.header.address, turn)
         return self._to_tuple(saved, turn) if saved else None
+
+    def _put_without_read(self, thread: Thread, entry: CheckpointEntry) -> None:
+        if not self._turns.may_be_running(thread):
+            thread.write([entry], Fence())
+            return
+        # The running graph has to know which checkpoint this one replaces as the latest.
+        namespace = entry.header.address.namespace
+        turn = self._turns.new_update(thread)
+        turn.observe(namespace, read(thread, Query(namespace, refresh=False, with_values=False, first_page=1)))
+        turn.save(thread, entry)
+
+    def _drop(
+        self, thread: Thread, reading: Reading, headers: Mapping[Address, CheckpointHeader], dropped: Sequence[Address]
+    ) -> None:
+        if not dropped:
+            return
+        # Judging by a damaged copy could erase, at every member, checkpoints that the whole thread needs.
+        if reading.lost == "latest":
+            raise thread.damage_error(_LOST_LATEST)
+        if reading.lost and any(_DELTA_CHANNELS in self._load(header.metadata) for header in headers.values()):
+            raise thread.damage_error(_LOST_DELTAS)
+        prepare_write(thread)
+        thread.drop(dropped, reading.generation)
 
     def _list_thread(self, config: RunnableConfig, query: Query, filter: dict[str, Any]) -> Iterator[CheckpointTuple]:
         with self._threads.using(_thread_id(config)) as thread:
@@ -381,12 +412,6 @@ class FolkloreSaver(BaseCheckpointSaver[int]):
 
     def _load(self, value: Serialized) -> Any:
         return deserialize(self.serde, value)
-
-
-def _drop(thread: Thread, addresses: Sequence[Address], generation: int) -> None:
-    if addresses:
-        prepare_write(thread)
-        thread.drop(addresses, generation)
 
 
 def _written_by(header: CheckpointHeader, turn: Turn) -> CheckpointHeader:

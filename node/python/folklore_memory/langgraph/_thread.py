@@ -6,6 +6,7 @@ from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from typing import Literal
 from weakref import WeakValueDictionary
 
 from langgraph.checkpoint.serde.base import CipherProtocol
@@ -54,6 +55,8 @@ class Reading:
     tips: list[str]
     has_state_log: bool
     checkpoints: Iterator[Saved]
+    # What damage to its file has cost the thread.
+    lost: Literal["history", "latest"] | None
 
 
 @dataclass(frozen=True)
@@ -86,7 +89,9 @@ class Thread:
     def read(self, query: Query) -> Reading:
         first, checkpoints = self._read_page(query, query.first_page, cursor=None)
         self.may_have_state_log = first["state_log"]
-        if first["incomplete"]:
+        if lost := first.get("lost"):
+            logger.warning("thread %s has lost steps, because its file was damaged: run 'folklore doctor'", self)
+        elif first["incomplete"]:
             logger.warning("thread %s may be out of date: a member of the bank did not answer in time", self)
 
         def pages() -> Iterator[Saved]:
@@ -98,7 +103,7 @@ class Thread:
                 page, more = self._read_page(query, limit, page["next"])
                 yield from more
 
-        return Reading(first["generation"], first["latest"], first["tips"], first["state_log"], pages())
+        return Reading(first["generation"], first["latest"], first["tips"], first["state_log"], pages(), lost)
 
     def write(self, entries: Sequence[Entry], fence: Fence) -> int:
         """Returns the generation. Raises `TakenOverError`, and stores no entry, if the fence does not hold."""
@@ -117,6 +122,12 @@ class Thread:
         with self._mutex:
             self._forget_chunks()
             self.request("threads/delete")
+
+    def damage_error(self, lost: str) -> StateError:
+        return StateError(
+            f"the file of thread {self} was damaged, and {lost}: "
+            f"run 'folklore doctor' for the ways to mend {self.key}, or to go on with what is left"
+        )
 
     def request(self, route: str, **fields: object) -> Json:
         return self._memory.request(route, {"bank": self._memory.bank, "key": self.key, **fields})

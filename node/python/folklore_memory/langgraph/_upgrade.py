@@ -1,13 +1,14 @@
 """Reads the threads that an older client keeps in state logs, and copies such a log into its thread at the first write.
 
-The log stays, for clients that are not upgraded yet. What they add is copied at the next read.
+The log stays, for clients that are not upgraded yet. What they add is copied at the next read, as a fork if
+the thread has gone on without them.
 """
 
 import logging
 from collections.abc import Iterator
 from dataclasses import replace
 
-from .._errors import RefusedError
+from .._errors import BadRequestError, RefusedError
 from . import _state_log
 from ._entries import NO_WRITER, Address, CheckpointEntry, CheckpointHeader, Entry, Saved, WritesEntry
 from ._thread import MAX_PAGE_CHECKPOINTS, Fence, Query, Reading, Thread
@@ -69,15 +70,48 @@ def _copy(thread: Thread, history: list[Saved], version: str) -> None:
         # The thread has just been deleted.
         return
     present = {saved.header.address: saved for saved in reading.checkpoints}
+    continued = _continued_namespaces(present, history)
     entries: list[Entry] = []
     for saved in history:
         if copy := present.get(saved.header.address):
             entries.extend(batch for batch in saved.batches if not _has_batch(copy, batch))
         else:
-            entries.extend([saved.checkpoint, *saved.batches])
+            is_fork = saved.header.address.namespace in continued
+            entries.extend([saved.checkpoint._replace(is_fork=is_fork), *saved.batches])
     body = ("version", version.encode())
     marker = CheckpointHeader(history[0].header.thread_id, MARKER, None, NO_WRITER, [], body, ("", b""), [])
-    thread.write([*entries, CheckpointEntry(marker, list)], Fence(reading.generation))
+    entries.append(CheckpointEntry(marker, list))
+    if any(isinstance(entry, CheckpointEntry) and entry.is_fork for entry in entries):
+        _write_fork(thread, entries, Fence(reading.generation))
+    else:
+        thread.write(entries, Fence(reading.generation))
+
+
+def _continued_namespaces(present: dict[Address, Saved], history: list[Saved]) -> set[str]:
+    """The namespaces whose latest checkpoint did not come from the log. `present` is newest first."""
+    logged = {saved.header.address for saved in history}
+    latest = {address.namespace: saved.header for address, saved in reversed(present.items())}
+    unlogged = [header for header in latest.values() if header.address not in logged]
+    # The older client may have pruned all that was copied. Only a checkpoint's writer then shows that it is no copy.
+    overlapping = {address.namespace for address in logged.intersection(present)}
+    return {
+        header.address.namespace
+        for header in unlogged
+        if header.writer != NO_WRITER or header.address.namespace in overlapping
+    }
+
+
+def _write_fork(thread: Thread, entries: list[Entry], fence: Fence) -> None:
+    try:
+        thread.write(entries, fence)
+    except BadRequestError as error:
+        # An older daemon could store them only as the latest. They stay in the log.
+        raise RefusedError(f"the daemon cannot keep them as a fork: {error}") from error
+    logger.warning(
+        "an older client has continued thread %s without its newer turns: "
+        "its steps are kept as a fork, which forks() lists; upgrade that client",
+        thread,
+    )
 
 
 def _has_batch(saved: Saved, batch: WritesEntry) -> bool:
