@@ -8,7 +8,7 @@ import pytest
 from langchain.agents import create_agent
 from langchain_core.messages import AIMessage
 
-from daemons import TIMEOUT, wait_for
+from daemons import TIMEOUT, Daemon, wait_for
 from folklore_memory import Memory, RefusedError
 from folklore_memory.langchain import FolkloreMiddleware
 from gateways import chat, gateway, serving
@@ -163,6 +163,46 @@ def test_a_customers_value_in_the_form_of_a_term_stays_out(daemon, author, play,
     assert stored(daemon) == []
     [item] = waiting(daemon)
     assert all(word in private for word in item["private_words"])
+
+
+PATIENTS_PROMPT = "Choose a group. This patient has neuropathy."
+PATIENTS_ANSWER = "With neuropathy, you go to the first group."
+
+
+@pytest.mark.parametrize("is_down_during_call", [False, True])
+def test_a_word_of_a_gateways_lost_system_prompt_stays_out(
+    daemon: Daemon, author: Author, is_down_during_call: bool
+) -> None:
+    author.writes(SECOND, NEEDS_WORD)
+    messages = [{"role": "system", "content": PATIENTS_PROMPT}, {"role": "user", "content": "Which group?"}]
+    with serving() as upstream, gateway(daemon, upstream.url) as url:
+        upstream.respond = lambda handler, _: handler.reply(json.dumps(chat("id", None, PATIENTS_ANSWER)[0]).encode())
+        with httpx.Client(base_url=url, headers={"Folklore-Run": "one"}, timeout=TIMEOUT) as client:
+            if is_down_during_call:
+                daemon.stop()
+            client.post("/v1/chat/completions", json={"model": "m", "messages": messages}).raise_for_status()
+            wait_for(lambda: daemon.has_on_disk(b"Which group?"), "the recorded or queued prompt")
+            if not is_down_during_call:
+                daemon.stop()
+            # In both cases, the gateway starts the daemon again.
+            outcome = {"Folklore-Outcome": "failure"}
+            client.post("/folklore/end", json={"correction": SECOND}, headers=outcome).raise_for_status()
+    settle(daemon)
+    assert stored(daemon) == []
+    assert [item["private_words"] for item in waiting(daemon)] == [["neuropathy"]]
+
+
+def test_a_word_of_a_runs_lost_system_prompt_stays_out(daemon: Daemon, author: Author) -> None:
+    author.writes(SECOND, NEEDS_WORD)
+    with Memory(home=daemon.home) as memory, memory.run("Which group?", system_prompt=PATIENTS_PROMPT) as run:
+        run.step("respond: The first group.", "Are you sure?", think=PATIENTS_ANSWER)
+    daemon.kill()
+    daemon.start()
+    with Memory(home=daemon.home) as memory:
+        memory.correct(run.name, SECOND)
+    settle(daemon)
+    assert stored(daemon) == []
+    assert [item["private_words"] for item in waiting(daemon)] == [["neuropathy"]]
 
 
 def test_the_model_may_do_without_a_word(daemon, author):

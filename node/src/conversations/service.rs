@@ -300,7 +300,7 @@ impl Conversations {
     }
 
     /// Records the spooled events: all of them, or those of the conversation that `next` continues.
-    fn replay(&self, next: Option<&Event>) -> Answer<()> {
+    pub(crate) fn replay(&self, next: Option<&Event>) -> Answer<()> {
         self.replay_events(next, next.is_some_and(|event| event.urgent))
     }
 
@@ -318,7 +318,13 @@ impl Conversations {
                 if self.replaying.lock().contains(path) || !path.exists() {
                     return Ok(None);
                 }
+                let Event { origin, kind, .. } = &spooled.event;
+                let is_new = !journal.session().has_recorded(&spooled.event.id);
                 let mut follow_up = self.record_queued(journal, &spooled)?;
+                // A gateway sends the system prompt with a user's prompt, but never spools it.
+                if is_new && origin.unattended && matches!(kind, Kind::Prompt { .. }) {
+                    self.ingest.note_lost_prompt(self.bank_of(origin));
+                }
                 follow_up.spooled = Some(path.to_owned());
                 self.replaying.lock().insert(path.to_owned());
                 Ok(Some(follow_up))

@@ -44,7 +44,7 @@ use crate::{
         job_plan::{JobPlan, RunFacts, plan_jobs},
         reflections::{Conversation, Reflections},
     },
-    privacy::sanitize::{OperatorText, Redactions, brief, redacted},
+    privacy::sanitize::{OperatorText, Redactions, brief, placeholder, redacted},
     recall::{Recipients, deliveries::Deliveries, kind_of_work::work_tag, results::TrialRun},
     stats::{errors::Source, run_ledger::RunKey},
 };
@@ -108,15 +108,15 @@ impl Runs {
             return Err(ApiError::bad_request("the task is empty: say what is to be done"));
         }
         let shared = shared && !bank.is_public() && !crate::banks::engine::local_bank::is_local(&bank);
-        let mut task = std::mem::take(&mut run.task);
+        let given_task = std::mem::take(&mut run.task);
         let mut redactions = Redactions::default();
         redactions.sanitize_run(&mut run, run::MAX_STEP_TEXT_BYTES);
         if run.task_key.is_empty() {
             // The key outlives the run, and other nodes may learn it.
-            run.task_key = Run::key_from_task(&redacted(&task));
+            run.task_key = Run::key_from_task(&redacted(&given_task));
         }
-        redactions.redact(&mut task, redacted_classes(shared));
-        run.task = task;
+        run.task.clone_from(&given_task);
+        redactions.redact(&mut run.task, redacted_classes(shared));
         // A placeholder may be longer than the secret it replaces.
         run.tidy();
         let name = request.name.unwrap_or_else(|| id.to_string().chars().take(12).collect());
@@ -124,6 +124,7 @@ impl Runs {
         if name.starts_with(STATE_PREFIX) {
             return Err(RunError::BadName(brief(&name)).into());
         }
+        self.note_credentials(&name, &given_task, &run.task)?;
         let (task_key, task, tags) = (run.task_key, run.task, run.tags);
         let new =
             NewRun { id, name, bank: bank.id, shared, task_key, task, domain: run.domain, agent: run.agent, tags };
@@ -170,6 +171,14 @@ impl Runs {
         }
     }
 
+    /// Remembers the credentials that became placeholders in a run's text, because a lesson may repeat one.
+    fn note_credentials(&self, name: &str, given: &str, stored: &str) -> Answer<()> {
+        if placeholder::occurs_in(stored) {
+            self.ingest.values.note_unredacted(name, &run::clean(given))?;
+        }
+        Ok(())
+    }
+
     pub fn step(&self, request: api::StepRequest) -> Answer<api::StepResponse> {
         let lease = self.banks.lease(&request.run)?;
         // An ended run is rejected by the store below.
@@ -179,13 +188,16 @@ impl Runs {
         }
         let shared = info.as_ref().is_some_and(|info| info.shared);
         let mut redactions = Redactions::default();
-        let mut clean = |text: String| {
-            let mut text = run::clean(&text);
+        let mut clean = |text: &str| {
+            let mut text = run::clean(text);
             redactions.redact(&mut text, redacted_classes(shared));
             text
         };
-        let (think, action, observation) = (clean(request.think), clean(request.action), clean(request.observation));
-        let step = Step { think, action, observation };
+        let step = Step {
+            think: clean(&request.think),
+            action: clean(&request.action),
+            observation: clean(&request.observation),
+        };
         if step == Step::default() {
             return Err(ApiError::bad_request("the step is empty: give 'think', 'action' or 'observation'"));
         }
@@ -198,6 +210,12 @@ impl Runs {
             return Err(ApiError::bad_request(
                 "a started mark settles nothing: put 'settles' in the step that determined the earlier results",
             ));
+        }
+        if step.is_call() {
+            self.ingest.values.note_call(&lease.name, &step)?;
+            self.note_credentials(&lease.name, &request.action, &step.action)?;
+        } else {
+            self.note_credentials(&lease.name, &request.observation, &step.observation)?;
         }
         let n = request.n;
         let store = &self.banks.store;

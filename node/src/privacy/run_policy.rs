@@ -104,6 +104,11 @@ impl RunPolicy {
     }
 }
 
+/// The name under which a run was recorded or privately imported.
+pub(crate) fn recorded_name(run: &Run) -> Option<&str> {
+    [true, false].into_iter().find_map(|shared| run.source.strip_prefix(&Run::recorded("", shared)))
+}
+
 /// Whether a run was recorded or privately imported. Any member can fetch the other imports whole.
 fn is_own_work(run: &Run) -> bool {
     run.is_private() || run.source.starts_with(&Run::recorded("", true))

@@ -1,6 +1,9 @@
 //! A file of JSON lines that is appended to, and rewritten when it has grown. An incomplete last line is overwritten.
 
-use std::{fs, path::PathBuf};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -44,9 +47,24 @@ impl LineLog {
 
     /// Replaces the file atomically and durably.
     pub fn replace(&mut self, items: &[impl Serialize]) -> Result<(), FileError> {
+        self.replace_with(items, files::replace)
+    }
+
+    /// Like [`Self::replace`], but leaves the sync to the caller.
+    pub fn replace_unsynced(&mut self, items: &[impl Serialize]) -> Result<(), FileError> {
+        self.replace_with(items, |path, lines| {
+            files::at(path, || files::stage(path, lines)?.commit_unsynced().map(drop))
+        })
+    }
+
+    fn replace_with(
+        &mut self,
+        items: &[impl Serialize],
+        write: impl FnOnce(&Path, &[u8]) -> Result<(), FileError>,
+    ) -> Result<(), FileError> {
         self.bytes = 0;
         let lines = files::at(&self.path, || files::json_lines(items))?;
-        files::replace(&self.path, &lines)?;
+        write(&self.path, &lines)?;
         self.lines = items.len();
         self.bytes = lines.len() as u64;
         Ok(())

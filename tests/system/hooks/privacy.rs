@@ -58,6 +58,67 @@ fn an_agent_cannot_repeat_a_password_from_its_conversation() {
     assert_eq!(lesson["content"], "Seeding works with [REDACTED:db-pw], also as `-p[REDACTED:db-pw]`.");
 }
 
+/// A password that looks like an identifier, so that only its conversation gives it away.
+const PASSWORD: &str = "roachMotel64";
+
+fn login() -> String {
+    format!("cockroach sql --url postgresql://ops:{PASSWORD}@crdb.test:26257/bank")
+}
+
+fn lesson_keeps_password(node: &Node) -> bool {
+    teach_as_agent(node, &format!("ops reaches the bank cluster using {PASSWORD}.")).to_string().contains(PASSWORD)
+}
+
+#[test]
+fn a_password_and_a_failed_login_are_remembered_after_a_crash() {
+    let mut node = Node::started("a");
+    let agent = Conversation::new(&node, "app");
+    let token = "4bf92f3577c14da6b3ce929d0e1e8733";
+    agent.tool(&login(), 0, "done");
+    agent.tool("./upload", 1, "Error: 401 Unauthorized");
+    let retry = agent.tool_event(&format!("./upload {token}"), 0, "done");
+    node.kill();
+    node.up();
+    assert!(!lesson_keeps_password(&node));
+    Conversation::new(&node, "app").send(&retry);
+    teach_as_agent(&node, &format!("The trace id is {token}."));
+    assert!(!home_contains(&node, PASSWORD) && !home_contains(&node, token));
+
+    node.stop();
+    fs::write(node.data().join("redact.allow"), PASSWORD).unwrap();
+    node.up();
+    assert!(lesson_keeps_password(&node), "the user can exempt a remembered value");
+}
+
+#[test]
+fn a_lesson_loses_a_password_whose_step_is_still_in_the_spool() {
+    let node = Node::started("a");
+    let origin = json!({"agent": "claude-code", "session": "one", "project": "app", "bank": null});
+    let action = login().replace(PASSWORD, "redacted_159648226596");
+    let event = json!({"id": "1", "origin": origin, "kind": {"type": "tool", "action": action, "observation": "done"}});
+    let staged = node.scratch().join("event.json");
+    fs::write(&staged, json!({"event": event, "reply_lost": false}).to_string()).unwrap();
+    let spool = node.data().join("hooks/spool");
+    fs::create_dir_all(&spool).unwrap();
+    fs::rename(staged, spool.join("1.json")).unwrap();
+    assert!(!lesson_keeps_password(&node));
+}
+
+#[test]
+fn a_recorded_runs_password_is_remembered_until_the_run_is_dropped() {
+    let mut node = Node::started("a");
+    let run = node.json(["begin", "--name", "tables", "Show the tables"])["run"].take();
+    let action = format!("SEED_PW=sunflower ./seed && {}", login());
+    assert_eq!(node.http().post("step", &json!({"run": run, "n": 1, "action": action, "observation": "ok"})).0, 200);
+    node.kill();
+    node.up();
+    assert!(!lesson_keeps_password(&node) && !home_contains(&node, PASSWORD));
+    assert!(!teach_as_agent(&node, "Seeding works with sunflower.").to_string().contains("sunflower"));
+    assert_eq!(node.http().post("end", &json!({"run": run, "outcome": "success"})).0, 200);
+    node.json(["runs", "drop", "tables"]);
+    assert_eq!(fs::read_to_string(node.data().join("episodes/values.jsonl")).unwrap(), "");
+}
+
 #[test]
 fn calling_a_value_an_id_keeps_it_unless_it_was_given_as_a_credential() {
     let node = Node::started("a");

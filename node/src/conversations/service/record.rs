@@ -21,7 +21,7 @@ use crate::{
         journal::Journal,
         session::{Entry, Offer, PROMPT_ACTION, Session},
     },
-    learning::episodes::{Deferred, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
+    learning::episodes::{Deferred, Episodes, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
     privacy::run_policy::RunPolicy,
     recall::{Audience, kind_of_work::adds_work},
     stats::usage::Row,
@@ -81,6 +81,10 @@ impl Conversations {
             Some(call) => watch.push_parsed(&step, &call.analysis),
             None => watch.push(&step),
         };
+        // This precedes the journal's write, because a recorded event is skipped if it comes again after a crash.
+        if self.ingest.values.note_step(&event.origin.run_id(), &step, watch.previous_error()) {
+            writes.push(Episodes::sync_values);
+        }
         if event.inherited {
             let mut entries = self.entries(session, event, step, None, writes);
             // A branch inherits the briefing of the conversation that it was made from.

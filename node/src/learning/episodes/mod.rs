@@ -175,7 +175,6 @@ impl Episodes {
         let Some(step) = watch.recent().next_back() else { return Ok(None) };
         self.remember(step);
         self.0.approvals.note_command(&step.action)?;
-        self.0.ingest.note_values(step);
         self.count(scene, progress)?;
         if !scene.is_control {
             self.end_notes(scene, &progress.passed)?;
@@ -244,6 +243,9 @@ impl Episodes {
         let Some((last, earlier)) = recent.split_last() else { return Ok(None) };
         earlier.iter().try_for_each(|step| self.count(&scene, &watch.push(step)))?;
         let progress = watch.push(last);
+        if self.0.ingest.values.note_step(conversation, last, watch.previous_error()) {
+            self.sync_values()?;
+        }
         self.stepped(&scene, &watch, &progress, &mut |_, _| ())
     }
 
@@ -314,7 +316,13 @@ impl Episodes {
     }
 
     pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {
-        Ok(self.0.archive.remove_conversation(conversation)?)
+        self.0.archive.remove_conversation(conversation)?;
+        Ok(self.0.ingest.values.erase(conversation)?)
+    }
+
+    /// Makes the values that steps have supplied durable.
+    pub fn sync_values(&self) -> Answer<()> {
+        Ok(self.0.ingest.values.sync()?)
     }
 
     /// Writes the counts of errors, requests and uses.

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use folklore_fixes::{Analysis, EPISODE_STEPS, EpisodeTracker, Progress, same_goal};
+use folklore_fixes::{Analysis, EPISODE_STEPS, EpisodeTracker, ErrorSignature, Progress, same_goal};
 use folklore_store::run::Step;
 
 use crate::learning::ingest::unattended::refused_call;
@@ -48,6 +48,11 @@ impl Watch {
         };
         let was_refused = || refused_call(&Vec::from_iter(self.recent())).is_some();
         !progress.episodes.is_empty() || progress.succeeded && (steps.enumerate().any(is_cured) || was_refused())
+    }
+
+    /// The latest error before the last step.
+    pub fn previous_error(&self) -> Option<&ErrorSignature> {
+        self.steps.iter().rev().skip(1).find_map(|(_, failure)| failure.as_ref()?.error.as_ref())
     }
 
     pub fn step(&self, index: usize) -> Option<&Step> {

@@ -29,6 +29,7 @@ mod streaks;
 mod transcripts;
 pub(crate) mod unattended;
 pub(crate) mod upload;
+mod value_log;
 mod waiting;
 mod writer;
 
@@ -39,7 +40,7 @@ use folklore_store::{
     bank::Batch,
     jobs::{JobId, Settings},
     learn::Draft,
-    run::{MAX_STEP_TEXT_BYTES, Run, Step},
+    run::{MAX_STEP_TEXT_BYTES, Run},
     runs::{RunRow, log::Ending},
 };
 
@@ -71,7 +72,7 @@ use crate::{
     banks::{archive, shards::Shards},
     privacy::{
         readers::public,
-        run_policy::RunPolicy,
+        run_policy::{RunPolicy, recorded_name},
         sanitize::{OperatorText, Redactions, Supplied, is_automatic, restore_proposed},
     },
 };
@@ -109,6 +110,11 @@ impl Ingest {
         let mut supplied = Supplied::default();
         for run in runs {
             supplied.read(self.policy(bank, run).caller, &run.task, &run.steps);
+            if let Some(info) = recorded_name(run).and_then(|name| self.store.run_info(name).ok())
+                && self.may_lack_prompt(bank, info.began_ms)
+            {
+                supplied.assume_prompted(&run.steps);
+            }
         }
         supplied
     }
@@ -158,9 +164,7 @@ impl Ingest {
 
     /// A draft for the readers of `bank`, and all values that it must not repeat there.
     fn for_redaction(&self, bank: &BankId, draft: Draft, mut supplied: Supplied) -> (Draft, Supplied) {
-        // Hooks must not wait while the recent steps are read.
-        let recent = self.recent_values.lock().clone();
-        recent.add_to(&mut supplied);
+        self.values.recent().add_to(&mut supplied);
         let draft = Draft { fields: self.for_readers(bank, draft.fields), ..draft };
         let supplied = self.unknown_to_readers(bank, &draft.fields, supplied);
         (draft, supplied)
@@ -179,16 +183,21 @@ impl Ingest {
 
     /// Remembers the system prompt and the tools of a conversation whose lessons go to `bank`.
     pub fn note_operator(&self, bank: BankId, text: &OperatorText) {
-        self.origins.note_operator(bank, text);
+        self.origins.note_operator(bank, text, self.now_ms());
+    }
+
+    /// Notes that a conversation whose lessons go to `bank` has arrived without its system prompt.
+    pub fn note_lost_prompt(&self, bank: BankId) {
+        self.origins.note_lost_prompt(bank, self.now_ms());
+    }
+
+    /// Whether redaction may lack the system prompt of a run that began at `began_ms`. For a public bank it has none.
+    pub fn may_lack_prompt(&self, bank: &BankId, began_ms: u64) -> bool {
+        self.origins.may_lack_prompt(bank, began_ms) || self.is_public(bank)
     }
 
     pub fn is_public(&self, bank: &BankId) -> bool {
         self.store.banks().iter().any(|info| info.id == *bank && info.is_public())
-    }
-
-    /// Remembers the secrets that a step supplies, so that no agent's lesson repeats them.
-    pub fn note_values(&self, step: &Step) {
-        self.recent_values.lock().note(step);
     }
 
     fn commit_taught(

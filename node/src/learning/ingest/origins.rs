@@ -19,15 +19,38 @@ const SEARCH_LIMIT: Duration = Duration::from_secs(2);
 pub(super) struct Origins {
     projects: ProjectHistory,
     operators: Mutex<BTreeMap<BankId, Arc<Operator>>>,
+    /// System prompts are only in memory, so those from before the daemon's start are lost.
+    started_ms: u64,
+    /// When each bank last lost a system prompt since then.
+    prompt_lost_ms: Mutex<BTreeMap<BankId, u64>>,
 }
 
 impl Origins {
-    pub fn new(home: &Path) -> Self {
-        Self { projects: ProjectHistory::new(home), operators: Mutex::default() }
+    pub fn new(home: &Path, started_ms: u64) -> Self {
+        Self {
+            projects: ProjectHistory::new(home),
+            operators: Mutex::default(),
+            started_ms,
+            prompt_lost_ms: Mutex::default(),
+        }
     }
 
-    pub fn note_operator(&self, bank: BankId, text: &OperatorText) {
-        Arc::make_mut(self.operators.lock().entry(bank).or_default()).note(text);
+    pub fn note_operator(&self, bank: BankId, text: &OperatorText, now_ms: u64) {
+        let mut operators = self.operators.lock();
+        let operator = Arc::make_mut(operators.entry(bank).or_default());
+        if operator.is_full() {
+            self.note_lost_prompt(bank, now_ms);
+        }
+        operator.note(text);
+    }
+
+    pub fn note_lost_prompt(&self, bank: BankId, now_ms: u64) {
+        self.prompt_lost_ms.lock().insert(bank, now_ms);
+    }
+
+    /// Whether the bank's operator may lack the system prompt of a run that began at `began_ms`.
+    pub fn may_lack_prompt(&self, bank: &BankId, began_ms: u64) -> bool {
+        began_ms <= self.prompt_lost_ms.lock().get(bank).copied().unwrap_or(self.started_ms)
     }
 
     pub fn operator(&self, bank: &BankId) -> Option<Arc<Operator>> {
@@ -76,5 +99,27 @@ impl Origins {
                 anchors::record(lesson, &tag, &present, evidence);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn prompts_count_as_lost_after_a_start_and_after_an_eviction() {
+        let home = tempfile::tempdir().unwrap();
+        let origins = Origins::new(home.path(), 10);
+        let bank = BankId([1; 32]);
+        assert!(origins.may_lack_prompt(&bank, 9));
+        assert!(!origins.may_lack_prompt(&bank, 11));
+        let filler = "x".repeat(200);
+        for caller in 0..7 {
+            let lines: Vec<String> = (0..1_000).map(|line| format!("Record {caller} {line} is {filler}.")).collect();
+            origins.note_operator(bank, &OperatorText::new(&lines.join("\n"), std::iter::empty()).unwrap(), 20);
+        }
+        assert!(origins.may_lack_prompt(&bank, 11));
+        assert!(!origins.may_lack_prompt(&bank, 21));
+        assert!(!origins.may_lack_prompt(&BankId([2; 32]), 11));
     }
 }

@@ -19,6 +19,7 @@ use super::{
     provenance_index::ProvenanceIndex,
     signer,
     streaks::Streaks,
+    value_log::ValueLog,
 };
 use crate::{
     banks::{
@@ -27,7 +28,6 @@ use crate::{
     },
     config::home::Home,
     learning::induction::Induction,
-    privacy::sanitize::RecentValues,
     recall::Library,
     stats::{metrics::Metrics, usage::Usage},
 };
@@ -41,7 +41,8 @@ pub(crate) struct Ingest {
     engine: EngineHandle,
     metrics: Arc<Metrics>,
     pub(super) induction: Arc<Induction>,
-    pub(super) recent_values: Arc<Mutex<RecentValues>>,
+    /// The values that recent steps supplied, which no agent's lesson may repeat.
+    pub values: Arc<ValueLog>,
     pub(super) origins: Arc<Origins>,
     pub(super) home: Arc<Path>,
     pub(super) provenance: Arc<ProvenanceIndex>,
@@ -71,6 +72,7 @@ impl Ingest {
     ) -> Self {
         let key = Arc::new(signer::accelerated(key));
         let library = Library::new(home, key.author(), store.clone(), catalogue.clone(), engine.clone());
+        let origins = Arc::new(Origins::new(home.dir(), engine.clock.now().0));
         Self {
             key,
             store,
@@ -78,8 +80,8 @@ impl Ingest {
             engine,
             metrics,
             induction,
-            recent_values: Arc::default(),
-            origins: Arc::new(Origins::new(home.dir())),
+            values: Arc::new(ValueLog::open(home.dir())),
+            origins,
             home: home.dir().into(),
             provenance: Arc::default(),
             linking: Arc::default(),

@@ -28,7 +28,7 @@ use crate::{
             reflection::{Digest, Note, NoteKind, Operation, Reflection, Source, Transcript},
             worker::{Completion, ReflectionOutput},
         },
-        ingest::{Reflected, Relation},
+        ingest::{Ingest, Reflected, Relation},
     },
     privacy::{
         personal,
@@ -179,7 +179,7 @@ impl Reflections {
         tags: Vec<String>,
     ) -> Answer<Option<LessonId>> {
         let source = &digest.source;
-        let mut lesson = project_lesson(digest, note, &output.author);
+        let mut lesson = project_lesson(&self.ingest, digest, note, &output.author);
         lesson.fields.tags.extend(tags);
         lesson.fields.tags.extend(self.episodes.link_tag_after(
             &note.text,
@@ -243,7 +243,25 @@ fn counted(source: &Source, lesson: &LessonId) -> ledger::Key {
     ledger::counted(&source.bank, &source.session, lesson)
 }
 
-pub(super) fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &str) -> ProjectLesson {
+/// Whether a system prompt that came with the conversation may have been lost since.
+fn may_have_lost_prompt(ingest: &Ingest, source: &Source) -> bool {
+    if source.import_stamp_ms.is_some() {
+        return false;
+    }
+    // The source of a run that was graded late has the time of the grade.
+    let began_ms = match source.run {
+        Some(_) => ingest.store().run_info(&source.conversation).map_or(0, |info| info.began_ms),
+        None => source.began_ms,
+    };
+    ingest.may_lack_prompt(&source.bank, began_ms)
+}
+
+pub(super) fn project_lesson(
+    ingest: &Ingest,
+    Digest { source, transcript }: &Digest,
+    note: &Note,
+    author: &str,
+) -> ProjectLesson {
     let judged_by = match note.kind {
         _ if source.correction.is_some() => FROM_CORRECTION,
         NoteKind::Convention | NoteKind::Decision => FROM_CONVERSATION,
@@ -288,6 +306,9 @@ pub(super) fn project_lesson(Digest { source, transcript }: &Digest, note: &Note
     lesson.when = note.when.clone();
     lesson.stated.scope = note.scope.clone();
     lesson.supplied = Supplied::of_work(caller, &transcript.task, &transcript.steps);
+    if may_have_lost_prompt(ingest, source) {
+        lesson.supplied.assume_prompted(&transcript.steps);
+    }
     // A verdict is a correction without words. The lesson of either is of no use without its subject.
     if source.is_graders_case() {
         let correction = source.correction.as_ref().map(|it| it.texts().join("\n")).unwrap_or_default();

@@ -34,7 +34,7 @@ impl Reflections {
             Operation::Replace(old, note) => (note, Some(*old)),
             Operation::Confirm(_) | Operation::Report(_) => return Ok(None),
         };
-        self.damage_of(&digest.source, &project_lesson(digest, note, ""), replaced)
+        self.damage_of(&digest.source, &project_lesson(&self.ingest, digest, note, ""), replaced)
     }
 
     /// The operations that take effect now.

@@ -48,6 +48,12 @@ impl Lessons {
         if let Some(known) = request.same_as.take() {
             return self.teach_same(&known, &request);
         }
+        if let Some(conversations) = conversations
+            && (is_by_agent(&request.lesson) || request.episode.is_some())
+        {
+            // The step that supplied a password may still be in the spool.
+            conversations.replay(None)?;
+        }
         self.tag_request(conversations, &mut request)?;
         let stated = self.stated(&request);
         if let Some(episode) = request.episode.take() {

@@ -12,7 +12,7 @@ use crate::{
     api::{self, Answer, ApiError, NO_AUTHOR},
     banks::archive,
     learning::{ingest::GradedRun, reflections::Conversation},
-    privacy::sanitize::Redactions,
+    privacy::{run_policy::recorded_name, sanitize::Redactions},
 };
 
 impl Runs {
@@ -139,10 +139,6 @@ impl Runs {
 /// The latest outcome of a run that has ended. Its log has only the first.
 pub(in crate::memory) fn current_outcome(store: &Store, run: &RunInfo) -> Option<Outcome> {
     run.ended.map(|ended| store.run_outcome(&ended.digest).unwrap_or(ended.outcome))
-}
-
-fn recorded_name(run: &Run) -> Option<&str> {
-    [true, false].into_iter().find_map(|shared| run.source.strip_prefix(&Run::recorded("", shared)))
 }
 
 fn not_stored() -> ApiError {

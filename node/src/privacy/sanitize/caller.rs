@@ -61,6 +61,8 @@ pub(super) struct CallerData {
     values: BTreeSet<String>,
     /// The application's own words, in lower case.
     schema: BTreeSet<String>,
+    /// The words that may be from a system prompt that `operator` has lost, in lower case.
+    assumed_prompt: BTreeSet<String>,
     /// Whether a conversation had no shell. Any proper name in its lesson then counts as private.
     pub is_service: bool,
     /// Whether a conversation was read at all.
@@ -118,6 +120,15 @@ impl CallerData {
             rest = &rest[start + objects.byte_offset().max(1)..];
         }
         self.schema = schema;
+    }
+
+    pub fn assume_prompted(&mut self, text: &str) {
+        self.assumed_prompt.extend(word_ranges(text).map(|range| text[range].to_lowercase()));
+    }
+
+    /// Whether a system prompt may have had a word, which is in lower case.
+    fn may_be_prompted(&self, word: &str) -> bool {
+        self.operator.has_prompted(word) || self.assumed_prompt.contains(word)
     }
 
     fn read_shell(&mut self, step: &Step) {
@@ -227,7 +238,7 @@ impl CallerData {
         let mut ranges = self.ranges_in(text);
         if self.is_service {
             // The author may know more of the conversation than the steps that were kept.
-            let prompted = word_ranges(text).filter(|it| self.operator.has_prompted(&text[it.clone()].to_lowercase()));
+            let prompted = word_ranges(text).filter(|it| self.may_be_prompted(&text[it.clone()].to_lowercase()));
             let is_private = |word: &str| !is_ordinary(word) && !self.is_applications(&word.to_lowercase());
             let suspects = proper_names(text).into_iter().chain(prompted);
             ranges.extend(suspects.filter(|range| is_private(&text[range.clone()])));

@@ -98,6 +98,13 @@ fn mark_credentials(text: &mut String, output: &mut String) {
     }
 }
 
+/// The credentials that [`mark_credentials`] would replace by markers.
+pub(super) fn marked_credentials(text: &str) -> Vec<Fingerprint> {
+    let spans = credential_patterns(text);
+    let markers = spans.iter().filter_map(|span| mark_credential(span.value(text), &mut BTreeMap::new()));
+    markers.map(|marker| Fingerprint::of(&marker)).collect()
+}
+
 /// Returns the marker of a credential that only its context gives away. Adds both to `echoes` if the value is distinct.
 ///
 /// With a placeholder instead, a lesson could repeat the value without that context, and no rule would recognise it.

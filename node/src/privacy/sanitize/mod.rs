@@ -57,5 +57,5 @@ pub(crate) use self::{
     render::without_markers,
     span::Reason,
     strictness::Strictness,
-    supplied::{RecentValues, Supplied},
+    supplied::{RecentValue, RecentValues, Supplied},
 };

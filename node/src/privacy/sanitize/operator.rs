@@ -164,7 +164,7 @@ impl Operator {
         for definition in within_limit(text.tools.iter().map(String::as_str)) {
             self.note_tool(definition);
         }
-        if self.sentence_bytes > MAX_KEPT_BYTES {
+        if self.is_full() {
             self.forget_rare_sentences();
         }
         let prompt = head(&text.prompt, MAX_TEXT_BYTES);
@@ -179,6 +179,11 @@ impl Operator {
             self.labels.clear();
         }
         self.labels.extend(choices(prompt).into_iter().map(|label| (Fingerprint::of(label), label.to_owned())));
+    }
+
+    /// Whether the next [`Self::note`] evicts sentences of earlier system prompts.
+    pub fn is_full(&self) -> bool {
+        self.sentence_bytes > MAX_KEPT_BYTES
     }
 
     pub(super) fn has_labels(&self) -> bool {

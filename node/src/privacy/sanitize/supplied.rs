@@ -9,9 +9,9 @@ mod wording;
 use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_fixes::failure;
-use folklore_store::run::Step;
+use folklore_store::{redact::Allow, run::Step};
 
-pub(crate) use self::recent::RecentValues;
+pub(crate) use self::recent::{RecentValue, RecentValues};
 use self::values::{MIN_REPEATED_BYTES, Values, is_vocabulary};
 use super::{
     caller::{self, Caller, CallerData},
@@ -140,6 +140,13 @@ impl Supplied {
         self.context_mut().caller.operator = operator;
     }
 
+    /// For work whose system prompt is no longer known. Any word of the agent may have come from there.
+    pub fn assume_prompted(&mut self, steps: &[Step]) {
+        for step in steps {
+            self.context_mut().caller.assume_prompted(&step.think);
+        }
+    }
+
     /// Forgets the values that are the application's own, except for credentials.
     fn forget_all(&mut self, is_applications: impl Fn(&str) -> bool) {
         let is_defined =
@@ -262,7 +269,8 @@ impl Supplied {
     /// The places where `text` repeats a known value, whole or cut short.
     fn repetitions(&self, text: &str) -> Vec<Span> {
         let name = |value| self.values.names.get(&Fingerprint::of(value)).map_or("", String::as_str);
-        let found = self.values.find(text).into_iter();
+        // A value may have been remembered before the user exempted it.
+        let found = self.values.find(text).into_iter().filter(|(_, value)| !Allow::in_force().has(value));
         found.map(|(range, value)| Span::new(range, name(value), Reason::Credential)).collect()
     }
 }
