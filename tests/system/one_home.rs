@@ -173,3 +173,24 @@ fn the_door_opens_to_the_token_on_loopback_only() {
     assert_eq!(ask(&format!("Host: folklore.example\r\n{bearer}")), "403");
     assert_eq!(ask(&format!("{host}{bearer}Origin: http://folklore.example\r\n")), "403");
 }
+
+#[test]
+fn a_daemon_whose_previous_port_is_taken_moves_to_a_free_one_and_says_so() {
+    let mut node = Node::started("a");
+    let previous = node.peer_port();
+    node.stop();
+    let _taken = until("the port", PATIENCE, || std::net::TcpListener::bind(("127.0.0.1", previous)).ok());
+    node.up();
+    assert_ne!(node.peer_port(), previous);
+    assert!(node.logged().contains("takes a free one"), "{}", node.logged());
+    folklore_tests::node::join(&node, &Node::started("b"));
+}
+
+#[test]
+#[should_panic(expected = "cannot listen on")]
+fn a_configured_port_that_is_taken_fails_the_start_with_the_daemons_error() {
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut node = Node::new("a");
+    node.up_args.extend(["--listen".into(), taken.local_addr().unwrap().to_string().into()]);
+    node.up();
+}

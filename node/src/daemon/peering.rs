@@ -1,9 +1,6 @@
 //! Starts the network of a daemon.
 
-use std::{
-    net::{Ipv4Addr, TcpListener},
-    time::Duration,
-};
+use std::{net::Ipv4Addr, time::Duration};
 
 use folklore_protocol::Keypair;
 use folklore_store::bank::Store;
@@ -24,6 +21,8 @@ const OPENING_WARNING: &str = "this node listens for peers on every interface, b
     Up to release 0.0.2 these left it on loopback: to go back, set network.listen = [\"127.0.0.1:0\"]";
 /// The pre-shared key of a private network, if the home has one.
 const KEY_FILE: &str = "swarm.key";
+/// Lets the system choose a free port.
+const ANY_PORT: u16 = 0;
 const LISTEN_WAIT: Duration = Duration::from_secs(5);
 
 /// Returns once the network listens.
@@ -49,7 +48,8 @@ pub(super) async fn start(
     config.via = options.via.clone();
     config.dht = options.dht;
     config.limits = options.limits.clone();
-    config.listen = if by_default { vec![default_listen(options, store)] } else { options.listen.clone() };
+    let port = previous_port(store);
+    config.listen = if by_default { vec![default_listen(options, port)] } else { options.listen.clone() };
     config.metrics = Some(metrics.libp2p());
     if needs_open_port(options) && config.listen.iter().all(|address| is_loopback(address)) && !options.no_listen {
         tracing::warn!("mDNS and hole punching cannot use a loopback address: omit --listen, or give 0.0.0.0:PORT");
@@ -57,8 +57,15 @@ pub(super) async fn start(
     let is_opened = by_default && needs_open_port(options) && store.setting(OPENED).is_none();
     // Only a home that has listened by default before has a port.
     warn_of_opening(home, is_opened && store.setting(PORT).is_some());
-    let addresses = config.listen.len();
-    let network = await_listeners(Network::start(config)?, addresses).await?;
+    let network = match start_listening(config.clone()).await {
+        // Checking the port beforehand would not suffice, because another process can take it after the check.
+        Err(DaemonError::Listen { .. }) if by_default && port != ANY_PORT => {
+            tracing::warn!(port, "the previous port for peers is unavailable, so this node takes a free one");
+            config.listen = vec![default_listen(options, ANY_PORT)];
+            start_listening(config).await?
+        }
+        started => started?,
+    };
     if by_default {
         let (store, handle) = (store.clone(), network.handle.clone());
         // A thread keeps sled's write buffers, megabytes of them, until it ends, and the runtime's own never do.
@@ -92,12 +99,14 @@ fn is_loopback(address: &str) -> bool {
     Address::parse(address).is_ok_and(|address| address.scope() == Scope::Loopback)
 }
 
-/// Loopback unless an option needs every interface, at the previous port if it is free.
-fn default_listen(options: &UpOptions, store: &Store) -> String {
+/// Loopback unless an option needs every interface.
+fn default_listen(options: &UpOptions, port: u16) -> String {
     let host = if needs_open_port(options) { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST };
-    let last = store.setting(PORT).and_then(|bytes| bytes.try_into().ok()).map_or(0, u16::from_le_bytes);
-    let port = if last != 0 && TcpListener::bind((host, last)).is_ok() { last } else { 0 };
     format!("/ip4/{host}/tcp/{port}")
+}
+
+fn previous_port(store: &Store) -> u16 {
+    store.setting(PORT).and_then(|bytes| bytes.try_into().ok()).map_or(ANY_PORT, u16::from_le_bytes)
 }
 
 fn remember_port(store: &Store, network: &NetworkHandle) {
@@ -110,8 +119,10 @@ fn remember_port(store: &Store, network: &NetworkHandle) {
     }
 }
 
-/// Waits until `addresses` listeners are up. Other events are passed on in order.
-async fn await_listeners(mut network: Network, addresses: usize) -> Result<Network, DaemonError> {
+/// Starts a network, and waits until its listeners are up. Other events are passed on in order.
+async fn start_listening(config: NetworkConfig) -> Result<Network, DaemonError> {
+    let addresses = config.listen.len();
+    let mut network = Network::start(config)?;
     let (sender, events) = mpsc::channel(1024);
     let mut listening = 0;
     let deadline = tokio::time::Instant::now() + LISTEN_WAIT;
