@@ -40,6 +40,9 @@ const MAX_REMOTE_WAIT: Duration = Duration::from_secs(7 * 24 * 3600);
 /// How long an expired backoff still lengthens the next one. A call may fail only after long timeouts.
 const BACKOFF_MEMORY: Duration = Duration::from_secs(3600);
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
+/// The pause between two searches of the queue for new work, for each waiting job and at most.
+const SEARCH_PAUSE_PER_JOB: Duration = Duration::from_millis(1);
+const MAX_SEARCH_PAUSE: Duration = Duration::from_secs(1);
 /// Malformed responses and timeouts tolerated per job. A single one may come from a captive portal.
 const MAX_BAD_ANSWERS: u32 = 3;
 
@@ -78,7 +81,7 @@ pub(crate) async fn run(induction: Arc<Induction>, host: impl JobHost, stop: Can
             biased;
             () = stop.cancelled() => break,
             Some(_) = running.join_next(), if !running.is_empty() => {}
-            () = scheduler.induction.wake.notified() => {}
+            () = scheduler.woken() => {}
             () = tokio::time::sleep(scheduler.idle_time()) => {}
         }
     }
@@ -143,6 +146,14 @@ impl<H: JobHost> Scheduler<H> {
             slots.reflecting.insert(subject.project().to_owned());
         }
         Some(job)
+    }
+
+    /// Returns once there may be new work. A search decodes every waiting job, and an import wakes the worker for each
+    /// file, so the wake-ups of a long queue are combined. `Notify` keeps one that comes during the pause.
+    async fn woken(&self) {
+        let (waiting, _failed) = self.induction.jobs.counts();
+        tokio::time::sleep((SEARCH_PAUSE_PER_JOB * waiting as u32).min(MAX_SEARCH_PAUSE)).await;
+        self.induction.wake.notified().await;
     }
 
     /// The time until the next backoff expires.
