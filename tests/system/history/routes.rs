@@ -1,6 +1,10 @@
 //! Every route that replaces a lesson, judged by who gets the lesson afterwards.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
+};
 
 use folklore_tests::{PATIENCE, command::finish, folklore, model::Model, node::text, program::program, until};
 use serde_json::{Value, json};
@@ -243,8 +247,12 @@ impl Sites {
         }
     }
 
-    /// Each member, project and occasion for which an agent is given the port, and whether that is only for some paths.
     fn receivers(&self, port: usize) -> BTreeSet<String> {
+        receivers_among(&self.blocks(), port)
+    }
+
+    /// The text that an agent is given, by member, project and occasion.
+    fn blocks(&self) -> BTreeMap<String, String> {
         meet(&[&self.ann, &self.teammate]);
         let occasions = [
             ("briefing", json!({"query": "Add a page"})),
@@ -255,7 +263,7 @@ impl Sites {
                 json!({"query": "Which port does the invoice fixture server listen on for the billing tests?"}),
             ),
         ];
-        let mut receivers = BTreeSet::new();
+        let mut blocks = BTreeMap::new();
         for (name, member) in [("ann", &self.ann), ("teammate", &self.teammate)] {
             for project in [PROJECT, BLOG] {
                 for (occasion, request) in &occasions {
@@ -263,15 +271,24 @@ impl Sites {
                     request["project"] = json!(project);
                     request["bank"] = json!(member.bank);
                     let given = text(&member.call("context", &request)["text"]);
-                    if given.contains(&format!("port {port}")) {
-                        let paths = if given.contains("web/**") { ", only for web/**" } else { "" };
-                        receivers.insert(format!("{name} in {project}: {occasion}{paths}"));
-                    }
+                    blocks.insert(format!("{name} in {project}: {occasion}"), given);
                 }
             }
         }
-        receivers
+        blocks
     }
+}
+
+/// Each member, project and occasion for which an agent is given the port, and whether that is only for some paths.
+fn receivers_among(blocks: &BTreeMap<String, String>, port: usize) -> BTreeSet<String> {
+    let mut receivers = BTreeSet::new();
+    for (receiver, given) in blocks {
+        if given.contains(&format!("port {port}")) {
+            let paths = if given.contains("web/**") { ", only for web/**" } else { "" };
+            receivers.insert(format!("{receiver}{paths}"));
+        }
+    }
+    receivers
 }
 
 /// The members and projects among `receivers`, whatever the occasion.
@@ -299,7 +316,8 @@ fn whoever_got_the_old_lesson_gets_the_new_one(routes: &[Route]) {
         }
 
         let reply = sites.replace(route, kind, &old, new_port);
-        let after = sites.receivers(new_port);
+        let blocks = sites.blocks();
+        let after = receivers_among(&blocks, new_port);
         let has_spread = after.difference(&before).any(|it| it.contains(BLOG) && it.contains("briefing"));
         if !after.is_superset(&before) || audience(&after) != audience(&before) || has_spread {
             faults.push(format!(
@@ -308,7 +326,7 @@ fn whoever_got_the_old_lesson_gets_the_new_one(routes: &[Route]) {
                 &after - &before
             ));
         }
-        if !sites.receivers(old_port).is_empty() {
+        if !receivers_among(&blocks, old_port).is_empty() {
             faults.push(format!("{route:?} of {kind:?}: the old lesson is still given\n{reply}"));
         }
         let is_for_any = matches!(kind, Kind::RuleForAllProjects | Kind::General);

@@ -117,10 +117,12 @@ fn only_a_later_transcript_replaces_a_decision_and_its_undo_restores_that() {
 fn no_job_of_a_large_import_loses_its_digest() {
     let mut site = Site::new("a");
     site.model.away(true);
+    // One failed call suffices for a job.
+    let calls = [("make", "Error: stale")];
     // In parts, because a dev build on a busy machine needs longer for all than a test waits for one command.
     for part in 0..7 {
         for session in part * 300..(part + 1) * 300 {
-            write_transcript(&site, &format!("s{session}"), &format!("Build volume {session}"), &THEME, 0);
+            write_transcript(&site, &format!("s{session}"), &format!("Build volume {session}"), &calls, 0);
         }
         assert_eq!(import(&site, "openai")["queued"], 300);
         fs::remove_dir_all(site.node.scratch().join("history")).unwrap();
