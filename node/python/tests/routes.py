@@ -119,7 +119,9 @@ def through_gateway(site: Site, job: Job) -> str:
             for end in range(1, len(messages), 2):
                 body = {"model": "m", "messages": messages[:end], "tools": tools}
                 client.post(f"{url}/v1/chat/completions", json=body).raise_for_status()
-        assert report_outcome(job.name, job.outcome, correction=job.correction, expected=job.expected, gateway=url)
+        assert report_outcome(
+            job.name, job.outcome, correction=job.correction, expected=job.expected, gateway=url, timeout=TIMEOUT
+        )
         return model.received[-1].body.decode()
 
 

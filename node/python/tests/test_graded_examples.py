@@ -204,7 +204,7 @@ def converse(url: str, model: Upstream, prompts: list[str], replies: list[str], 
             assert len(sent) == len(messages)
             added.append(sent[-1]["content"].removeprefix(prompt))
             messages.append({"role": "assistant", "content": reply})
-    assert report_outcome(headers["Folklore-Run"], True, gateway=url)
+    assert report_outcome(headers["Folklore-Run"], True, gateway=url, timeout=TIMEOUT)
     return added
 
 

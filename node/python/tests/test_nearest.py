@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from daemons import Daemon, wait_for
+from daemons import TIMEOUT, Daemon, wait_for
 from folklore_memory import Memory, report_outcome
 from gateway_agents import CHAT, HTTP
 from gateways import Handler, Json, Received, Upstream, chat, gateway
@@ -60,7 +60,7 @@ class Site:
             "when": [phrase],
             **fields,
         }
-        assert report_outcome(run, "failure", correction=rule, gateway=self.url)
+        assert report_outcome(run, "failure", correction=rule, gateway=self.url, timeout=TIMEOUT)
         wait_for(lambda: self.daemon.cli("jobs")["waiting"] == 0, "the writer's job")
 
 

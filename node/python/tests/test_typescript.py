@@ -90,7 +90,7 @@ def run_with_examples(steps: list[Step], folder: Path, **variables: str) -> None
 def test_the_quickstart_leads_from_a_failed_run_to_a_lesson_with_results(project: Path) -> None:
     steps = steps_of(QUICKSTART.read_text(encoding="utf-8"))
     assert any("1 of 1 graded run passed" in line for step in steps for line in step.shown)
-    run_with_examples(steps, project / "quickstart")
+    run_with_examples(steps, project / "quickstart", FOLKLORE_TEST_WAIT_FACTOR="25")
 
 
 def test_in_the_readmes_fleet_site_a_fails_and_site_b_passes(project: Path) -> None:
