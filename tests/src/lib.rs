@@ -11,6 +11,7 @@
 //! - [`inputs`]: lessons and run files made up for the tests, the shared data · [`files`]: copying and searching directories
 //! - [`model`]: a chat model that can be away, which also embeds · [`planted`]: secrets that may be found nowhere
 //! - [`program`]: finds the program, and builds it when it is absent or stale · [`wait`]: bounded waiting
+//! - [`ports`]: ports that other tests cannot get
 //!
 //! The helpers panic when something is not as it must be: in a test that is the report.
 
@@ -23,6 +24,7 @@ pub mod inside;
 pub mod model;
 pub mod node;
 pub mod planted;
+pub mod ports;
 pub mod program;
 pub mod relay;
 pub mod trace;

@@ -18,6 +18,7 @@ use crate::{
     PATIENCE, Ran,
     command::{KilledOnDrop, bare, call, finish, folklore},
     door::Door,
+    ports::reserved_port,
     program::program,
     until,
     wait::within,
@@ -122,6 +123,11 @@ impl Node {
         self.run(args).ok().json()
     }
 
+    /// Has the daemon listen for peers on a [reserved port](reserved_port), which it keeps across restarts.
+    pub fn reserve_peer_port(&mut self) {
+        self.up_args.extend(["--listen".into(), format!("127.0.0.1:{}", reserved_port()).into()]);
+    }
+
     /// The command line of this home's daemon.
     pub fn up_command(&self) -> Command {
         let mut line: Vec<OsString> = self.wrapper.clone();
@@ -154,12 +160,14 @@ impl Node {
             let _ = std::io::copy(&mut stdout, &mut std::io::sink());
         });
         let line = line.recv_timeout(PATIENCE).unwrap_or_default();
-        let ready: Value = serde_json::from_str(&line).unwrap_or_else(|_| {
-            panic!("{} did not come up; it said {line:?} and\n{}", self.name, self.logged());
-        });
+        let ready: Value = serde_json::from_str(&line).unwrap_or_default();
+        // An error is a line of JSON too.
+        let Some(pid) = ready["pid"].as_u64() else {
+            panic!("{} did not come up\nstdout: {}\nstderr: {}", self.name, line.trim_end(), self.logged());
+        };
         let notice = self.notice().expect("a daemon that is ready has left its notice");
         let door = Door::new(notice.0, &notice.1);
-        let pid = u32::try_from(ready["pid"].as_u64().expect("the ready line has the pid")).expect("a pid fits");
+        let pid = u32::try_from(pid).expect("a pid fits");
         self.daemon = Some(Daemon { process, door, pid, ready });
     }
 

@@ -16,9 +16,8 @@ const TASK: &str = "Refund order 7";
 fn node(name: &str) -> Node {
     let mut node = Node::new(name);
     node.up_args.push("--no-introductions".into());
+    node.reserve_peer_port();
     node.up();
-    let address = format!("/ip4/127.0.0.1/tcp/{}", node.peer_port());
-    node.up_args.extend(["--listen".into(), address.into()]);
     node
 }
 

@@ -2,6 +2,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 
 const PROGRAM = process.env.FOLKLORE_PROGRAM ?? join(import.meta.dirname, "../../../target/debug/folklore");
@@ -21,7 +22,7 @@ export class Daemon {
 
   /** A restart keeps the HTTP port. */
   async start(): Promise<this> {
-    const http = this.url ? new URL(this.url).host : "127.0.0.1:0";
+    const http = this.url ? new URL(this.url).host : `127.0.0.1:${await reservedPort()}`;
     const child = spawn(PROGRAM, ["up", "--json", "--data", this.home, "--http", http], { env: OFFLINE });
     this.child = child;
     let log = "";
@@ -107,6 +108,18 @@ export class Daemon {
   invite(guest: Daemon, name: string, bank = "home"): void {
     guest.cli("bank", "join", this.cli("bank", "invite", bank, "--name", name));
   }
+}
+
+/** A port that no other test gets while its daemon is down. See tests/src/ports.rs for how a connection reserves it. */
+async function reservedPort(): Promise<number> {
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  connect(port, "127.0.0.1").unref();
+  const [accepted] = (await once(server, "connection")) as [Socket];
+  accepted.unref();
+  server.close();
+  return port;
 }
 
 function run(args: string[], env: NodeJS.ProcessEnv, cwd?: string): string {

@@ -1,8 +1,8 @@
 """Reads the README's fleet example, and turns it into a shell session with both sites on this machine."""
 
+import atexit
 import re
 import socket
-from contextlib import ExitStack
 
 from sessions import Step
 
@@ -16,7 +16,7 @@ def fleet_session(readme: str) -> list[Step]:
     [setup] = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
     [model] = re.findall(r"\bMODEL=(\S+)", setup)
     runs = re.findall(r"```text\n\$ (.*?)```", section, re.DOTALL)
-    model_port, peer_port, *gateway_ports = free_ports(4)
+    model_port, peer_port, *gateway_ports = (reserved_port() for _ in range(4))
     server = f"http://127.0.0.1:{model_port}"
     # The SDKs choose their API by the start of the model's name.
     scripted = f"{model}-scripted"
@@ -67,7 +67,11 @@ def until(condition: str) -> Step:
     return Step(f"for _ in {{1..480}}; do {condition} && break; sleep 0.25; done; {condition}")
 
 
-def free_ports(count: int) -> list[int]:
-    with ExitStack() as stack:
-        listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [listener.getsockname()[1] for listener in listeners]
+def reserved_port() -> int:
+    """A port for a server that starts later. See tests/src/ports.rs for how a connection reserves it."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        client = socket.create_connection(listener.getsockname())
+        accepted, _ = listener.accept()
+        atexit.register(client.close)
+        atexit.register(accepted.close)
+        return int(listener.getsockname()[1])

@@ -244,7 +244,7 @@ fn without_a_daemon_one_line_says_what_to_do() {
     assert_eq!((code, &error["error"]["code"]), (3, &json!("unavailable")));
     // A daemon that died without a word: nobody at the port, or somebody else.
     let home = Home::open(&data).unwrap();
-    let gone = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let gone = std::net::SocketAddr::from(([127, 0, 0, 1], folklore_tests::ports::reserved_port()));
     let other = served();
     for http in [gone, other.notice.http] {
         let notice = DaemonNotice { pid: 1, http, token: "old".into() };

@@ -741,8 +741,8 @@ async fn a_verdict_is_kept_and_not_paid_for_again_when_there_is_no_budget_for_th
 #[tokio::test(flavor = "multi_thread")]
 async fn a_model_that_is_switched_off_costs_an_import_nothing() {
     let (dir, mut fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
-    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    fake.url = format!("http://{closed}");
+    let closed = folklore_tests::ports::reserved_port();
+    fake.url = format!("http://127.0.0.1:{closed}");
     let node = Running::start(&dir.path().join("home"), options(&fake)).await;
     // Fewer than the tries of one call.
     let path = file(dir.path(), "desk.json", &[run("booking-1", 0, 0.0, "north"), run("booking-2", 0, 0.0, "east")]);

@@ -20,8 +20,10 @@ fn site(name: &str) -> Node {
 
 fn connected_sites() -> (Node, Node) {
     let mut owner = site("owner");
+    owner.reserve_peer_port();
     owner.up();
     let mut member = site("member");
+    member.reserve_peer_port();
     dial(&mut member, &owner);
     member.up();
     until("the sites' link", PATIENCE, || member.is_connected(&owner.id()).then_some(()));
@@ -29,7 +31,7 @@ fn connected_sites() -> (Node, Node) {
 }
 
 fn context(node: &Node, query: &str) -> String {
-    let (status, reply) = node.door().post("context", &json!({"query": query, "project": "example.com/acme/desk"}));
+    let (status, reply) = node.http().post("context", &json!({"query": query, "project": "example.com/acme/desk"}));
     assert_eq!(status, 200, "{reply}");
     text(&reply["text"])
 }

@@ -12,6 +12,7 @@ const HOLDERS: [&str; 2] = ["first", "second"];
 fn holder(name: &str) -> Node {
     let mut node = Node::unmade(name);
     unpack(FLEET_RELEASE, "shards.tar.gz", node.scratch());
+    node.reserve_peer_port();
     node.up();
     node
 }

@@ -95,6 +95,7 @@ fn tokens_keep_their_scope_bank_and_revocation() {
 fn an_invitation_still_admits_a_member() {
     for release in RELEASES_WITH_HOOKS {
         let mut owner = released_home(release);
+        owner.reserve_peer_port();
         owner.up();
         let mut member = Node::new("member");
         dial(&mut member, &owner);

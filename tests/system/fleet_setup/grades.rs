@@ -26,8 +26,8 @@ fn site(name: &str, author: Option<&Model>) -> Node {
 
 /// Begins a run, and returns its handle.
 fn begin(node: &Node, name: &str) -> String {
-    let run = text(&node.door().post("begin", &json!({"task": TASK, "name": name})).1["run"]);
-    assert_eq!(node.door().post("step", &json!({"run": run, "n": 1, "action": "respond: 2"})).0, 200);
+    let run = text(&node.http().post("begin", &json!({"task": TASK, "name": name})).1["run"]);
+    assert_eq!(node.http().post("step", &json!({"run": run, "n": 1, "action": "respond: 2"})).0, 200);
     run
 }
 
@@ -36,7 +36,7 @@ fn grade(client: &Door, run: &str, outcome: impl Into<Value>) -> (u16, Value) {
 }
 
 fn listed(node: &Node, name: &str) -> Value {
-    let runs = node.door().post("runs", &json!({"all": true})).1;
+    let runs = node.http().post("runs", &json!({"all": true})).1;
     runs["runs"].as_array().unwrap().iter().find(|run| text(&run["name"]).contains(name)).unwrap().clone()
 }
 
@@ -46,14 +46,14 @@ fn a_run_of_either_route_takes_late_and_changed_grades_from_both() {
     let agents = agent_model();
     let gateway = Gateway::with_flags(&node, &agents, &[]);
     let handle = begin(&node, "recorded");
-    assert_eq!(grade(node.door(), &handle, Value::Null).1["outcome"], "unknown");
-    assert_eq!(grade(node.door(), &handle, true).1["outcome"], "success");
+    assert_eq!(grade(node.http(), &handle, Value::Null).1["outcome"], "unknown");
+    assert_eq!(grade(node.http(), &handle, true).1["outcome"], "success");
     gateway.play("proxied", TASK, &[]);
     for name in ["recorded", "proxied"] {
         let run = listed(&node, name);
         for alias in [name.to_owned(), text(&run["name"]), text(&run["id"])] {
             assert_eq!(node.json(["end", &alias, "--score", "1", "--pass-mark", "3"])["known"], false);
-            assert_eq!(grade(node.door(), &alias, false).1["known"], true);
+            assert_eq!(grade(node.http(), &alias, false).1["known"], true);
             assert_eq!(listed(&node, name)["outcome"], "failure");
             let body = json!({"outcome": null, "score": 0.8, "pass_mark": 0.5, "correction": null, "ticket": 7});
             gateway.post("/folklore/end", &format!("Folklore-Run: {alias}"), &body);
@@ -62,7 +62,7 @@ fn a_run_of_either_route_takes_late_and_changed_grades_from_both() {
     }
     let unclear = gateway.try_post("/folklore/end", "Folklore-Run: proxied", &json!({"score": 0.1}));
     assert_has(&unclear, &["HTTP/1.1 400", "needs a pass_mark"]);
-    assert_eq!(grade(node.door(), "prox", true).0, 404);
+    assert_eq!(grade(node.http(), "prox", true).0, 404);
 
     drop(gateway);
     node.kill();
@@ -74,9 +74,9 @@ fn a_run_of_either_route_takes_late_and_changed_grades_from_both() {
 fn a_grade_ends_an_open_run_and_outlasts_its_agents_end() {
     let node = site("a", None);
     let handle = begin(&node, "job");
-    assert_eq!(grade(node.door(), "job", false).0, 200);
-    assert_eq!(grade(node.door(), &handle, "unknown").1["outcome"], "failure");
-    let (status, refusal) = grade(node.door(), &handle, true);
+    assert_eq!(grade(node.http(), "job", false).0, 200);
+    assert_eq!(grade(node.http(), &handle, "unknown").1["outcome"], "failure");
+    let (status, refusal) = grade(node.http(), &handle, true);
     assert!(status == 409 && refusal.to_string().contains("without a lease"), "{refusal}");
 }
 
@@ -86,13 +86,13 @@ fn a_run_is_graded_by_name_after_the_store_has_forgotten_that() {
     let mut node = site("a", None);
     for number in 0..=NAMES_IN_STORE {
         let begun =
-            node.door().post("begin", &json!({"task": format!("Task {number}"), "name": format!("job-{number}")}));
-        assert_eq!(grade(node.door(), &text(&begun.1["run"]), "unknown").0, 200);
+            node.http().post("begin", &json!({"task": format!("Task {number}"), "name": format!("job-{number}")}));
+        assert_eq!(grade(node.http(), &text(&begun.1["run"]), "unknown").0, 200);
     }
     node.kill();
     node.up();
-    assert_eq!(node.door().post("resume", &json!({"run": "job-0"})).0, 404);
-    let graded = grade(node.door(), "job-0", true).1;
+    assert_eq!(node.http().post("resume", &json!({"run": "job-0"})).0, 404);
+    let graded = grade(node.http(), "job-0", true).1;
     assert_eq!((&graded["name"], &graded["outcome"]), (&json!("job-0"), &json!("success")), "{graded}");
 }
 
@@ -123,7 +123,7 @@ fn the_longest_correction_crosses_a_relay_and_its_sender_is_told_of_a_node_that_
     until("the holder to be missed", PATIENCE, is_told);
     sender.run(["end", "quote-1", "--outcome", "success"]).code(3);
     holder.up();
-    until("the grade to arrive", PATIENCE, || (grade(sender.door(), "quote-1", true).0 == 200).then_some(()));
+    until("the grade to arrive", PATIENCE, || (grade(sender.http(), "quote-1", true).0 == 200).then_some(()));
     assert_eq!(listed(&holder, "quote-1")["outcome"], "success");
 }
 
@@ -136,21 +136,21 @@ fn only_a_banks_writers_grade_its_runs_and_none_grades_a_users_conversation() {
         member.run(["bank", "join", &text(&owner.json(["bank", "invite", &bank, right])["ticket"])]).ok();
         same_root(&owner, member, &bank);
     }
-    grade(owner.door(), &begin(&owner, "job"), "unknown");
-    assert_eq!(grade(reader.door(), "job", false).0, 403);
+    grade(owner.http(), &begin(&owner, "job"), "unknown");
+    assert_eq!(grade(reader.http(), "job", false).0, 403);
     assert_eq!(listed(&owner, "job")["outcome"], "unknown");
-    assert_eq!(grade(writer.door(), "job", true).0, 200);
+    assert_eq!(grade(writer.http(), "job", true).0, 200);
     assert_eq!(listed(&owner, "job")["outcome"], "success");
 
     let origin = json!({"agent": "claude-code", "session": "mine", "project": "desk", "bank": bank});
     let prompt = json!({"id": "1", "origin": origin, "kind": {"type": "prompt", "text": TASK}});
-    assert_eq!(owner.door().post("hook", &prompt).0, 200);
-    assert_eq!(grade(writer.door(), "mine", false).0, 404);
-    assert_eq!(grade(owner.door(), "mine", false).0, 200);
+    assert_eq!(owner.http().post("hook", &prompt).0, 200);
+    assert_eq!(grade(writer.http(), "mine", false).0, 404);
+    assert_eq!(grade(owner.http(), "mine", false).0, 200);
 
     for node in [&owner, &writer] {
         node.run(["bank", "create", "other"]).ok();
         let token = text(&node.json(["token", "create", "other", "--bank", "other"])["token"]);
-        assert_eq!(grade(&Door::new(node.door().address, &token), "job", false).0, 404);
+        assert_eq!(grade(&Door::new(node.http().address, &token), "job", false).0, 404);
     }
 }

@@ -8,7 +8,7 @@ mod settings;
 use std::{
     fs::{self, File},
     io::{BufRead, BufReader},
-    net::{SocketAddr, TcpListener},
+    net::SocketAddr,
     process::Stdio,
 };
 
@@ -19,6 +19,7 @@ use folklore_tests::{
     folklore,
     model::Model,
     node::text,
+    ports::reserved_port,
     until,
 };
 use serde_json::{Value, json};
@@ -91,10 +92,6 @@ fn url_of(model: &Model) -> String {
     format!("http://{}", model.address)
 }
 
-fn free_port() -> String {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port().to_string()
-}
-
 /// Runs a command as a person does: with text output, in a folder that is no project of the agents.
 fn typed(node: &Node, args: &[&str]) -> Ran {
     let mut command = folklore(["--data", node.data().to_str().unwrap()]);
@@ -104,7 +101,8 @@ fn typed(node: &Node, args: &[&str]) -> Ran {
 
 /// Runs `folklore fleet ARGS` with an upstream, and with a free port for the gateway.
 fn set_up(node: &Node, upstream: &Model, args: &[&str]) -> Ran {
-    typed(node, &[&["fleet"], args, &["--upstream", &url_of(upstream), "--gateway-port", &free_port()]].concat())
+    let port = reserved_port().to_string();
+    typed(node, &[&["fleet"], args, &["--upstream", &url_of(upstream), "--gateway-port", &port]].concat())
 }
 
 fn agent_model() -> Model {

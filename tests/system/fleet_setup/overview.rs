@@ -4,7 +4,7 @@ use super::*;
 
 #[track_caller]
 fn post(node: &Node, route: &str, request: Value) -> Value {
-    let (status, response) = node.door().post(route, &request);
+    let (status, response) = node.http().post(route, &request);
     assert_eq!(status, 200, "{route}: {response}");
     response
 }
@@ -18,7 +18,7 @@ fn finished(node: &Node, mut filters: Value) -> Vec<Value> {
 }
 
 fn metrics(node: &Node) -> String {
-    node.door().request("GET", "/metrics", "").unwrap().1
+    node.http().request("GET", "/metrics", "").unwrap().1
 }
 
 #[test]

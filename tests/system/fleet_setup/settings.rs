@@ -2,10 +2,10 @@
 
 use std::{fs, net::TcpListener};
 
-use folklore_tests::Node;
+use folklore_tests::{Node, ports::reserved_port};
 use serde_json::json;
 
-use super::{assert_has, free_port, typed};
+use super::{assert_has, typed};
 
 fn settings(node: &Node) -> String {
     fs::read_to_string(node.data().join("folklore.toml")).unwrap()
@@ -20,7 +20,7 @@ fn new_settings_keep_the_users_own_and_restart_a_background_daemon_or_are_undone
     fs::write(node.data().join("folklore.toml"), own).unwrap();
     let pid = node.json(["up", "--detach"])["pid"].take();
 
-    let address = format!("127.0.0.1:{}", free_port());
+    let address = format!("127.0.0.1:{}", reserved_port());
     let printed = typed(&node, &["fleet", "set", "--address", &address, "--model", "new"]).ok().stdout;
     assert_has(&printed, &[&format!("address {address}"), "openai:new at http://127.0.0.1:1"]);
     assert_ne!(node.json(["status"])["pid"], pid);

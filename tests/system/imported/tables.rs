@@ -16,7 +16,7 @@ fn fleet() -> Node {
 }
 
 fn advice(node: &Node, project: &str, task: &str) -> String {
-    let (status, answer) = node.door().post("context", &json!({"query": task, "project": project}));
+    let (status, answer) = node.http().post("context", &json!({"query": task, "project": project}));
     assert_eq!(status, 200, "{answer}");
     text(&answer["text"])
 }

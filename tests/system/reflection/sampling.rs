@@ -81,7 +81,7 @@ fn screening_that_waits_for_the_budget_is_shown() {
     let bank = join(&site.node, &other);
     let lesson = json!({"kind": "strategy", "title": "Restart a worker", "content": "Drain its queue first."});
     other.run_with(["teach", "--bank", &bank], &lesson.to_string()).ok();
-    let pause = || site.node.door().get("jobs").1["screening_paused"].as_str().map(String::from);
+    let pause = || site.node.http().get("jobs").1["screening_paused"].as_str().map(String::from);
     assert!(until("the pause", PATIENCE, pause).contains("calls_an_hour"));
     assert!(site.node.run(["doctor"]).stdout.contains("only the rules check"));
 }

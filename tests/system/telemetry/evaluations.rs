@@ -23,7 +23,7 @@ fn evaluation(trace: &str, time: u64, name: &str, result: impl Into<Value>) -> V
 
 fn evaluate(node: &Node, headers: &str, record: &Value) -> String {
     let body = json!({"resourceLogs": [{"scopeLogs": [{"logRecords": [record]}]}]}).to_string();
-    let (status, response) = send(node.door(), "logs", &format!("{JSON}{headers}"), body.as_bytes());
+    let (status, response) = send(node.http(), "logs", &format!("{JSON}{headers}"), body.as_bytes());
     assert_eq!(status, 200, "{response}");
     response
 }
@@ -34,7 +34,7 @@ fn wait_until_delivered(node: &Node) {
 }
 
 fn outcome(node: &Node) -> Value {
-    node.door().post("runs", &json!({"all": true})).1["runs"][0]["outcome"].clone()
+    node.http().post("runs", &json!({"all": true})).1["runs"][0]["outcome"].clone()
 }
 
 fn whole_trace(trace: &str) -> Vec<Value> {
@@ -65,7 +65,7 @@ fn node_with_model(author: &Model, more_settings: &str) -> Node {
 fn a_home_with_a_model_rejects_evaluations_and_names_the_setting() {
     let author = Model::scripted(|_| json!({"operations": []}).to_string());
     let node = node_with_model(&author, "");
-    send_spans(node.door(), &[answer("a1"), root("a1")]);
+    send_spans(node.http(), &[answer("a1"), root("a1")]);
     let response = evaluate(&node, "", &evaluation("a1", 1, "correctness", "fail"));
     assert!(response.contains("hooks.evaluations"), "{response}");
     wait_until_recorded(&node);
@@ -93,7 +93,7 @@ fn an_import_gives_evaluations_to_a_model_only_with_the_setting() {
 fn a_trace_passes_once_the_latest_evaluation_of_each_name_does() {
     let node = node();
     evaluate(&node, "", &evaluation("a1", 1, "correctness", "FAIL"));
-    send_spans(node.door(), &whole_trace("a1"));
+    send_spans(node.http(), &whole_trace("a1"));
     wait_until_delivered(&node);
     evaluate(&node, "", &evaluation("a1", 2, "tone", "pass"));
     wait_until_delivered(&node);
@@ -109,12 +109,13 @@ fn a_trace_passes_once_the_latest_evaluation_of_each_name_does() {
 
 #[test]
 fn an_evaluation_survives_a_crash_and_reaches_a_member_that_was_away() {
-    let mut sender = node();
-    let address = format!("/ip4/127.0.0.1/tcp/{}", sender.peer_port());
-    sender.up_args.extend(["--listen".into(), address.into()]);
+    let mut sender = Node::new("sender");
+    sender.env.push((SPEEDUP.into(), "10".into()));
+    sender.reserve_peer_port();
+    sender.up();
     let mut holder = node();
     holder.run(["bank", "use", &join(&sender, &holder)]).ok();
-    send_spans(holder.door(), &whole_trace("a1"));
+    send_spans(holder.http(), &whole_trace("a1"));
     wait_until_recorded(&holder);
     holder.stop();
     evaluate(&sender, "", &evaluation("a1", 1, "correctness", "fail"));
@@ -129,7 +130,7 @@ fn an_evaluation_survives_a_crash_and_reaches_a_member_that_was_away() {
 fn a_call_without_tools_becomes_a_run_when_its_response_is_evaluated() {
     let author = Model::scripted(|_| json!({"operations": []}).to_string());
     let node = node_with_model(&author, "[hooks]\nevaluations = true\n");
-    send_spans(node.door(), &[answer("a1"), root("a1")]);
+    send_spans(node.http(), &[answer("a1"), root("a1")]);
     wait_until_recorded(&node);
     assert!(steps(&node).is_empty());
     evaluate(&node, "", &evaluation("", 1, "correctness", "incorrect"));
@@ -142,9 +143,9 @@ fn a_call_without_tools_becomes_a_run_when_its_response_is_evaluated() {
 #[test]
 fn a_trace_is_graded_by_its_id_while_it_waits_and_afterwards() {
     let node = node();
-    send_spans(node.door(), &whole_trace("a1"));
+    send_spans(node.http(), &whole_trace("a1"));
     for expected in ["failure", "success"] {
-        assert_eq!(node.door().post("end", &json!({"run": "a1", "outcome": expected})).1["steps"], 2);
+        assert_eq!(node.http().post("end", &json!({"run": "a1", "outcome": expected})).1["steps"], 2);
         wait_until_recorded(&node);
         assert_eq!((outcome(&node), steps(&node)), (json!(expected), vec![2]));
     }
@@ -162,7 +163,7 @@ fn an_evaluation_in_a_spans_events_grades_a_sent_and_an_imported_trace() {
     let attempts = node.json(["attempts", "Which team takes a lost card?"]);
     assert_eq!(attempts["tasks"][0]["runs"][0]["outcome"], "failure", "{attempts}");
 
-    send_spans(node.door(), &spans);
+    send_spans(node.http(), &spans);
     wait_until_delivered(&node);
     assert_eq!(outcome(&node), "failure");
 }
