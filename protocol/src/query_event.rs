@@ -35,7 +35,10 @@ pub struct SearchHits {
     /// Set by a holder: the rivals among `lessons`. A lesson is not sent if one of its rivals does not fit.
     pub rivals: BTreeMap<LessonId, Vec<LessonId>>,
     /// Set by a holder that may lack records without knowing which, because it is cut off from the other holders.
+    /// In a [`SearchOutcome`], whether the holder said that it is behind.
     pub is_stale: bool,
+    /// Set by a holder that knows its copy to be complete, even if it is empty and has never been synced.
+    pub is_complete: bool,
 }
 
 impl SearchHits {

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankJoinResponse, BankListResponse, Shard};
+use super::{BankJoinResponse, BankListResponse, Shard, ShardedBank};
 
 /// A request that names only a bank.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -20,11 +20,14 @@ pub(crate) struct BankLabel {
     pub bank: String,
     /// The name given by the bank's owner.
     pub bank_name: String,
+    /// The whole bank, if this is a shard and the response concerns all shards.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard_of: Option<ShardedBank>,
 }
 
 impl From<&folklore_store::bank::BankInfo> for BankLabel {
     fn from(bank: &folklore_store::bank::BankInfo) -> Self {
-        Self { bank: bank.id.to_string(), bank_name: bank.name.clone() }
+        Self { bank: bank.id.to_string(), bank_name: bank.name.clone(), shard_of: None }
     }
 }
 
@@ -88,6 +91,12 @@ pub(crate) struct DetailedBankList {
     /// Ids of the banks that are shards of a larger one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shards: Vec<String>,
+    /// The banks that those shards make up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sharded: Vec<ShardedBank>,
+    /// Ids of the shards that this node holds, but whose copy may lack lessons.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub incomplete: Vec<String>,
 }
 
 /// Request body of `bank join`.
@@ -116,6 +125,9 @@ pub(crate) struct JoinRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub shard: Option<Shard>,
+    /// With `shard`: take this node's copy for complete, because the shard's other holders are gone for good.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub assume_complete: bool,
 }
 
 /// Response of `bank join`.

@@ -95,6 +95,22 @@ pub(crate) struct ShardedCreateRequest {
     pub shards: Option<usize>,
 }
 
+/// A bank that is split into shards.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ShardedBank {
+    /// The name of the whole bank.
+    pub name: String,
+    /// The ids of all its shards, in order.
+    pub shards: Vec<String>,
+}
+
+impl ShardedBank {
+    /// `None` if the bank has another number of shards.
+    pub fn id_of(&self, shard: Shard) -> Option<&String> {
+        if shard.count() == self.shards.len() { self.shards.get(shard.index() - 1) } else { None }
+    }
+}
+
 /// The copies of one shard, as a holder of the bank sees them.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct ShardHealth {
@@ -102,7 +118,7 @@ pub(crate) struct ShardHealth {
     pub copies: u64,
     /// The setting `bank.shard_copies`, or at most 3 for a shard that this node does not hold.
     pub wanted_copies: u64,
-    /// The ids of the holders that this node reaches. Its own is among them once it has downloaded the shard.
+    /// The ids of the holders that this node reaches, itself included, without those whose copy is incomplete.
     pub holders: Vec<String>,
     /// Why copies are missing, with a remedy. Null if there are enough.
     pub problem: Option<String>,

@@ -41,7 +41,7 @@ impl Members {
         let owner = snapshot.peers.iter().find(|peer| peer.id == roster.owner());
         let silent = owner.filter(|owner| owner.connected && owner.greeted && !owner.banks.contains(&bank.id));
         // The owner of a sharded bank holds only some of its shards.
-        peers.locked_out_by.extend(silent.filter(|_| bank.shard().is_none()).map(|owner| owner.id));
+        peers.locked_out_by.extend(silent.filter(|_| banks.shard(&bank).is_none()).map(|owner| owner.id));
         peers.query_only.extend(banks.catalogue.query_only(&bank.id).map(|_| banks.me));
         Ok(Self { roster, authors: banks.catalogue.authors(&bank.id), peers, me: banks.me, bank })
     }

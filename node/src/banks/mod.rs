@@ -5,6 +5,7 @@
 
 pub(crate) mod archive;
 pub(crate) mod blocking;
+pub(crate) mod completeness;
 pub mod engine;
 pub(crate) mod grade_questions;
 pub(crate) mod handovers;
@@ -16,6 +17,8 @@ pub(crate) mod remote_runs;
 pub(crate) mod run_copies;
 pub(crate) mod run_questions;
 pub(crate) mod service;
+pub(crate) mod shard_copy;
+mod shard_probe;
 pub(crate) mod shards;
 pub(crate) mod threads;
 pub(crate) mod views;

@@ -11,12 +11,13 @@ use folklore_store::{
     bank::{BankInfo, Store},
     catalogue::Catalogue,
     runs::log::Lease,
+    shard::ShardName,
 };
 
 use super::{
     blocking::wait,
     engine::{EngineHandle, Snapshot, local_bank},
-    shards::{Shards, is_within},
+    shards::{Shards, all_shards, is_within, shard_name, sharded_banks, whole_bank},
     views::voice_name,
     visibility::View,
 };
@@ -55,6 +56,26 @@ impl Banks {
         self.roster(bank).owners().contains(&self.me)
     }
 
+    /// `None` unless the bank is a shard.
+    pub fn shard<'a>(&self, bank: &'a BankInfo) -> Option<ShardName<'a>> {
+        bank.shard().and_then(|_| shard_name(&self.store.banks(), bank))
+    }
+
+    /// See [`all_shards`].
+    pub fn shards(&self, bank: &BankInfo) -> Vec<BankInfo> {
+        all_shards(&self.catalogue, bank)
+    }
+
+    /// The label for a response that concerns all shards of a bank.
+    pub fn label(&self, bank: &BankInfo) -> api::BankLabel {
+        api::BankLabel { shard_of: whole_bank(&self.store.banks(), bank), ..bank.into() }
+    }
+
+    /// Whether this node holds a copy of a shard that may lack records. Blocks.
+    pub fn is_incomplete(&self, bank: &BankInfo) -> Answer<bool> {
+        Ok(self.shard(bank).is_some() && wait(self.engine.review_copy(bank.id, None))?.gap.is_some())
+    }
+
     /// Resolves a bank name, id or id prefix; `None` gives the default bank. A sharded bank gives its first shard.
     pub fn resolve(&self, name: Option<&str>) -> Answer<BankInfo> {
         let banks = self.all();
@@ -74,7 +95,9 @@ impl Banks {
             }
         }
         let is_named = |b: &&BankInfo| {
-            b.name == name || b.id.to_string() == name || b.shard().is_some_and(|it| it.bank == name && it.index == 1)
+            b.name == name
+                || b.id.to_string() == name
+                || shard_name(&banks, b).is_some_and(|it| it.bank == name && it.index == 1)
         };
         let named: Vec<&BankInfo> = banks.iter().filter(is_named).collect();
         let begins = |b: &&BankInfo| self.view.accepts_prefix(name) && b.id.to_string().starts_with(name);
@@ -112,7 +135,7 @@ impl Banks {
     /// The name of the whole bank, if a request that resolved to `bank` means all shards: it gave that name, or none. A
     /// shard's own name or id means that shard. Blocks.
     pub fn whole_name(&self, requested: Option<&str>, bank: &BankInfo) -> Answer<Option<String>> {
-        let Some(shard) = bank.shard() else { return Ok(None) };
+        let Some(shard) = self.shard(bank) else { return Ok(None) };
         let is_whole = match requested {
             Some(name) => name == shard.bank,
             None => self.has_other_held_shard(bank)?,
@@ -120,7 +143,7 @@ impl Banks {
         Ok(is_whole.then(|| shard.bank.to_owned()))
     }
 
-    /// False for a bank of an earlier release whose name only looks like a shard's.
+    /// False while the other shards have no holder, so that this one is all there is.
     fn has_other_held_shard(&self, bank: &BankInfo) -> Answer<bool> {
         for other in self.within(Some(bank.id)).iter().filter(|other| other.id != bank.id) {
             if self.catalogue.query_only(&other.id).is_none()
@@ -203,7 +226,7 @@ impl Banks {
     pub fn describe(&self, request: &api::BankRequest) -> Answer<api::ResolvedBank> {
         let bank = self.resolve(request.bank.as_deref())?;
         let pinned = self.home.pinned_bank()? == Some(bank.id);
-        Ok(api::ResolvedBank { bank: (&bank).into(), pinned, shared: self.is_shared(&bank)? })
+        Ok(api::ResolvedBank { bank: self.label(&bank), pinned, shared: self.is_shared(&bank)? })
     }
 
     /// Whether other nodes receive a bank, as far as this node knows: an unused plain ticket leaves no trace. Blocks.
@@ -233,8 +256,17 @@ impl Banks {
         let banks = self.infos(&wait(self.engine.snapshot())?);
         let queried = self.all().into_iter().filter(|bank| self.catalogue.query_only(&bank.id).is_some());
         let query_only = queried.map(|bank| bank.id.to_string()).collect();
-        let shards = self.all().iter().filter(|bank| bank.shard().is_some()).map(|bank| bank.id.to_string()).collect();
-        Ok(api::DetailedBankList { list: api::BankListResponse { banks }, query_only, shards })
+        let all = self.all();
+        let mut shards = Vec::new();
+        let mut incomplete = Vec::new();
+        for shard in all.iter().filter(|bank| shard_name(&all, bank).is_some()) {
+            shards.push(shard.id.to_string());
+            if self.is_incomplete(shard)? {
+                incomplete.push(shard.id.to_string());
+            }
+        }
+        let sharded = sharded_banks(&all);
+        Ok(api::DetailedBankList { list: api::BankListResponse { banks }, query_only, shards, sharded, incomplete })
     }
 
     pub(crate) fn infos(&self, snapshot: &Snapshot) -> Vec<api::BankInfo> {

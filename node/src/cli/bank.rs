@@ -61,6 +61,9 @@ pub(super) enum BankCommand {
         /// Copy only shard I of N, and query the others. Starts the daemon if necessary
         #[arg(id = "sharding", long = "shard", value_name = "I/N", conflicts_with = "query_only")]
         shard: Option<Shard>,
+        /// Take this node's copy of the shard for complete, because its other holders are gone for good
+        #[arg(long, requires = "sharding")]
+        assume_complete: bool,
         #[command(flatten)]
         holder: shards::HolderArgs,
     },
@@ -124,12 +127,29 @@ pub(super) async fn run(command: BankCommand, context: &mut Context) -> Answer<u
             true => Err(ApiError::bad_request("a git repository answers no queries: leave out --query-only")),
             false => team::community(CommunityRequest { remote: ticket, ..CommunityRequest::default() }, context).await,
         },
-        BankCommand::Join { ticket, keep_default, query_only, hook_queries, cache_lessons, shard, holder } => {
+        BankCommand::Join {
+            ticket,
+            keep_default,
+            query_only,
+            hook_queries,
+            cache_lessons,
+            shard,
+            assume_complete,
+            holder,
+        } => {
             if ticket.parse::<Tickets>().map_or(shard.is_some(), |it| it.first().bank().shard().is_some()) {
                 holder.start_daemon(context).await?;
             }
-            let request =
-                JoinRequest { ticket, keep_default, keep_mode: false, query_only, hook_queries, cache_lessons, shard };
+            let request = JoinRequest {
+                ticket,
+                keep_default,
+                keep_mode: false,
+                query_only,
+                hook_queries,
+                cache_lessons,
+                shard,
+                assume_complete,
+            };
             let client = context.client()?;
             let answer = join(&client, request.clone(), context).await?;
             let code = context.show(&answer, joined)?;

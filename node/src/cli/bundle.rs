@@ -14,6 +14,7 @@ use serde_json::json;
 use super::{
     Context, EXIT_SKIPPED,
     files::{is_stdio, open_seekable, replacement},
+    incomplete::{self, Taken},
     words::{bytes, count, short_hash},
 };
 use crate::{
@@ -89,6 +90,7 @@ fn open(path: &Path, stdin: &mut dyn Read) -> Answer<Input> {
 async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> Answer<u8> {
     let request = BundleRequest { bank };
     let download = context.client()?.download("bundle/write", Some(json!(request))).await?;
+    incomplete::warn(Taken::One(request.bank.clone()), "the bundle", context).await?;
     if !context.out.is_json() {
         super::list::preview_bank(request.bank, "the bundle", context).await;
     }

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use super::{
     Context,
     files::{is_stdio, replacement},
+    incomplete::{self, Taken},
     words::count,
 };
 use crate::{
@@ -65,6 +66,9 @@ struct Report {
     held: u64,
     /// Skills of an earlier export that this one no longer has.
     removed: u64,
+    /// Says which banks or shards this node stores only in part.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<String>,
 }
 
 /// The daemon's response, counted as it is read.
@@ -96,7 +100,8 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
     let project_tag = project.map(|dir| Project::of(&dir).tag());
     let request = ExportRequest { bank, kind, project_tag, for_agents: format != Format::Jsonl };
     let lines = context.client()?.download("export", Some(json!(request))).await?;
-    let mut lessons = Lessons { lines, report: Report::default() };
+    let note = incomplete::warn(request.bank.map_or(Taken::AllBanks, Taken::Named), "the export", context).await?;
+    let mut lessons = Lessons { lines, report: Report { note, ..Report::default() } };
     let target = if is_stdio(&path) { "stdout".into() } else { path.to_string_lossy() };
     match write(&mut lessons, format, &path).await {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(0),

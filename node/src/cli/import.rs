@@ -12,7 +12,6 @@ use std::{
 };
 
 use clap::Args;
-use folklore_store::shard::ShardName;
 use indicatif::ProgressBar;
 use tempfile::TempDir;
 
@@ -212,21 +211,18 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
 /// The bank of an import, or the shard of it that `--shard` names.
 async fn resolve_target(client: &Client, bank: Option<String>, shard: Option<Shard>) -> Option<ResolvedBank> {
     let target = client.resolve_bank(bank).await.ok()?;
-    let imported = match (ShardName::parse(&target.bank.bank_name), shard) {
-        (Some(name), Some(shard)) if name.count == shard.count() => format!("{}@{}", name.bank, String::from(shard)),
-        _ => return Some(target),
-    };
+    let Some(imported) = imported_shard(&target.bank, shard).cloned() else { return Some(target) };
     Some(client.resolve_bank(Some(imported)).await.unwrap_or(target))
+}
+
+/// The id of the shard that `--shard` names, if the bank has such a shard.
+fn imported_shard(bank: &BankLabel, shard: Option<Shard>) -> Option<&String> {
+    bank.shard_of.as_ref()?.id_of(shard?)
 }
 
 /// Unless the import is of this very shard, its lessons go to all shards.
 fn target_label(bank: &BankLabel, shard: Option<Shard>) -> BankLabel {
-    let names = ShardName::parse(&bank.bank_name).zip(shard);
-    if names.is_some_and(|(name, shard)| name.index == shard.index() && name.count == shard.count()) {
-        bank.clone()
-    } else {
-        whole_bank(bank)
-    }
+    if imported_shard(bank, shard) == Some(&bank.bank) { bank.clone() } else { whole_bank(bank) }
 }
 
 /// Names the bank. Where stdout is JSON, only a shared one is worth a line on stderr.

@@ -2,7 +2,6 @@
 
 use clap::Args;
 use folklore_protocol::lesson::LessonKind;
-use folklore_store::shard::ShardName;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -96,24 +95,21 @@ pub(super) async fn preview_bank(bank: Option<String>, destination: &str, contex
 
 /// `None` for what cannot go anywhere: the local bank, and all shards of a bank at once.
 async fn preview(client: &Client, requested: Option<String>, destination: &str) -> Answer<Option<String>> {
-    let BankLabel { bank: id, bank_name: name } = client.resolve_bank(requested.clone()).await?.bank;
-    let shard = ShardName::parse(&name);
-    if name == local_bank::NAME || shard.is_some_and(|shard| requested.as_deref() == Some(shard.bank)) {
+    let BankLabel { bank: id, bank_name: name, shard_of } = client.resolve_bank(requested.clone()).await?.bank;
+    if name == local_bank::NAME || shard_of.as_ref().is_some_and(|whole| requested.as_ref() == Some(&whole.name)) {
         return Ok(None);
     }
     let query = LessonQuery { bank: Some(id.clone()), limit: 1, ..LessonQuery::default() };
     let page: LessonPage = typed(&client.post("lessons", &query).await?)?;
     let listed = page.total + page.unsearched;
     let mut lessons = listed;
-    let mut part = "All";
-    if shard.is_some() {
+    let banks: DetailedBankList = typed(&client.get("banks").await?)?;
+    if shard_of.is_some() {
         // The page covers all shards.
-        let banks: DetailedBankList = typed(&client.get("banks").await?)?;
         lessons = banks.list.banks.iter().find(|bank| bank.id == id).map_or(0, |bank| bank.lessons);
-        if banks.query_only.contains(&id) {
-            part = "This node's part";
-        }
     }
+    let is_partial = banks.query_only.contains(&id) || banks.incomplete.contains(&id);
+    let part = if is_partial { "This node's part" } else { "All" };
     let verb = if lessons < listed { "may name" } else { "name" };
     let projects = match &page.projects[..] {
         [] => String::new(),

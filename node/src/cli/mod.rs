@@ -29,6 +29,7 @@ mod gateway;
 mod help;
 mod hook;
 mod import;
+mod incomplete;
 mod induce;
 mod init;
 mod input;

@@ -397,7 +397,8 @@ pub(super) fn consequences(response: &SupersedeResponse) -> String {
     let guidance = teach_guidance(response, &options).into_iter().map(|line| format!("  {line}"));
     let superseded = response.all_superseded();
     let SupersedeResponse { taught: response, bank, bank_name, warning, held, retired_rules, .. } = response;
-    let label = bank.clone().zip(bank_name.clone()).map(|(bank, bank_name)| BankLabel { bank, bank_name });
+    let label =
+        bank.clone().zip(bank_name.clone()).map(|(bank, bank_name)| BankLabel { bank, bank_name, shard_of: None });
     let mut text = in_bank(label.as_ref());
     let hidden = match response.state {
         Some(LessonState::Withdrawn) => {

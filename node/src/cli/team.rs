@@ -175,7 +175,11 @@ pub(super) async fn community(request: CommunityRequest, context: &mut Context) 
         .await;
     }
     let route = if publishes { "bank/publish" } else { "bank/follow" };
+    let published = super::incomplete::Taken::One(bank.clone());
     let answer = call(route, &CommunityRequest { remote, bank, branch, page, environment }, context).await?;
+    if publishes {
+        super::incomplete::warn(published, "the published bank", context).await?;
+    }
     context.show(&answer, |PublishedBank { mailbox: status, page_branch }: &PublishedBank| {
         let MailboxStatus { bank, remote, .. } = status;
         let (name, lessons) = (&bank.bank_name, count(status.lessons, "lesson"));

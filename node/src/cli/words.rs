@@ -1,7 +1,5 @@
 //! Formatting helpers for text output.
 
-use folklore_store::shard::ShardName;
-
 use crate::api::{Author, BankLabel, Redacted, Replaced, Standing, TimeMs};
 
 /// Characters of a lesson id in a list: 7 are the same for all, 13 remain to tell a million apart.
@@ -80,8 +78,8 @@ pub(super) fn bank_label(label: &BankLabel) -> String {
 
 /// The label for something that concerns all shards. The daemon names a sharded bank by one of them.
 pub(super) fn whole_bank(label: &BankLabel) -> BankLabel {
-    let name = ShardName::parse(&label.bank_name).map_or(label.bank_name.as_str(), |shard| shard.bank);
-    BankLabel { bank: label.bank.clone(), bank_name: name.to_owned() }
+    let name = label.shard_of.as_ref().map_or(&label.bank_name, |whole| &whole.name);
+    BankLabel { bank_name: name.clone(), ..label.clone() }
 }
 
 /// A line to append to the output of a write.

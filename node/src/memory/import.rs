@@ -103,7 +103,9 @@ impl Importer {
     ) -> Answer<api::ImportReport> {
         let bank = self.jobs.banks.resolve(request.bank.as_deref())?;
         // Runs are kept in the shard that is imported, and each lesson goes to its own.
-        let imported = options.shard.and_then(|shard| bank.shards().into_iter().find(|it| shard.is_named_by(it)));
+        let shards = self.jobs.banks.shards(&bank);
+        let imported = options.shard.and_then(|shard| shards.into_iter().find(|it| shard.is_named_by(it)));
+        let fills_shard = imported.is_some() && !request.dry_run;
         let bank = imported.unwrap_or(bank);
         let readers = self.mailboxes.readers(&bank);
         let bank = bank.id;
@@ -164,6 +166,10 @@ impl Importer {
         }
         if !together.lessons.is_empty() || !together.no_lesson.is_empty() || together.queued > 0 {
             reader.publish(together);
+        }
+        let has_read = reader.response.lessons + reader.response.runs + reader.response.duplicates > 0;
+        if fills_shard && has_read && !events.is_some_and(mpsc::Sender::is_closed) {
+            self.jobs.banks.note_imported(&bank)?;
         }
         Ok(api::ImportReport { totals: reader.response, notes: reader.notes })
     }

@@ -15,7 +15,7 @@ use super::{
     network_recall::{Gathered, Plan, Policy},
     tag_cache::CANDIDATES,
 };
-use crate::banks::blocking::wait;
+use crate::banks::{blocking::wait, shards::all_shards};
 
 /// A lesson that shares less of its terms with the text is about something else.
 const MIN_OVERLAP: f32 = 0.3;
@@ -30,7 +30,7 @@ impl Library {
         let options = Wish { k: limit, min_score: Some(0.0), ..Wish::default() };
         let plan_for = |query: &Query, project| {
             let policy = Policy::Injection { project, is_hook: false };
-            Plan::new(&self.catalogue, info.shards(), query, &options, policy)
+            Plan::new(&self.catalogue, all_shards(&self.catalogue, &info), query, &options, policy)
         };
         let query = Query::new(first);
         let mut plan = plan_for(&query, project);

@@ -18,7 +18,10 @@ use serde::{Deserialize, Serialize};
 use self::block::Layout;
 pub(super) use self::remote::serve;
 use super::{Danger, Eligibility, Library, kind_of_work::Fit};
-use crate::privacy::sanitize::{redacted, without_markers};
+use crate::{
+    banks::shards::all_shards,
+    privacy::sanitize::{redacted, without_markers},
+};
 
 /// The re-ranker's time for a prompt, after the search for lessons has had its own.
 const RERANK_WITHIN: Duration = Duration::from_millis(200);
@@ -70,7 +73,8 @@ impl Library {
     pub fn has_examples(&self, bank: &BankId) -> bool {
         let Some(info) = self.bank_info(bank).filter(|info| !info.is_public()) else { return false };
         // A shard that this node holds has all decisions. Of any other, it knows only what holders have sent.
-        let held = info.shards().into_iter().find(|shard| self.catalogue.query_only(&shard.id).is_none());
+        let held =
+            all_shards(&self.catalogue, &info).into_iter().find(|shard| self.catalogue.query_only(&shard.id).is_none());
         self.decisions(&held.unwrap_or(info)).is_ok_and(|decisions| decisions.examples.is_on())
     }
 }

@@ -63,10 +63,18 @@ struct BankSearch {
 }
 
 /// The searches of one query.
-pub(crate) struct Plan(Vec<BankSearch>);
+pub(crate) struct Plan {
+    searches: Vec<BankSearch>,
+    /// The banks that are searched in this node's own copy.
+    held: Vec<BankInfo>,
+}
 
 /// The responses to a query, before they are judged.
-pub(crate) struct Responses(Vec<(BankSearch, SearchOutcome)>);
+pub(crate) struct Responses {
+    outcomes: Vec<(BankSearch, SearchOutcome)>,
+    /// The held shards whose copy may lack records, and for which no complete holder has answered.
+    incomplete: Vec<BankInfo>,
+}
 
 /// The candidates for a query, and their origin.
 #[derive(Default)]
@@ -86,7 +94,13 @@ pub(crate) struct Gathered {
 
 impl Plan {
     /// A search for each of `banks` that `policy` asks for. Blocks on the disk.
-    pub fn new(catalogue: &Catalogue, banks: Vec<BankInfo>, query: &Query, options: &Wish, policy: Policy<'_>) -> Self {
+    pub fn new(
+        catalogue: &Catalogue,
+        mut banks: Vec<BankInfo>,
+        query: &Query,
+        options: &Wish,
+        policy: Policy<'_>,
+    ) -> Self {
         let search = LazyCell::new(|| query.to_search(options));
         let plan = |bank: BankInfo| match (policy, catalogue.query_only(&bank.id)) {
             (Policy::Explicit { scope: Scope::Local, .. } | Policy::Injection { .. }, None) => None,
@@ -107,7 +121,9 @@ impl Plan {
                 Some(BankSearch { bank, search, within_ms, may_see_output })
             }
         };
-        Self(banks.into_iter().filter(|bank| !catalogue.has_left(&bank.id)).filter_map(plan).collect())
+        banks.retain(|bank| !catalogue.has_left(&bank.id));
+        let held = banks.iter().filter(|bank| catalogue.query_only(&bank.id).is_none()).cloned().collect();
+        Self { searches: banks.into_iter().filter_map(plan).collect(), held }
     }
 
     /// Also asks for the lessons that have a phrase in the output of a failed call. The main search
@@ -122,10 +138,10 @@ impl Plan {
             search.project = project.map(|tag| project_label(tag));
             search
         });
-        let allowed = self.0.iter().filter(|main| main.may_see_output);
+        let allowed = self.searches.iter().filter(|main| main.may_see_output);
         let added: Vec<BankSearch> =
             allowed.map(|main| BankSearch { bank: main.bank.clone(), search: search.clone(), ..*main }).collect();
-        self.0.extend(added);
+        self.searches.extend(added);
     }
 
     /// Also asks each bank that is told the project for the ranking of each of its `names`, the main one first, and for
@@ -134,28 +150,28 @@ impl Plan {
         let mut added = Vec::new();
         // A holder of several shards may be too busy for the last ones, so each shard's main name goes first.
         for tag in names.iter().take(MAX_RANKED_NAMES).map(String::as_str).chain([TEAM_TAG]) {
-            for main in self.0.iter().filter(|main| main.search.project.is_some()) {
+            for main in self.searches.iter().filter(|main| main.search.project.is_some()) {
                 let mut search = Search::default();
                 search.injectable_only = true;
                 search.project = Some(project_label(tag));
                 added.push(BankSearch { bank: main.bank.clone(), search, ..*main });
             }
         }
-        self.0.extend(added);
+        self.searches.extend(added);
     }
 
     /// Waits for the holders no longer than a caller can who has only `time_left`. A fifth stays for the reply.
     pub fn fit_into(&mut self, time_left: Duration) {
         let limit_ms = u64::try_from((time_left - time_left / 5).as_millis()).unwrap_or(u64::MAX);
-        for search in &mut self.0 {
+        for search in &mut self.searches {
             // With 0, the answer would not say that the holders were silent.
             search.within_ms = search.within_ms.min(limit_ms.max(1));
         }
     }
 
-    /// Adds the searches of another query.
+    /// Adds the searches of another query of the same banks.
     pub fn append(&mut self, other: Self) {
-        self.0.extend(other.0);
+        self.searches.extend(other.searches);
     }
 
     /// Runs the searches concurrently.
@@ -167,19 +183,24 @@ impl Plan {
             // While the daemon stops, the search counts as unanswered.
             (part, outcome.unwrap_or_default())
         };
-        Responses(join_all(self.0.into_iter().map(one)).await)
+        let outcomes = join_all(self.searches.into_iter().map(one)).await;
+        let is_answered = |bank: &BankInfo| outcomes.iter().any(|(part, it)| part.bank == *bank && it.is_complete);
+        let mut incomplete = self.held;
+        incomplete.retain(|bank| engine.has_incomplete_copy(&bank.id) && !is_answered(bank));
+        Responses { outcomes, incomplete }
     }
 }
 
 impl Responses {
     /// Blocks on the disk.
     pub fn judge(self, catalogue: &Catalogue, query: &Query) -> Gathered {
-        let mut gathered = Gathered::default();
+        let behind = self.incomplete.iter().map(|bank| bank.id).collect();
+        let mut gathered = Gathered { behind, unanswered: self.incomplete, ..Gathered::default() };
         let mut answered = BTreeSet::new();
         let mut silent = BTreeSet::new();
         let mut asked_for_ranking = BTreeSet::new();
         let mut projects = BTreeMap::<BankId, Vec<String>>::new();
-        for (BankSearch { bank, mut search, within_ms, .. }, outcome) in self.0 {
+        for (BankSearch { bank, mut search, within_ms, .. }, outcome) in self.outcomes {
             answered.extend(outcome.answers.iter().map(|(peer, _)| *peer));
             silent.extend(outcome.silent.iter().copied());
             let has_answer = !outcome.answers.is_empty();

@@ -53,7 +53,13 @@ impl Governance {
         let policy = members.policy(decisions.trials.is_on, decisions.customer_data.is_possible);
         let correction_words = decisions.corrections.keeps_words();
         let examples = decisions.examples.is_on();
-        Ok(api::BankPolicy { description: redacted(&decisions.description.text), correction_words, examples, ..policy })
+        Ok(api::BankPolicy {
+            bank: self.banks.label(&members.bank),
+            description: redacted(&decisions.description.text),
+            correction_words,
+            examples,
+            ..policy
+        })
     }
 
     pub fn set_policy(&self, update: &PolicyUpdate) -> Answer<BankChange> {

@@ -17,6 +17,7 @@ use crate::{
         engine::{local_bank, published, split_address},
         peers::{Peers, parse_node_id},
         service::Banks,
+        shards::undecided_setting,
     },
     config::home::DEFAULT_BANK_SETTING,
     learning::ingest::Ingest,
@@ -50,7 +51,7 @@ impl Joining {
     /// Joins an ordinary bank, or one shard.
     pub(super) fn join_one(&self, ticket: &Ticket, request: &api::JoinRequest) -> Answer<api::Joined> {
         let (bank, default) = (ticket.bank(), self.banks.default_bank()?);
-        let previous_default = self.banks.resolve(None).ok().as_ref().map(Into::into);
+        let previous_default = self.banks.resolve(None).ok().map(|bank| self.banks.label(&bank));
         let change = if !self.may_become_default(&bank) || bank.id == default {
             DefaultChange::Unchanged
         } else if self.banks.home.pinned_bank()?.is_some() {
@@ -145,6 +146,9 @@ impl Joining {
         local_bank::check_shareable(&bank)?;
         let was_open = self.banks.all().contains(&bank);
         if !store.banks().contains(&bank) {
+            if bank.shard().is_some() && self.banks.shard(&bank).is_none() {
+                store.set_setting(&undecided_setting(&bank.id), &[1])?;
+            }
             store.add_bank(bank.clone())?;
             catalogue.open_bank(bank.clone());
         }
@@ -222,7 +226,7 @@ impl Joining {
             return Err(ApiError::refused(format!("the owner cannot leave a bank; {remedy}")));
         }
         let mut open_runs = store.runs_here().into_iter().filter(|run| run.ended.is_none() && run.copy_of.is_none());
-        let shards = bank.shards();
+        let shards = self.banks.shards(&bank);
         let is_left = |id: BankId| shards.iter().any(|shard| shard.id == id);
         if let Some(run) = open_runs.find(|run| is_left(run.bank)) {
             let remedy = if run.is_state() { "delete it with 'folklore runs drop'" } else { "end it" };
@@ -249,7 +253,11 @@ impl Joining {
             unneeded.retain(|peer| !sharing.contains(peer) && *peer != other.owner);
         }
         unneeded.into_iter().try_for_each(|peer| wait(engine.drop_peer(peer)).map(drop))?;
-        Ok(api::LeftBank { bank: (&bank).into(), default: (&self.banks.resolve(None)?).into(), warnings: Vec::new() })
+        Ok(api::LeftBank {
+            bank: self.banks.label(&bank),
+            default: self.banks.label(&self.banks.resolve(None)?),
+            warnings: Vec::new(),
+        })
     }
 
     /// Prefers a joined bank to this node's own of the same name, since most are called `home`.

@@ -10,6 +10,7 @@ pub(crate) mod invitations;
 pub(crate) mod joining;
 pub(crate) mod mailbox;
 pub(crate) mod rotation;
+mod shard_watch;
 mod shards;
 pub(crate) mod teams;
 pub(crate) mod transfer;

@@ -10,6 +10,7 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 use folklore_store::{bank::BankInfo, catalogue::QueryOnly, shard::ShardName};
+use parking_lot::Mutex;
 
 use super::{governance::Governance, invitations::Invitations, joining::Joining, rotation::generate_key};
 use crate::{
@@ -22,6 +23,9 @@ use crate::{
     privacy::sanitize::brief,
     recall::decisions::CorrectionRule,
 };
+
+/// Keeps a shard from being opened as query-only in the background while a ticket opens it to be copied.
+static JOINING: Mutex<()> = Mutex::new(());
 
 impl Joining {
     /// Creates a bank. Of a sharded one, this node holds the first shard. Idempotent.
@@ -40,6 +44,14 @@ impl Joining {
             let bank = self.banks.resolve(Some(&created.id))?;
             self.ingest.claim(&bank.id, vec![CorrectionRule::default().set(true).to_claim()])?;
         }
+        if request.shards.is_some() {
+            let first = self.banks.resolve(Some(&created.id))?;
+            let was_shard = self.banks.shard(&first).is_some();
+            self.open_shards_of(&first)?;
+            if !was_shard {
+                self.banks.assume_complete(&first.id)?;
+            }
+        }
         self.open_other_shards()?;
         Ok(created)
     }
@@ -47,7 +59,7 @@ impl Joining {
     /// An ordinary bank beside a sharded one of the same name would make that name ambiguous.
     fn check_not_sharded(&self, name: &str) -> Answer<()> {
         let own: Vec<BankInfo> = self.banks.all().into_iter().filter(|bank| self.banks.owns(bank)).collect();
-        if own.iter().any(|bank| is_whole_name(bank, name)) && own.iter().all(|bank| bank.name != name) {
+        if own.iter().any(|bank| is_whole_name(&own, bank, name)) && own.iter().all(|bank| bank.name != name) {
             let name = brief(name);
             return Err(ApiError::bad_request(format!(
                 "bank '{name}' already exists with shards: choose another name"
@@ -67,12 +79,24 @@ impl Joining {
                 "the name of a bank with {count} shards has 1 to {limit} bytes"
             )));
         }
-        let is_rival =
-            |bank: &BankInfo| bank.shard().map_or(bank.name == name, |it| it.bank == name && it.count != count);
+        let is_rival = |bank: &BankInfo| {
+            self.banks.shard(bank).map_or(bank.name == name, |it| it.bank == name && it.count != count)
+        };
         if self.banks.all().iter().any(is_rival) {
             let name = brief(name);
             return Err(ApiError::bad_request(format!(
                 "bank '{name}' already exists with another number of shards, which cannot be changed: choose another name"
+            )));
+        }
+        // An empty one may be left by a creation that was interrupted.
+        let is_ordinary =
+            |bank: &BankInfo| self.banks.shard(bank).is_none() && !self.banks.store.record_ids(&bank.id).is_empty();
+        let names: Vec<String> = (1..=count).filter_map(shard).collect();
+        let is_taken = |bank: &BankInfo| names.contains(&bank.name) && self.banks.owns(bank) && is_ordinary(bank);
+        if let Some(bank) = self.banks.all().into_iter().find(is_taken) {
+            let name = brief(&bank.name);
+            return Err(ApiError::bad_request(format!(
+                "bank '{name}' already exists and is no shard: choose another name"
             )));
         }
         Ok(first)
@@ -82,6 +106,9 @@ impl Joining {
     pub(super) fn join_shards(&self, tickets: &Tickets, request: &api::JoinRequest) -> Answer<api::Joined> {
         let first = tickets.first();
         let held = request.shard.map(|shard| held_shard(tickets, shard, request)).transpose()?;
+        if request.assume_complete && held.is_none() {
+            return Err(ApiError::bad_request("assume_complete needs shard"));
+        }
         let join = |ticket: &Ticket| {
             let mut request = request.clone();
             request.keep_default |= ticket != first;
@@ -91,7 +118,14 @@ impl Joining {
             }
             self.join_one(ticket, &request)
         };
+        let joining = JOINING.lock();
         let mut all = tickets.in_joining_order().map(join).collect::<Answer<Vec<_>>>()?;
+        drop(joining);
+        let bank = first.bank();
+        match &held {
+            Some(held) => self.open_shards_of(held)?,
+            None => self.await_shard_decision(&bank)?,
+        }
         self.open_other_shards()?;
         let mut joined = all.pop().ok_or_else(|| ApiError::failed("the ticket names no bank"))?;
         for other in all {
@@ -99,8 +133,16 @@ impl Joining {
             joined.query_only &= other.query_only;
             joined.notice = joined.notice.or(other.notice);
         }
-        let bank = first.bank();
-        if let Some(shard) = bank.shard() {
+        if let Some(shard) = self.banks.shard(&bank) {
+            // Saves that a copy is new, so that a restart does not take half a download for the whole.
+            for shard in bank.shards() {
+                wait(self.banks.engine.review_copy(shard.id, None))?;
+            }
+            if request.assume_complete
+                && let Some(held) = &held
+            {
+                self.banks.assume_complete(&held.id)?;
+            }
             joined.joined.name = shard.bank.to_owned();
             joined.joined.dialing.sort();
             joined.joined.dialing.dedup();
@@ -113,7 +155,8 @@ impl Joining {
     /// Saves the holders of a shard that this node is about to copy. The engine forgets them when the node's role
     /// changes, and an empty copy would then look complete.
     pub(super) fn save_copy_sources(&self, bank: &BankInfo) -> Answer<()> {
-        if bank.shard().is_some() {
+        if self.banks.shard(bank).is_some() {
+            wait(self.banks.engine.review_copy(bank.id, None))?;
             let holders = wait(self.banks.engine.bank_peers(bank.id))?.sharing;
             let bytes: Vec<u8> = holders.iter().flat_map(|holder| holder.0).collect();
             self.banks.store.set_setting(&copy_sources_setting(&bank.id), &bytes)?;
@@ -123,16 +166,21 @@ impl Joining {
 
     /// Makes this node a query-only member of every shard that it lacks of its banks, so that no search omits one.
     pub fn open_other_shards(&self) -> Answer<()> {
-        for bank in self.banks.all().iter().filter(|bank| bank.shard().is_some()) {
-            let open = self.banks.all();
-            for shard in bank.shards().iter().filter(|shard| !open.contains(shard)) {
-                let ticket = Ticket::new(shard.owner, shard.salt, &shard.name, Vec::new());
-                let ticket = ticket.map_err(|error| ApiError::bad_request(error.to_string()))?;
-                if !self.banks.store.banks().contains(shard) {
-                    self.banks.catalogue.set_query_only(&shard.id, Some(QueryOnly::default()))?;
-                }
-                self.connect(&ticket)?;
+        let banks = self.banks.all();
+        banks.iter().filter(|bank| self.banks.shard(bank).is_some()).try_for_each(|bank| self.open_shards_of(bank))
+    }
+
+    /// Makes `bank` a shard, by querying those of the others that this node lacks.
+    pub(super) fn open_shards_of(&self, bank: &BankInfo) -> Answer<()> {
+        let _joining = JOINING.lock();
+        let open = self.banks.all();
+        for shard in bank.shards().iter().filter(|shard| !open.contains(shard)) {
+            let ticket = Ticket::new(shard.owner, shard.salt, &shard.name, Vec::new());
+            let ticket = ticket.map_err(|error| ApiError::bad_request(error.to_string()))?;
+            if !self.banks.store.banks().contains(shard) {
+                self.banks.catalogue.set_query_only(&shard.id, Some(QueryOnly::default()))?;
             }
+            self.connect(&ticket)?;
         }
         Ok(())
     }
@@ -164,7 +212,7 @@ impl Invitations {
         let bank = self.banks.resolve(Some(name))?;
         // With one key, an invitation has the same id in all shards.
         let secret = generate_key()?;
-        if bank.shard().is_none() || bank.name == *name {
+        if self.banks.shard(&bank).is_none() || bank.name == *name {
             return self.invite_to(bank, request, &secret);
         }
         let shards = bank.shards().into_iter().map(|shard| self.invite_to(shard, request, &secret));
@@ -178,7 +226,7 @@ impl Invitations {
 
     /// Whether this node holds another shard of the bank. It then refers newcomers to this shard's holders.
     pub(super) fn refers_to(&self, shard: &BankInfo) -> bool {
-        shard.shards().iter().any(|other| self.banks.catalogue.query_only(&other.id).is_none())
+        self.banks.shards(shard).iter().any(|other| self.banks.catalogue.query_only(&other.id).is_none())
     }
 }
 
@@ -191,7 +239,7 @@ impl Governance {
     ) -> Answer<BankChange> {
         let mut change = decide(bank)?;
         let decided = self.banks.resolve(Some(&change.policy.bank.bank));
-        let Some(decided) = decided.ok().filter(|bank| bank.shard().is_some()) else { return Ok(change) };
+        let Some(decided) = decided.ok().filter(|bank| self.banks.shard(bank).is_some()) else { return Ok(change) };
         for shard in decided.shards().into_iter().filter(|shard| *shard != decided) {
             let other = decide(Some(shard.name.clone())).map_err(|error| {
                 let shard = brief(&shard.name);
@@ -205,7 +253,7 @@ impl Governance {
 
     /// Whether `node` is known to hold a shard of `bank`. It is then a member of all.
     pub(super) fn holds_a_shard(&self, bank: &BankInfo, node: &AuthorId) -> Answer<bool> {
-        for shard in bank.shard().map(|_| bank.shards()).unwrap_or_default() {
+        for shard in self.banks.shard(bank).map(|_| bank.shards()).unwrap_or_default() {
             if Members::of(&self.banks, shard)?.peers.sharing.contains(node) {
                 return Ok(true);
             }
@@ -216,7 +264,7 @@ impl Governance {
     /// The keys that stay when a shard is closed: its own members, and those that only its other shards have seen.
     pub(super) fn keys_in_all_shards(&self, members: &Members) -> Answer<Vec<AuthorId>> {
         let mut keys = BTreeSet::from_iter(members.keys());
-        for shard in members.bank.shards().into_iter().filter(|shard| *shard != members.bank) {
+        for shard in self.banks.shards(&members.bank).into_iter().filter(|shard| *shard != members.bank) {
             let other = Members::of(&self.banks, shard)?;
             // An invited member joins each shard with its invitation, whose limits an admission would lift.
             let is_kept = |key: &AuthorId| other.roster.may_read(key) && other.roster.role(key).invitation.is_none();
@@ -228,7 +276,7 @@ impl Governance {
     /// Closing a bank and removing a member list the authors whose records stay. An owner that has not copied a shard
     /// does not know them, and would hide their lessons.
     pub(super) fn check_knows_authors(&self, bank: &BankInfo) -> Answer<()> {
-        for shard in bank.shard().map(|_| bank.shards()).unwrap_or_default() {
+        for shard in self.banks.shard(bank).map(|_| bank.shards()).unwrap_or_default() {
             let members = Members::of(&self.banks, shard)?;
             if members.is_query_only() && !members.peers.sharing.is_empty() {
                 return Err(ApiError::refused(format!(

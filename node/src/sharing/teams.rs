@@ -124,7 +124,7 @@ impl Teams {
         let taken = self.banks.store.banks();
         let mut names = (1..).map(|n| if n == 1 { name.to_owned() } else { format!("{name}-{n}") });
         let name = names
-            .find(|name| taken.iter().all(|bank| bank.name != *name && !is_whole_name(bank, name)))
+            .find(|name| taken.iter().all(|bank| bank.name != *name && !is_whole_name(&taken, bank, name)))
             .unwrap_or_default();
         let bank = self.banks.resolve(Some(&self.banks.create(&api::BankCreateRequest { name, public: false })?.id))?;
         let mut claims = self.banks.roster(&bank).close(&[]).claims;

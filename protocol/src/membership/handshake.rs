@@ -111,6 +111,18 @@ pub(crate) fn is_locked(cx: &Context, peer: &AuthorId, bank: &BankId) -> bool {
     (is_denied || demands_credentials(cx, peer, bank)) && !cx.is_expelled(bank, peer)
 }
 
+/// Whether the peer's `Hello` says that it holds the bank, which this node need not have.
+pub(crate) fn holds(cx: &Context, peer: &AuthorId, bank: &BankId) -> bool {
+    advertises(cx, peer, &BankTag::new(bank, peer, &cx.me))
+}
+
+/// Whether the peer's `Hello` names the bank in any way.
+pub(crate) fn knows(cx: &Context, peer: &AuthorId, bank: &BankId) -> bool {
+    holds(cx, peer, bank)
+        || demands_credentials(cx, peer, bank)
+        || advertises(cx, peer, &BankTag::query_only(bank, peer, &cx.me))
+}
+
 fn advertises(cx: &Context, peer: &AuthorId, tag: &BankTag) -> bool {
     cx.peers.get(peer).is_some_and(|entry| entry.greeted && entry.advertised_bank(tag).is_some())
 }

@@ -55,6 +55,16 @@ impl Node {
         peers
     }
 
+    /// Whether a connected peer has named `bank` in its handshake. This node need not have opened the bank.
+    pub fn peer_knows(&self, peer: &AuthorId, bank: &BankId) -> bool {
+        handshake::knows(&self.cx, peer, bank)
+    }
+
+    /// Like [`Node::peer_knows`], for a peer that offers its copy of the bank.
+    pub fn peer_holds(&self, peer: &AuthorId, bank: &BankId) -> bool {
+        handshake::holds(&self.cx, peer, bank)
+    }
+
     /// Stops replicating a bank. Drain [`Node::next_effect`] afterwards.
     pub fn close_bank(&mut self, bank: BankId, now: Time) {
         self.cx.now = now;

@@ -86,7 +86,7 @@ pub(crate) fn found(cx: &mut Context, effect_id: EffectId, found: Option<SearchH
     };
     // A member that has just joined does not know yet what it lacks.
     let is_empty = found.lessons.is_empty() && found.statistics.iter().all(|group| group.lessons == 0);
-    let behind = behind || found.is_stale || (is_empty && !has_synced(cx, &bank));
+    let behind = behind || found.is_stale || (is_empty && !found.is_complete && !has_synced(cx, &bank));
     let context = if takes_context(cx, &peer, &bank) { pack_context(&found.context) } else { Vec::new() };
     let ranking = found.ranking.clone().filter(|_| takes_context(cx, &peer, &bank));
     let hits = pack_hits(&found, ITEMS_BUDGET_BYTES.saturating_sub(encoded_len(&context) + encoded_len(&ranking)));

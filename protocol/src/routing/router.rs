@@ -120,7 +120,7 @@ impl Router {
         if let Some(entry) = cx.peers.get_mut(&peer) {
             entry.record_search(cx.now - at);
         }
-        let hits = SearchHits { lessons, statistics, context, ranking, ..SearchHits::default() };
+        let hits = SearchHits { lessons, statistics, context, ranking, is_stale: behind, ..SearchHits::default() };
         *progress = Progress::Received { hits, behind, roster, at: cx.now, hedge_at };
     }
 

@@ -47,7 +47,8 @@ impl fmt::Display for ShardName<'_> {
 }
 
 impl BankInfo {
-    /// `None` unless this bank is a shard.
+    /// `None` unless this bank has the name of a shard. A node treats it as one only if it has another of
+    /// [`Self::shards`], because ordinary banks can have such names too.
     pub fn shard(&self) -> Option<ShardName<'_>> {
         ShardName::parse(&self.name)
     }

@@ -1,11 +1,11 @@
-//! A release's corpus in two shards.
+//! A release's corpus in two shards, and an earlier release's banks that are only named like shards.
 
 use std::fs;
 
 use folklore_tests::{Node, PATIENCE, node::text, until};
 use serde_json::{Value, json};
 
-use super::{FLEET_RELEASE, assert_same_answers, dial, recorded, unpack};
+use super::{ADVICE_RELEASE, FLEET_RELEASE, assert_same_answers, dial, recorded, unpack};
 
 const HOLDERS: [&str; 2] = ["first", "second"];
 
@@ -36,19 +36,64 @@ fn each_holder_keeps_its_shard_and_another_import_picks_the_same_lessons() {
 #[test]
 fn the_released_ticket_lets_a_new_member_search_every_shard() {
     let holders = HOLDERS.map(holder);
+    let whole = ticket();
+    let (first, second) = whole.split_once('+').unwrap();
+    for ticket in [whole.as_str(), first, second] {
+        search_every_shard(&holders, ticket);
+    }
+}
+
+fn search_every_shard(holders: &[Node], ticket: &str) {
     let mut member = Node::new("member");
-    for holder in &holders {
+    for holder in holders {
         dial(&mut member, holder);
     }
     member.up();
-    member.json(["bank", "join", &ticket(), "--query-only"]);
+    assert_eq!(member.json(["bank", "join", ticket, "--query-only"])["name"], "corpus");
     let corpus = fs::read_to_string(holders[0].scratch().join("corpus.jsonl")).unwrap();
     assert_eq!(corpus.lines().count(), 8);
     for line in corpus.lines() {
         let lesson: Value = serde_json::from_str(line).unwrap();
         until(&format!("a hit for {line}"), PATIENCE, || {
             let answer = member.recall(&json!({"task": lesson["title"], "bank": "corpus"}));
-            (answer["hits"][0]["lesson"]["content"] == lesson["content"]).then_some(())
+            (answer["hits"][0]["lesson"]["content"] == lesson["content"] && answer["note"].is_null()).then_some(())
         });
     }
+}
+
+fn lookalike_home(name: &str) -> Node {
+    let node = Node::unmade(name);
+    unpack(ADVICE_RELEASE, "lookalikes.tar.gz", node.scratch());
+    node
+}
+
+#[test]
+fn an_older_bank_with_the_name_of_a_shard_stays_one_bank_for_old_and_new_members() {
+    let [mut owner, mut member] = ["owner", "member"].map(lookalike_home);
+    let mut newcomer = Node::new("newcomer");
+    owner.up();
+    for node in [&mut member, &mut newcomer] {
+        dial(node, &owner);
+        node.up();
+    }
+    assert_same_answers(ADVICE_RELEASE, "lookalikes-owner.jsonl", &owner, |_| true);
+    assert_same_answers(ADVICE_RELEASE, "lookalikes-member.jsonl", &member, |_| true);
+    let ticket = text(&recorded(ADVICE_RELEASE, "lookalikes.jsonl")[0]["ticket"]);
+    assert_eq!(newcomer.json(["bank", "join", &ticket])["name"], "x@1/2");
+
+    let nodes = [&owner, &member, &newcomer];
+    let subjects = ["kettle", "ladder", "magnet", "anchor", "barrel", "candle", "funnel", "hammer", "pulley"];
+    for (subject, node) in subjects.into_iter().zip(nodes.into_iter().cycle()) {
+        let title = format!("Mend the {subject}");
+        let content = format!("Turn the {subject} over.");
+        node.teach(&json!({"kind": "strategy", "title": title, "content": content, "bank": "x@1/2"}));
+    }
+    for node in nodes {
+        until("all lessons", PATIENCE, || (node.lesson_ids().len() == 8 + subjects.len()).then_some(()));
+        assert!(node.json(["bank", "list"])["shards"].is_null());
+        assert_eq!(node.json(["doctor"])["ok"], true);
+    }
+    assert!(!text(&owner.json(["bank", "invite", "x@1/2"])["ticket"]).contains('+'));
+    assert!(member.printed(&["bank", "use"], None).contains("x@1/2"));
+    owner.run(["bank", "create", "x", "--shards", "2"]).code(2);
 }

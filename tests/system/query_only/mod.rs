@@ -6,6 +6,7 @@ mod finding;
 mod member;
 mod phrases;
 mod refusals;
+mod shard_copies;
 mod sharded_bank;
 mod sharded_commands;
 mod shards;

@@ -30,7 +30,7 @@ pub(super) fn two_shards() -> ([Node; 2], String) {
     (holders, ticket)
 }
 
-fn search(node: &Node, task: &str) -> Value {
+pub(super) fn search(node: &Node, task: &str) -> Value {
     node.recall(&json!({"task": task, "bank": "corpus", "min_score": 0, "deadline_ms": 30_000}))
 }
 
@@ -38,7 +38,7 @@ pub(super) fn await_all_shards(node: &Node) {
     until("an answer from each shard", PATIENCE, || search(node, "upgrade")["note"].is_null().then_some(()));
 }
 
-fn member(ticket: &str) -> Node {
+pub(super) fn member(ticket: &str) -> Node {
     let member = Node::started("member");
     join(&member, ticket, &[]);
     await_all_shards(&member);
@@ -51,7 +51,7 @@ fn hit_in(node: &Node, shard: &str) -> Value {
     hits.find(|hit| hit["bank_name"] == shard).expect("the shard has a lesson")
 }
 
-fn shard_health(node: &Node, shard: &str) -> Value {
+pub(super) fn shard_health(node: &Node, shard: &str) -> Value {
     let (_, health) = node.door().request("GET", "/v1/health", "").unwrap();
     let health: Value = serde_json::from_str(&health).unwrap();
     health["banks"].as_array().unwrap().iter().find(|bank| bank["name"] == shard).unwrap()["shard"].clone()

@@ -1,7 +1,7 @@
 //! The handle through which other modules use the engine.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeSet, VecDeque},
     sync::{Arc, Weak},
 };
 
@@ -9,12 +9,13 @@ use folklore_protocol::{
     AuthorId, BankId, Event, Lesson, Record, RecordId, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
     attempts::TaskName, message::MAX_NEAR, run_log::RunKey, thread::ThreadKey,
 };
-use folklore_store::error::WriteError;
+use folklore_store::{bank::BankInfo, error::WriteError};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    Adviser, Answers, BankPeers, BankPresence, Clock, Observations, Snapshot, TaskAnswers, TaskNames, ThreadHolders,
+    Adviser, Answers, BankPeers, BankPresence, Clock, CopyEvidence, CopyStatus, Observations, OtherShards, Snapshot,
+    TaskAnswers, TaskNames, ThreadHolders,
 };
 use crate::{
     api::ApiError,
@@ -31,6 +32,8 @@ pub(super) struct Delivery {
 pub(super) type AdviserSlot = Arc<Mutex<Option<Weak<dyn Adviser>>>>;
 /// Weak for the same reason.
 pub(super) type GradeReceiverSlot = Arc<Mutex<Option<Weak<dyn GradeReceiver>>>>;
+/// The held shards whose copy may lack records. Every recall reads this, so it takes no request to the engine.
+pub(super) type IncompleteCopies = Arc<Mutex<BTreeSet<BankId>>>;
 
 pub(super) enum Command {
     Event(Box<Event>),
@@ -71,6 +74,8 @@ pub(super) enum Command {
     NeedThread(BankId, ThreadKey),
     ThreadHolders(BankId, oneshot::Sender<ThreadHolders>),
     BankPeers(BankId, oneshot::Sender<BankPeers>),
+    ReviewCopy(BankId, Option<CopyEvidence>, oneshot::Sender<CopyStatus>),
+    OtherShards(Box<BankInfo>, oneshot::Sender<OtherShards>),
     RefusedBy(BankId, Arc<Roster>, oneshot::Sender<Option<String>>),
     Delivery(BankId, oneshot::Sender<Delivery>),
     CloseBank(BankId, oneshot::Sender<()>),
@@ -106,6 +111,7 @@ pub struct EngineHandle {
     pub task_names: Arc<TaskNames>,
     pub(super) adviser: AdviserSlot,
     pub(super) grade_receiver: GradeReceiverSlot,
+    pub(super) incomplete_copies: IncompleteCopies,
     pub(super) threads: Option<Arc<ThreadStore>>,
     /// Whether this node tells others where the members of a bank are.
     pub(crate) introduces: bool,

@@ -157,6 +157,7 @@ impl Engine {
 
     pub(super) fn close_bank(&mut self, bank: BankId) {
         self.node.close_bank(bank, self.clock.now());
+        self.shard_copies.remove(&bank);
         self.execute_effects();
         self.publish_banks();
     }
@@ -164,7 +165,8 @@ impl Engine {
     pub(super) fn drop_peer(&mut self, peer: AuthorId) -> bool {
         self.book.seen = self.book.seen.updated(&self.node);
         let was_seen = self.book.seen.0.extract_if(.., |(_, id, _)| *id == peer).count() > 0;
-        let known = was_seen || self.node.peers().get(&peer).is_some();
+        let was_partner = self.forget_holder(&peer);
+        let known = was_seen || was_partner || self.node.peers().get(&peer).is_some();
         self.node.drop_peer(peer, self.clock.now());
         self.execute_effects();
         known

@@ -21,6 +21,8 @@ mod refusal;
 mod replies;
 mod requests;
 mod run_access;
+mod shard_copies;
+mod shard_signs;
 mod snapshot;
 mod staleness;
 mod storage;
@@ -64,10 +66,11 @@ use health::Observations;
 use neighbours::Neighbours;
 pub(crate) use presence::Identity;
 use presence::MembersFiles;
-pub(crate) use replies::BankPresence;
 use replies::ThreadHolders;
 pub use replies::{Answers, BankPeers, TaskAnswers};
+pub(crate) use replies::{BankPresence, CopyEvidence, CopyStatus, OtherShards};
 use requests::Waiter;
+use shard_copies::ShardCopies;
 pub use snapshot::{BankView, DialView, PeerView, Snapshot};
 use storage::{complete_records, load, search};
 pub(crate) use surveys::decode_reply;
@@ -131,6 +134,7 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
     let task_names = Arc::new(TaskNames::default());
     let adviser = handle::AdviserSlot::default();
     let grade_receiver = handle::GradeReceiverSlot::default();
+    let incomplete_copies = handle::IncompleteCopies::default();
     let engine = Engine {
         node,
         clock,
@@ -150,6 +154,8 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
         observed: Observations::default(),
         identity,
         members_files: MembersFiles::new(),
+        shard_copies: ShardCopies::new(),
+        incomplete_copies: incomplete_copies.clone(),
         metrics: parts.metrics,
         fetch_order: Arc::default(),
         local_records: BTreeMap::new(),
@@ -163,7 +169,17 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
     };
     let recent_tasks = parts.shows_work.then(Arc::default);
     tokio::spawn(engine.run(parts.network.events, receiver, results, parts.dial));
-    EngineHandle { commands, clock, recent_tasks, task_names, adviser, grade_receiver, threads, introduces }
+    EngineHandle {
+        commands,
+        clock,
+        recent_tasks,
+        task_names,
+        adviser,
+        grade_receiver,
+        incomplete_copies,
+        threads,
+        introduces,
+    }
 }
 
 struct Engine {
@@ -189,6 +205,8 @@ struct Engine {
     observed: Observations,
     identity: Option<Identity>,
     members_files: MembersFiles,
+    shard_copies: ShardCopies,
+    incomplete_copies: handle::IncompleteCopies,
     metrics: Arc<Metrics>,
     fetch_order: Arc<FetchOrder>,
     /// The local bank's record ids as of the latest snapshot.
@@ -223,10 +241,11 @@ impl Engine {
     fn open_stored_banks(&mut self) {
         let mut banks = self.store.banks();
         banks.retain(|bank| !is_local(bank) && !self.catalogue.has_left(&bank.id));
-        for info in banks {
+        for info in &banks {
             let held = complete_records(&self.store, &self.catalogue, &info.id);
             self.handle_local(Event::BankOpened { bank: info.id, held });
         }
+        self.adopt_stored_shards(&banks);
     }
 
     async fn run(
@@ -328,6 +347,8 @@ impl Engine {
             Command::ThreadHolders(bank, reply) => _ = reply.send(self.thread_holders(&bank)),
             Command::Snapshot(reply) => _ = reply.send(self.snapshot()),
             Command::BankPeers(bank, reply) => _ = reply.send(self.bank_peers(&bank)),
+            Command::ReviewCopy(shard, evidence, reply) => self.review_and_save_copy(shard, evidence, reply),
+            Command::OtherShards(bank, reply) => _ = reply.send(self.other_shards(&bank)),
             Command::Delivery(bank, reply) => _ = reply.send(self.delivery(&bank)),
             Command::RefusedBy(bank, roster, reply) => _ = reply.send(self.refused_by(&bank, &roster)),
             Command::Observations(reply) => _ = reply.send(self.observed.clone()),

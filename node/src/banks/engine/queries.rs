@@ -9,7 +9,10 @@ use folklore_protocol::{BankId, QueryEffect, QueryEvent, Search, SearchOutcome, 
 use folklore_store::catalogue::Catalogue;
 
 use super::{Adviser, Command, Engine, EngineHandle, Stopped, TaskResult, requests::Waiter};
-use crate::stats::metrics::Direction;
+use crate::{
+    banks::shard_probe::{Probe, ProbeReply},
+    stats::metrics::Direction,
+};
 
 impl EngineHandle {
     /// Without an adviser, the catalogue alone answers.
@@ -46,7 +49,14 @@ impl Engine {
             QueryEffect::Search { ticket, bank, search, deadline } => {
                 let (clock, searching) = (self.clock, self.searching.clone());
                 let adviser = self.adviser();
-                let is_stale = self.is_stale(&bank);
+                let is_complete = self.is_copy_complete(&bank);
+                if let Some(is_complete) = is_complete
+                    && let Some(objects) = Probe::of(&search).and_then(|probe| self.objects_to(&bank, &probe))
+                {
+                    let hits = Some(ProbeReply { is_complete, objects }.to_hits());
+                    return self.handle_query(QueryEvent::Found { ticket, hits });
+                }
+                let is_stale = is_complete.map_or_else(|| self.is_stale(&bank), |is_complete| !is_complete);
                 let serve = move |catalogue: &Catalogue| {
                     if clock.now() > deadline {
                         return None;
@@ -56,6 +66,7 @@ impl Engine {
                         None => catalogue.serve_search(&bank, &search),
                     };
                     found.is_stale = is_stale;
+                    found.is_complete = is_complete == Some(true);
                     Some(found)
                 };
                 let found = move |hits| Some(QueryEvent::Found { ticket, hits });

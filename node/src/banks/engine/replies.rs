@@ -1,6 +1,10 @@
 //! What the engine answers to a request.
 
-use folklore_protocol::{Answer, AuthorId, Contact, MemberPresence, Profile, TaskAnswer, thread::ThreadStatus};
+use std::collections::BTreeSet;
+
+use folklore_protocol::{Answer, AuthorId, BankId, Contact, MemberPresence, Profile, TaskAnswer, thread::ThreadStatus};
+
+use crate::banks::shard_copy::{Gap, Replies};
 
 /// The result of a recall query to peers.
 #[derive(Debug, Clone, Default)]
@@ -53,4 +57,35 @@ pub(crate) struct ThreadHolders {
     pub status: Option<ThreadStatus>,
     /// The other members that hold threads, whether they can be reached or not.
     pub members: Vec<(AuthorId, Contact)>,
+}
+
+/// The state of this node's copy of a shard. It is the default if the node holds no such shard.
+#[derive(Debug, Default)]
+pub(crate) struct CopyStatus {
+    pub gap: Option<Gap>,
+    /// The holders whose records the copy has.
+    pub synced: BTreeSet<AuthorId>,
+    /// The other shards whose holders can be asked about earlier copies.
+    pub witnesses: Vec<BankId>,
+}
+
+/// What may change a [`CopyStatus`], besides the engine's own connections and syncs.
+#[derive(Debug)]
+pub(crate) enum CopyEvidence {
+    Replies(Replies),
+    /// The operator has created or imported the shard, or has said that the copy is complete.
+    Declared,
+}
+
+/// What peers show of the other shards that a bank's name suggests.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum OtherShards {
+    /// A member holds one.
+    Held,
+    /// The member that knows best names one in its handshake.
+    Named,
+    /// That member names none.
+    Absent,
+    /// No such member is connected.
+    Unknown,
 }

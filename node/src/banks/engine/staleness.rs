@@ -1,4 +1,6 @@
 //! Decides whether a holder may lack records without knowing which. Its answers then say that it is behind.
+//!
+//! This is the rule for an ordinary bank. That for a shard is in [`crate::banks::shard_copy`].
 
 use folklore_protocol::{Availability, BankId, Contact, MemberPresence, Voice};
 
@@ -37,9 +39,7 @@ impl Engine {
     pub(super) fn is_stale(&self, bank: &BankId) -> bool {
         let Some(roster) = self.catalogue.roster(bank) else { return false };
         let info = self.store.banks().into_iter().find(|info| info.id == *bank);
-        let is_public = info.as_ref().is_some_and(|info| info.is_public());
-        // A shard's first holder was invited by the holder of another shard, and has nobody to sync with.
-        let is_shard = info.is_some_and(|info| info.shard().is_some());
+        let is_public = info.is_some_and(|info| info.is_public());
         // A laptop may vanish at any time, and strangers must not be able to discredit a holder by leaving.
         let is_missed = |member: &MemberPresence| {
             let availability = member.profile.as_ref().map(|profile| profile.availability());
@@ -53,7 +53,7 @@ impl Engine {
         let peers = || self.node.peers().iter().map(|(_, peer)| peer);
         let mut around = Surroundings {
             is_owner: roster.owners().contains(&self.node.id()),
-            has_peers: !members.is_empty() || (!is_shard && peers().any(|peer| peer.is_named())),
+            has_peers: !members.is_empty() || peers().any(|peer| peer.is_named()),
             has_synced: peers().any(|peer| peer.complete_as_of.contains_key(bank)),
             ..Surroundings::default()
         };

@@ -44,7 +44,10 @@ impl Engine {
                 if self.node.peers().get(&peer).is_some_and(|entry| may_hang_up(entry, self.clock.now())) {
                     self.observed.explain_closures(&peer);
                 }
+                // A periodic review could miss both a short connection and a short isolation.
+                self.review_copies_with(&peer);
                 self.handle(Event::Disconnected { peer });
+                self.review_copies_with(&peer);
                 self.update_discovery();
             }
             NetworkEvent::DialFailed { target, error } => self.dial_failed(target, &error),

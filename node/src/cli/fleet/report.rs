@@ -1,6 +1,5 @@
 //! What the `fleet` subcommands print: a site's set-up as its daemon reports it, and the next steps.
 
-use folklore_store::shard::ShardName;
 use serde::Serialize;
 
 use super::{TICKET_DAYS, options::join_options};
@@ -61,7 +60,7 @@ impl Report {
         let upstream = config.gateway.upstream;
         Ok(Self {
             is_default: held.is_some_and(|it| it.default),
-            lessons: held.map_or(0, |it| lessons_in_all_shards(it, &status.banks)),
+            lessons: bank.as_ref().map_or(0, |it| lessons_in_all_shards(it, &status.banks)),
             bank,
             addresses: status.network.announced,
             upstream,
@@ -159,13 +158,9 @@ impl Report {
     }
 }
 
-fn lessons_in_all_shards(bank: &BankInfo, all: &[BankInfo]) -> u64 {
-    let Some(shard) = ShardName::parse(&bank.name) else { return bank.lessons };
-    let is_shard = |other: &&BankInfo| {
-        let is_named = ShardName::parse(&other.name).is_some_and(|it| it.bank == shard.bank && it.count == shard.count);
-        is_named && other.owner == bank.owner && other.public == bank.public
-    };
-    all.iter().filter(is_shard).map(|it| it.lessons).sum()
+fn lessons_in_all_shards(bank: &BankLabel, all: &[BankInfo]) -> u64 {
+    let ids = bank.shard_of.as_ref().map_or(std::slice::from_ref(&bank.bank), |whole| whole.shards.as_slice());
+    all.iter().filter(|it| ids.contains(&it.id)).map(|it| it.lessons).sum()
 }
 
 /// A TCP multiaddress in the form that `--address` takes.

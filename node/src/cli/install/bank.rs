@@ -1,14 +1,13 @@
 //! Chooses the bank that hooks and the MCP server write to, and with it who sees their lessons.
 
-use folklore_store::shard::ShardName;
 use std::fmt;
 
 use serde::Serialize;
 
 use super::{InstallArgs, Target};
 use crate::{
-    api::{Answer, ApiError, BankListResponse, ErrorCode, MIN_ID_PREFIX, ticket::Ticket},
-    banks::engine::local_bank,
+    api::{Answer, ApiError, DetailedBankList, ErrorCode, MIN_ID_PREFIX, ShardedBank, ticket::Ticket},
+    banks::{engine::local_bank, shards::whole_bank},
     cli::{Context, background, installed, prompt::ask, words::short_node},
     config::home::{Home, HomeError},
     interfaces::{client::typed, install::installed_hooks},
@@ -24,9 +23,17 @@ struct Bank {
     owner: String,
     #[serde(skip)]
     public: bool,
+    #[serde(skip)]
+    shard_of: Option<ShardedBank>,
 }
 
 impl Bank {
+    /// The name of the whole bank, if this is its first shard, which stands for all.
+    fn whole_name(&self) -> Option<&str> {
+        let whole = self.shard_of.as_ref()?;
+        (whole.shards.first() == Some(&self.id)).then_some(whole.name.as_str())
+    }
+
     fn id_prefix(&self) -> &str {
         self.id.get(..ID_PREFIX_CHARS).unwrap_or(&self.id)
     }
@@ -96,7 +103,7 @@ pub(super) async fn choose(args: &InstallArgs, context: &mut Context) -> Answer<
             .note(&format!("folklore: warning: the hooks no longer share with bank {name}, which this node lacks"));
     }
     banks.retain(|bank| bank.name != local_bank::NAME);
-    let is_offered = |bank: &&Bank| !bank.public && ShardName::parse(&bank.name).is_none_or(|shard| shard.index == 1);
+    let is_offered = |bank: &&Bank| !bank.public && (bank.shard_of.is_none() || bank.whole_name().is_some());
     let available_banks: Vec<_> = banks.iter().filter(is_offered).cloned().collect();
     let url = context.remote()?.map(|remote| remote.to_string());
     let bank = match args.bank.as_deref() {
@@ -133,8 +140,12 @@ fn choose_remote(banks: &[Bank], name: Option<&str>) -> Answer<Bank> {
 }
 
 async fn daemon_banks(context: &Context) -> Answer<Vec<Bank>> {
-    let banks = typed::<BankListResponse>(&context.client()?.get("banks").await?)?.banks.into_iter();
-    Ok(banks.map(|b| Bank { id: b.id, name: b.name, owner: b.owner, public: b.public }).collect())
+    let DetailedBankList { list, sharded, .. } = typed(&context.client()?.get("banks").await?)?;
+    let banks = list.banks.into_iter().map(|bank| {
+        let shard_of = sharded.iter().find(|whole| whole.shards.contains(&bank.id)).cloned();
+        Bank { id: bank.id, name: bank.name, owner: bank.owner, public: bank.public, shard_of }
+    });
+    Ok(banks.collect())
 }
 
 /// The daemon's banks. Without a daemon, the home's own bank and those it has joined.
@@ -150,9 +161,15 @@ async fn known_banks(context: &Context) -> Answer<Vec<Bank>> {
         Err(error) if error.code == ErrorCode::Unavailable => {
             let (own, tickets) = (home.bank()?, home.tickets()?);
             let banks = tickets.iter().map(Ticket::bank).filter(|joined| joined.id != own.id).chain([own.clone()]);
-            Ok(banks
-                .map(|b| Bank { id: b.id.to_string(), owner: b.owner.to_string(), public: b.is_public(), name: b.name })
-                .collect())
+            let known: Vec<_> = banks.collect();
+            let banks = known.iter().map(|bank| Bank {
+                id: bank.id.to_string(),
+                name: bank.name.clone(),
+                owner: bank.owner.to_string(),
+                public: bank.is_public(),
+                shard_of: whole_bank(&known, bank),
+            });
+            Ok(banks.collect())
         }
         other => other,
     }
@@ -161,8 +178,7 @@ async fn known_banks(context: &Context) -> Answer<Vec<Bank>> {
 fn resolve(banks: &[Bank], name: &str) -> Answer<Bank> {
     // A remote daemon may list shortened ids.
     let is_id = |id: &str| name.len() >= MIN_ID_PREFIX && (id.starts_with(name) || name.starts_with(id));
-    let is_first_shard = |bank: &Bank| ShardName::parse(&bank.name).is_some_and(|it| it.bank == name && it.index == 1);
-    let matches = |bank: &&Bank| bank.name == name || is_id(&bank.id) || is_first_shard(bank);
+    let matches = |bank: &&Bank| bank.name == name || is_id(&bank.id) || bank.whole_name() == Some(name);
     match banks.iter().filter(matches).collect::<Vec<_>>().as_slice() {
         [] => Err(ApiError::not_found(format!(
             "no known bank matches '{name}': start the daemon with 'folklore up --detach' and see 'folklore bank list'"

@@ -198,7 +198,7 @@ impl Offer<'_> {
 
     async fn target(&self, client: &Client, home: &Path) -> Answer<Option<Target>> {
         let Some(name) = self.bank else { return Ok(None) };
-        let BankLabel { bank: id, bank_name } = client.resolve_bank(Some(name.to_owned())).await?.bank;
+        let BankLabel { bank: id, bank_name, .. } = client.resolve_bank(Some(name.to_owned())).await?.bank;
         if typed::<BankListResponse>(&client.get("banks").await?)?.banks.iter().any(|it| it.id == id && it.public) {
             return Err(ApiError::refused(format!("'{name}' is public: lessons from transcripts need a private bank")));
         }

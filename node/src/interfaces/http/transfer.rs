@@ -7,6 +7,7 @@ use std::{
 };
 
 use axum::{body::Body, http::StatusCode};
+use folklore_store::bank::BankInfo;
 use futures::{FutureExt, StreamExt, stream};
 use tokio::{io::AsyncWriteExt, runtime::Handle, sync::mpsc};
 use tokio_util::sync::CancellationToken;
@@ -30,6 +31,8 @@ use crate::{
 
 const BUNDLE: &str = "application/vnd.folklore.bundle";
 const BACKUP: &str = "application/vnd.folklore.backup";
+/// The number of banks or shards that a download has only in part.
+const INCOMPLETE_HEADER: &str = "folklore-incomplete-banks";
 const CHUNK_BYTES: usize = 64 * 1024;
 const QUEUED_CHUNKS: usize = 4;
 /// A client that reads nothing for this long is dropped: it holds a thread, and a backup delays compaction.
@@ -62,29 +65,60 @@ fn binary(media_type: &'static str) -> Content {
 
 async fn export(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
     let request: api::ExportRequest = parse_json(&body.read_all().await?)?;
+    let name = request.bank.clone();
+    let incomplete = count_incomplete(&s, move |s| exported_banks(s, name.as_deref())).await?;
     let write = move |s: &Authorized, out: &mut dyn Write| {
-        let bank = s.banks.resolve(request.bank.as_deref())?;
-        let trusted = bank.id;
-        let banks = match &request.bank {
-            None => s.banks.all(),
-            Some(name) if is_whole_name(&bank, name) => s.banks.within(Some(bank.id)),
-            Some(_) => vec![bank],
-        };
+        let trusted = s.banks.resolve(request.bank.as_deref())?.id;
+        let banks = exported_banks(s, request.bank.as_deref())?;
         let project = request.project_tag.as_ref().map(|tag| s.conversations.project_history().synonyms(tag));
         Export { ingest: &s.ingest, approvals: s.conversations.approvals(), request: &request, project, banks, trusted }
             .write(out)
     };
-    send(s, calls, NDJSON, true, write).await
+    with_incomplete(send(s, calls, NDJSON, true, write).await, incomplete)
+}
+
+fn exported_banks(s: &Authorized, name: Option<&str>) -> Answer<Vec<BankInfo>> {
+    let all = s.banks.all();
+    let Some(name) = name else { return Ok(all) };
+    let bank = s.banks.resolve(Some(name))?;
+    Ok(if is_whole_name(&all, &bank, name) { s.banks.within(Some(bank.id)) } else { vec![bank] })
+}
+
+/// The number of `banks` of which this node stores only a part.
+async fn count_incomplete(
+    s: &Authorized,
+    banks: impl FnOnce(&Authorized) -> Answer<Vec<BankInfo>> + Send + 'static,
+) -> Answer<usize> {
+    let count = move |s: &Authorized| -> Answer<usize> {
+        let mut count = 0;
+        for bank in banks(s)? {
+            if s.banks.catalogue.query_only(&bank.id).is_some() || s.banks.is_incomplete(&bank)? {
+                count += 1;
+            }
+        }
+        Ok(count)
+    };
+    s.call(false, s.blocking(count)).await
+}
+
+fn with_incomplete(reply: Reply, banks: usize) -> Reply {
+    let mut response = reply?;
+    if banks > 0 {
+        response.headers_mut().insert(INCOMPLETE_HEADER, banks.into());
+    }
+    Ok(response)
 }
 
 async fn write_bundle(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
     let api::BundleRequest { bank } = parse_json(&body.read_all().await?)?;
+    let name = bank.clone();
+    let incomplete = count_incomplete(&s, move |s| Ok(vec![s.banks.resolve(name.as_deref())?])).await?;
     let write = move |s: &Authorized, out: &mut dyn Write| {
         let resolved = s.banks.resolve(bank.as_deref())?;
         s.banks.check_one_shard(bank.as_deref(), &resolved, "a bundle")?;
         bundle::write(&s.ingest, &resolved, out)
     };
-    send(s, calls, BUNDLE, false, write).await
+    with_incomplete(send(s, calls, BUNDLE, false, write).await, incomplete)
 }
 
 /// Streams what `write` writes on a blocking thread. A failure before the first chunk is an ordinary error response. A

@@ -29,7 +29,18 @@ impl Admin {
         self.health_at(&self.snapshot()?)
     }
 
+    /// Like [`Self::health`], without the copies of shards, so that it waits for no peer.
+    pub fn replication_health(&self) -> Answer<NetworkHealth> {
+        self.replication_health_at(&self.snapshot()?)
+    }
+
     pub(super) fn health_at(&self, snapshot: &Snapshot) -> Answer<NetworkHealth> {
+        let mut health = self.replication_health_at(snapshot)?;
+        self.count_copies(&mut health.banks)?;
+        Ok(health)
+    }
+
+    fn replication_health_at(&self, snapshot: &Snapshot) -> Answer<NetworkHealth> {
         let observed = wait(self.peers.engine.observations())?;
         let (now, tickets) = (self.peers.engine.clock.now(), self.banks.home.tickets()?);
         let remedy = advice::remedy(&self.banks.home.config());
@@ -59,7 +70,6 @@ impl Admin {
                 let declined = self.banks.engine.declined(&self.banks.catalogue, &members.bank.id);
                 health.problem = declined.map(|declined| format!("incomplete: {declined}"));
             }
-            self.count_copies(&members.bank, &mut health);
             banks.push(health);
         }
         // A stranger must not be able to raise an alarm.

@@ -1,10 +1,15 @@
 //! Counts the copies of each shard, for `doctor`, the metrics and `/v1/health`.
 
 use folklore_store::bank::BankInfo;
+use futures::future::join_all;
 
 use super::Admin;
 use crate::{
-    api::{BankHealth, Check, MemberState, ShardHealth},
+    api::{Answer, BankHealth, Check, MemberState, ShardHealth},
+    banks::{
+        blocking::wait,
+        completeness::{describe_gap, restore_remedy},
+    },
     privacy::sanitize::brief,
 };
 
@@ -12,28 +17,63 @@ use crate::{
 const MAX_COUNTED_ELSEWHERE: u64 = 3;
 
 impl Admin {
-    /// Adds the copies to the health of a shard. Only holders count them, because other members know too few.
-    pub(super) fn count_copies(&self, bank: &BankInfo, health: &mut BankHealth) {
-        let is_held = |shard: &BankInfo| self.banks.catalogue.query_only(&shard.id).is_none();
-        let Some(name) = bank.shard().filter(|_| bank.shards().iter().any(is_held)) else { return };
+    /// Adds the complete copies to the health of each shard. Only holders count, because other members know too few.
+    pub(super) fn count_copies(&self, banks: &mut [BankHealth]) -> Answer<()> {
+        let known = self.banks.all();
+        let counts = banks.iter_mut().filter_map(|health| {
+            let bank = known.iter().find(|bank| bank.name == health.name && bank.id.to_string() == health.id)?;
+            Some(self.count_copies_of(bank, health))
+        });
+        wait(join_all(counts)).into_iter().collect()
+    }
+
+    /// The reachable holders of a shard, without those whose copy is incomplete.
+    async fn complete_holders(&self, shard: &BankInfo, health: &BankHealth) -> Vec<String> {
         let reachable = health.members.iter().filter(|member| member.state.is_reachable());
         let mut holders: Vec<String> = reachable.map(|member| member.id.clone()).collect();
+        if holders.is_empty() {
+            return holders;
+        }
+        let replies = self.banks.check_other_copies(shard).await;
+        // Holders copy from each other, so the others are judged by those that replied.
+        let are_others_complete = replies.is_empty() || replies.values().any(|is_complete| *is_complete);
+        holders.retain(|holder| {
+            let reply = replies.iter().find(|(id, _)| id.to_string() == *holder);
+            reply.map_or(are_others_complete, |(_, is_complete)| *is_complete)
+        });
+        holders
+    }
+
+    async fn count_copies_of(&self, bank: &BankInfo, health: &mut BankHealth) -> Answer<()> {
+        let is_held = |shard: &BankInfo| self.banks.catalogue.query_only(&shard.id).is_none();
+        let Some(name) = self.banks.shard(bank).filter(|_| bank.shards().iter().any(is_held)) else { return Ok(()) };
+        let gap = self.banks.check_copy(bank).await?;
+        let mut holders = self.complete_holders(bank, health).await;
+        let incomplete = health.members.iter().filter(|member| member.state.is_reachable()).count() - holders.len();
         let mut wanted = self.banks.home.config().bank.shard_copies;
-        let is_downloading = is_held(bank) && health.connected_peers > 0 && health.in_sync_peers == 0;
         if !is_held(bank) {
             wanted = wanted.min(MAX_COUNTED_ELSEWHERE);
-        } else if !is_downloading {
+        } else if gap.is_none() {
             holders.push(self.banks.me.to_string());
         }
         holders.sort();
         let copies = holders.len() as u64;
-        let problem = if copies >= wanted {
+        let problem = if let Some(gap) = &gap {
+            Some(describe_gap(gap, name))
+        } else if copies >= wanted {
             // A holder that has been replaced is not missed.
             let missing = health.members.iter_mut().filter(|member| member.state == MemberState::Missing);
             missing.for_each(|member| member.state = MemberState::Away);
             None
-        } else if is_downloading {
-            Some("this node is still downloading its copy".to_owned())
+        } else if incomplete > 0 && copies > 0 {
+            Some("another holder is still downloading its copy".to_owned())
+        } else if incomplete > 0 {
+            Some(format!(
+                "its holders' copies are incomplete, and 'folklore doctor' there says why. {}",
+                restore_remedy(name)
+            ))
+        } else if copies == 0 {
+            Some(format!("no holder can be reached. {}", restore_remedy(name)))
         } else {
             Some(format!(
                 "add a holder with 'folklore bank join TICKET --shard {}/{}'; 'folklore bank invite {}' prints the ticket",
@@ -43,6 +83,7 @@ impl Admin {
             ))
         };
         health.shard = Some(ShardHealth { copies, wanted_copies: wanted, holders, problem });
+        Ok(())
     }
 }
 

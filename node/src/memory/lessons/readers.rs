@@ -66,7 +66,8 @@ impl Lessons {
         }
         let readers = self.mailboxes.readers(&bank);
         let is_by_tool = lesson.evidence.as_ref().is_some_and(|evidence| evidence.agent == api::MCP_AGENT);
-        let is_named = |name: &str| name == bank.name || bank.shard().is_some_and(|shard| shard.bank == name);
+        let is_named =
+            |name: &str| name == bank.name || self.banks.shard(&bank).is_some_and(|shard| shard.bank == name);
         let is_chosen = lesson.bank.as_deref().is_some_and(is_named) && !is_by_tool;
         // A caller that is confined to one bank has no other, and must not learn of conversations.
         let is_confined = self.banks.view.bank.is_some();

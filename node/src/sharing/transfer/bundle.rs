@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, BundleReport, ErrorCode},
-    banks::engine::local_bank,
+    banks::{engine::local_bank, shards::shard_name},
     learning::ingest::Ingest,
     privacy::sanitize::brief,
 };
@@ -33,7 +33,10 @@ const READ: &str = "read the bundle";
 pub(crate) fn write(ingest: &Ingest, bank: &BankInfo, out: &mut dyn Write) -> Answer<()> {
     local_bank::check_shareable(bank)?;
     let ids = ingest.store().record_ids(&bank.id);
-    if ids.is_empty() && bank.shard().is_some() && ingest.catalogue().query_only(&bank.id).is_some() {
+    if ids.is_empty()
+        && shard_name(&ingest.store().banks(), bank).is_some()
+        && ingest.catalogue().query_only(&bank.id).is_some()
+    {
         let name = brief(&bank.name);
         return Err(ApiError::refused(format!("this node only queries shard '{name}': write the bundle on a holder")));
     }
