@@ -25,6 +25,7 @@ mod missing;
 mod read;
 pub mod recover;
 mod remote_runs;
+mod reserve;
 pub(crate) mod run_logs;
 mod scan;
 mod signal;
@@ -139,6 +140,7 @@ struct Inner {
     closing: AtomicBool,
     /// Whether new packs are [compressed](Store::compress_packs).
     compresses: AtomicBool,
+    reserve: reserve::Reserve,
     upkeep: Mutex<Upkeep>,
     unreadable: read::Unreadable,
     wanted: missing::LossTracker,
@@ -409,6 +411,7 @@ impl Store {
             compacting: Mutex::new(()),
             closing: AtomicBool::new(false),
             compresses: AtomicBool::new(false),
+            reserve: reserve::Reserve::default(),
             upkeep: Mutex::default(),
             unreadable: read::Unreadable::default(),
             wanted: missing::LossTracker::new(recovered.missing, &paths.lost, recovered.amiss),

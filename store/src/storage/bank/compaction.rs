@@ -22,6 +22,7 @@ use super::{
     group_commit::{Database, Disk, Log},
     maintenance::Upkeep,
     marker,
+    reserve::OPENING_BYTES,
     scan::Scan,
     sled_support::{panic_text, release_scanned, sled_text},
     summary::Summary,
@@ -32,7 +33,7 @@ use crate::storage::{bank::recover, compression::expand, error::WriteError, fram
 const WASTEFUL_TIMES: u64 = 3;
 /// The database file must also have grown by half since the last compaction, or another would reclaim little.
 const GROWN_TIMES_HALF: u64 = 3;
-/// Disk space that compaction leaves free for other writes.
+/// Disk space that compaction leaves free for other writes. It includes the reserve.
 const SPARE_ROOM_BYTES: u64 = 64 * 1024 * 1024;
 /// Bytes that go into the fresh database at once.
 const BATCH_BYTES: usize = 1024 * 1024;
@@ -181,7 +182,10 @@ impl Store {
         }
         // Check free space first: the copy must not fill the disk.
         let room = recover::room(paths).map_err(|e| failed("check the free disk space", e))?;
-        let needed = disk.live.load(Ordering::Relaxed).saturating_mul(WASTEFUL_TIMES).saturating_add(SPARE_ROOM_BYTES);
+        let reserve = &self.0.reserve;
+        let spare = if reserve.is_lent() { 0 } else { SPARE_ROOM_BYTES.saturating_sub(reserve.bytes()) };
+        let needed =
+            disk.live.load(Ordering::Relaxed).saturating_mul(WASTEFUL_TIMES).saturating_add(spare.max(OPENING_BYTES));
         if room < needed {
             let detail = format!("{} MB are free and {} MB needed", room / 1_000_000, needed / 1_000_000);
             return Err(RewriteError::Failed { doing: "find room for the copy", detail });

@@ -13,9 +13,10 @@ use super::{
     OpenReport, Store,
     count::{Count, CountFileState},
     group_commit::Database,
+    reserve::OPENING_BYTES,
     summary::Summary,
 };
-use crate::storage::bank::recover;
+use crate::storage::{bank::recover, error::ROOM_TO_GO_ON_BYTES};
 
 /// First pause before writing is tried again after a failure, and the longest; it doubles in between.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
@@ -84,6 +85,10 @@ fn run(store: &Store) {
     while store.0.queue.maintenance.next_round(max_sleep) {
         // Nothing signals that a full disk has space again, so a failed store is polled.
         max_sleep = Duration::ZERO;
+        // The space of a lent reserve is meant for the deletion that borrowed it.
+        if store.0.reserve.is_lent() {
+            continue;
+        }
         if store.writable().is_err() {
             let now = Instant::now();
             if *retry_at.get_or_insert(now + retry) > now {
@@ -104,6 +109,7 @@ fn run(store: &Store) {
             }
         }
         (retry, retry_at) = (FIRST_RETRY, None);
+        store.0.reserve.top_up(&store.0.disk.paths.dir);
         // Not while opening, which it would delay.
         while may_spill && !store.0.closing.load(Ordering::Relaxed) {
             let _order = store.order();
@@ -139,13 +145,52 @@ impl Store {
         upkeep
     }
 
+    /// From now on, keeps up to 64 MiB in reserve for [`Store::with_reserve`] once the disk's free space is low.
+    pub fn keep_reserve(&self) {
+        self.0.reserve.enable();
+        self.0.reserve.top_up(&self.0.disk.paths.dir);
+    }
+
+    /// Runs a deletion. On a nearly full disk it gets the reserved space, and suspended writes resume for it. Calls
+    /// must not be nested.
+    pub fn with_reserve<T>(&self, delete: impl FnOnce() -> T) -> T {
+        let _loan = self.0.reserve.lend(&self.0.disk.paths.dir);
+        if self.writable().is_err()
+            && let Err(error) = self.resume_for_deletion()
+        {
+            tracing::warn!(error, "cannot resume writes for a deletion");
+        }
+        delete()
+    }
+
+    fn resume_for_deletion(&self) -> Result<(), String> {
+        let _one = self.0.compacting.lock();
+        if self.writable().is_ok() {
+            return Ok(());
+        }
+        recover::room_to_go_on(&self.0.disk.paths, self.bytes_to_reopen()).map_err(|e| e.to_string())?;
+        self.reopen_and_settle()
+    }
+
+    /// The least free space with which the database is reopened. That writes a new summary, and a smaller snapshot.
+    fn bytes_to_reopen(&self) -> u64 {
+        let summary = std::fs::metadata(&self.0.disk.paths.summary).map_or(0, |file| file.len());
+        (OPENING_BYTES + 2 * summary).min(ROOM_TO_GO_ON_BYTES)
+    }
+
     /// Reopens the database after a failed write, if the disk has space. sled refuses writes after an I/O error, so
     /// this runs full recovery before any other write: it lists losses, quarantines damaged values and skips sequence
     /// numbers. Acknowledged writes survive; unacknowledged ones may.
     fn resume_writing(&self) -> Result<(), String> {
-        recover::room_to_go_on(&self.0.disk.paths).map_err(|e| e.to_string())?;
+        let needed = ROOM_TO_GO_ON_BYTES.saturating_sub(self.0.reserve.bytes()).max(self.bytes_to_reopen());
+        recover::room_to_go_on(&self.0.disk.paths, needed).map_err(|e| e.to_string())?;
         // A running compaction will fail on its own.
         let _one = self.0.compacting.try_lock().ok_or("compaction is in progress")?;
+        self.reopen_and_settle()
+    }
+
+    /// The caller holds the compaction lock.
+    fn reopen_and_settle(&self) -> Result<(), String> {
         let order = self.order();
         let (seq_bound, mut report) = self.open_again()?;
         let settled = self.settle(order, seq_bound, &mut report).map_err(|e| e.to_string());

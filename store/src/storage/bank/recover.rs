@@ -29,7 +29,7 @@ use crate::storage::{
         CountFileState, Damaged, FileFingerprint, LoadedSummary, Lost, Missing, Scan, Summary, ValueCount, panic_text,
         sled_text,
     },
-    error::{OpenError, ROOM_TO_GO_ON_BYTES, open_io},
+    error::{OpenError, open_io},
 };
 
 /// sled's page cache. Its default is 1 GiB.
@@ -410,8 +410,8 @@ pub(crate) fn room(paths: &Paths) -> Result<u64, OpenError> {
 }
 
 /// Checks that there is enough space to resume writes after a full disk.
-pub(crate) fn room_to_go_on(paths: &Paths) -> Result<(), OpenError> {
-    if room(paths)? < ROOM_TO_GO_ON_BYTES {
+pub(crate) fn room_to_go_on(paths: &Paths, needed_bytes: u64) -> Result<(), OpenError> {
+    if room(paths)? < needed_bytes {
         return Err(OpenError::DiskFull { path: paths.dir.clone() });
     }
     room_to_write(paths)
