@@ -82,6 +82,18 @@ tests:
 
   - interval: 1m
     input_series:
+      - { series: 'folklore_damaged_files{instance="a"}', values: 2+0x19 0+0x5 }
+    alert_rule_test:
+      - { alertname: FolkloreFilesDamaged, eval_time: 4m, exp_alerts: [] }
+      - alertname: FolkloreFilesDamaged
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a has damaged files. Run 'folklore doctor' there." }
+      - { alertname: FolkloreFilesDamaged, eval_time: 20m, exp_alerts: [] }
+
+  - interval: 1m
+    input_series:
       - { series: 'folklore_threads_too_few_copies{instance="a"}', values: 3+0x19 0+0x5 }
     alert_rule_test:
       - { alertname: FolkloreThreadsTooFewCopies, eval_time: 4m, exp_alerts: [] }

@@ -66,6 +66,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses writes. Check its disk."
 
+      - alert: FolkloreFilesDamaged
+        expr: folklore_damaged_files > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has damaged files. Run 'folklore doctor' there."
+
       - alert: FolkloreThreadsTooFewCopies
         expr: folklore_threads_too_few_copies > 0
         for: 5m

@@ -14,8 +14,8 @@
 //! | `recall` | chooses the lessons that an agent gets |
 //! | `banks` | this node's banks, and their replication |
 //!
-//! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, [`api`], `activity` and
-//! `timing`.
+//! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, [`api`], `integrity`,
+//! `activity` and `timing`.
 
 mod activity;
 mod advisor;
@@ -27,6 +27,7 @@ mod conversations;
 pub mod daemon;
 pub mod demo;
 pub mod embedding;
+mod integrity;
 mod interfaces;
 mod learning;
 pub mod memory;

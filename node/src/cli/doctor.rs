@@ -6,19 +6,22 @@ pub(super) mod hooks;
 use std::{convert::Infallible, path::Path, time::Duration};
 
 use clap::Args;
-use folklore_store::bank::{VerifyProgress, verify_files};
+use folklore_store::bank::VerifyProgress;
 use indicatif::ProgressBar;
 
-use super::{Context, words::table};
+use super::{
+    Context,
+    words::{count, table},
+};
 use crate::{
-    api::{Answer, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
+    api::{Answer, ApiError, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
     config::{
         self,
-        home::{Home, HomeError, HomeLock},
+        home::{Home, HomeError, HomeLock, Repair},
     },
     conversations::Losses,
     interfaces::client::{self, Client, outdated::Outdated},
-    memory::check_losses,
+    memory::{check_closed_stores, check_losses},
 };
 
 /// Timeout of `--verify`. Allows for a million records on a slow disk.
@@ -29,9 +32,12 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
 pub(super) struct DoctorArgs {
-    /// Verify every stored hash and signature
+    /// Read all stored data, and verify its checksums and signatures
     #[arg(long)]
     verify: bool,
+    /// Delete the damaged records of conversations, logs and counts, and accept their loss
+    #[arg(long)]
+    repair: bool,
     /// Scan all stored text for secrets with the current rules
     #[arg(long)]
     secrets: bool,
@@ -41,8 +47,14 @@ pub(super) async fn run(args: DoctorArgs, context: &mut Context) -> Answer<u8> {
     let mut checks = Vec::new();
     let request = DoctorRequest { verify: args.verify, secrets: args.secrets };
     if context.remote()?.is_some() {
+        if args.repair {
+            return Err(ApiError::bad_request("--repair changes files: run it on the node's machine, with --data"));
+        }
         checks = ask(&context.client()?, &request, None).await?;
     } else if let Some(home) = look_at_home(&context.data()?, &mut checks) {
+        if args.repair {
+            checks.extend(home.repair_files()?.iter().map(|(path, repair)| describe_repair(path, repair)));
+        }
         let bar = context.progress_bar("checking {bar:30} {pos}/{len} values, {eta} left").filter(|_| args.verify);
         look_at_daemon(&home, request, bar.as_ref(), &mut checks).await;
         checks.extend(gateway::check(context).await);
@@ -119,9 +131,7 @@ async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&Progre
             detail.push_str(" (an unclean shutdown left daemon.json behind, which is harmless)");
         }
         checks.push(Check::new("daemon", false, detail));
-        if request.verify {
-            checks.push(verify_alone(home, lock, bar).await);
-        }
+        checks.extend(check_alone(home, lock, request.verify, bar).await);
         if request.secrets {
             let detail = "not scanned: this check needs a daemon; start one with 'folklore up' and retry";
             checks.push(Check::new("secrets", false, detail));
@@ -144,25 +154,30 @@ async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&Progre
     }
 }
 
-/// Verifies the store's files offline, even if a daemon cannot open them. The lock keeps a daemon from starting.
-async fn verify_alone(home: &Home, lock: HomeLock, bar: Option<&ProgressBar>) -> Check {
-    let (dir, bar) = (home.store_dir(), bar.cloned());
+/// Checks the stores without a daemon. The lock keeps one from starting.
+async fn check_alone(home: &Home, lock: HomeLock, verify: bool, bar: Option<&ProgressBar>) -> Vec<Check> {
+    let home = home.clone();
+    let bar = bar.cloned();
     let done = tokio::task::spawn_blocking(move || {
         let _lock = lock;
-        verify_files(&dir, |VerifyProgress { done, total }| {
+        check_closed_stores(&home, verify, |VerifyProgress { done, total }| {
             if let Some(bar) = &bar {
                 bar.set_length(total as u64);
                 bar.set_position(done as u64);
             }
         })
     });
-    let (ok, found) = match done.await {
-        Ok(Ok(report)) => (report.ok(), report.to_string()),
-        Ok(Err(error)) => (false, error.to_string()),
-        Err(_) => (false, "the check was aborted".to_owned()),
+    done.await.unwrap_or_else(|_| vec![Check::new("storage", false, "the check was aborted")])
+}
+
+fn describe_repair(path: &Path, repair: &Repair) -> Check {
+    let done = match repair {
+        Repair::DeletedFile => "deleted the damaged file".to_owned(),
+        Repair::DeletedLines(lines) => format!("deleted {}, and kept the rest", count(*lines as u64, "damaged line")),
+        Repair::AcceptedLoss => "accepted the loss".to_owned(),
+        Repair::Failed(error) => format!("{error}; check the file's permissions and the disk"),
     };
-    let detail = format!("read from the files, since no daemon runs; nothing was changed: {found}");
-    Check::new("hashes and signatures", ok, detail)
+    Check::new("repair", !matches!(repair, Repair::Failed(_)), format!("{}: {done}", path.display()))
 }
 
 fn text(response: &DoctorResponse) -> String {

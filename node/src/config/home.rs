@@ -3,27 +3,32 @@
 //! `home/files.rs` lists its files.
 
 mod configured;
+mod damage;
 mod directory;
 mod error;
 pub(crate) mod files;
 mod identity;
+mod log_lengths;
 pub(crate) mod mailboxes;
 mod manifest;
 mod notice;
+mod repair;
 mod serving;
 mod tokens;
 
+pub(crate) use self::{
+    damage::Damage,
+    directory::{IDENTITY, STORE},
+    identity::refuse_secret,
+    repair::Repair,
+    serving::LOCK,
+    tokens::{TOKENS, has_tokens},
+};
 pub use self::{
     directory::Home,
     error::{HomeError, MAX_TICKETS},
     notice::DaemonNotice,
     serving::HomeLock,
-};
-pub(crate) use self::{
-    directory::{IDENTITY, STORE},
-    identity::refuse_secret,
-    serving::LOCK,
-    tokens::{TOKENS, has_tokens},
 };
 
 /// Name of the bank that a fresh home owns.

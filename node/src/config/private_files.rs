@@ -1,7 +1,8 @@
 //! File system helpers. Everything is created for the owner alone.
 
 use std::{
-    fs, io,
+    fs,
+    io::{self, Write},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -14,7 +15,7 @@ use folklore_os::{
 use folklore_protocol::LessonId;
 use serde::Serialize;
 
-use crate::api::ApiError;
+use crate::{api::ApiError, integrity};
 
 /// The directory in a home that holds all state of the hooks.
 pub(crate) const HOOKS_DIR: &str = "hooks";
@@ -61,12 +62,16 @@ pub(crate) fn replace(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
     })
 }
 
-/// Encodes each item as a line of JSON.
+/// Like [`replace`], with `value` as JSON and its checksum.
+pub(crate) fn replace_json(path: &Path, value: &impl Serialize) -> Result<(), FileError> {
+    replace(path, &at(path, || integrity::encode(value))?)
+}
+
+/// Encodes each item as a line of JSON with a checksum.
 pub(crate) fn json_lines(items: &[impl Serialize]) -> io::Result<Vec<u8>> {
     let mut lines = Vec::new();
     for item in items {
-        serde_json::to_writer(&mut lines, item)?;
-        lines.push(b'\n');
+        lines.append(&mut integrity::encode(item)?);
     }
     Ok(lines)
 }
@@ -80,6 +85,15 @@ pub(crate) fn write_lines(path: &Path, offset: u64, items: &[impl Serialize], sy
         file.sync_data()?;
     }
     Ok(offset + lines.len() as u64)
+}
+
+/// Appends JSON lines to an existing file whose last line may be incomplete. Returns the file, which is not synced.
+pub(crate) fn append_lines(path: &Path, items: &[impl Serialize]) -> io::Result<fs::File> {
+    let mut lines = vec![b'\n'];
+    lines.append(&mut json_lines(items)?);
+    let mut file = fs::File::options().append(true).open(path)?;
+    file.write_all(&lines)?;
+    Ok(file)
 }
 
 /// Syncs the directories of `HOME/hooks/DIR/FILE`, two of which may be new.

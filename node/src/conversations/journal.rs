@@ -27,7 +27,12 @@ use super::{
     names::{ConversationHead, NameIndex},
     session::{Entry, Session},
 };
-use crate::{api::Answer, banks::grade_questions::NameHash, learning::episodes::Watch};
+use crate::{
+    api::Answer,
+    banks::grade_questions::NameHash,
+    integrity::{self, checksum},
+    learning::episodes::Watch,
+};
 
 const OPEN: &str = "open.jsonl";
 const ENDED: &str = "ended.jsonl";
@@ -244,7 +249,7 @@ fn read_head(stem: &Path) -> Result<Option<ConversationHead>, FileError> {
         let Some(file) = files::optional(fs::File::open(&path))? else { return Ok(None) };
         let mut line = Vec::new();
         BufReader::new(file).read_until(b'\n', &mut line)?;
-        Ok(serde_json::from_slice::<FirstLine>(&line).ok().map(|line| line.snapshot))
+        Ok(integrity::decode_line::<FirstLine>(&path, &line).map(|line| line.snapshot))
     })
 }
 
@@ -283,7 +288,7 @@ fn compact(cached: &Mutex<Option<Journal>>) -> Result<(), FileError> {
     let is_due = |journal: &&Journal| journal.bytes - journal.snapshot_bytes > COMPACT_AFTER_BYTES;
     let due = cached.lock().as_ref().filter(is_due).map(|journal| (journal.path(), journal.bytes, journal.snapshot()));
     let Some((path, bytes, line)) = due else { return Ok(()) };
-    let staged = files::at(&path, || files::stage(&path, line.as_bytes()))?;
+    let staged = files::at(&path, || files::stage(&path, &line))?;
     files::at(&path, || staged.file().sync_all())?;
     // If a step was appended meanwhile, the snapshot is stale, and that step's sync compacts again.
     match cached.lock().as_mut().filter(|journal| journal.bytes == bytes) {
@@ -317,9 +322,8 @@ impl Journal {
                 journal.snapshot_bytes = line.len() as u64;
             }
             journal.bytes += line.len() as u64;
-            match serde_json::from_slice(line) {
-                Ok(entry) => journal.session.apply(entry),
-                Err(error) => tracing::warn!(path = %path.display(), %error, "skipping a damaged line of a hook run"),
+            if let Some(entry) = integrity::decode_line(&path, line) {
+                journal.session.apply(entry);
             }
         }
         Ok(journal)
@@ -352,7 +356,7 @@ impl Journal {
         self.session = session;
         let path = self.path();
         let line = self.snapshot();
-        self.start_with(files::at(&path, || files::stage(&path, line.as_bytes()))?, line.len())
+        self.start_with(files::at(&path, || files::stage(&path, &line))?, line.len())
     }
 
     /// Writes `entries` and applies them. Reopens an ended conversation.
@@ -385,8 +389,8 @@ impl Journal {
         Ok(())
     }
 
-    fn snapshot(&self) -> String {
-        format!("{}\n", json!({"snapshot": self.session}))
+    fn snapshot(&self) -> Vec<u8> {
+        checksum::append(json!({"snapshot": self.session}).to_string().into_bytes())
     }
 
     /// Makes a staged snapshot the journal's file.

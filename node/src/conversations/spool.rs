@@ -14,7 +14,7 @@ use super::{
     first_format,
     losses::{DropCause, Losses},
 };
-use crate::api::Answer;
+use crate::{api::Answer, integrity};
 
 /// Bounds the disk use while no daemon can run: about 130 MB if every event has the largest size.
 const MAX_EVENTS: usize = 4_000;
@@ -71,7 +71,7 @@ impl Spool {
             if waiting >= MAX_EVENTS {
                 return Err(io::Error::other(format!("{MAX_EVENTS} events are waiting; run `folklore up`")));
             }
-            files::stage(&path, &serde_json::to_vec(&spooled)?)?.commit_unsynced()?;
+            files::stage(&path, &integrity::encode(&spooled)?)?.commit_unsynced()?;
             Ok(path)
         })
     }
@@ -127,7 +127,7 @@ impl Spool {
 
     fn parse(&self, name: &str) -> Result<Option<serde_json::Result<Spooled>>, FileError> {
         let path = self.0.join(name);
-        Ok(files::at(&path, || files::optional(fs::read(&path)))?.map(|bytes| serde_json::from_slice(&bytes)))
+        Ok(files::at(&path, || files::optional(fs::read(&path)))?.map(|bytes| integrity::decode(&path, &bytes)))
     }
 
     pub fn remove(&self, name: &str) -> Result<(), FileError> {

@@ -16,7 +16,7 @@ use super::{
     event::{Event, Kind, Origin, digest},
     files::{self, FileError},
 };
-use crate::{banks::grade_questions::NameHash, formats::otlp::Trace, timing};
+use crate::{banks::grade_questions::NameHash, formats::otlp::Trace, integrity, timing};
 
 /// A trace is complete this long after its latest batch, if its root has come. An SDK sends a batch every 5 s, and
 /// retries it for 10 s.
@@ -146,9 +146,8 @@ impl WaitingTraces {
         trace.merge(spans);
         let turns = trace.turn_count();
         let path = self.dir.join(&name);
-        let bytes = files::at(&path, || {
-            Ok(serde_json::to_vec(&WaitingTrace { origin, trace, id: Some(id), is_settled: false })?)
-        })?;
+        let bytes =
+            files::at(&path, || integrity::encode(&WaitingTrace { origin, trace, id: Some(id), is_settled: false }))?;
         if turns > MAX_TRACE_TURNS || bytes.len() > MAX_TRACE_BYTES {
             return Err(StoreError::TooLarge);
         }
@@ -240,7 +239,7 @@ impl WaitingTraces {
         let path = self.dir.join(name);
         let Some(bytes) = files::at(&path, || files::optional(fs::read(&path)))? else { return Ok(None) };
         let report = |error: &serde_json::Error| tracing::warn!(?path, %error, "dropping a damaged trace");
-        Ok(serde_json::from_slice(&bytes).inspect_err(report).ok())
+        Ok(integrity::decode(&path, &bytes).inspect_err(report).ok())
     }
 }
 

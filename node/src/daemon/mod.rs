@@ -132,6 +132,7 @@ impl Node {
     async fn open(home: &Home, lock: HomeLock, plan: Plan, http: SocketAddr) -> Result<Self, DaemonError> {
         let Plan { own_bank, key, options, embedder, induction } = plan;
         let (seed, me, lock) = (random::<32>()?, key.author(), Arc::new(lock));
+        home.check_log_lengths()?;
         let (store, catalogue, recovery) = open_store(home, own_bank, me).await?;
         home.mark_served(&lock)?;
         let (jobs, unread) = Jobs::open(store.clone());
@@ -245,6 +246,10 @@ impl Node {
         memory.ingest().usage().clone().flush(memory.home().clone()).await;
         if spawn_blocking(move || catalogue.close()).await.is_err() {
             tracing::warn!("the catalogue was not closed cleanly; the next start will be slower");
+        }
+        let home = memory.home().clone();
+        if let Ok(Err(error)) = spawn_blocking(move || home.save_log_lengths()).await {
+            tracing::warn!(%error, "the next start cannot tell whether a log was truncated");
         }
         drop((memory, embedding, induction));
         // The engine ends once its last handle is dropped, and its blocking tasks a moment later.
@@ -369,6 +374,7 @@ async fn open_store(home: &Home, own: BankInfo, me: AuthorId) -> Result<(Store, 
         if let Some(restored) = &opened.report.restored {
             results::note_restore(&home_dir, &catalogue, &me, restored.next_seq);
         }
+        opened.store.keep_reserve();
         Ok((opened.store, catalogue, opened.report.lines()))
     });
     opened.await?

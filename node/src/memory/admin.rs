@@ -8,14 +8,15 @@ mod load;
 mod recovery;
 mod secrets;
 mod shards;
+mod stores;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use folklore_store::redact::RULES_VERSION;
 use parking_lot::Mutex;
 
-pub(crate) use self::load::check_losses;
 pub use self::recovery::Opening;
+pub(crate) use self::{load::check_losses, stores::check_closed_stores};
 use super::{jobs::Jobs, threads::Threads};
 use crate::{
     api::{self, Answer, ApiError},
@@ -127,17 +128,13 @@ impl Admin {
 
     fn storage(&self) -> api::StorageInfo {
         let upkeep = self.banks.store.upkeep();
-        let stopped = self.banks.store.writable().err().map(|error| match &upkeep.resume_failed {
-            Some(again) => format!("{error} (tried again: {again})"),
-            None => error.to_string(),
-        });
         api::StorageInfo {
             file_bytes: upkeep.file_bytes,
             live_bytes: upkeep.live_bytes,
             rewrites: upkeep.rewrites,
             rewriting: upkeep.rewriting,
             rewrite_failed: upkeep.rewrite_failed,
-            stopped,
+            stopped: self.write_failure(),
             resumed: upkeep.resumed,
             unreadable: self.banks.store.unreadable(),
             verifying: *self.verifying.lock(),
@@ -160,7 +157,8 @@ impl Admin {
             banks: banks.into_iter().filter_map(sample).take(MAX_BANK_LABELS).collect(),
             duplicate_identities: duplicate_identities.len() as u64,
             load: self.load(),
-            writable: self.banks.store.writable().is_ok(),
+            writable: self.write_failure().is_none(),
+            damaged_files: self.damaged_files() as u64,
             store_bytes: self.banks.store.upkeep().file_bytes,
         })
     }

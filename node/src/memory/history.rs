@@ -18,15 +18,15 @@ use folklore_store::{run::digest_hex, runs::log::Lease};
 pub(crate) use self::search::{Readable, RunSearches};
 use super::{
     jobs::Jobs,
+    run_erasure::{Cause, RunErasure},
     runs::{Runs, States, current_outcome},
 };
 use crate::{
     api::{self, Answer, DropRunResponse, DroppedRun, ErrorCode},
-    banks::{archive, service::Banks},
+    banks::service::Banks,
     conversations::Conversations,
     learning::{
         episodes::Episodes,
-        ingest::SourceId,
         reflections::{Reflections, imported_conversation},
         run_finder::{RunFinder, is_id},
     },
@@ -109,7 +109,7 @@ impl History {
     }
 
     fn erase_finished(&self, name: String, digest: RunDigest) -> Answer<DroppedRun> {
-        let (Banks { view, store, home, .. }, found) = (&*self.banks, self.finder.load(digest)?);
+        let (Banks { view, store, .. }, found) = (&*self.banks, self.finder.load(digest)?);
         let (source, mut lessons) = (Some(found.run.digest()), BTreeSet::new());
         store.for_each_record(&found.bank.id, |record| {
             if let Claim::Taught { lesson_id, evidence } = record.claim()
@@ -121,14 +121,9 @@ impl History {
         let steps = u32::try_from(found.run.steps.len()).unwrap_or(u32::MAX);
         let runs = view.runs(store).into_iter().filter(|run| run.ended.is_some_and(|it| it.digest == digest));
         let imported = imported_conversation(&found.run, &digest_hex(&found.run.digest()));
-        for name in runs.map(|run| run.name).chain([imported]) {
-            self.episodes.erase_conversation(&name)?;
-            self.reflections.erase_conversation(&name)?;
-        }
-        self.finder.ingest.waiting().erase(&[SourceId::Run(digest)])?;
-        self.finder.ingest.erase_examples(&found.bank.id, &digest)?;
-        let mut left = archive::erase(store, &[digest])?;
-        left.extend(self.finder.ingest.usage().erase_runs(home, [&found.run]));
+        let conversations = runs.map(|run| run.name).chain([imported]).collect();
+        let erasure = RunErasure { runs: vec![digest], conversations, cause: Cause::Dropped(found.bank.id) };
+        let left = erasure.apply(&self.jobs)?;
         Ok(DroppedRun {
             run: DropRunResponse { name, id: digest_hex(&digest), copy_of: String::new(), steps },
             lessons: lessons.iter().filter(|id| store.has_lesson(id)).map(ToString::to_string).collect(),

@@ -35,6 +35,7 @@ use crate::{
         service::Banks,
         views::{to_author, to_claim, to_standing, to_summary, to_view},
     },
+    config::home::files::{self, Eraser},
     learning::{episodes::Episodes, ingest::Ingest},
     privacy::sanitize::Redactions,
     recall::review::Review,
@@ -204,21 +205,38 @@ impl Lessons {
 
     /// Returns whether the store had any of the texts, and a warning for each place where one may remain.
     fn erase_texts(&self, ids: &[LessonId]) -> Answer<(bool, Vec<String>)> {
-        let forgotten = self.banks.store.forget(ids)?;
+        let mut was_stored = false;
         let mut left = Vec::new();
+        for eraser in files::erasers() {
+            match eraser {
+                Eraser::Database => was_stored = self.erase_bodies(ids, &mut left)?,
+                Eraser::Indexes => {
+                    if let Err(traces) = self.banks.catalogue.forget(ids) {
+                        left.extend(traces.lines());
+                    }
+                }
+                Eraser::Mailboxes => left.extend(self.erase_lesson_files(ids)),
+                // The caller has the conversations, and sweeps their receipts.
+                Eraser::Conversations => {}
+                // These hold the text of runs, or of lessons that were never stored.
+                Eraser::ErrorLines | Eraser::Episodes | Eraser::Reflections | Eraser::WaitingLessons => {}
+            }
+        }
+        left.extend(self.remaining_versions(ids)?);
+        Ok((was_stored, left))
+    }
+
+    /// Returns whether the database had any of them.
+    fn erase_bodies(&self, ids: &[LessonId], left: &mut Vec<String>) -> Answer<bool> {
+        let forgotten = self.banks.store.forget(ids)?;
         if let Some(error) = forgotten.not_rewritten {
             left.push(format!("the text stays in the database file until the next compaction: {error}"));
-        }
-        if let Err(traces) = self.banks.catalogue.forget(ids) {
-            left.extend(traces.lines());
         }
         let aside = |name: String| {
             format!("{name} in the store is left from a recovery or compaction and may contain the text: delete it")
         };
         left.extend(forgotten.copies.into_iter().map(aside));
-        left.extend(self.erase_lesson_files(ids));
-        left.extend(self.remaining_versions(ids)?);
-        Ok((forgotten.erased > 0, left))
+        Ok(forgotten.erased > 0)
     }
 
     fn standing_of(&self, id: LessonId, bank: &BankInfo) -> Answer<NewStanding> {

@@ -20,6 +20,7 @@ mod jobs;
 mod lessons;
 mod recall;
 pub(crate) mod retention;
+mod run_erasure;
 mod runs;
 mod services;
 mod stats;
@@ -35,7 +36,7 @@ use tokio_util::sync::CancellationToken;
 use self::services::Shared;
 pub use self::{admin::Opening, services::Parts};
 pub(crate) use self::{
-    admin::{advice, check_losses},
+    admin::{advice, check_closed_stores, check_losses},
     grades::Grades,
     history::Readable,
     import::ImportOptions,

@@ -74,7 +74,10 @@ pub(crate) struct Retention {
 impl Retention {
     pub fn configure(&self, request: &RetentionRequest) -> Answer<RetentionReport> {
         match request.set {
-            Some(policy) if !request.dry_run => save(self.ingest.store(), POLICY, &policy).and_then(|()| self.sweep()),
+            Some(policy) if !request.dry_run => {
+                let store = self.ingest.store();
+                store.with_reserve(|| save(store, POLICY, &policy).and_then(|()| self.sweep()))
+            }
             policy => Ok(self.select(policy.unwrap_or_else(|| self.policy()))?.0),
         }
     }
@@ -92,7 +95,7 @@ impl Retention {
                 continue;
             }
             let (retention, began) = (self.clone(), Instant::now());
-            let Ok(result) = spawn_blocking(move || retention.sweep()).await else { continue };
+            let Ok(result) = spawn_blocking(move || retention.sweep_in_background()).await else { continue };
             match result {
                 Ok(report) if report.expired == 0 => {}
                 Ok(report) => tracing::info!(runs = report.expired, left = ?report.left, "erased expired runs"),
@@ -113,6 +116,15 @@ impl Retention {
             (false, true) => Duration::ZERO,
             _ => Duration::from_secs(policy.keep_seconds.map_or(SWEEP_SECONDS, |keep| keep.get().min(SWEEP_SECONDS))),
         }
+    }
+
+    /// Spends the reserve of disk space only on a sweep that needs it and has something to erase.
+    fn sweep_in_background(&self) -> Answer<RetentionReport> {
+        let swept = self.sweep();
+        if swept.is_ok() || self.select(self.policy())?.1.is_empty() {
+            return swept;
+        }
+        self.ingest.store().with_reserve(|| self.sweep())
     }
 
     fn sweep(&self) -> Answer<RetentionReport> {

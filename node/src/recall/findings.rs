@@ -6,7 +6,6 @@
 use std::{
     collections::HashMap,
     fs,
-    io::{self, Write},
     path::{Path, PathBuf},
 };
 
@@ -15,7 +14,10 @@ use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 
 use super::danger::{Danger, Harm};
-use crate::config::private_files::{self as files, FileError, HOOKS_DIR};
+use crate::{
+    config::private_files::{self as files, FileError, HOOKS_DIR},
+    integrity,
+};
 
 const FILE: &str = "findings.jsonl";
 
@@ -62,7 +64,7 @@ impl Findings {
 
     /// Skips a line that a crash has cut short.
     fn read(&self, bytes: &[u8]) {
-        for line in bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice::<Line>(line).ok()) {
+        for line in integrity::decode_appended::<Line>(&self.path, bytes) {
             if let Ok(id) = line.lesson.parse() {
                 self.remember(id, line.finding);
             }
@@ -87,16 +89,10 @@ impl Findings {
     /// Does not wait for the disk. What a power cut loses is found again.
     pub fn add(&self, id: LessonId, finding: Finding) {
         if self.remember(id, finding)
-            && let Err(error) = files::at(&self.path, || self.append(&Line::new(&id, finding)))
+            && let Err(error) = files::at(&self.path, || files::append_lines(&self.path, &[Line::new(&id, finding)]))
         {
             tracing::warn!(%error, "cannot record a lesson's danger");
         }
-    }
-
-    fn append(&self, line: &Line) -> io::Result<()> {
-        // The line break comes first, to end a line that a full disk has cut short.
-        let bytes = [&b"\n"[..], &serde_json::to_vec(line)?].concat();
-        fs::File::options().append(true).open(&self.path)?.write_all(&bytes)
     }
 
     /// Whether a model has judged the lesson, or need not because it is held.

@@ -10,7 +10,10 @@ use std::{
 use folklore_protocol::LessonId;
 use parking_lot::Mutex;
 
-use crate::config::private_files::{self as files, FileError};
+use crate::{
+    config::private_files::{self as files, FileError},
+    integrity,
+};
 
 /// Lesson ids in the order of pinning, by project tag.
 type Projects = BTreeMap<String, Vec<String>>;
@@ -59,15 +62,14 @@ impl Pins {
         {
             all.insert(main.clone(), pins.iter().map(ToString::to_string).collect());
         }
-        let bytes = files::at(&self.path, || Ok(serde_json::to_vec_pretty(&all)?))?;
-        Ok(files::replace(&self.path, &bytes)?)
+        Ok(files::replace_json(&self.path, &all)?)
     }
 
     fn read(&self) -> Result<Projects, FileError> {
         files::at(&self.path, || {
             let Some(bytes) = files::optional(fs::read(&self.path))? else { return Ok(Projects::new()) };
             let damaged = |error| std::io::Error::other(format!("{error}; delete the file, and pin the lessons again"));
-            serde_json::from_slice(&bytes).map_err(damaged)
+            integrity::decode_required(&self.path, &bytes).map_err(damaged)
         })
     }
 }

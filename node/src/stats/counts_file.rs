@@ -4,14 +4,20 @@
 
 use std::{
     fs,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::atomic::{AtomicBool, Ordering},
 };
 
 use parking_lot::Mutex;
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::config::private_files::{self as files, FileError};
+use crate::{
+    config::private_files::{self as files, FileError},
+    integrity::{
+        self,
+        notes::{self, Note},
+    },
+};
 
 pub(crate) struct CountsFile<T> {
     path: PathBuf,
@@ -24,15 +30,9 @@ pub(crate) struct CountsFile<T> {
 impl<T: Clone + Default + Serialize + DeserializeOwned> CountsFile<T> {
     /// An unreadable file restarts the counts from zero.
     pub fn open(path: PathBuf) -> Self {
-        let read = || match files::optional(fs::read(&path))? {
-            Some(bytes) => Ok(serde_json::from_slice(&bytes)?),
-            None => Ok(T::default()),
-        };
-        let counts = files::at(&path, read).unwrap_or_else(|error| {
-            tracing::warn!(%error, "cannot read a file of counts; they restart from zero");
-            T::default()
-        });
-        Self { path, counts: Mutex::new(counts), unsaved: AtomicBool::new(false), saving: Mutex::default() }
+        let counts = read_counts::<T>(&path);
+        let unsaved = AtomicBool::new(counts.is_none());
+        Self { path, counts: Mutex::new(counts.unwrap_or_default()), unsaved, saving: Mutex::default() }
     }
 
     pub fn read<R>(&self, read: impl FnOnce(&T) -> R) -> R {
@@ -52,9 +52,21 @@ impl<T: Clone + Default + Serialize + DeserializeOwned> CountsFile<T> {
             return Ok(());
         }
         let counts = self.counts.lock().clone();
-        let bytes = files::at(&self.path, || Ok(serde_json::to_vec(&counts)?))?;
-        files::replace(&self.path, &bytes).inspect_err(|_| self.unsaved.store(true, Ordering::SeqCst))
+        files::replace_json(&self.path, &counts).inspect_err(|_| self.unsaved.store(true, Ordering::SeqCst))
     }
+}
+
+/// `None` if the file is damaged. `doctor` then reports the loss, and the caller must replace the file.
+pub(super) fn read_counts<T: Default + DeserializeOwned>(path: &Path) -> Option<T> {
+    let counts = files::at(path, || match files::optional(fs::read(path))? {
+        Some(bytes) => Ok(integrity::decode::<T>(path, &bytes)?),
+        None => Ok(T::default()),
+    });
+    if let Err(error) = &counts {
+        tracing::warn!(%error, "cannot read a file of counts; they restart from zero");
+        notes::add(path, Note::Lost);
+    }
+    counts.ok()
 }
 
 /// 32 bits of the hash of `text`, in hex. It stands for a text in a file that must hold none.

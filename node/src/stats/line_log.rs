@@ -7,7 +7,13 @@ use std::{
 
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::config::private_files::{self as files, FileError};
+use crate::{
+    config::private_files::{self as files, FileError},
+    integrity::{
+        self,
+        notes::{self, Note},
+    },
+};
 
 pub(crate) struct LineLog {
     pub path: PathBuf,
@@ -21,14 +27,17 @@ impl LineLog {
     /// Also returns the lines, without the damaged ones. An unreadable file is replaced at the next write.
     pub fn open<T: DeserializeOwned>(path: PathBuf) -> (Self, Vec<T>) {
         let content = files::at(&path, || files::optional(fs::read(&path)));
-        let content = content.inspect_err(|error| tracing::warn!(%error, "cannot read a log of counts"));
+        if let Err(error) = &content {
+            tracing::warn!(%error, "cannot read a log of counts");
+            notes::add(&path, Note::Lost);
+        }
         let content = content.ok().flatten().unwrap_or_default();
         let mut log = Self { path, lines: 0, bytes: 0 };
         let mut items = Vec::new();
         for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
             log.lines += 1;
             log.bytes += line.len() as u64;
-            items.extend(serde_json::from_slice(line).ok());
+            items.extend(integrity::decode_line::<T>(&log.path, line));
         }
         (log, items)
     }

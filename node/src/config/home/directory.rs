@@ -15,6 +15,10 @@ use super::error::HomeError;
 use crate::{
     api::json,
     config::{Config, private_files::optional},
+    integrity::{
+        checksum,
+        notes::{self, Note},
+    },
 };
 
 pub(crate) const IDENTITY: &str = "identity.key";
@@ -71,6 +75,10 @@ impl Home {
         self.dir.join(STORE)
     }
 
+    pub(crate) fn database_file(&self) -> PathBuf {
+        self.store_dir().join("bank").join("db")
+    }
+
     pub(crate) fn vectors_dir(&self) -> PathBuf {
         self.store_dir().join("vectors")
     }
@@ -106,14 +114,18 @@ impl Home {
     pub(crate) fn write_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
         let text = serde_json::to_string_pretty(value)
             .map_err(|error| HomeError::Io { path: self.dir.join(name), source: io::Error::other(error) })?;
-        self.write(name, format!("{text}\n").as_bytes())
+        // A person may have edited the file, so it was used in spite of its checksum. The new one must not hide that.
+        if self.read(name).ok().flatten().is_some_and(|old| checksum::is_wrong(&old)) {
+            notes::add(&self.dir.join(name), Note::Lost);
+        }
+        self.write(name, &checksum::append(text.into_bytes()))
     }
 
     /// Writes without indentation, for a large file that no person edits.
     pub(crate) fn write_compact_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
         let bytes = serde_json::to_vec(value)
             .map_err(|error| HomeError::Io { path: self.dir.join(name), source: io::Error::other(error) })?;
-        self.write(name, &bytes)
+        self.write(name, &checksum::append(bytes))
     }
 
     /// Replaces a private file atomically and durably.

@@ -1,12 +1,95 @@
-//! The table of a home's files: what a backup holds, and what erases or expires each of them.
+//! The one list of a home's stores and files. Health checks, verification, backups and erasure all follow it.
 //!
-//! Every file that Folklore writes into a home needs a row. `backup --list` prints the table, and a system test fails
-//! on a file of a well-used home that has none.
+//! Every file that Folklore writes into a home needs a row, which must say how it is backed up, verified and erased.
+//! `backup --list` prints the table. System tests fail on a file of a well-used home that has no row, and damage a file
+//! of each row.
 
-use std::path::Path;
+use std::{collections::BTreeSet, fs, path::Path};
 
 use serde::Serialize;
 use walkdir::WalkDir;
+
+use self::{
+    Format::{AppendedLog, Database, Document, Index, Journal, Key, Log, Settings, State, Threads, Unchecked},
+    Text::{Absent, ErasedBy, Separate},
+};
+
+/// The code that writes a file, and answers for its health.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum StoreKind {
+    Database,
+    Indexes,
+    Threads,
+    PlainFiles,
+}
+
+/// What a file consists of, and so how it is verified and repaired.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Format {
+    Database,
+    /// Derived from other data. It is verified when it is loaded, and rebuilt if it is damaged.
+    Index,
+    Threads,
+    /// A private key with a checksum.
+    Key,
+    /// Written by the user, so only its syntax can be checked.
+    Settings,
+    /// One JSON record that the node depends on, and that a person may edit.
+    State,
+    /// One JSON record.
+    Document,
+    /// A JSON record on each line. The next write overwrites an incomplete last line.
+    Log,
+    /// A log whose next write leaves an incomplete line in place.
+    AppendedLog,
+    /// A log whose other lines mean nothing without the first.
+    Journal,
+    /// Only its name matters, it is temporary, or its format has nothing to verify.
+    Unchecked,
+}
+
+impl Format {
+    fn store(self) -> StoreKind {
+        match self {
+            Database => StoreKind::Database,
+            Index => StoreKind::Indexes,
+            Threads => StoreKind::Threads,
+            Key | Settings | State | Document | Log | AppendedLog | Journal | Unchecked => StoreKind::PlainFiles,
+        }
+    }
+
+    pub(super) fn is_verified_file(self) -> bool {
+        self.store() == StoreKind::PlainFiles && self != Unchecked
+    }
+
+    pub(super) fn is_log(self) -> bool {
+        matches!(self, Log | AppendedLog | Journal)
+    }
+}
+
+/// Whether a file holds text of lessons or runs.
+#[derive(Debug, Clone, Copy)]
+enum Text {
+    Absent,
+    ErasedBy(Eraser),
+    /// It belongs to no stored lesson or run, and goes only as its row says.
+    Separate,
+}
+
+/// A step of erasing a lesson or a run. The steps run in this order: a run stays in the database until its traces are
+/// gone, so that an interrupted erasure can be repeated, and indexes follow the database's tombstones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Eraser {
+    ErrorLines,
+    Episodes,
+    Reflections,
+    WaitingLessons,
+    Database,
+    Indexes,
+    Mailboxes,
+    Conversations,
+}
 
 /// How a backup treats a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -26,6 +109,9 @@ pub(crate) struct HomeFile {
     pub paths: &'static [&'static str],
     pub contents: &'static str,
     pub backup: Backup,
+    pub format: Format,
+    #[serde(skip)]
+    text: Text,
     /// The commands that erase what it says about lessons or conversations. Empty if none does.
     pub erased_by: &'static str,
     /// When it is deleted without a command. Empty for never.
@@ -33,16 +119,31 @@ pub(crate) struct HomeFile {
 }
 
 impl HomeFile {
-    const fn new(paths: &'static [&'static str], backup: Backup, contents: &'static str) -> Self {
-        Self { paths, contents, backup, erased_by: "", expires: "" }
-    }
-
     const fn erased_by(self, erased_by: &'static str) -> Self {
         Self { erased_by, ..self }
     }
 
     const fn expires(self, expires: &'static str) -> Self {
         Self { expires, ..self }
+    }
+
+    /// The relative paths of this row's files in `home`, without hidden and temporary ones.
+    pub(super) fn names_in(&self, home: &Path) -> Vec<String> {
+        let mut roots = Vec::new();
+        for &pattern in self.paths {
+            let (dir, name) = pattern.rsplit_once('/').unwrap_or(("", pattern));
+            let entries = fs::read_dir(home.join(dir)).into_iter().flatten().flatten();
+            roots.extend(entries.filter(|it| matches(name, &it.file_name().to_string_lossy())).map(|it| it.path()));
+        }
+        let mut names = Vec::new();
+        for entry in roots.iter().flat_map(WalkDir::new).flatten() {
+            let name = relative(home, entry.path());
+            let is_hidden = entry.file_name().to_string_lossy().starts_with('.');
+            if !is_hidden && entry.path().is_file() && row(&name).is_some_and(|first| first.paths == self.paths) {
+                names.push(name);
+            }
+        }
+        names
     }
 
     fn covers(&self, path: &str) -> bool {
@@ -53,101 +154,227 @@ impl HomeFile {
     }
 }
 
-const fn copied(paths: &'static [&'static str], contents: &'static str) -> HomeFile {
-    HomeFile::new(paths, Backup::Copied, contents)
+const fn copied(paths: &'static [&'static str], format: Format, text: Text, contents: &'static str) -> HomeFile {
+    HomeFile { paths, contents, backup: Backup::Copied, format, text, erased_by: "", expires: "" }
 }
 
-const fn left_out(paths: &'static [&'static str], contents: &'static str) -> HomeFile {
-    HomeFile::new(paths, Backup::LeftOut, contents)
+const fn dumped(paths: &'static [&'static str], format: Format, text: Text, contents: &'static str) -> HomeFile {
+    HomeFile { backup: Backup::Dumped, ..copied(paths, format, text, contents) }
+}
+
+const fn left_out(paths: &'static [&'static str], format: Format, text: Text, contents: &'static str) -> HomeFile {
+    HomeFile { backup: Backup::LeftOut, ..copied(paths, format, text, contents) }
 }
 
 /// The first row that covers a path applies.
 pub(crate) const FILES: &[HomeFile] = &[
-    copied(&["identity.*"], "the node's private key, and the next one during a rotation"),
-    copied(&["home.json", "applied-tickets.json"], "the node's own bank, and the tickets of those it joined"),
-    copied(&["folklore.toml", "service.json"], "your settings, and the flags that `service install` saved"),
-    copied(&["network.json", "serve.json", "embedder.json", "induction.json", "hooks.json"], "older forms of settings"),
-    copied(&["swarm.key", "redact.allow"], "a private network's key, and the values that are never redacted"),
-    copied(&["answering.json"], "the embedding service in use, without its key"),
-    copied(&["tokens.json"], "hashes of lasting tokens").erased_by("`token revoke`"),
-    copied(&["mailboxes.json"], "the git remotes that banks sync with, and each team's projects")
+    copied(&["identity.*"], Key, Absent, "the node's private key, and the next one during a rotation"),
+    copied(
+        &["home.json", "applied-tickets.json"],
+        State,
+        Absent,
+        "the node's own bank, and the tickets of those it joined",
+    ),
+    copied(
+        &["folklore.toml", "service.json"],
+        Settings,
+        Absent,
+        "your settings, and the flags that `service install` saved",
+    ),
+    copied(
+        &["network.json", "serve.json", "embedder.json", "induction.json", "hooks.json"],
+        Settings,
+        Absent,
+        "older forms of settings",
+    ),
+    copied(
+        &["swarm.key", "redact.allow"],
+        Settings,
+        Absent,
+        "a private network's key, and the values that are never redacted",
+    ),
+    copied(&["answering.json"], State, Absent, "the embedding service in use, without its key"),
+    copied(&["tokens.json"], State, Absent, "hashes of lasting tokens").erased_by("`token revoke`"),
+    copied(&["mailboxes.json"], State, Absent, "the git remotes that banks sync with, and each team's projects")
         .erased_by("`bank leave`"),
-    copied(&["projects"], "the folders and former names of projects"),
-    copied(&["stats.json"], "usage counts, when lessons arrived, and the lines and commands of frequent errors")
-        .erased_by("`runs drop`, `import --undo`")
-        .expires("after 90 days, or when full"),
-    HomeFile::new(&["store"], Backup::Dumped, "lessons, records, runs, jobs and search indexes")
-        .erased_by("`forget`, `runs drop`, `import --undo`")
-        .expires("runs, by `runs retention`"),
-    copied(&["threads"], "the threads of checkpointers, which are not redacted")
+    copied(&["projects"], Document, Absent, "the folders and former names of projects"),
+    copied(
+        &["stats.json"],
+        Document,
+        ErasedBy(Eraser::ErrorLines),
+        "usage counts, when lessons arrived, and the lines and commands of frequent errors",
+    )
+    .erased_by("`runs drop`, `import --undo`")
+    .expires("after 90 days, or when full"),
+    dumped(
+        &["store/bank*"],
+        Database,
+        ErasedBy(Eraser::Database),
+        "lessons, examples, records, runs, jobs, and which runs support each example",
+    )
+    .erased_by("`forget`, `runs drop`, `import --undo`")
+    .expires("runs, by `runs retention`"),
+    left_out(&["store/vectors"], Index, ErasedBy(Eraser::Indexes), "vectors and search indexes").erased_by("`forget`"),
+    left_out(
+        &["threads/*.tmp", "threads/*/*.tmp"],
+        Unchecked,
+        Separate,
+        "space in reserve for deleting threads, and writes in progress",
+    ),
+    copied(&["threads"], Threads, Separate, "the threads of checkpointers, which are not redacted")
         .erased_by("a checkpointer's `delete_thread` and `prune`")
         .expires("by `threads.keep_seconds`"),
-    copied(&["hooks/runs"], "conversations").erased_by("`runs drop`").expires("by the `hooks` settings"),
-    copied(&["hooks/receipts"], "the text that gateways added to conversations, and the calls of stored responses")
-        .erased_by("`forget`")
-        .expires("after 30 days, or the oldest above `hooks.max_bytes`"),
-    copied(&["hooks/spool", "hooks/spool-newer", "hooks/outbox-*"], "events that wait for a daemon")
-        .expires("when delivered"),
-    copied(&["hooks/traces"], "OpenTelemetry traces that wait for their last spans")
+    copied(&["hooks/runs"], Journal, ErasedBy(Eraser::Conversations), "conversations")
+        .erased_by("`runs drop`")
+        .expires("by the `hooks` settings"),
+    copied(
+        &["hooks/receipts"],
+        Log,
+        ErasedBy(Eraser::Conversations),
+        "the text that gateways added to conversations, and the calls of stored responses",
+    )
+    .erased_by("`forget`")
+    .expires("after 30 days, or the oldest above `hooks.max_bytes`"),
+    copied(
+        &["hooks/spool", "hooks/spool-newer", "hooks/outbox-*"],
+        Document,
+        Separate,
+        "events that wait for a daemon",
+    )
+    .expires("when delivered"),
+    copied(&["hooks/traces"], Document, Separate, "OpenTelemetry traces that wait for their last spans")
         .expires("when they become conversations"),
-    copied(&["hooks/evaluations"], "OpenTelemetry evaluations that wait for their runs")
+    copied(&["hooks/evaluations"], Document, Separate, "OpenTelemetry evaluations that wait for their runs")
         .expires("when delivered, or after 7 days"),
-    copied(&["hooks/aliases.jsonl"], "hashes of the names of ended runs and of trace ids, for late grades")
-        .expires("the oldest rows, when full"),
-    copied(&["hooks/clients"], "what one hook call remembers for the next").expires("after 7 days"),
-    copied(&["hooks/approved", "hooks/pins.json", "hooks/unannounced"], "ids of approved, pinned and new lessons"),
-    copied(&["hooks/refused"], "ids of lessons that you hold although a curator approved them"),
-    copied(&["hooks/taught-by-agent", "hooks/announced-held"], "ids of agents' lessons, and of reported held ones"),
-    copied(&["hooks/findings.jsonl"], "ids of the lessons that were held, or that a model has judged"),
-    copied(&["hooks/team-invitations"], "how often you were invited to each team"),
-    copied(&["hooks/control.jsonl"], "the control group's counts").expires("the oldest rows, when full"),
-    copied(&["hooks/ended.jsonl"], "the id, time, project and outcome of each ended run")
+    copied(
+        &["hooks/aliases.jsonl"],
+        Log,
+        Absent,
+        "hashes of the names of ended runs and of trace ids, for late grades",
+    )
+    .expires("the oldest rows, when full"),
+    copied(&["hooks/clients"], Unchecked, Separate, "what one hook call remembers for the next")
+        .expires("after 7 days"),
+    copied(&["hooks/pins.json"], Document, Absent, "ids of pinned lessons"),
+    copied(&["hooks/approved", "hooks/unannounced"], Unchecked, Absent, "ids of approved and new lessons"),
+    copied(&["hooks/refused"], Unchecked, Absent, "ids of lessons that you hold although a curator approved them"),
+    copied(
+        &["hooks/taught-by-agent", "hooks/announced-held"],
+        Unchecked,
+        Absent,
+        "ids of agents' lessons, and of reported held ones",
+    ),
+    copied(
+        &["hooks/findings.jsonl"],
+        AppendedLog,
+        Absent,
+        "ids of the lessons that were held, or that a model has judged",
+    ),
+    copied(&["hooks/team-invitations"], Unchecked, Absent, "how often you were invited to each team"),
+    copied(&["hooks/control.jsonl"], Log, Absent, "the control group's counts").expires("the oldest rows, when full"),
+    copied(&["hooks/ended.jsonl"], Log, Absent, "the id, time, project and outcome of each ended run")
         .expires("the oldest rows, when full; their totals stay"),
-    copied(&["hooks/results.jsonl"], "ids of the lessons that recent runs got, and whether those runs passed")
-        .expires("the oldest rows, when full; their totals stay"),
-    copied(&["hooks/fired-*"], "marks that a client has called its hook").erased_by("`uninstall`"),
-    copied(&["hooks/failure-*", "hooks/stopped"], "a hook's last failure, and the mark that `down` leaves")
-        .expires("when they no longer hold"),
-    left_out(&["hooks/losses"], "counts of dropped events and missed briefings")
+    copied(
+        &["hooks/results.jsonl"],
+        Log,
+        Absent,
+        "ids of the lessons that recent runs got, and whether those runs passed",
+    )
+    .expires("the oldest rows, when full; their totals stay"),
+    copied(&["hooks/fired-*"], Unchecked, Absent, "marks that a client has called its hook").erased_by("`uninstall`"),
+    copied(
+        &["hooks/failure-*", "hooks/stopped"],
+        Unchecked,
+        Absent,
+        "a hook's last failure, and the mark that `down` leaves",
+    )
+    .expires("when they no longer hold"),
+    left_out(&["hooks/losses"], Unchecked, Absent, "counts of dropped events and missed briefings")
         .expires("a count, a day after its last drop or an hour after its last miss"),
-    copied(&["episodes/records"], "episodes")
+    copied(&["episodes/records"], Document, ErasedBy(Eraser::Episodes), "episodes")
         .erased_by("`runs drop`, `import --undo`")
         .expires("with their conversation, or after 30 days"),
-    copied(&["episodes/errors.json"], "how often each error occurred").expires("the oldest errors, when full"),
-    copied(&["episodes/digests"], "conversations that wait for a reflection")
-        .erased_by("`runs drop`, `import --undo`")
-        .expires("with their job"),
-    copied(&["episodes/corrections"], "corrections, to be joined with later ones of the same run")
-        .erased_by("`runs drop`, `import --undo`")
-        .expires("with their conversation, or after 30 days"),
-    copied(&["episodes/waiting"], "lessons that wait in `review`, with the words that redaction would take")
-        .erased_by("`forget`, `runs drop`, `import --undo`"),
+    copied(
+        &["episodes/values.jsonl"],
+        Log,
+        ErasedBy(Eraser::Episodes),
+        "short hashes of the values that recent steps supplied",
+    )
+    .erased_by("`runs drop`")
+    .expires("with their conversation, or the oldest, when full"),
+    copied(&["episodes/errors.json"], Document, Absent, "how often each error occurred")
+        .expires("the oldest errors, when full"),
+    copied(
+        &["episodes/digests"],
+        Document,
+        ErasedBy(Eraser::Reflections),
+        "conversations and corrections that wait for a reflection",
+    )
+    .erased_by("`runs drop`, `import --undo`")
+    .expires("with their job"),
+    copied(
+        &["episodes/corrections"],
+        Document,
+        ErasedBy(Eraser::Reflections),
+        "corrections, to be joined with later ones of the same run",
+    )
+    .erased_by("`runs drop`, `import --undo`")
+    .expires("with their conversation, or after 30 days"),
+    copied(
+        &["episodes/waiting"],
+        Document,
+        ErasedBy(Eraser::WaitingLessons),
+        "lessons that wait in `review`, with the words that redaction would take",
+    )
+    .erased_by("`forget`, `runs drop`, `import --undo`"),
     copied(
         &["episodes/lesson-use.json", "episodes/sentences.json"],
+        Document,
+        Absent,
         "unpublished counts of lessons; hashes of common sentences",
     )
     .expires("the oldest entries, when full"),
-    copied(&["episodes/sample.json"], "how often the model reads the routine runs of each tool")
+    copied(&["episodes/sample.json"], Document, Absent, "how often the model reads the routine runs of each tool")
         .expires("some entries, when full"),
-    copied(&["imports"], "what each import added").erased_by("`import --undo`").expires("after 50 more imports"),
-    copied(&["tidy"], "ids of the lessons that `tidy` judged or changed")
+    copied(&["imports/*.runs"], Unchecked, Absent, "ids of the runs that an earlier release imported")
+        .erased_by("`import --undo`")
+        .expires("after 50 more imports"),
+    copied(&["imports"], AppendedLog, Absent, "what each import added")
+        .erased_by("`import --undo`")
+        .expires("after 50 more imports"),
+    copied(&["tidy"], Document, Absent, "ids of the lessons that `tidy` judged or changed")
         .erased_by("`tidy --undo`")
         .expires("changes, after 20 more passes"),
-    left_out(&["mailboxes"], "copies of the git mailboxes").erased_by("`forget --everywhere`, `bank leave`"),
-    left_out(&["members"], "the names, versions and last contacts of each bank's members")
+    copied(&["damage"], Unchecked, Absent, "the names of the files that were found damaged")
+        .erased_by("`doctor --repair`"),
+    copied(&["log-lengths.json"], Unchecked, Absent, "the lengths of logs at the last clean stop")
+        .expires("at the next start"),
+    left_out(&["mailboxes"], Index, ErasedBy(Eraser::Mailboxes), "copies of the git mailboxes")
+        .erased_by("`forget --everywhere`, `bank leave`"),
+    left_out(&["members"], Unchecked, Absent, "the names, versions and last contacts of each bank's members")
         .erased_by("`bank leave`")
         .expires("a member, 30 days after its last contact, or 7 if it is intermittent"),
-    left_out(&["lesson-cache"], "lessons of query-only banks").erased_by("`forget`").expires("the oldest, when full"),
-    left_out(&["daemon.json", "door.token", "listening.notice"], "the running daemon's address, token and warning")
-        .expires("at the next start"),
-    left_out(&["daemon.log*"], "the output of a background daemon").expires("at a start, if over 1 MiB"),
-    left_out(&["lock", "*.lock"], "locks"),
-    left_out(&["*.tmp", ".tmp*", "*.new"], "uploads, restores and writes in progress").expires("when they end"),
-    left_out(&["replaced-*"], "the home that `restore --force` replaced; no erasure reaches it"),
+    left_out(&["lesson-cache"], Index, ErasedBy(Eraser::Indexes), "lessons of query-only banks")
+        .erased_by("`forget`")
+        .expires("the oldest, when full"),
+    left_out(
+        &["daemon.json", "door.token", "listening.notice"],
+        Unchecked,
+        Absent,
+        "the running daemon's address, token and warning",
+    )
+    .expires("at the next start"),
+    left_out(&["daemon.log*"], Unchecked, Absent, "the output of a background daemon")
+        .expires("at a start, if over 1 MiB"),
+    left_out(&["lock", "*.lock"], Unchecked, Absent, "locks"),
+    left_out(&["*.tmp", ".tmp*", "*.new"], Unchecked, Separate, "uploads, restores and writes in progress")
+        .expires("when they end"),
+    left_out(&["replaced-*"], Unchecked, Separate, "the home that `restore --force` replaced; no erasure reaches it"),
 ];
 
 /// Keys, certificates and settings that the user may keep at the top of a home.
-const USERS_FILES: HomeFile = copied(&["*.json", "*.toml", "*.key", "*.allow", "*.pem", "*.crt"], "");
+const USERS_FILES: HomeFile =
+    copied(&["*.json", "*.toml", "*.key", "*.allow", "*.pem", "*.crt"], Unchecked, Absent, "");
 
 fn matches(pattern: &str, name: &str) -> bool {
     match pattern.split_once('*') {
@@ -156,7 +383,26 @@ fn matches(pattern: &str, name: &str) -> bool {
     }
 }
 
-fn row(path: &str) -> Option<&'static HomeFile> {
+/// The stores that the table names.
+pub(crate) fn stores() -> BTreeSet<StoreKind> {
+    FILES.iter().map(|row| row.format.store()).collect()
+}
+
+/// The steps of an erasure, in order.
+pub(crate) fn erasers() -> BTreeSet<Eraser> {
+    let eraser = |row: &HomeFile| match row.text {
+        ErasedBy(eraser) => Some(eraser),
+        Absent | Separate => None,
+    };
+    FILES.iter().filter_map(eraser).collect()
+}
+
+/// The path as the table spells it.
+pub(super) fn relative(home: &Path, path: &Path) -> String {
+    path.strip_prefix(home).unwrap_or(path).to_string_lossy().replace('\\', "/")
+}
+
+pub(super) fn row(path: &str) -> Option<&'static HomeFile> {
     FILES.iter().find(|row| row.covers(path))
 }
 
@@ -175,10 +421,9 @@ pub(crate) fn is_copied(path: &str) -> bool {
 
 /// The paths in a home that no row covers.
 pub(crate) fn unlisted(home: &Path) -> Vec<String> {
-    let relative = |path: &Path| path.strip_prefix(home).unwrap_or(path).to_string_lossy().replace('\\', "/");
     let walk = WalkDir::new(home).min_depth(1).sort_by_file_name().into_iter();
-    let entries = walk.filter_entry(|entry| row(&relative(entry.path())).is_none()).flatten();
+    let entries = walk.filter_entry(|entry| row(&relative(home, entry.path())).is_none()).flatten();
     let is_temporary = |entry: &walkdir::DirEntry| matches(".tmp*", &entry.file_name().to_string_lossy());
     let files = entries.filter(|entry| !entry.file_type().is_dir() && !is_temporary(entry));
-    files.map(|entry| relative(entry.path())).collect()
+    files.map(|entry| relative(home, entry.path())).collect()
 }

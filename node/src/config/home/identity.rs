@@ -23,9 +23,14 @@ use super::{
     manifest::{LAYOUT, MANIFEST, Manifest},
     serving::HomeLock,
 };
-use crate::{api::ticket::Ticket, config::settings::DEFAULT_BANK_NAME};
+use crate::{
+    api::ticket::Ticket,
+    config::settings::DEFAULT_BANK_NAME,
+    integrity::{Flaw, checksum},
+};
 
 const NEXT_IDENTITY: &str = "identity.next";
+const RESTORE_KEY: &str = "restore the key from a backup";
 
 /// Refuses a name that looks like a secret. Peers use names verbatim, so it cannot be redacted.
 pub(crate) fn refuse_secret(what: &'static str, name: &str) -> Result<(), HomeError> {
@@ -151,14 +156,17 @@ impl Home {
         Ok(self.dir.join(saved))
     }
 
-    fn read_key(&self, name: &str) -> Result<Option<Keypair>, HomeError> {
+    pub(super) fn read_key(&self, name: &str) -> Result<Option<Keypair>, HomeError> {
         let Some(hex) = self.read(name)? else { return Ok(None) };
+        if checksum::is_wrong(&hex) {
+            return Err(self.damaged(name, Flaw::Checksum, RESTORE_KEY));
+        }
         let seed = HEXLOWER_PERMISSIVE.decode(hex.trim_ascii()).ok().and_then(|seed| seed.try_into().ok());
-        let seed = seed.ok_or_else(|| self.damaged(name, "not 64 hex digits", "restore the key from a backup"))?;
+        let seed = seed.ok_or_else(|| self.damaged(name, "not 64 hex digits", RESTORE_KEY))?;
         Ok(Some(Keypair::from_seed(&seed)))
     }
 
     fn write_key(&self, name: &str, key: &Keypair) -> Result<(), HomeError> {
-        self.write(name, format!("{}\n", HEXLOWER.encode(&key.seed())).as_bytes())
+        self.write(name, &checksum::append(HEXLOWER.encode(&key.seed()).into_bytes()))
     }
 }

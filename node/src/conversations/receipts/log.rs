@@ -16,7 +16,10 @@ use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 use super::{FoundReceipt, Receipt};
-use crate::conversations::files::{self, FileError};
+use crate::{
+    conversations::files::{self, FileError},
+    integrity,
+};
 
 const EXTENSION: &str = ".jsonl";
 /// The log's size limit is divided among this many segments.
@@ -166,11 +169,8 @@ impl Segment {
         let content = files::at(&segment.path, || fs::read(&segment.path))?;
         for bytes in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
             let end = segment.bytes + bytes.len() as u64;
-            match serde_json::from_slice(bytes) {
-                Ok(line) => segment.index(line, end),
-                // An erased text.
-                Err(_) if bytes.trim_ascii().is_empty() => {}
-                Err(error) => tracing::warn!(path = %segment.path.display(), %error, "skipping a damaged receipt"),
+            if let Some(line) = integrity::decode_line(&segment.path, bytes) {
+                segment.index(line, end);
             }
             segment.bytes = end;
         }
@@ -209,7 +209,7 @@ impl Segment {
             let Some(file) = files::optional(fs::File::open(&self.path))? else { return Ok(None) };
             let mut bytes = vec![0; span.bytes as usize];
             file.read_exact_at(&mut bytes, span.offset.into())?;
-            Ok(serde_json::from_slice(&bytes).ok())
+            Ok(integrity::decode_line(&self.path, &bytes))
         })
     }
 

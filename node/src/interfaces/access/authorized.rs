@@ -50,7 +50,7 @@ impl Authority {
 
     /// Whether writes are accepted. Peers do not matter: a partitioned node keeps serving its agents.
     pub(crate) fn is_ready(&self) -> bool {
-        self.0.ingest.store().writable().is_ok()
+        self.0.admin.write_failure().is_none()
     }
 }
 

@@ -120,6 +120,21 @@ where
     })
 }
 
+/// Like [`post`], for a method that deletes data and so must work on a full disk.
+pub(super) fn deletion<Q, R>(path: Text, action: Action, summary: Text, call: fn(&Authorized, Q) -> Answer<R>) -> Route
+where
+    Q: DeserializeOwned + JsonSchema + 'static,
+    R: Serialize + JsonSchema + Send + 'static,
+{
+    post_input::<Q, R, _>(path, action, summary, move |s, input| async move {
+        s.blocking(move |s| {
+            let request: Q = parse_json(&input.body)?;
+            s.ingest.store().with_reserve(|| call(s, request))
+        })
+        .await
+    })
+}
+
 /// A service method that waits for peers, and so must not occupy a thread.
 pub(super) fn post_async<Q, R, F>(path: Text, action: Action, summary: Text, call: fn(Authorized, Q) -> F) -> Route
 where

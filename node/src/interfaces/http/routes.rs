@@ -23,7 +23,7 @@ use super::{
     MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES, MAX_THREAD_BODY_BYTES,
     body::{Reply, error_response, parse_json, reply, with_type},
     import, openapi,
-    operation::{Call, Content, Input, Route, get, post, post_async, post_input, public, streamed},
+    operation::{Call, Content, Input, Route, deletion, get, post, post_async, post_input, public, streamed},
     otlp, transfer,
 };
 use crate::{
@@ -90,11 +90,12 @@ fn lessons() -> Vec<Route> {
         }),
         post("/v1/lessons/edit", WriteLessons, "Reword a lesson and its copies", |s, q| s.lessons.edit(&q))
             .body_limit(MAX_TEACH_BYTES),
-        post("/v1/lessons/remove", WriteLessons, "Remove lessons and their copies", remove).body_limit(MAX_TEACH_BYTES),
+        deletion("/v1/lessons/remove", WriteLessons, "Remove lessons and their copies", remove)
+            .body_limit(MAX_TEACH_BYTES),
         post("/v1/rate", WriteLessons, "Rate a lesson", |s, q| s.lessons.rate(q)),
         post("/v1/feedback", WriteLessons, "Report which lessons mattered", |s, q| s.lessons.report(&q)),
-        post("/v1/withdraw", WriteLessons, "Retract a lesson", |s, q| s.lessons.withdraw(q)),
-        post("/v1/forget", ManageNode, "Erase a lesson's text", forget),
+        deletion("/v1/withdraw", WriteLessons, "Retract a lesson", |s, q| s.lessons.withdraw(q)),
+        deletion("/v1/forget", ManageNode, "Erase a lesson's text", forget),
     ]
 }
 
@@ -107,7 +108,7 @@ fn runs() -> Vec<Route> {
         post_async("/v1/end", GradeRuns, "End or grade a run, and learn from it", |s, q| s.grades().grade(q)),
         post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| s.runs.resume(&q)),
         post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
-        post("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
+        deletion("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
             s.history.erase(&s.conversations, q, s.require(EraseRuns))
         }),
         post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| {
@@ -116,13 +117,13 @@ fn runs() -> Vec<Route> {
         post("/v1/state/read", ReadSteps, "Read an agent's saved state", |s, q| s.states.read(&q)).large_response(),
         post("/v1/state/write", RecordRuns, "Add to an agent's saved state", |s, q| s.states.write(q))
             .body_limit(MAX_STATE_BODY_BYTES),
-        post("/v1/state/delete", RecordRuns, "Delete an agent's saved state", |s, q| s.threads.delete_state(&q)),
+        deletion("/v1/state/delete", RecordRuns, "Delete an agent's saved state", |s, q| s.threads.delete_state(&q)),
         post("/v1/state/list", ReadSteps, "List the saved states on this node", |s, q| s.states.list(&q)),
         post("/v1/threads/read", ReadSteps, "Read a thread's checkpoints", |s, q| s.threads.read(&q)).large_response(),
         post("/v1/threads/chunks", ReadSteps, "Read a thread's chunks", |s, q| s.threads.chunks(&q)).large_response(),
         post("/v1/threads/write", RecordRuns, "Add to a thread", |s, q| s.threads.write(q))
             .body_limit(MAX_THREAD_BODY_BYTES),
-        post("/v1/threads/delete", RecordRuns, "Delete a thread at every member", |s, q| s.threads.delete(&q)),
+        deletion("/v1/threads/delete", RecordRuns, "Delete a thread at every member", |s, q| s.threads.delete(&q)),
         post("/v1/threads/list", ReadSteps, "List the threads on this node", |s, q| s.threads.list(&q)),
         post_async("/v1/attempts", ReadBank, "List the runs of a task", |s, q| async move { s.attempts.list(q).await }),
         post_async(
@@ -175,7 +176,7 @@ fn learning() -> Vec<Route> {
         .body_limit(api::MAX_UPLOAD_BYTES),
         post("/v1/import/private", ReadServerPath, "Import runs that no peer can fetch", import::private),
         get("/v1/imports", WriteLessons, "List recent imports", |s| Ok(s.importer.history())),
-        post("/v1/import/undo", EraseRuns, "Take back what an import added", |s, q| {
+        deletion("/v1/import/undo", EraseRuns, "Take back what an import added", |s, q| {
             with_files_updated(s, s.importer.undo(&q)?)
         }),
         post_async("/v1/induce", WriteLessons, "Extract lessons from runs", induce),
@@ -183,7 +184,7 @@ fn learning() -> Vec<Route> {
             .body_limit(MAX_ANSWER_BODY_BYTES),
         get("/v1/jobs", ReadBank, "List model jobs", |s| Ok(s.jobs.report())),
         post("/v1/jobs/retry", ManageJobs, "Retry model jobs", |s, q| s.jobs.retry(&q)),
-        post("/v1/jobs/drop", ManageJobs, "Drop model jobs", |s, q| s.jobs.remove(&q)),
+        deletion("/v1/jobs/drop", ManageJobs, "Drop model jobs", |s, q| s.jobs.remove(&q)),
     ]
 }
 
@@ -250,7 +251,7 @@ fn membership() -> Vec<Route> {
             s.governance
                 .in_all_shards(q.bank.clone(), |bank| s.governance.name_owner(&api::OwnerRequest { bank, ..q.clone() }))
         }),
-        post("/v1/bank/leave", ManageNode, "Leave a bank", |s, q| s.teams.leave(&q)),
+        deletion("/v1/bank/leave", ManageNode, "Leave a bank", |s, q| s.teams.leave(&q)),
         post("/v1/peers/drop", ManageNode, "Forget a peer", |s, q| s.joining.drop_peer(&q)),
         post("/v1/review", ReadBank, "List lessons to review", review),
         post("/v1/endorse", Endorse, "Vouch for a lesson", |s, q| s.lessons.endorse(&q)),
@@ -332,7 +333,7 @@ fn administration() -> Vec<Route> {
         }),
         get("/v1/tokens", ManageNode, "List tokens", |s| Ok(api::TokenList { tokens: s.tokens.list() })),
         post("/v1/token/create", ManageNode, "Create a token", |s, q| s.tokens.create(s, q)),
-        post("/v1/token/revoke", ManageNode, "Revoke a token", |s, q| s.tokens.revoke(&q)),
+        deletion("/v1/token/revoke", ManageNode, "Revoke a token", |s, q| s.tokens.revoke(&q)),
     ]
 }
 

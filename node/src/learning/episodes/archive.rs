@@ -3,7 +3,10 @@
 use std::{fs, path::PathBuf, time::Duration};
 
 use super::record::{Episode, HALF_ID_CHARS, half_id};
-use crate::config::private_files::{self as files, FileError};
+use crate::{
+    config::private_files::{self as files, FileError},
+    integrity,
+};
 
 const MAX_EPISODES: usize = 2_000;
 const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -13,13 +16,13 @@ pub(super) struct Archive(pub PathBuf);
 impl Archive {
     pub fn put(&self, episode: &Episode) -> Result<(), FileError> {
         let path = self.path(&episode.id);
-        files::replace(&path, &files::at(&path, || Ok(serde_json::to_vec(episode)?))?)
+        files::replace_json(&path, episode)
     }
 
     /// Returns the file, which the caller syncs.
     pub fn put_unsynced(&self, episode: &Episode) -> Result<PathBuf, FileError> {
         let path = self.path(&episode.id);
-        files::at(&path, || files::stage(&path, &serde_json::to_vec(episode)?)?.commit_unsynced()).map(|_| path)
+        files::at(&path, || files::stage(&path, &integrity::encode(episode)?)?.commit_unsynced()).map(|_| path)
     }
 
     /// `None` for an unknown, malformed or damaged one.
@@ -29,7 +32,7 @@ impl Archive {
         }
         let path = self.path(id);
         let bytes = files::at(&path, || files::optional(fs::read(&path)))?;
-        Ok(bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok()))
+        Ok(bytes.and_then(|bytes| integrity::decode(&path, &bytes).ok()))
     }
 
     pub fn ids(&self) -> Result<Vec<String>, FileError> {

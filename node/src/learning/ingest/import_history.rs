@@ -7,16 +7,19 @@
 use std::{
     collections::BTreeSet,
     fs,
-    io::Write,
     path::{Path, PathBuf},
 };
 
+use data_encoding::HEXLOWER;
 use folklore_protocol::{BankId, LessonId, RunDigest};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{error::Result, writer::Ingest};
-use crate::config::private_files::{self as files, FileError};
+use crate::{
+    config::private_files::{self as files, FileError},
+    integrity,
+};
 
 const SETTING: &str = "imports";
 const DIR: &str = "imports";
@@ -109,6 +112,7 @@ impl<'a> ImportHistory<'a> {
         self.ingest.store.set_setting(SETTING, serde_json::json!(entries).to_string().as_bytes())?;
         for entry in expired.iter().chain(Some(&*entry).filter(|entry| entry.is_undone)) {
             files::remove(&self.runs_file(entry))?;
+            files::remove(&self.binary_runs_file(entry))?;
             files::remove(&self.reflected_file(entry.stamp_ms))?;
         }
         Ok(())
@@ -116,16 +120,19 @@ impl<'a> ImportHistory<'a> {
 
     /// The storage keys of the runs that an import added. Some may not be stored.
     pub fn runs(&self, entry: &Entry) -> Result<BTreeSet<RunDigest>> {
+        let binary = read(&self.binary_runs_file(entry))?;
+        let mut runs: BTreeSet<RunDigest> = binary.as_chunks().0.iter().copied().collect();
         let path = self.runs_file(entry);
-        let bytes = files::at(&path, || files::optional(fs::read(&path)))?.unwrap_or_default();
-        Ok(bytes.as_chunks().0.iter().copied().collect())
+        for key in integrity::decode_appended::<String>(&path, &read(&path)?) {
+            runs.extend(HEXLOWER.decode(key.as_bytes()).ok().and_then(|bytes| RunDigest::try_from(bytes).ok()));
+        }
+        Ok(runs)
     }
 
     /// What reflection has done for the import with this timestamp, oldest first.
     pub fn reflected(&self, stamp_ms: u64) -> Result<Vec<Reflected>> {
         let path = self.reflected_file(stamp_ms);
-        let bytes = files::at(&path, || files::optional(fs::read(&path)))?.unwrap_or_default();
-        Ok(bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect())
+        Ok(integrity::decode_appended(&path, &read(&path)?))
     }
 
     /// Durably adds to [`Self::reflected`], unless the import is too old for an undo.
@@ -134,17 +141,7 @@ impl<'a> ImportHistory<'a> {
         if !self.entries().iter().any(|entry| entry.stamp_ms == stamp_ms && !entry.is_undone) {
             return Ok(());
         }
-        // The line break comes first, because a full disk may have cut the last line short.
-        let line = format!("\n{}", serde_json::json!(done));
-        let path = self.reflected_file(stamp_ms);
-        if !path.exists() {
-            return Ok(files::replace(&path, line.as_bytes())?);
-        }
-        Ok(files::at(&path, || {
-            let mut file = fs::File::options().append(true).open(&path)?;
-            file.write_all(line.as_bytes())?;
-            file.sync_data()
-        })?)
+        Ok(append(&self.reflected_file(stamp_ms), &[done])?)
     }
 
     /// Lets the undo of the import with this timestamp reach a further bank.
@@ -163,21 +160,31 @@ impl<'a> ImportHistory<'a> {
     }
 
     fn append_runs(&self, entry: &Entry, runs: &[RunDigest]) -> Result<(), FileError> {
-        let path = self.runs_file(entry);
-        if !path.exists() {
-            return files::replace(&path, runs.as_flattened());
-        }
-        files::at(&path, || {
-            let mut file = fs::File::options().append(true).open(&path)?;
-            // A full disk may have cut the last key short.
-            let padding = file.metadata()?.len().wrapping_neg() % size_of::<RunDigest>() as u64;
-            file.write_all(&[&vec![0; padding as usize], runs.as_flattened()].concat())?;
-            file.sync_data()
-        })
+        let keys: Vec<String> = runs.iter().map(|run| HEXLOWER.encode(run)).collect();
+        append(&self.runs_file(entry), &keys)
     }
 
     fn runs_file(&self, entry: &Entry) -> PathBuf {
+        self.dir.join(format!("{}.runs.jsonl", entry.stamp_ms))
+    }
+
+    /// Earlier releases wrote the keys back to back, without a checksum.
+    fn binary_runs_file(&self, entry: &Entry) -> PathBuf {
         self.dir.join(format!("{}.runs", entry.stamp_ms))
+    }
+}
+
+/// Empty if there is no such file.
+fn read(path: &Path) -> Result<Vec<u8>, FileError> {
+    Ok(files::at(path, || files::optional(fs::read(path)))?.unwrap_or_default())
+}
+
+/// Durably adds a line for each item.
+fn append(path: &Path, items: &[impl Serialize]) -> Result<(), FileError> {
+    if path.exists() {
+        files::at(path, || files::append_lines(path, items)?.sync_data())
+    } else {
+        files::replace(path, &files::at(path, || files::json_lines(items))?)
     }
 }
 

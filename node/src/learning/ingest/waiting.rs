@@ -17,6 +17,7 @@ use super::{
 };
 use crate::{
     config::private_files::{self as files, FileError},
+    integrity,
     scope::StatedScope,
 };
 
@@ -77,8 +78,7 @@ impl WaitingLessons {
         if !path.exists() && self.names().map_err(IngestError::Waiting)?.len() >= MAX_WAITING {
             return Err(IngestError::TooManyWaiting(MAX_WAITING));
         }
-        let bytes = files::at(&path, || Ok(serde_json::to_vec(lesson)?));
-        bytes.and_then(|bytes| files::replace(&path, &bytes)).map_err(IngestError::Waiting)?;
+        files::replace_json(&path, lesson).map_err(IngestError::Waiting)?;
         tracing::warn!(id = %lesson.id(), "a lesson needs a word that redaction would take; see 'folklore review'");
         Ok(())
     }
@@ -90,7 +90,7 @@ impl WaitingLessons {
             let path = self.0.join(name);
             // A person may have decided on it meanwhile.
             let bytes = files::at(&path, || files::optional(fs::read(&path))).map_err(IngestError::Waiting)?;
-            match bytes.map(|bytes| serde_json::from_slice(&bytes)) {
+            match bytes.map(|bytes| integrity::decode(&path, &bytes)) {
                 Some(Ok(lesson)) => lessons.push(lesson),
                 Some(Err(error)) => tracing::warn!(path = %path.display(), %error, "a waiting lesson is damaged"),
                 None => {}

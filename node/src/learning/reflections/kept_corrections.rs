@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::{Conversation, Reflections, short_hash};
 use crate::{
     config::private_files::{self as files, FileError},
+    integrity,
     learning::induction::reflection::{Correction, Remark},
 };
 
@@ -89,7 +90,7 @@ impl KeptCorrections {
     }
 
     pub fn put(&self, conversation: &Conversation, corrections: &RunCorrections) -> Result<(), FileError> {
-        write(&self.path(conversation), corrections)
+        files::replace_json(&self.path(conversation), corrections)
     }
 
     /// `conversation` is the name under which it is erased.
@@ -110,7 +111,7 @@ impl KeptCorrections {
             if corrections.entries.is_empty() {
                 files::remove(&path)?;
             } else if corrections.entries.len() < before {
-                write(&path, &corrections)?;
+                files::replace_json(&path, &corrections)?;
             }
         }
         Ok(())
@@ -170,9 +171,5 @@ fn name_suffix(Conversation { identity, digest, .. }: &Conversation) -> String {
 /// `None` for a missing or damaged file.
 fn read(path: &Path) -> Result<Option<RunCorrections>, FileError> {
     let bytes = files::at(path, || files::optional(fs::read(path)))?;
-    Ok(bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok()))
-}
-
-fn write(path: &Path, corrections: &RunCorrections) -> Result<(), FileError> {
-    files::replace(path, &files::at(path, || Ok(serde_json::to_vec(corrections)?))?)
+    Ok(bytes.and_then(|bytes| integrity::decode(path, &bytes).ok()))
 }

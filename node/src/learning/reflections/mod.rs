@@ -46,6 +46,7 @@ use super::{
 use crate::{
     api::{Answer, ApiError},
     config::private_files as files,
+    integrity,
     recall::results::TrialRun,
 };
 
@@ -165,7 +166,7 @@ impl Reflections {
     /// Writes a digest's file, and returns the job that reads it.
     fn save_digest(&self, plan: &Plan, id: String, digest: &Digest) -> Answer<Vec<u8>> {
         let path = self.path(&id);
-        files::replace(&path, &files::at(&path, || Ok(serde_json::to_vec(digest)?))?)?;
+        files::replace_json(&path, digest)?;
         Ok(plan.work(digest.source.bank, Ask::Lessons, Vec::new()).to_bytes_about(&Subject::Digest(id)))
     }
 
@@ -292,7 +293,7 @@ impl Reflections {
 
     fn read(&self, id: &str) -> Answer<Digest> {
         let path = self.path(id);
-        let read = files::at(&path, || Ok(serde_json::from_slice(&fs::read(&path)?)?));
+        let read = files::at(&path, || Ok(integrity::decode(&path, &fs::read(&path)?)?));
         read.map_err(|error| ApiError::failed(format!("the conversation's digest is lost, so drop this job: {error}")))
     }
 

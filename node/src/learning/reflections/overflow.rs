@@ -5,7 +5,7 @@ use std::{cmp::Reverse, fs, path::PathBuf};
 use folklore_store::jobs::Settings;
 
 use super::{Conversation, Reflections, short_hash};
-use crate::{api::Answer, config::private_files as files, learning::induction::reflection::Digest};
+use crate::{api::Answer, config::private_files as files, integrity, learning::induction::reflection::Digest};
 
 /// The directory in a home.
 const DIR: &str = "episodes/digests/overflow";
@@ -20,7 +20,7 @@ impl Reflections {
         if !path.exists() && self.overflow_names()?.len() >= MAX_FILES {
             return Ok(false);
         }
-        files::replace(&path, &files::at(&path, || Ok(serde_json::to_vec(&(id, &conversation.digest))?))?)?;
+        files::replace_json(&path, &(id, &conversation.digest))?;
         Ok(true)
     }
 
@@ -52,7 +52,7 @@ impl Reflections {
         for path in paths.iter().take(MAX_QUEUED_AT_ONCE) {
             let _updating = self.updating.lock();
             let Some(bytes) = files::at(path, || files::optional(fs::read(path)))? else { continue };
-            match serde_json::from_slice::<(String, Digest)>(&bytes) {
+            match integrity::decode::<(String, Digest)>(path, &bytes) {
                 Ok((id, digest)) if self.ingest.library().bank_info(&digest.source.bank).is_some() => {
                     let job = self.save_digest(&plan, id, &digest)?;
                     if self.queue_run_jobs(digest.source.bank, vec![job], Settings::new())? == 0 {

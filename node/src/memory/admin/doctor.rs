@@ -35,7 +35,7 @@ impl Admin {
             checks.extend(secrets::scan(&self.banks.store, self.banks.home.dir())?);
         }
         checks.push(self.check_identity()?);
-        checks.extend(self.check_storage(snapshot));
+        checks.extend(self.check_stores(snapshot, request.verify));
         checks.extend(self.check_banks());
         checks.extend(self.banks.all().iter().filter_map(|bank| self.check_trust(bank)));
         checks.extend(self.banks.all().iter().filter_map(|bank| guest_quota::check(&self.banks, bank)));
@@ -54,7 +54,6 @@ impl Admin {
         checks.extend(check_pre_shared_key(&info, snapshot));
         checks.extend(check_limits(&info.limit_hits, self.network.time_since_full()));
         checks.extend(self.check_embedder());
-        checks.push(self.check_vectors());
         checks.push(self.reranker.check(&self.banks.catalogue));
         checks.extend(self.check_jobs());
         checks.extend(self.check_load());
@@ -79,9 +78,6 @@ impl Admin {
             });
         }
         checks.extend(health.duplicate_identities.iter().map(|id| check_duplicate(id, &health.node)));
-        if request.verify {
-            checks.push(self.check_hashes()?);
-        }
         checks.extend(others);
         Ok(api::DoctorResponse { ok: checks.iter().all(|c| c.ok), checks })
     }
@@ -96,19 +92,27 @@ impl Admin {
         Ok(Check::new("identity", private, detail))
     }
 
-    /// Checks writability, the database file, unreadable values and startup recovery.
-    fn check_storage(&self, snapshot: &Snapshot) -> Vec<Check> {
+    /// Checks the database file, unreadable values and startup recovery.
+    pub(super) fn check_database(&self, snapshot: &Snapshot) -> Vec<Check> {
         let storage = self.storage();
-        let mut checks: Vec<Check> =
-            storage.stopped.iter().map(|reason| Check::new("writing", false, reason)).collect();
-        checks.push(Check::new("database", storage.rewrite_failed.is_none(), database_line(&storage)));
+        let mut checks = vec![Check::new("database", storage.rewrite_failed.is_none(), database_line(&storage))];
         if !storage.unreadable.is_empty() {
             let detail = format!("{}: restart the daemon to attempt recovery", storage.unreadable.join("; "));
             checks.push(Check::new("unreadable", false, detail));
         }
         let recovery = recovery::report(&self.banks.store, &self.opening, snapshot);
-        let opened = recovery.as_ref().map_or_else(|| "opened cleanly".to_owned(), |r| r.lines.join("; "));
-        checks.push(Check::new("bank", recovery.is_none_or(|r| r.complete), opened));
+        let mut opened = recovery.as_ref().map_or_else(|| "opened cleanly".to_owned(), |r| r.lines.join("; "));
+        let is_complete = recovery.is_none_or(|r| r.complete);
+        if self.banks.store.still_lost().is_some() {
+            opened += &format!(
+                ". {} has lost data: if no peer has it, restore a backup, or delete {} and restart",
+                self.banks.home.database_file().display(),
+                self.banks.home.store_dir().join("bank.lost").display()
+            );
+        } else if !is_complete && self.banks.store.may_lack() {
+            opened += ". No stored value is known to be missing, so on a node without peers a restart clears this";
+        }
+        checks.push(Check::new("bank", is_complete, opened));
         checks
     }
 
@@ -195,7 +199,7 @@ impl Admin {
     }
 
     /// Disk usage of each embedder's vectors.
-    fn check_vectors(&self) -> Check {
+    pub(super) fn check_vectors(&self) -> Check {
         let spaces = match self.banks.catalogue.vectors_on_disk() {
             Ok(spaces) => spaces,
             Err(error) => return Check::new("vectors", false, error.to_string()),
@@ -226,16 +230,6 @@ impl Admin {
             None if self.banks.home.embedder_settings().is_ok_and(|named| named == EmbedderSettings::default()) => None,
             None => Some("the embedding service that the home names".into()),
         }
-    }
-
-    /// Verifies all stored data. `status` shows the progress.
-    fn check_hashes(&self) -> Answer<Check> {
-        let _guard = ProgressGuard(self);
-        let report = self.banks.store.verify(|at| {
-            *self.verifying.lock() = Some(api::Verifying { done: at.done as u64, total: at.total as u64 });
-        });
-        let report = report?;
-        Ok(Check::new("hashes and signatures", report.ok(), report.to_string()))
     }
 }
 
@@ -346,15 +340,6 @@ fn check_duplicate(id: &str, me: &str) -> Check {
         format!("two running nodes use the identity {id} and keep displacing each other, so a home was cloned")
     };
     Check::new("duplicate identity", false, format!("{finding}: stop the copy and run 'folklore key reset' on it"))
-}
-
-/// Clears the verification progress on drop.
-struct ProgressGuard<'a>(&'a Admin);
-
-impl Drop for ProgressGuard<'_> {
-    fn drop(&mut self) {
-        *self.0.verifying.lock() = None;
-    }
 }
 
 fn database_line(storage: &api::StorageInfo) -> String {

@@ -26,6 +26,7 @@ use crate::{
     banks::grade_questions::{NameHash, RunQuery},
     config::private_files::{self as files, FileError, HOOKS_DIR},
     conversations::{Verdict, Verdicts, digest},
+    integrity,
     privacy::sanitize::{brief, redacted},
     timing,
 };
@@ -76,7 +77,7 @@ impl EvaluationQueue {
     fn push(&self, queued: &Queued) -> Result<(), FileError> {
         let json = serde_json::json!(queued).to_string();
         let name = format!("{}-{}.json", queued.received_ms, digest(&[&json]));
-        files::replace(&self.dir.join(&name), json.as_bytes())?;
+        files::replace_json(&self.dir.join(&name), queued)?;
         self.schedule(name, timing::interval(MIN_DELAY));
         Ok(())
     }
@@ -106,7 +107,7 @@ impl EvaluationQueue {
         let path = self.dir.join(name);
         let Some(bytes) = files::at(&path, || files::optional(fs::read(&path)))? else { return Ok(None) };
         let report = |error: &serde_json::Error| tracing::warn!(?path, %error, "dropping a damaged evaluation");
-        Ok(serde_json::from_slice(&bytes).inspect_err(report).ok())
+        Ok(integrity::decode(&path, &bytes).inspect_err(report).ok())
     }
 }
 

@@ -17,9 +17,10 @@ use crate::{
     learning::{
         episodes::{Episode, State},
         induction::{Subject, Work},
-        ingest::{Entry, ImportHistory, OUTDATED, Reflected, SourceId, UNDONE},
+        ingest::{Entry, ImportHistory, OUTDATED, Reflected, UNDONE},
         reflections::imported_conversation,
     },
+    memory::run_erasure::{Cause, RunErasure},
 };
 
 /// An interrupted import stops at its next batch, which an undo waits for.
@@ -109,17 +110,13 @@ impl Importer {
             self.revert_records(&entry, bank, &work, &mut done)?;
             done.shared |= banks.is_shared(bank)?;
         }
-        work.episodes.iter().try_for_each(|episode| self.jobs.episodes.erase_conversation(&episode.conversation))?;
-        if entry.is_series {
+        let erasure = RunErasure {
+            runs: Vec::from_iter(runs),
+            conversations: work.episodes.iter().map(|episode| episode.conversation.clone()).collect(),
             // A scan imports in a series of requests, and adds its errors to the statistics.
-            let stored = runs.iter().filter_map(|key| archive::load(&banks.store, key).ok()).map(|(run, _)| run);
-            done.warnings.extend(self.ingest.usage().erase_runs(&banks.home, stored));
-        }
-        if !runs.is_empty() {
-            self.ingest.waiting().erase(&Vec::from_iter(runs.iter().copied().map(SourceId::Run)))?;
-            self.ingest.expire_example_grades(&runs)?;
-            done.warnings.extend(archive::erase(&banks.store, &Vec::from_iter(runs))?);
-        }
+            cause: Cause::Undone { has_counted_errors: entry.is_series },
+        };
+        done.warnings.extend(erasure.apply(&self.jobs)?);
         entry.is_undone = true;
         history.save(&mut entry)?;
         Ok(done)

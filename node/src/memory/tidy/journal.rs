@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     api::{Answer, ApiError},
     config::private_files as files,
+    integrity,
 };
 
 const DIR: &str = "tidy";
@@ -76,7 +77,7 @@ impl Journal {
         let path = home.join(DIR).join(format!("{}.json", digest(project)));
         let stored = match files::at(&path, || files::optional(fs::read(&path)))? {
             None => Self::default(),
-            Some(bytes) => serde_json::from_slice(&bytes).map_err(|error| {
+            Some(bytes) => integrity::decode_required(&path, &bytes).map_err(|error| {
                 ApiError::failed(format!(
                     "{} is damaged ({error}): delete it to go on, after which earlier passes cannot be undone",
                     path.display()
@@ -87,7 +88,7 @@ impl Journal {
     }
 
     pub fn save(&self) -> Answer<()> {
-        Ok(files::replace(&self.path, serde_json::json!(self).to_string().as_bytes())?)
+        Ok(files::replace_json(&self.path, self)?)
     }
 
     pub fn judgement(&self, id: &LessonId) -> Option<&Judgement> {

@@ -20,6 +20,7 @@ pub(crate) struct HealthSample {
     pub duplicate_identities: u64,
     pub load: LoadHealth,
     pub writable: bool,
+    pub damaged_files: u64,
     pub store_bytes: u64,
     pub threads: u64,
     /// Those with too few copies, unless they were written a moment ago.
@@ -74,7 +75,8 @@ impl Collector for HealthGauges {
         }
         for (name, help, value) in [
             ("folklore_duplicate_identities", "Node ids that two nodes appear to use", sample.duplicate_identities),
-            ("folklore_store_writable", "Whether the store accepts writes", sample.writable.into()),
+            ("folklore_store_writable", "Whether every store accepts writes", sample.writable.into()),
+            ("folklore_damaged_files", "Files that are known to be damaged", sample.damaged_files),
             ("folklore_store_bytes", "Size of the database file", sample.store_bytes),
             ("folklore_threads", "Threads stored", sample.threads),
             ("folklore_threads_too_few_copies", "Shared threads that no connected member has", sample.overdue_threads),

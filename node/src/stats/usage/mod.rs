@@ -32,6 +32,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use self::control::{ControlGroup, ConversationCounts, Row};
 use self::{context_sizes::ContextSizes, fix_cache::FixCache, ledger::Ledger};
 use super::{
+    counts_file::read_counts,
     ended_runs::EndedRuns,
     errors::{Occurrence, Place, Source},
 };
@@ -83,9 +84,9 @@ impl fmt::Debug for Usage {
 impl Usage {
     /// Statistics are not worth a failed start, so an unreadable file restarts them from zero.
     pub fn load(&self, home: &Home) {
-        match home.read_json(FILE, "the statistics restart from zero") {
-            Ok(ledger) => *self.ledger.lock() = ledger.unwrap_or_default(),
-            Err(error) => tracing::warn!(%error, "cannot read the usage statistics"),
+        match read_counts::<Ledger>(&home.dir().join(FILE)) {
+            Some(ledger) => *self.ledger.lock() = ledger,
+            None => self.unsaved.store(true, Ordering::SeqCst),
         }
         self.ledger.lock().errors.upgrade();
         self.ended.load(home.dir());

@@ -22,6 +22,7 @@ use folklore_os::{Replacement, private};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{Moves, OPT_OUT_FILE, Project, common_git_dir, distinct, folder_name, main_tree, tag, tags};
+use crate::integrity;
 
 const DIR: &str = "projects";
 /// The entries of a folder among which checkouts are looked for.
@@ -233,24 +234,21 @@ impl ProjectHistory {
 
     fn read<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
         let path = self.home.join(DIR).join(name);
-        let parsed = serde_json::from_slice(&fs::read(&path).ok()?);
+        let parsed = integrity::decode(&path, &fs::read(&path).ok()?);
         parsed.inspect_err(|error| tracing::warn!(%error, "ignoring the damaged file {}", path.display())).ok()
     }
 
     fn write(&self, name: &str, value: &impl Serialize) -> io::Result<()> {
         let dir = self.home.join(DIR);
         private::create_dir(&dir)?;
-        Replacement::new(&dir.join(name))?.with(&serde_json::to_vec(value)?)?.commit().map(drop)
+        Replacement::new(&dir.join(name))?.with(&integrity::encode(value)?)?.commit().map(drop)
     }
 
     /// For what may change at every prompt, when a hook must not wait for the disk.
     fn write_unsynced(&self, name: &str, value: &impl Serialize) -> io::Result<()> {
         let dir = self.home.join(DIR);
         private::create_dir(&dir)?;
-        let mut file = tempfile::NamedTempFile::new_in(&dir)?;
-        serde_json::to_writer(&mut file, value)?;
-        file.persist(dir.join(name))?;
-        Ok(())
+        Replacement::new(&dir.join(name))?.with(&integrity::encode(value)?)?.commit_unsynced().map(drop)
     }
 }
 

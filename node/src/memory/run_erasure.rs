@@ -1,0 +1,64 @@
+//! Erases finished runs from each store in the [table of a home's files](files).
+
+use folklore_protocol::{BankId, RunDigest};
+
+use super::jobs::Jobs;
+use crate::{
+    api::Answer,
+    banks::archive,
+    config::home::files::{self, Eraser},
+    learning::ingest::SourceId,
+};
+
+#[derive(Clone, Copy)]
+pub(super) enum Cause {
+    /// `runs drop`, for runs of this bank. Their examples go with them.
+    Dropped(BankId),
+    /// `import --undo`, which withdraws the examples and drops the reflections itself.
+    Undone { has_counted_errors: bool },
+}
+
+pub(super) struct RunErasure {
+    pub runs: Vec<RunDigest>,
+    /// The names under which the runs' episodes and reflections are kept.
+    pub conversations: Vec<String>,
+    pub cause: Cause,
+}
+
+impl RunErasure {
+    /// Safe to repeat. Returns a warning for each place where text may remain.
+    pub fn apply(&self, jobs: &Jobs) -> Answer<Vec<String>> {
+        let Jobs { ingest, episodes, reflections, banks, .. } = jobs;
+        let Self { runs, conversations, cause } = self;
+        let mut left = Vec::new();
+        for eraser in files::erasers() {
+            match (eraser, *cause) {
+                (Eraser::ErrorLines, Cause::Undone { has_counted_errors: false }) => {}
+                (Eraser::ErrorLines, _) => {
+                    let stored = runs.iter().filter_map(|key| archive::load(&banks.store, key).ok());
+                    left.extend(ingest.usage().erase_runs(&banks.home, stored.map(|(run, _)| run)));
+                }
+                (Eraser::Episodes, _) => conversations.iter().try_for_each(|name| episodes.erase_conversation(name))?,
+                (Eraser::Reflections, Cause::Undone { .. }) => {}
+                (Eraser::Reflections, Cause::Dropped(_)) => {
+                    conversations.iter().try_for_each(|name| reflections.erase_conversation(name))?;
+                }
+                (Eraser::WaitingLessons | Eraser::Database, _) if runs.is_empty() => {}
+                (Eraser::WaitingLessons, _) => {
+                    ingest.waiting().erase(&Vec::from_iter(runs.iter().copied().map(SourceId::Run)))?;
+                }
+                (Eraser::Database, Cause::Dropped(bank)) => {
+                    runs.iter().try_for_each(|run| ingest.erase_examples(&bank, run))?;
+                    left.extend(archive::erase(&banks.store, runs)?);
+                }
+                (Eraser::Database, Cause::Undone { .. }) => {
+                    ingest.expire_example_grades(runs)?;
+                    left.extend(archive::erase(&banks.store, runs)?);
+                }
+                // These hold nothing of a finished run.
+                (Eraser::Indexes | Eraser::Mailboxes | Eraser::Conversations, _) => {}
+            }
+        }
+        Ok(left)
+    }
+}
