@@ -2,10 +2,10 @@
 
 use std::{fs, path::PathBuf};
 
-use folklore_tests::{Node, PATIENCE, door::Door, node::text, until};
+use folklore_tests::{Node, PATIENCE, command::call, door::Door, files::files, node::text, until};
 use serde_json::{Value, json};
 
-use super::{RELEASES_WITH_HOOKS, assert_same_answers, dial, fixtures, recorded, released_home};
+use super::{RELEASES, RELEASES_WITH_HOOKS, assert_same_answers, dial, fixtures, recorded, released_home, unpack};
 
 fn fixture(release: &str, name: &str) -> PathBuf {
     fixtures().join(release).join(name)
@@ -130,4 +130,28 @@ fn a_backup_restores_the_home() {
             query["value"]["title"] != "Trim the systemd journal"
         });
     }
+}
+
+#[test]
+fn no_released_home_has_a_damaged_or_unknown_file() {
+    let mut homes = 0;
+    for release in RELEASES {
+        let names =
+            fs::read_dir(fixtures().join(release)).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap());
+        for archive in names.filter(|name| name.ends_with(".tar.gz")) {
+            let folder = tempfile::tempdir().unwrap();
+            unpack(release, &archive, folder.path());
+            for key in files(folder.path()).unwrap().iter().filter(|path| path.ends_with("identity.key")) {
+                let run = |args: [&str; 2]| call(key.parent().unwrap(), args, None).json();
+                let report = run(["doctor", "--verify"]).to_string();
+                assert!(
+                    report.contains("other files") && !report.contains("damaged file"),
+                    "{release}/{archive}: {report}"
+                );
+                assert_eq!(run(["backup", "--list"])["unlisted"], json!([]), "{release}/{archive}");
+                homes += 1;
+            }
+        }
+    }
+    assert!(homes > RELEASES.len());
 }

@@ -4,6 +4,7 @@ mod backup;
 mod bundle;
 mod erasure;
 mod export;
+mod full_disk;
 
 use folklore_tests::{
     Node,

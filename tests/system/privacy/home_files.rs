@@ -7,14 +7,24 @@ use serde_json::{Value, json};
 
 use super::machine::{Machine, fix, write};
 
-/// A home that has seen hooks, a team, imports, an approval, a pin, a token, and a model that leaves its jobs waiting.
-fn well_used(model: &Model) -> Machine {
+pub(super) const THREAD: &str = "order-7";
+
+/// A stopped home that has seen hooks, a team, imports, a fleet's requests, and a model that leaves its jobs waiting.
+pub(super) fn well_used(model: &Model) -> Machine {
     let induction = format!("[induction]\nprovider = 'openai'\nurl = 'http://{}/v1'\nmodel = 'away'\n", model.address);
-    let mut machine = Machine::new(&format!("{induction}[hooks]\ncontrol_share = 0.000001\n"));
+    let hooks = "[hooks]\ncontrol_share = 0.000001\nevaluations = true\n";
+    let mut machine = Machine::new(&format!("{induction}sample = true\n{hooks}"));
     let shop = machine.shop.clone();
     machine.start_team(&[]);
     let teach = |args: &[&str]| text(&machine.ok(&[&["teach", "--json"], args].concat()).json()["id"]);
-    machine.ok(&["pin", &teach(&["Deploy with make ship."])]);
+    let pinned = teach(&["Deploy with make ship."]);
+    machine.ok(&["pin", &pinned]);
+    post(
+        &machine.node,
+        "tidy/apply",
+        json!({"pass": {"project": "https://git.invalid/acme/shop.git"}, "plan": {"keep": [pinned]}, "confirmed": true}),
+    );
+    serve_a_fleet(&machine.node);
     machine.ok(&["approve", &teach(&["--risky", "--when", "the cache is corrupt", "Delete the cache."])]);
     machine.ok(&["token", "create", "ci"]);
     for session in ["first", "second"] {
@@ -23,17 +33,53 @@ fn well_used(model: &Model) -> Machine {
         machine.calls(session, &shop, &fix("cd ../sideline && ", "northwind"));
         machine.stop(session, &shop, "Done.");
     }
+    machine.calls("second", &shop, &[("DB_PW=sunflower ./seed".to_owned(), None)]);
     machine.end("first", &shop);
     machine.transcript(&shop, &fix("", "pendulum"));
     machine.ok(&["scan", "--learn", "openai"]);
     machine.ok(&["import", hotel_file(&machine.home(), "runs.json", 0..3).to_str().unwrap()]);
     machine.node.stop();
+    write(&machine.node.data().join("redact.allow"), "example-value-that-stays\n");
+    write(&machine.node.data().join("network.json"), r#"{"peers": []}"#);
     machine.ok(&["up", "--detach"]);
     machine.ok(&["down"]);
+    machine.prompt("second", &shop, "This prompt waits for a daemon.");
     machine
 }
 
-fn paths(home: &Path) -> BTreeSet<String> {
+#[track_caller]
+fn post(node: &Node, route: &str, request: Value) {
+    let (status, answer) = node.http().post(route, &request);
+    assert_eq!(status, 200, "{route}: {answer}");
+}
+
+/// Graded runs with examples, a gateway's receipt, a thread, and a trace and an evaluation that both keep waiting.
+fn serve_a_fleet(node: &Node) {
+    post(node, "bank/create", json!({"name": "desk"}));
+    node.json(["bank", "policy", "desk", "--customer-data", "no", "--examples", "on"]);
+    for name in ["passed", "failed"] {
+        post(node, "begin", json!({"name": name, "task": format!("Route the {name} ticket"), "bank": "desk"}));
+        post(node, "step", json!({"run": format!("{name}@1"), "n": 1, "action": "route(team=billing)"}));
+    }
+    post(node, "end", json!({"run": "passed@1", "outcome": "success"}));
+    post(
+        node,
+        "end",
+        json!({"run": "failed@1", "outcome": "failure", "correction": "Ask first.", "expected": "fraud"}),
+    );
+    post(node, "hook/receipts/save", json!({"scope": {}, "keys": [1], "receipt": {"session": "s"}}));
+    post(node, "threads/write", json!({"key": THREAD, "checkpoints": [{"id": "a"}]}));
+    post(node, "threads/write", json!({"key": THREAD, "checkpoints": [{"id": "b", "parent": "a"}]}));
+    let attribute = |key: &str, value: &str| json!([{"key": key, "value": {"stringValue": value}}]);
+    let tool = attribute("gen_ai.tool.name", "route");
+    let span = json!({"traceId": "a1", "spanId": "01", "parentSpanId": "ff", "attributes": tool});
+    post(node, "traces", json!({"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]}));
+    let label = attribute("gen_ai.evaluation.score.label", "pass");
+    let record = json!({"traceId": "b2", "eventName": "gen_ai.evaluation.result", "attributes": label});
+    post(node, "logs", json!({"resourceLogs": [{"scopeLogs": [{"logRecords": [record]}]}]}));
+}
+
+pub(super) fn paths(home: &Path) -> BTreeSet<String> {
     files(home).unwrap().iter().map(|path| path.strip_prefix(home).unwrap().display().to_string()).collect()
 }
 
@@ -53,7 +99,7 @@ fn every_file_of_a_well_used_home_is_listed_and_a_backup_restores_them() {
     let (mut restored, backup) = (Node::unmade("restored"), machine.home().join("backup"));
     machine.node.json(["backup", backup.to_str().unwrap()]);
     restored.json(["restore", backup.to_str().unwrap()]);
-    let rebuilt = ["store/", "mailboxes/", "lesson-cache/", "daemon.", "door.", "new-folder/"];
+    let rebuilt = ["store/", "mailboxes/", "lesson-cache/", "daemon.", "door.", "threads/reserve", "new-folder/"];
     let mut kept = paths(home);
     kept.retain(|path| !rebuilt.iter().any(|start| path.starts_with(start)) && !path.ends_with("lock"));
     for start in ["episodes/records/", "episodes/errors.json", "imports/", "hooks/runs/", "hooks/pins.json"] {
