@@ -183,7 +183,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 16] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 17] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
         let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
@@ -201,6 +201,7 @@ impl Node {
             (spawn(conversations.clone().maintain(stop.clone())), "hook maintenance failed"),
             (spawn(memory.mailboxes().clone().maintain(stop.clone())), "syncing with git remotes failed"),
             (spawn(memory.services().governance.clone().renew_guest_quotas(stop.clone())), "renewing quotas failed"),
+            (spawn(memory.services().joining.clone().watch_shards(stop.clone())), "checking shards failed"),
             (spawn(results::recover(memory.ingest().clone(), stop.clone())), "recovering results failed"),
             (spawn(grades.maintain(stop.clone())), "delivering grades failed"),
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
@@ -270,7 +271,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 16],
+    tasks: [Task; 17],
     stop: CancellationToken,
 }
 
@@ -336,7 +337,7 @@ fn open_conversations(home: &Home, memory: &Memory) -> Result<Arc<Conversations>
         memory.services().reflections.clone(),
         memory.mailboxes().clone(),
         Box::new(move |name| banks.bank(Some(name))),
-        Box::new(move || admin.services().admin.health()),
+        Box::new(move || admin.services().admin.replication_health()),
     );
     Ok(Arc::new(conversations?))
 }
