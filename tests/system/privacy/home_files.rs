@@ -2,7 +2,15 @@
 
 use std::{collections::BTreeSet, fs, path::Path};
 
-use folklore_tests::{Node, files::files, inputs::hotel_file, model::Model, node::text, program::workspace};
+use folklore_tests::{
+    Node,
+    command::{WAIT_FACTOR, finish},
+    files::files,
+    inputs::hotel_file,
+    model::Model,
+    node::text,
+    program::workspace,
+};
 use serde_json::{Value, json};
 
 use super::machine::{Machine, fix, write};
@@ -43,8 +51,20 @@ pub(super) fn well_used(model: &Model) -> Machine {
     write(&machine.node.data().join("network.json"), r#"{"peers": []}"#);
     machine.ok(&["up", "--detach"]);
     machine.ok(&["down"]);
-    machine.prompt("second", &shop, "This prompt waits for a daemon.");
+    spool_an_event(&machine);
     machine
+}
+
+/// The lock makes the hook take the daemon for one that is still starting.
+fn spool_an_event(machine: &Machine) {
+    let lock = fs::File::options().write(true).open(machine.node.data().join("lock")).unwrap();
+    lock.lock().unwrap();
+    let mut hook = machine.command(&machine.shop, &["hook", "claude-code"]);
+    hook.env_remove(WAIT_FACTOR);
+    let event =
+        json!({"hook_event_name": "UserPromptSubmit", "session_id": "second", "cwd": machine.shop, "prompt": "Go on."});
+    finish(hook, Some(&event.to_string())).ok();
+    lock.unlock().unwrap();
 }
 
 #[track_caller]
