@@ -371,7 +371,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", help="a release build of folklore")
     parser.add_argument("work", type=Path, help="a new directory; the home stays there")
-    parser.add_argument("--sizes", type=int, nargs="+", default=[20_000, 200_000, 2_000_000])
+    # A bank of up to 20,000 lessons is embedded for the re-ranker, which takes far longer than loading it.
+    parser.add_argument("--sizes", type=int, nargs="+", default=[50_000, 200_000, 2_000_000])
     parser.add_argument("--lancedb-up-to", type=int, default=2_000_000, help="0 to run without LanceDB")
     parser.add_argument("--only-refined", action="store_true", help="skip LanceDB's other two kinds of search")
     parser.add_argument("--queries", type=int, default=300)
