@@ -92,6 +92,7 @@ fn pair(mut a: Node) -> (Node, Node, Link, String) {
 fn isolated(name: &str) -> Node {
     let mut node = Node::new(name);
     node.up_args.push("--no-introductions".into());
+    node.reserve_peer_port();
     node.up();
     node
 }
@@ -136,7 +137,6 @@ fn a_read_sees_the_latest_write_through_a_member_that_may_only_read() {
     // The only copy is now at the member that may not write.
     let mut owner = owner;
     drop(writer);
-    owner.up_args.extend(["--listen".into(), format!("/ip4/127.0.0.1/tcp/{}", owner.peer_port()).into()]);
     owner.stop();
     fs::remove_dir_all(owner.data().join("threads")).unwrap();
     owner.up();
