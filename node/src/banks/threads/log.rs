@@ -177,6 +177,11 @@ impl ThreadLog {
         self.index.summary().generation
     }
 
+    /// The generation that a deletion begins. Members would ignore one that does not exceed that of the lost entries.
+    pub fn next_generation(&self) -> u32 {
+        self.generation().max(self.loss.map_or(0, |loss| loss.generation())).saturating_add(1)
+    }
+
     pub fn listing(&self) -> Listing {
         Listing {
             summary: self.index.summary(),
@@ -262,7 +267,7 @@ impl ThreadLog {
             None => self.append(&items),
         };
         result.inspect_err(|_| self.is_stale.set(true))?;
-        if starts_over {
+        if starts_over && self.loss.is_some_and(|loss| loss.generation() < self.generation()) {
             self.forget_loss();
         }
         self.review_loss();

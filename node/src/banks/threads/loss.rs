@@ -10,7 +10,7 @@ use std::{
 use folklore_os::Replacement;
 use folklore_protocol::{
     canonical,
-    thread::{Address, ItemId, ThreadIndex},
+    thread::{Address, ItemId, Summary, ThreadIndex},
 };
 use serde::{Deserialize, Serialize};
 
@@ -71,8 +71,13 @@ impl Loss {
             Some(whole) => Expected::Digest { until_ms: whole.updated_ms, digest: whole.summary.digest },
             None => Expected::MoreEntries { before_ms: now_ms, than: summary.entries },
         };
-        let dropped = whole.map_or(summary.dropped, |whole| whole.summary.dropped);
-        Self { expected, extent: Extent::History, generation: summary.generation, dropped }
+        let Summary { generation, dropped, .. } = whole.map_or(summary, |whole| whole.summary);
+        Self { expected, extent: Extent::History, generation, dropped }
+    }
+
+    /// The generation of the lost entries, or 0 if that is unknown.
+    pub fn generation(&self) -> u32 {
+        if matches!(self.expected, Expected::Unknown) { 0 } else { self.generation }
     }
 
     pub fn extend_to_latest(&mut self, left: &ThreadIndex) {

@@ -164,3 +164,19 @@ fn a_copy_that_is_erased_during_a_stop_is_not_missed() {
     fixture.restart();
     assert!(fixture.reported().is_empty());
 }
+
+#[test]
+fn a_lost_generation_is_not_mended_by_its_tombstone_alone() {
+    let fixture = Fixture::new();
+    let store = |item| fixture.with(|log| log.commit(log.index().merge(1, vec![item])));
+    let writes = Content::Writes { namespace: String::new(), checkpoint: "1".into(), payload: Payload::default() };
+    store(entry(1, 8, Content::Deleted));
+    store(entry(1, 9, writes.clone()));
+    fs::remove_file(fixture.file()).unwrap();
+    fixture.store.verify();
+    assert_eq!(fixture.with(|log| Ok(log.next_generation())), 2);
+    store(entry(1, 8, Content::Deleted));
+    assert!(fixture.loss().is_some());
+    store(entry(1, 9, writes));
+    assert_eq!(fixture.loss(), None);
+}

@@ -278,6 +278,6 @@ impl Threads {
 
     pub(super) fn bury(&self, log: &mut ThreadLog) -> Answer<()> {
         let batch = Batch { chunks: Vec::new(), contents: vec![(Content::Deleted, Order::Last)] };
-        self.append(log, log.generation().saturating_add(1), batch)
+        self.append(log, log.next_generation(), batch)
     }
 }
