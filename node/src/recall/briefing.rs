@@ -95,7 +95,7 @@ impl Selector<'_> {
         let has_own = self.eligibility.projects.iter().any(|tag| self.library.catalogue.has_tagged(&[tag]));
         // A pin, or an error that the task quotes, also brings another project's lesson.
         let may_have_foreign = || !self.readable_pins().is_empty() || Analysis::of_prompt(task).is_some();
-        has_own || self.library.has_query_only_bank() || may_have_foreign()
+        has_own || self.library.may_lack_lessons() || may_have_foreign()
     }
 
     /// The rules that a briefing has no room for, even without a task.

@@ -73,6 +73,11 @@ impl Library {
         self.store.banks().iter().any(|bank| self.catalogue.query_only(&bank.id).is_some())
     }
 
+    /// Whether a search may have to ask holders, or to say that this node's copy of a shard is incomplete.
+    pub(super) fn may_lack_lessons(&self) -> bool {
+        self.has_query_only_bank() || self.store.banks().iter().any(|bank| self.engine.has_incomplete_copy(&bank.id))
+    }
+
     /// The error for an id prefix that names no single lesson. `list` never shows a query-only bank's lessons.
     pub fn unresolved(&self, error: FindError) -> ApiError {
         match error {

@@ -234,7 +234,7 @@ impl Selector<'_> {
     }
 
     fn ask_for_nearest(&mut self, task: &str, with_project: bool) {
-        if self.library.has_query_only_bank() {
+        if self.library.may_lack_lessons() {
             self.ask_holders(&self.refine(Query::new(task)), with_project, None);
         }
     }
