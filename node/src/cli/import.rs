@@ -16,7 +16,7 @@ use indicatif::ProgressBar;
 use tempfile::TempDir;
 
 use super::{
-    Context, EXIT_SKIPPED,
+    Context, EXIT_SKIPPED, incomplete,
     induce::{ModelArgs, prompt as prompt_text},
     output::clean,
     prompt, upload,
@@ -152,6 +152,12 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
             consent::ask(&client, &request, &target_label(&target.bank, shard), context).await?;
         }
     }
+    let mut incomplete_shard = None;
+    if let Some(id) = target.as_ref().and_then(|target| imported_shard(&target.bank, shard))
+        && incomplete::is_incomplete(&client, id).await?
+    {
+        incomplete_shard = Some(id.clone());
+    }
     let mut events = start(&client, request, context, &mut unsent, &mut notes).await?;
     if let Some(target) = target.as_ref().filter(|_| !is_watched) {
         announce(target, shard, dry_run, events_wanted, context);
@@ -177,6 +183,11 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
         }
     };
     drop(shown);
+    if let Some(id) = incomplete_shard
+        && !incomplete::is_incomplete(&client, &id).await?
+    {
+        context.out.note("folklore: with this import, the node's copy of the shard counts as complete");
+    }
     done.totals.skipped.splice(0..0, unsent);
     let code = if done.totals.skipped.is_empty() { 0 } else { EXIT_SKIPPED };
     if events_wanted {

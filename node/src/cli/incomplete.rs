@@ -48,6 +48,12 @@ pub(super) async fn warn(taken: Taken, output: &str, context: &mut Context) -> A
     Ok(Some(warning))
 }
 
+/// Whether this node holds a copy of the shard with this id that may lack lessons.
+pub(super) async fn is_incomplete(client: &Client, shard: &str) -> Answer<bool> {
+    let banks: DetailedBankList = typed(&client.get("banks").await?)?;
+    Ok(banks.incomplete.iter().any(|id| id == shard))
+}
+
 async fn taken_ids(client: &Client, taken: Taken, banks: &DetailedBankList) -> Answer<Vec<String>> {
     Ok(match taken {
         Taken::AllBanks => banks.list.banks.iter().map(|bank| bank.id.clone()).collect(),
