@@ -18,7 +18,7 @@ pub(crate) fn is_wrong(record: &[u8]) -> bool {
 }
 
 /// `None` if the record has no checksum.
-pub(super) fn matches(record: &[u8]) -> Option<bool> {
+pub(crate) fn matches(record: &[u8]) -> Option<bool> {
     let (content, checksum) = record.strip_suffix(b"\n").unwrap_or(record).split_last_chunk::<BITS>()?;
     let is_present = checksum.iter().all(|byte| *byte == b' ' || *byte == b'\t');
     is_present.then(|| *checksum == checksum_of(content))

@@ -14,7 +14,7 @@ use folklore_os::file::FileExt;
 
 use super::{directory::Home, error::HomeError, files::FILES};
 use crate::integrity::{
-    self,
+    self, checksum,
     notes::{self, Note},
 };
 
@@ -53,8 +53,15 @@ impl Home {
         let mut lengths: BTreeMap<String, u64> =
             integrity::decode_required(&self.dir.join(FILE), &bytes).unwrap_or_default();
         lengths.retain(|name, length| ends_line_at(&self.dir.join(name), *length) == Some(false));
-        lengths.into_keys().collect()
+        lengths.into_keys().filter(|name| !is_from_earlier_release(&self.dir.join(name))).collect()
     }
+}
+
+/// After a rollback, such a release may have rewritten the log. It ends the last line, and writes no checksum.
+fn is_from_earlier_release(path: &Path) -> bool {
+    let content = fs::read(path).unwrap_or_default();
+    let is_record = |line: &[u8]| line.len() > 1 && line.ends_with(b"\n");
+    integrity::lines(&content).last().is_some_and(|line| is_record(line) && checksum::matches(line).is_none())
 }
 
 /// Whether the first `length` bytes of a file end with a line break. `None` if the file is gone or cannot be read.

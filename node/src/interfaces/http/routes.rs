@@ -333,7 +333,7 @@ fn administration() -> Vec<Route> {
         }),
         get("/v1/tokens", ManageNode, "List tokens", |s| Ok(api::TokenList { tokens: s.tokens.list() })),
         post("/v1/token/create", ManageNode, "Create a token", |s, q| s.tokens.create(s, q)),
-        deletion("/v1/token/revoke", ManageNode, "Revoke a token", |s, q| s.tokens.revoke(&q)),
+        post("/v1/token/revoke", ManageNode, "Revoke a token", revoke_token),
     ]
 }
 
@@ -415,6 +415,16 @@ fn discard(s: &Authorized, request: api::WaitingLessonId) -> Answer<api::Waiting
     match s.waiting.discard(&request.id)? {
         Some(id) => Ok(api::WaitingLessonId { id: id.to_string() }),
         None => Err(api::ApiError::not_found("no such lesson waits: see 'folklore review'")),
+    }
+}
+
+/// The first attempt disables the token at once, because the reserve may be lent to a long deletion.
+fn revoke_token(s: &Authorized, request: api::TokenRevokeRequest) -> Answer<api::TokenInfo> {
+    match s.tokens.revoke(&request) {
+        Err(error) if error.code == api::ErrorCode::Failed => {
+            s.ingest.store().with_reserve(|| s.tokens.revoke(&request))
+        }
+        answer => answer,
     }
 }
 
