@@ -23,6 +23,8 @@ use crate::{
 /// Two rounds of anti-entropy, with their jitter.
 const IN_SYNC_SECONDS: u64 = 90;
 const BEHIND_SECONDS: u64 = 300;
+/// The general remedies for a bank that is cut off, such as a team's git remote, do not suit a shard.
+const SHARD_REMEDY: &str = "Start or replace the shard's holders";
 
 impl Admin {
     pub fn health(&self) -> Answer<NetworkHealth> {
@@ -62,6 +64,7 @@ impl Admin {
             let peers = self.peer_health(&fleet, &expected, opened);
             // A node that joined a bank relies on its members. They in turn come to its founder and to its servers.
             let needs_peer = is_dialled && presence.own_profile.availability() != Availability::AlwaysOn;
+            let remedy = if self.banks.shard(&members.bank).is_some() { SHARD_REMEDY } else { remedy };
             let mut health = summarize(&fleet, peers, fleet.list(&expected), needs_peer, remedy);
             if let Some(report) = mailbox {
                 count_mailbox(&mut health, report);
