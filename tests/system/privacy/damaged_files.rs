@@ -1,6 +1,6 @@
 //! Damages each kind of file in a used home. The data stays whole, or `doctor --verify` names the file and a remedy.
 //!
-//! `FOLKLORE_DAMAGE_SEED=7` chooses other files and positions.
+//! `FOLKLORE_DAMAGE_SEED=7` chooses other files and positions. The home's keys and times differ in each run.
 
 use std::{
     collections::BTreeMap,
@@ -86,6 +86,8 @@ fn choose<'a>(names: &'a [String], dice: &mut Dice) -> &'a str {
 fn findings(node: &Node, flags: &[&str]) -> Vec<String> {
     let report = node.run([&["doctor"], flags].concat()).json();
     let failed = report["checks"].as_array().unwrap().iter().filter(|check| check["ok"] == false);
+    // A damaged event also counts as dropped, which has a remedy of its own.
+    let failed = failed.filter(|check| check["name"] != "hook events");
     let home = node.data().join("").display().to_string();
     failed.map(|check| text(&check["detail"])).filter(|detail| detail.contains(&home)).collect()
 }

@@ -110,7 +110,7 @@ impl Admin {
                 self.banks.home.store_dir().join("bank.lost").display()
             );
         } else if !is_complete && self.banks.store.may_lack() {
-            opened += ". No stored value is known to be missing, so on a node without peers a restart clears this";
+            opened += ". Without a peer, restore a backup if anything is missing, or restart to clear this";
         }
         checks.push(Check::new("bank", is_complete, opened));
         checks
@@ -118,14 +118,17 @@ impl Admin {
 
     fn check_banks(&self) -> Vec<Check> {
         let check = |bank: BankInfo| {
-            let missing = self.banks.catalogue.awaited_bodies(&bank.id).len();
+            let missing = self.banks.catalogue.awaited_bodies(&bank.id);
             let records = self.banks.store.record_count(&bank.id);
-            let detail = if missing == 0 {
-                format!("{records} records, no lesson bodies missing")
-            } else {
-                format!("{records} records, {missing} bodies missing: they are requested at every sync")
+            let detail = match missing.first() {
+                None => format!("{records} records, no lesson bodies missing"),
+                Some(first) => format!(
+                    "{records} records, {} bodies missing: they are requested at every sync. If no peer has them, give \
+                     each one up, starting with 'folklore forget {first}'",
+                    missing.len()
+                ),
             };
-            Check::new(format!("bank {}", brief(&bank.name)), missing == 0, detail)
+            Check::new(format!("bank {}", brief(&bank.name)), missing.is_empty(), detail)
         };
         self.banks.all().into_iter().map(check).collect()
     }
