@@ -11,15 +11,15 @@ from folklore_memory.langgraph import FolkloreSaver
 from graphs import THREAD, Deltas, chat
 from threads import load, save, team, wait_for_copies
 
-# Random bytes stay as they are when they are compressed.
-FIRST = random.Random(1).randbytes(600)
-SECOND = random.Random(2).randbytes(600)
+# Chunks with nothing but random bytes stay as they are when they are compressed.
+FIRST = random.Random(1).randbytes(20_000)
+SECOND = random.Random(2).randbytes(20_000)
 
 
 def damage(daemon: Daemon, payload: bytes) -> Path:
     """Overwrites a part of the payload, has the daemon find that, and returns the marker."""
     [file] = daemon.home.glob("threads/*/*")
-    part = payload[300:308]
+    part = payload[9_000:9_008]
     assert part in file.read_bytes()
     file.write_bytes(file.read_bytes().replace(part, bytes(len(part))))
     Memory(home=daemon.home, autostart=False).request("doctor", {"verify": True})

@@ -25,7 +25,8 @@ def read(thread: Thread, query: Query, *, will_write: bool = False) -> Reading:
     reading = thread.read(query)
     if not reading.has_state_log:
         return reading
-    if query.refresh or thread.imported_version is None:
+    # An import could take the place of lost turns, and so hide their loss.
+    if reading.lost != "latest" and (query.refresh or thread.imported_version is None):
         reading = _read_with_log(thread, query, reading, will_write)
     return replace(reading, checkpoints=(saved for saved in reading.checkpoints if saved.header.address != MARKER))
 
