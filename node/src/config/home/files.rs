@@ -214,7 +214,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     )
     .erased_by("`forget`, `runs drop`, `import --undo`")
     .expires("runs, by `runs retention`"),
-    left_out(&["store/vectors"], Index, ErasedBy(Eraser::Indexes), "vectors and search indexes").erased_by("`forget`"),
+    left_out(&["store/vectors*"], Index, ErasedBy(Eraser::Indexes), "vectors and search indexes").erased_by("`forget`"),
     left_out(
         &["threads/*.tmp", "threads/*/*.tmp"],
         Unchecked,
