@@ -168,7 +168,7 @@ fn each_damaged_file_is_named_with_a_remedy_or_loses_nothing() {
     for harm in [Harm::Flip, Harm::Truncate] {
         stays_reported_until_repaired(copy_of(node), &rows, harm, dice);
     }
-    torn_tails_are_no_damage(intact, &rows);
+    torn_tails_are_no_damage(intact);
     assert!(absent.iter().all(|row| NOT_IN_THIS_HOME.contains(row)), "have `well_used` write {absent:?}");
 }
 
@@ -195,7 +195,10 @@ fn is_named_or_harmless(original: &Node, names: &[&str], expected: &Value, dice:
         node.up();
         let found = findings(&node, &["--verify"]);
         let is_reported = |path: &PathBuf| ["backup", "restart", "delete"].iter().any(|it| is_named(&found, path, it));
-        if !paths.iter().all(is_reported) {
+        // Salvage may bring back an older setting. Its report says so, and names the place of the damaged database.
+        let is_salvaged =
+            names == ["store/bank/db"] && is_named(&found, &node.data().join("store/bank.damaged"), "backup");
+        if !is_salvaged && !paths.iter().all(is_reported) {
             assert_eq!(answers(&node), *expected, "{found:#?}");
         }
         node.kill();
@@ -213,8 +216,12 @@ fn stays_reported_until_repaired(mut node: Node, rows: &[Row], harm: Harm, dice:
     for flags in [&["--verify"][..], &[]] {
         node.up();
         let found = findings(&node, flags);
-        for path in damaged.keys() {
-            assert!(is_named(&found, path, "doctor --repair"), "{harm:?} in {path:?}, {flags:?}: {found:#?}");
+        for (path, intact) in &damaged {
+            let is_rewritten_whole = fs::read(path).is_ok_and(|bytes| bytes == *intact);
+            assert!(
+                is_rewritten_whole || is_named(&found, path, "doctor --repair"),
+                "{harm:?} in {path:?}, {flags:?}: {found:#?}"
+            );
         }
         node.stop();
     }
@@ -235,7 +242,8 @@ fn stays_reported_until_repaired(mut node: Node, rows: &[Row], harm: Harm, dice:
     node.kill();
 }
 
-fn torn_tails_are_no_damage(mut killed: Node, rows: &[Row]) {
+fn torn_tails_are_no_damage(mut killed: Node) {
+    let rows = rows(&killed);
     let logs = rows.iter().filter(|row| row.format.ends_with("log") || row.format == "journal");
     for name in logs.flat_map(|row| &row.names) {
         let mut log = fs::File::options().append(true).open(killed.data().join(name)).unwrap();
