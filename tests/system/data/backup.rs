@@ -72,6 +72,23 @@ fn a_damaged_backup_is_refused_and_changes_nothing() {
 }
 
 #[test]
+fn a_backup_with_a_temporary_thread_file_is_restored() {
+    let mut node = Node::started("node");
+    let id = teach(&node, "Zebra plan", "Feed the zebra daily.");
+    node.stop();
+    fs::write(node.data().join("certificate1.pem"), "half a rewrite").unwrap();
+    let file = path(&node, "backup");
+    node.json(["backup", &file]);
+    fs::write(&file, edited(&fs::read(&file).unwrap(), "certificate1.pem", "threads/ab/c.tmp")).unwrap();
+
+    let mut restored = Node::unmade("restored");
+    restored.json(["restore", &file]);
+    assert!(!restored.data().join("certificate1.pem").exists());
+    restored.up();
+    assert_eq!(restored.lesson_ids(), vec![id]);
+}
+
+#[test]
 fn restoring_over_a_home_needs_force_and_keeps_its_erasures() {
     let mut node = Node::started("node");
     let (file, secret) = (path(&node, "backup"), teach(&node, "Zebra plan", "The merger closes Friday."));

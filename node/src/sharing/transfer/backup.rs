@@ -181,7 +181,9 @@ fn unpack_files(entries: &mut Entries<'_>, dir: &Path) -> io::Result<()> {
     while let Some(name) = entries.next_in_section()? {
         let name = String::from_utf8_lossy(&name).into_owned();
         let is_inside = Path::new(&name).components().all(|part| matches!(part, Component::Normal(_)));
-        if !is_inside || !is_copied(&name) {
+        // A backup of release 0.1.2 may have temporary files of threads, which the next start deletes.
+        let belongs = is_copied(&name) || name.starts_with("threads/");
+        if !is_inside || !belongs {
             return Err(invalid("it contains a file that does not belong in a home"));
         }
         let seconds = entries.require()?.try_into().ok().map(u64::from_le_bytes);
