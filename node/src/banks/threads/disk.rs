@@ -123,7 +123,11 @@ impl Disk {
     /// Probes the disk after a failure, because a node that is not ready gets no writes that could prove it well.
     pub fn write_failure(&self) -> Option<String> {
         let mut failed = self.failed.lock();
-        let write = failed.as_ref()?;
+        let write = failed.as_mut()?;
+        // The operator may have made room by removing that directory.
+        if !write.dir.is_dir() {
+            write.dir.clone_from(&self.dir);
+        }
         // No append succeeds without the smallest reserve.
         let Err(error) = self.reserve(1).and_then(|()| probe(write)) else {
             *failed = None;

@@ -13,7 +13,7 @@ use folklore_os::Replacement;
 use folklore_protocol::{canonical, thread::ItemId};
 
 use super::{
-    Listing, ThreadId,
+    Listing, Space, ThreadId,
     records::{self, Kind, Records},
 };
 
@@ -47,7 +47,14 @@ pub(super) fn read(dir: &Path) -> io::Result<BTreeMap<ThreadId, Listing>> {
     while records.next_record()?.is_some() {
         threads.extend(records::decode::<(ThreadId, Listing)>(&records.payload));
     }
+    threads.retain(|id, _| !has_been_shared(dir, id));
     Ok(threads)
+}
+
+/// Sharing a local thread moves it to another file. After a rollback, release 0.1.2 does so and leaves the inventory.
+fn has_been_shared(dir: &Path, id: &ThreadId) -> bool {
+    let shared = ThreadId { space: Space::shared(id.space.bank), key: id.key.clone() };
+    *id != shared && !id.path_in(dir).exists() && shared.path_in(dir).exists()
 }
 
 pub(super) fn discard(dir: &Path) -> io::Result<()> {

@@ -8,7 +8,7 @@ use folklore_protocol::{
 };
 use tempfile::TempDir;
 
-use super::{DIR, LogError, Space, ThreadId, ThreadLog, ThreadStore, loss::marker_of, verify_files};
+use super::{DIR, LogError, Space, ThreadId, ThreadLog, ThreadStore, inventory, loss::marker_of, verify_files};
 use crate::api::ThreadLoss;
 
 const STEPS: u32 = 3;
@@ -179,4 +179,23 @@ fn a_lost_generation_is_not_mended_by_its_tombstone_alone() {
     assert!(fixture.loss().is_some());
     store(entry(1, 9, writes));
     assert_eq!(fixture.loss(), None);
+}
+
+#[test]
+fn a_local_thread_that_an_earlier_release_has_shared_is_not_missed() {
+    let mut fixture = Fixture::new();
+    let local = ThreadId { space: Space::local(id().space.bank), ..id() };
+    let listing = fixture.with(|log| Ok(log.listing()));
+    inventory::write(&fixture.home.path().join(DIR), &[(local, listing)]).unwrap();
+    assert!(verify_files(fixture.home.path()).is_empty());
+    fixture.restart();
+    assert!(fixture.reported().is_empty());
+}
+
+#[test]
+fn a_write_failure_clears_although_its_directory_is_gone() {
+    let fixture = Fixture::new();
+    fixture.store.disk.note_failure(&fixture.file(), 1);
+    fs::remove_dir_all(fixture.file().parent().unwrap()).unwrap();
+    assert_eq!(fixture.store.disk.write_failure(), None);
 }
