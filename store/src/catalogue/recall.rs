@@ -28,7 +28,10 @@ use super::{
 use crate::{
     search::{
         embed::Embedder,
-        recall::{EmptyReason, ExternalVectors, Keys, QueryReading, Ranked, Scored, Source, TASK_KINDS, is_gated},
+        recall::{
+            CandidateCache, EmptyReason, ExternalVectors, Keys, QueryReading, Ranked, Scored, Source, TASK_KINDS,
+            is_gated,
+        },
     },
     storage::error::ReadError,
 };
@@ -54,7 +57,7 @@ pub(super) fn recall_each(index: &Index, query: &str, options: &[Wish], offered:
 }
 
 pub(super) fn recall_output(index: &Index, query: &Query, options: &Wish, remote: &RemoteHits) -> Vec<Hit> {
-    answer(index, query, options, &judged_lessons(index, query, remote), None, Scope::Errors).hits
+    answer(index, query, options, &judged_lessons(index, query, remote), None, Scope::Errors, None).hits
 }
 
 pub(super) fn recall_query(index: &Index, query: &Query, options: &[Wish], remote: &RemoteHits) -> Vec<Recalled> {
@@ -73,9 +76,9 @@ fn recall_among(index: &Index, query: &Query, options: &[Wish], remote: &RemoteL
         Err(error) => (None, Some(error)),
     };
     let answer_one = |options: &Wish| {
-        let mut recalled = answer(index, query, options, remote, prepared.as_ref(), Scope::All);
+        let mut recalled = answer(index, query, options, remote, prepared.as_ref(), Scope::All, None);
         if remote.statistics.iter().any(|group| group.documents > 0) {
-            let local = answer(index, query, options, &RemoteLessons::default(), prepared.as_ref(), Scope::All);
+            let local = answer(index, query, options, &RemoteLessons::default(), prepared.as_ref(), Scope::All, None);
             restore_local(&mut recalled, local.hits, options.k.max(1));
         }
         recalled.fallback.clone_from(&fallback);
@@ -117,8 +120,10 @@ pub(super) fn search_for_peer(index: &Index, query: &Query, options: &Wish) -> V
     let mut ranked = Vec::new();
     for kinds in groups {
         let options = Wish { kinds: kinds.to_vec(), ..options.clone() };
-        let search =
-            |options: &Wish| answer(index, query, options, &RemoteLessons::default(), prepared.as_ref(), Scope::All);
+        let candidates = CandidateCache::default();
+        let search = |options: &Wish| {
+            answer(index, query, options, &RemoteLessons::default(), prepared.as_ref(), Scope::All, Some(&candidates))
+        };
         let mut hits = search(&options).hits;
         // The peer measures the best hit's lead over the next ones of all shards, whether or not they pass the gate.
         let is_for_task = !query.is_output() && kinds != [LessonKind::Procedure];
@@ -178,6 +183,7 @@ fn answer(
     remote: &RemoteLessons<'_>,
     prepared: Option<&ExternalVectors>,
     scope: Scope,
+    candidates: Option<&CandidateCache>,
 ) -> Recalled {
     let required_error = if is_gated(options.min_score) { query.output_error() } else { None };
     // A long lesson that quotes the error may miss the relevance threshold, so the error check replaces it.
@@ -197,6 +203,7 @@ fn answer(
             excluded_tasks: excluded_tasks(&options.exclude_tasks),
             prepared,
             corpora: TermCorpora::default(),
+            candidates,
         };
         if let Some(recalled) = by_signature_alone(&search) {
             return recalled;

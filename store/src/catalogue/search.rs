@@ -27,8 +27,8 @@ use crate::sameness::is_same_text;
 use crate::search::{
     index::{SlotSet, lexical::Statistics},
     recall::{
-        EmptyReason, External, ExternalVectors, Keys, Lookups, RankOptions, Ranked, Scored, Source, TASK_KINDS,
-        Versions, beside, gate_decided, is_gated,
+        CandidateCache, EmptyReason, External, ExternalVectors, Keys, Lookups, RankOptions, Ranked, Scored, Source,
+        TASK_KINDS, Versions, beside, gate_decided, is_gated,
     },
 };
 
@@ -69,6 +69,8 @@ pub(super) struct Search<'a> {
     /// The vectors of an external embedder, if one is in use.
     pub prepared: Option<&'a ExternalVectors>,
     pub corpora: TermCorpora,
+    /// Shared with another search that differs only in its gate.
+    pub candidates: Option<&'a CandidateCache>,
 }
 
 impl Search<'_> {
@@ -176,7 +178,8 @@ impl Search<'_> {
             may_fold: Some(&|a, b| task_of(a) == task_of(b)),
             says_same: Some(&are_equivalent),
             prepared: None,
-            blames_filter: blames_filter && (is_filtered || !skip_recoveries),
+            // A peer is not told why a result is empty.
+            blames_filter: blames_filter && !self.query.is_from_peer && (is_filtered || !skip_recoveries),
         };
         let versions: Versions<'_> = &|source| self.all_versions(source);
         let text = |source| self.lesson(source).map(|lesson| format!("{}\n{}", lesson.task, lesson.text()));
@@ -188,7 +191,7 @@ impl Search<'_> {
             &rank_options,
             &self.remote.externals(admits),
             &self.remote.statistics_of(&options.kinds),
-            Lookups { versions: needs_lead.then_some(versions), text: Some(&text) },
+            Lookups { versions: needs_lead.then_some(versions), text: Some(&text), candidates: self.candidates },
         )
     }
 

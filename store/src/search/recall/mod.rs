@@ -10,6 +10,7 @@
 //! is relevant. In the catalogue's searches, its threshold also [rises](LeadRule) if no lesson stands out.
 
 mod calibration;
+mod candidate_cache;
 mod excerpts;
 pub mod gate;
 mod keywords;
@@ -27,16 +28,17 @@ mod stop_words;
 mod surprisal;
 mod types;
 
+pub(crate) use candidate_cache::CandidateCache;
 pub(crate) use language::is_foreign;
 pub use lead::LeadRule;
 pub(crate) use passages::Passages;
 pub use procedures::{TASK_KINDS, beside};
-pub(crate) use ranker::{Document, erase_in_closed_spaces, has_space, list_spaces, remove_unused_spaces};
+pub(crate) use ranker::{Document, Lookups, erase_in_closed_spaces, has_space, list_spaces, remove_unused_spaces};
 pub use ranker::{Ranker, RankerError};
 pub(crate) use rescoring::{gate_decided, is_decisive};
 pub use shared::SharedRanker;
 pub use types::{External, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Source};
-pub(crate) use types::{ExternalVectors, Lookups, Versions};
+pub(crate) use types::{ExternalVectors, Versions};
 
 use serde::{Deserialize, Serialize};
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use ndarray::ArrayView1;
 
+use super::candidate_cache::CandidateCache;
 use super::gate::Gate;
 use super::language::{EnglishTerms, has_english_terms};
 use super::lead::{EXAMINED, LeadRule, unmet_rise};
@@ -15,7 +16,7 @@ use super::passages::Passages;
 use super::scoring::{Candidate, Pair, Scorer, cosines};
 use super::select::{Similarity, choose};
 use super::types::{
-    External, ExternalVectors, Keys, Lookups, Prepared, QueryReading, RankOptions, Ranked, Scored, Source, Versions,
+    External, ExternalVectors, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Source, Versions,
 };
 use super::{EmptyReason, excerpts, is_gated, keywords, pool, rescoring};
 use crate::parallel;
@@ -117,6 +118,17 @@ pub struct Ranker {
     english: EnglishTerms,
     /// How many of the documents are examples. They must not change the scores of lessons.
     pub(crate) examples: usize,
+}
+
+/// What the ranker may ask its caller.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Lookups<'a> {
+    /// With these, a gated ranking also abstains if the first hit's [lead](super::LeadRule) is too small.
+    pub versions: Option<Versions<'a>>,
+    /// Gives a lesson's task and text, in which [keywords](super::keywords) are matched literally.
+    pub text: Option<&'a dyn Fn(Source) -> Option<String>>,
+    /// Keeps the candidates for the query's next ranking.
+    pub candidates: Option<&'a CandidateCache>,
 }
 
 /// A weighted query, and the space that its vectors belong to.
@@ -460,7 +472,10 @@ impl Ranker {
         };
         let candidates = external_candidates(&probe.scorer, query, externals, &counts, &vectors);
         let outside = ExternalCandidates { counts, vectors, candidates };
-        let held = self.gather(&probe, options);
+        let held = match lookups.candidates {
+            Some(cache) => cache.get_or_gather(options.filter, || self.gather(&probe, options)),
+            None => self.gather(&probe, options),
+        };
         let selected = self.select(&probe, options, &held, &outside, lookups);
         let blames_filter = options.blames_filter && !selected.lacks_lead;
         let reason = if !selected.hits.is_empty() {

@@ -8,8 +8,12 @@ use std::sync::{
 use proptest::prelude::*;
 
 use super::gate::Gate;
-use super::{DENSE_SHARE, EmptyReason, External, LEXICAL_SHARE, RankOptions, Ranked, Ranker, Source};
+use super::{
+    CandidateCache, DENSE_SHARE, EmptyReason, External, LEXICAL_SHARE, Lookups, Passages, RankOptions, Ranked, Ranker,
+    Source,
+};
 use crate::search::embed::{BuiltinEmbedder, EmbedError, Embedder, EmbedderIdentity};
+use crate::search::index::{SlotSet, lexical::Statistics};
 
 const LESSONS: [(&str, &str); 5] = [
     (
@@ -63,6 +67,30 @@ fn a_question_in_other_words_finds_its_lesson() {
 }
 
 #[test]
+fn rankings_share_their_candidates_until_the_filter_changes() {
+    let ranker = ranker();
+    let query = Passages::split("customer wants to call off a booked flight");
+    let compared = AtomicUsize::new(0);
+    let weight = |_: u32| {
+        compared.fetch_add(1, Ordering::Relaxed);
+        1.0_f32
+    };
+    let others: SlotSet = (1..5_u32).collect();
+    let cache = CandidateCache::default();
+    for (min_score, filter, searches) in
+        [(None, None, true), (Some(0.0), None, false), (Some(0.0), Some(&others), true)]
+    {
+        let options = RankOptions { k: 3, min_score, filter, weight: Some(&weight), ..RankOptions::default() };
+        let expected = ranker.rank(query.text(), &options);
+        compared.store(0, Ordering::Relaxed);
+        let lookups = Lookups { candidates: Some(&cache), ..Lookups::default() };
+        let ranked = ranker.rank_across(&query, None, &options, &[], &Statistics::default(), lookups);
+        assert_eq!(ranked.hits, expected.hits);
+        assert_eq!(compared.load(Ordering::Relaxed) > 0, searches);
+    }
+}
+
+#[test]
 fn an_empty_bank_says_that_it_is_empty() {
     let ranked = empty().rank("anything", &RankOptions::default());
     assert!(ranked.hits.is_empty());
@@ -81,7 +109,7 @@ fn nonsense_is_below_the_threshold() {
 #[test]
 fn a_lesson_that_the_caller_excludes_is_told_apart_from_none() {
     let ranker = ranker();
-    let not_that: crate::search::index::SlotSet = (0..ranker.len() as u32).filter(|slot| *slot != 3).collect();
+    let not_that: SlotSet = (0..ranker.len() as u32).filter(|slot| *slot != 3).collect();
     let filtered = RankOptions { filter: Some(&not_that), ..RankOptions::default() };
     let no_standing = |slot: u32| if slot == 3 { 0.0 } else { 1.0 };
     let weighted = RankOptions { weight: Some(&no_standing), ..RankOptions::default() };

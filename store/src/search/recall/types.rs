@@ -156,15 +156,6 @@ impl Default for RankOptions<'_> {
 /// Gives the other versions of a lesson, including its rivals.
 pub(crate) type Versions<'a> = &'a dyn Fn(Source) -> Vec<Source>;
 
-/// What the ranker may ask its caller about a lesson.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Lookups<'a> {
-    /// With these, a gated ranking also abstains if the first hit's [lead](super::LeadRule) is too small.
-    pub versions: Option<Versions<'a>>,
-    /// Gives a lesson's task and text, in which [keywords](super::keywords) are matched literally.
-    pub text: Option<&'a dyn Fn(Source) -> Option<String>>,
-}
-
 /// The result of ranking.
 #[derive(Debug, Default)]
 pub struct Ranked {
