@@ -132,7 +132,9 @@ async fn a_hook_that_creates_the_home_announces_the_download_once() {
 async fn prompt_without_waiting(node: &Node) {
     let (address, token) = node.notice().unwrap();
     let origin = json!({"agent": "gateway", "session": "hurried", "project": "desk", "bank": null});
-    let event = json!({"id": "1", "origin": origin, "kind": {"type": "prompt", "text": MISLEADING_TASK}});
+    // A repeated text would not need the model.
+    let text = format!("{MISLEADING_TASK} again");
+    let event = json!({"id": "1", "origin": origin, "kind": {"type": "prompt", "text": text}});
     let client = reqwest::Client::builder().no_proxy().build().unwrap();
     let request = client.post(format!("http://{address}/v1/hook")).bearer_auth(token).header("Folklore-Wait-Ms", "0");
     assert_eq!(request.json(&event).send().await.unwrap().status(), StatusCode::OK);

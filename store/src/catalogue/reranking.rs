@@ -7,7 +7,6 @@ mod queue;
 mod wakeups;
 
 use std::{
-    collections::BTreeMap,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
@@ -16,7 +15,6 @@ use std::{
 };
 
 use folklore_protocol::{Lesson, LessonId};
-use parking_lot::Mutex;
 
 use self::queue::Queue;
 pub(super) use self::wakeups::{Waiter, Wakeups};
@@ -30,6 +28,8 @@ use crate::{
 pub const DEFAULT_RERANKED_LESSONS: usize = 20_000;
 /// The peers' lessons whose vectors are kept in memory: 25 MB at 384 dimensions.
 const CACHED_LESSONS: usize = 8_192;
+/// The queries whose vectors are kept in memory. A conversation may search for its task again at every tool call.
+const CACHED_QUERIES: usize = 256;
 
 pub(super) type Vectors = Vec<Vec<f32>>;
 /// The place for vectors that a job computes. It is cached while still empty, so a job cannot bring back what was erased.
@@ -66,20 +66,18 @@ pub struct RerankProgress {
     pub fallbacks: u64,
 }
 
-/// A query's re-ranking deadline, vectors and error. All searches for the query share them.
+/// A query's re-ranking deadline and error. All searches for the query share them.
 #[derive(Debug)]
 pub(super) struct Request {
     within: Duration,
     /// Set by the first search, so that waiting for peers takes none of the time.
     deadline: OnceLock<Instant>,
-    /// By the text that was embedded. For a long query, that depends on the bank.
-    vectors: Mutex<BTreeMap<Vec<String>, Vectors>>,
     pub error: OnceLock<RerankError>,
 }
 
 impl Request {
     pub fn new(within: Duration) -> Self {
-        Self { within, deadline: OnceLock::new(), vectors: Mutex::default(), error: OnceLock::new() }
+        Self { within, deadline: OnceLock::new(), error: OnceLock::new() }
     }
 }
 
@@ -90,6 +88,8 @@ pub(super) struct Reranker {
     pub indexer: Wakeups,
     queue: Arc<Queue>,
     remote_vectors: Memo<LessonId, Cell>,
+    /// By the hashes of the texts that were embedded. For a long query, those depend on the bank.
+    query_vectors: Memo<Vec<blake3::Hash>, Vectors>,
     pub queries: AtomicU64,
     pub fallbacks: AtomicU64,
 }
@@ -102,6 +102,7 @@ impl Reranker {
             indexer,
             queue: Arc::new(Queue::for_all_cores()),
             remote_vectors: Memo::new(CACHED_LESSONS),
+            query_vectors: Memo::new(CACHED_QUERIES),
             queries: AtomicU64::new(0),
             fallbacks: AtomicU64::new(0),
         }
@@ -132,15 +133,17 @@ impl Reranker {
 
     /// Waits for the vectors of a query's `texts`, until the request's deadline.
     pub fn query_vectors(&self, request: &Request, texts: &[String]) -> Result<Vectors, RerankError> {
-        if let Some(vectors) = request.vectors.lock().get(texts) {
-            return Ok(vectors.clone());
+        let deadline = self.deadline(request);
+        let key: Vec<_> = texts.iter().map(|text| blake3::hash(text.as_bytes())).collect();
+        if let Some(vectors) = self.query_vectors.get(&key) {
+            return Ok(vectors);
         }
         let model = self.model.clone();
         let owned = texts.to_vec();
         let job = move || model.embed(&Vec::from_iter(owned.iter().map(String::as_str)));
-        let embedded = self.queue.run(self.deadline(request), job).ok_or(RerankError::Late)??;
+        let embedded = self.queue.run(deadline, job).ok_or(RerankError::Late)??;
         let vectors: Vectors = embedded.into_iter().flatten().collect();
-        request.vectors.lock().insert(texts.to_vec(), vectors.clone());
+        self.query_vectors.insert(key, vectors.clone());
         Ok(vectors)
     }
 

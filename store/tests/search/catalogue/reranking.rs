@@ -120,6 +120,17 @@ fn the_model_decides_the_order_and_reads_each_lesson_once_before_any_query() {
 }
 
 #[test]
+fn the_model_reads_a_repeated_query_once() {
+    let (bench, model) = bench_favouring("arrives by post");
+    for (text, is_new) in [(LOST_CARD, true), (LOST_CARD, false), (format!("{LOST_CARD} now").as_str(), true)] {
+        model.asked.lock().unwrap().clear();
+        assert_eq!(best(&bench, &patient(text)), Some(card_lessons()[1].id()));
+        assert_eq!(model.asked.lock().unwrap().is_empty(), !is_new, "{text}");
+    }
+    assert_eq!(bench.catalogue.rerank_progress().unwrap().queries, 3);
+}
+
+#[test]
 fn nothing_is_returned_if_the_model_finds_nothing_similar() {
     let (bench, _) = bench_favouring("mortgage");
     assert_eq!(best(&bench, &patient(LOST_CARD)), None);
@@ -278,8 +289,11 @@ fn the_model_reads_a_bounded_part_of_a_long_prompt_that_has_its_question() {
 fn many_callers_at_once_all_get_the_models_answer() {
     let (bench, _) = bench_favouring("arrives by post");
     thread::scope(|scope| {
-        for _ in 0..32 {
-            scope.spawn(|| assert_eq!(best(&bench, &patient(LOST_CARD)), Some(card_lessons()[1].id())));
+        for caller in 0..32 {
+            let bench = &bench;
+            // A repeated query would not reach the model.
+            let text = format!("{LOST_CARD} {caller}");
+            scope.spawn(move || assert_eq!(best(bench, &patient(&text)), Some(card_lessons()[1].id())));
         }
     });
 }
