@@ -300,8 +300,13 @@ impl Conversations {
     }
 
     /// Records the spooled events: all of them, or those of the conversation that `next` continues.
-    pub(crate) fn replay(&self, next: Option<&Event>) -> Answer<()> {
+    fn replay(&self, next: Option<&Event>) -> Answer<()> {
         self.replay_events(next, next.is_some_and(|event| event.urgent))
+    }
+
+    /// Records all spooled events, and waits for neither their syncs nor the learning from them.
+    pub(crate) fn replay_unsynced(&self) -> Answer<()> {
+        self.replay_events(None, true)
     }
 
     /// If `is_urgent`, the syncs and the learning are left to the background task, where the events share their syncs.

@@ -89,6 +89,28 @@ fn the_first_conversations_of_a_home_wait_for_no_sync() {
 
 #[test]
 #[ignore = "needs strace"]
+fn an_agents_lesson_waits_for_no_sync_of_a_spooled_step() {
+    let mut node = Node::new("a");
+    let _traced = up_with_hanging_syncs(&mut node, &["zip"], |_| ());
+    let origin = json!({"agent": "claude-code", "session": "one", "project": "app", "bank": null});
+    let event = json!({"id": "1", "origin": origin, "kind": {"type": "tool", "action": "ls", "observation": "src"}});
+    let staged = node.scratch().join("event.json");
+    fs::write(&staged, json!({"event": event, "reply_lost": false}).to_string()).unwrap();
+    let spool = node.data().join("hooks/spool");
+    fs::create_dir_all(&spool).unwrap();
+    fs::rename(staged, spool.join("1.json")).unwrap();
+
+    // The unknown bank ends the call before the lesson's own commit, which would hang.
+    let mut lesson = json!({"kind": "pitfall", "title": "A fix", "content": "Add -lm.", "evidence": {"agent": "mcp"}});
+    lesson["bank"] = json!("nowhere");
+    let (_, refusal) = node.http().post("teach", &lesson);
+    assert!(refusal.to_string().contains("nowhere"), "{refusal}");
+    assert_eq!(fs::read_dir(node.data().join("hooks/runs")).unwrap().count(), 1, "the step is recorded");
+    assert!(spool.join("1.json").exists(), "the event stays until its journal is synced");
+}
+
+#[test]
+#[ignore = "needs strace"]
 fn a_step_is_synced_without_a_further_event() {
     let mut node = Node::new("a");
     let trace = node.scratch().join("trace");

@@ -44,7 +44,7 @@ impl Conversations {
             let until = stop.clone();
             // All jobs share one visit to the blocking pool, because each visit wakes several threads.
             let round = self.clone().blocking(move |service| {
-                let replayed = service.replay_events(None, true);
+                let replayed = service.replay_unsynced();
                 Ok((replayed, service.run_due_jobs(due, is_awake, &until)))
             });
             let replayed = round.await.and_then(|(replayed, next)| {

@@ -51,8 +51,8 @@ impl Lessons {
         if let Some(conversations) = conversations
             && (is_by_agent(&request.lesson) || request.episode.is_some())
         {
-            // The step that supplied a password may still be in the spool.
-            conversations.replay(None)?;
+            // The step that supplied a password may still be in the spool, and a lesson does not name its session.
+            conversations.replay_unsynced()?;
         }
         self.tag_request(conversations, &mut request)?;
         let stated = self.stated(&request);
