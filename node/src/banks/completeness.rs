@@ -59,7 +59,7 @@ impl Banks {
 
     /// An import restores a shard whose copies are lost. It cannot bring a stale copy up to date. Blocks.
     pub fn note_imported(&self, shard: &BankId) -> Answer<()> {
-        if wait(self.engine.review_copy(*shard, None))?.gap == Some(Gap::NoSource) {
+        if matches!(wait(self.engine.review_copy(*shard, None))?.gap, Some(Gap::NoSource | Gap::Restored)) {
             self.assume_complete(shard)?;
         }
         Ok(())
@@ -76,6 +76,10 @@ pub(crate) fn describe_gap(gap: &Gap, name: ShardName<'_>) -> String {
     match gap {
         Gap::Downloading => "this node is still downloading its copy".to_owned(),
         Gap::NoSource => format!("this node has found no complete copy to download. {}", restore_remedy(name)),
+        Gap::Restored => format!(
+            "this node's database was restored, moved or has lost data, so its copy may lack lessons. {}",
+            restore_remedy(name)
+        ),
         Gap::Stale(holders) => format!(
             "this node's copy may lack what was written while it was down or cut off. Start the other holders, or run \
              'folklore peers drop ID' for each that is gone for good: {}",
@@ -88,8 +92,8 @@ pub(crate) fn describe_gap(gap: &Gap, name: ShardName<'_>) -> String {
 pub(crate) fn restore_remedy(name: ShardName<'_>) -> String {
     format!(
         "Start a holder that has the shard. If there is none, run 'folklore bank join TICKET --shard {}/{} --import \
-         CORPUS' on a new holder, or give --assume-complete instead of --import to go on without the lessons; \
-         'folklore bank invite {}' prints the ticket",
+         CORPUS' on a running or new holder, or give --assume-complete instead of --import to go on without the \
+         lessons; 'folklore bank invite {}' prints the ticket",
         name.index,
         name.count,
         brief(name.bank)

@@ -6,6 +6,8 @@
 //! - it was complete before, and has synced with all holders that it reached then;
 //! - it is new, and the other holders of the bank know of no earlier copy; or
 //! - an operator says so, or imports the shard.
+//!
+//! A store that was restored or has lost data does not know its own past, so only the first and the last apply to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,6 +30,10 @@ pub(crate) struct CopyHistory {
     pub partners: BTreeSet<AuthorId>,
     /// The nodes whose latest reply said that the shard has had other holders.
     pub objectors: BTreeSet<AuthorId>,
+    /// The store's sequence number floor at the latest review of a held copy. Each restore or loss raises it.
+    pub seq_floor: u64,
+    /// Whether the copy has not been complete since the floor changed.
+    pub is_restored: bool,
 }
 
 /// The other holders at one moment.
@@ -67,6 +73,8 @@ pub(crate) enum Gap {
     Downloading,
     /// The copy is new, and has had no complete one to fetch.
     NoSource,
+    /// The store was restored, moved or has lost data, and has had no complete copy to fetch since.
+    Restored,
     /// These holders may have taken writes while this node was down or cut off.
     Stale(Vec<AuthorId>),
 }
@@ -98,6 +106,8 @@ impl ShardCopy {
             None
         } else if !self.sources.is_disjoint(&holders.of_shard) {
             Some(Gap::Downloading)
+        } else if self.history.is_restored {
+            Some(Gap::Restored)
         } else if self.history.has_been_complete {
             Some(Gap::Stale(self.history.partners.difference(&self.synced(holders)).copied().collect()))
         } else {
@@ -119,7 +129,21 @@ impl ShardCopy {
 
     /// Whether a new copy that has synced only with `synced` may lack records, as far as this node knows.
     pub fn objects_to(&self, synced: &BTreeSet<AuthorId>) -> bool {
-        !self.history.first_holders.is_subset(synced) || !self.history.partners.is_subset(synced)
+        // Other nodes know a holder by its key, and would take a sync with a restored copy for one with the original.
+        self.history.is_restored
+            || !self.history.first_holders.is_subset(synced)
+            || !self.history.partners.is_subset(synced)
+    }
+
+    /// Makes the copy incomplete if the store was restored or has lost data since the latest call. That includes a copy
+    /// that looks new, because the store may have lost an earlier one together with its history.
+    pub fn note_seq_floor(&mut self, seq_floor: u64, now: Time) {
+        if self.history.seq_floor != seq_floor {
+            self.history.seq_floor = seq_floor;
+            self.history.is_restored = true;
+            self.history.has_been_complete = false;
+            self.incomplete_since.get_or_insert(now);
+        }
     }
 
     pub fn update(&mut self, holders: &Holders) {
@@ -178,6 +202,7 @@ impl ShardCopy {
         self.sources.clear();
         self.history.objectors.clear();
         self.history.has_been_complete = true;
+        self.history.is_restored = false;
     }
 
     fn update_contacts(&mut self, holders: &Holders) {
@@ -269,6 +294,26 @@ mod tests {
         assert_eq!(gap_after(&mut copy, &reaching(1, &[NEWCOMER], &OTHERS)), Some(Gap::Stale(vec![PARTNER])));
         assert!(copy.objects_to(&BTreeSet::from([ME, NEWCOMER])));
         assert_eq!(gap_after(&mut copy, &reaching(2, &[PARTNER], &[])), None);
+    }
+
+    #[test]
+    fn a_restored_or_emptied_copy_needs_a_complete_source_also_after_a_restart() {
+        let start = |history| {
+            let mut copy = ShardCopy::new(ME, history);
+            copy.note_seq_floor(7, Time(1));
+            copy
+        };
+        for history in [one_of_two().history, CopyHistory::default()] {
+            let mut copy = start(start(history).history);
+            let holders = reaching(2, &[PARTNER], &OTHERS);
+            copy.add_replies(Replies { is_conclusive: true, ..Replies::default() }, &holders);
+            assert_eq!(gap_after(&mut copy, &holders), Some(Gap::Restored));
+            assert!(copy.objects_to(&BTreeSet::from([ME, PARTNER, NEWCOMER])));
+
+            copy.add_replies(Replies { complete: vec![PARTNER], ..Replies::default() }, &holders);
+            assert_eq!(gap_after(&mut copy, &holders), None);
+            assert_eq!(gap_after(&mut start(copy.history), &holders), None);
+        }
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! Answers, `doctor` and exports say when a shard's copy is empty or stale, and only then.
 
-use folklore_tests::{Node, PATIENCE, node::text, until};
+use std::fs;
+
+use folklore_tests::{Node, PATIENCE, node::text, relay::Link, until};
 use serde_json::json;
 
 use super::sharded_bank::{TOPICS, await_all_shards, member, search, shard_health, two_shards};
@@ -82,6 +84,60 @@ fn the_survivor_of_two_holders_is_complete_and_the_one_that_returns_alone_is_sta
     assert!(text(&shard_health(&second, SECOND)["problem"]).contains(&third_id));
     second.json(["peers", "drop", &third_id]);
     await_all_shards(&first);
+}
+
+#[test]
+fn a_sole_holder_is_incomplete_after_a_restore_and_after_losing_its_database() {
+    let ([first, mut second], ticket) = two_shards();
+    let assert_incomplete = |node: &Node| {
+        let health = shard_health(node, SECOND);
+        assert!(text(&health["problem"]).contains("restored, moved or has lost data"), "{health}");
+        await_partial_answer(&first);
+    };
+    let backup = second.scratch().join("backup").display().to_string();
+    second.json(["backup", &backup]);
+    second.kill();
+    second.json(["restore", &backup, "--force"]);
+    second.up();
+    assert_incomplete(&second);
+    second.json(["bank", "join", &ticket, "--shard", "2/2", "--assume-complete"]);
+    await_all_shards(&first);
+
+    second.kill();
+    fs::remove_dir_all(second.data().join("store")).unwrap();
+    second.up();
+    assert_incomplete(&second);
+    let corpus = first.scratch().join("corpus.jsonl").display().to_string();
+    second.json(["bank", "join", &ticket, "--shard", "2/2", "--import", &corpus]);
+    await_all_shards(&first);
+}
+
+#[test]
+fn a_holder_that_is_cut_off_is_stale_until_it_has_what_it_missed() {
+    let [mut owner, mut other] = ["owner", "other"].map(Node::new);
+    // A laptop would not be missed.
+    owner.env.push(("FOLKLORE_NODE_ALWAYS_ON".into(), "true".into()));
+    let link = Link::between(&mut owner, &mut other);
+    let ticket = text(&owner.json(["bank", "create", "corpus", "--shards", "2"])["ticket"]);
+    for node in [&owner, &other] {
+        node.json(["bank", "join", &ticket]);
+        await_all_shards(node);
+    }
+    await_copies(&other, 2);
+
+    link.cut();
+    link.seen_as_cut(&owner, &other);
+    await_copies(&other, 0);
+    assert!(text(&search(&other, "hinges")["note"]).contains("a partial answer"));
+    // This title belongs to the second shard.
+    let missed =
+        owner.teach(&json!({"kind": "strategy", "title": "Oil the hinges", "content": "Use a rag.", "bank": "corpus"}));
+    assert!(search(&owner, "hinges")["note"].is_null());
+
+    link.heal();
+    await_copies(&other, 2);
+    assert_eq!(other.lesson_ids(), [missed]);
+    await_all_shards(&other);
 }
 
 #[test]
