@@ -35,7 +35,7 @@ use self::{
 };
 pub(crate) use self::{
     catalogue::{Listing, Totals},
-    health::{ThreadDamage, verify_files},
+    health::verify_files,
     log::{LogError, ThreadLog},
     replica::LastEntry,
     scan::keep_erasures,

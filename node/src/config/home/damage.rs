@@ -26,6 +26,7 @@ use crate::{
 const FROM_BACKUP: &str = "copy it from a backup, which 'folklore restore FILE --data DIR' unpacks";
 
 /// A damaged file of any store.
+#[derive(Debug)]
 pub(crate) struct Damage {
     pub path: PathBuf,
     pub problem: String,

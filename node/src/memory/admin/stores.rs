@@ -10,10 +10,7 @@ use folklore_store::bank::{self, VerifyProgress, VerifyReport};
 use super::Admin;
 use crate::{
     api::{self, Check},
-    banks::{
-        engine::Snapshot,
-        threads::{self, ThreadDamage},
-    },
+    banks::{engine::Snapshot, threads},
     config::home::{
         Damage, Home,
         files::{self, StoreKind},
@@ -126,12 +123,11 @@ fn database_check(home: &Home, report: Result<VerifyReport, String>, first_step:
     }
 }
 
-fn check_threads(found: Vec<ThreadDamage>, is_verified: bool) -> Vec<Check> {
+fn check_threads(found: Vec<Damage>, is_verified: bool) -> Vec<Check> {
     if is_verified && found.is_empty() {
         return vec![Check::new("thread files", true, "no damage found")];
     }
-    let convert = |it: ThreadDamage| Damage { path: it.path, problem: it.problem, remedy: it.remedy };
-    report(found.into_iter().map(convert).collect())
+    report(found)
 }
 
 fn check_plain_files(home: &Home, verify: bool) -> Vec<Check> {
