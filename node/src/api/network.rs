@@ -437,7 +437,7 @@ pub struct SyncResponse {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DoctorRequest {
-    /// Also verify every stored hash and signature.
+    /// Also read the database, the threads and the plain files, and verify their checksums and signatures.
     #[serde(default)]
     pub verify: bool,
     /// Also scan all stored text for secrets with the current rules.
