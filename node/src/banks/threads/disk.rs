@@ -1,4 +1,8 @@
 //! Keeps room for erasures, and knows whether the disk takes writes.
+//!
+//! The database's reserve cannot provide this room. It is on the database's volume, which threads need not share. It is
+//! also best effort: a tiny disk gets none, and it is freed when the process ends, so that the next start has room. This
+//! reserve is a named file that survives a restart on a full disk, and a thread grows only after the reserve has.
 
 use std::{
     fs::{self, File},
