@@ -72,7 +72,7 @@ fn a_damaged_backup_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn a_backup_with_a_temporary_thread_file_is_restored() {
+fn a_backup_with_a_temporary_thread_file_is_restored_without_it() {
     let mut node = Node::started("node");
     let id = teach(&node, "Zebra plan", "Feed the zebra daily.");
     node.stop();
@@ -83,7 +83,7 @@ fn a_backup_with_a_temporary_thread_file_is_restored() {
 
     let mut restored = Node::unmade("restored");
     restored.json(["restore", &file]);
-    assert!(!restored.data().join("certificate1.pem").exists());
+    assert!(!contains(restored.data(), "half a rewrite"));
     restored.up();
     assert_eq!(restored.lesson_ids(), vec![id]);
 }

@@ -419,6 +419,11 @@ pub(crate) fn is_copied(path: &str) -> bool {
     USERS_FILES.covers(path) || directories.any(|directory| Some(directory) == top)
 }
 
+/// Whether a row says that backups leave out the file at `path`.
+pub(crate) fn is_left_out(path: &str) -> bool {
+    row(path).is_some_and(|row| row.backup == Backup::LeftOut)
+}
+
 /// The paths in a home that no row covers.
 pub(crate) fn unlisted(home: &Path) -> Vec<String> {
     let walk = WalkDir::new(home).min_depth(1).sort_by_file_name().into_iter();

@@ -23,7 +23,10 @@ use super::{
 use crate::{
     api::{Answer, ApiError},
     banks::threads,
-    config::home::{Home, IDENTITY, STORE, files::is_copied},
+    config::home::{
+        Home, IDENTITY, STORE,
+        files::{is_copied, is_left_out},
+    },
     learning::ingest::is_continued,
 };
 
@@ -181,12 +184,16 @@ fn unpack_files(entries: &mut Entries<'_>, dir: &Path) -> io::Result<()> {
     while let Some(name) = entries.next_in_section()? {
         let name = String::from_utf8_lossy(&name).into_owned();
         let is_inside = Path::new(&name).components().all(|part| matches!(part, Component::Normal(_)));
-        // A backup of release 0.1.2 may have temporary files of threads, which the next start deletes.
-        let belongs = is_copied(&name) || name.starts_with("threads/");
+        let belongs = is_copied(&name) || is_left_out(&name);
         if !is_inside || !belongs {
             return Err(invalid("it contains a file that does not belong in a home"));
         }
         let seconds = entries.require()?.try_into().ok().map(u64::from_le_bytes);
+        // An earlier release may have copied a file that backups now leave out.
+        if is_left_out(&name) {
+            while entries.next_in_section()?.is_some() {}
+            continue;
+        }
         let modified = seconds.and_then(|seconds| UNIX_EPOCH.checked_add(Duration::from_secs(seconds)));
         let path = dir.join(name);
         private::create_dir(path.parent().unwrap_or(dir))?;
