@@ -43,7 +43,7 @@ mod tests {
     use folklore_protocol::Keypair;
 
     use super::{manifest::MANIFEST, serving::DAEMON, *};
-    use crate::api::ticket::Ticket;
+    use crate::{api::ticket::Ticket, embedding::EmbedderOptions};
 
     fn fresh() -> (tempfile::TempDir, Home) {
         let dir = tempfile::tempdir().unwrap();
@@ -152,6 +152,20 @@ mod tests {
         assert!(home.bank().unwrap_err().to_string().contains("layout 3"));
         fs::write(home.dir().join(IDENTITY), "zz").unwrap();
         assert!(home.keypair().unwrap_err().to_string().contains("identity.key is damaged"));
+    }
+
+    #[test]
+    fn recording_the_active_embedder_mends_its_damaged_file() {
+        let (_dir, home) = fresh();
+        let lock = home.lock().unwrap();
+        let options: EmbedderOptions = serde_json::from_str(r#"{"provider": "openai", "model": "small"}"#).unwrap();
+        home.mark_answering(&lock, &options).unwrap();
+        let path = home.dir().join("answering.json");
+        fs::write(&path, fs::read_to_string(&path).unwrap().replace("small", "smell")).unwrap();
+        assert_eq!(home.verify_files().1.len(), 1);
+        home.mark_answering(&lock, &options).unwrap();
+        assert_eq!(home.answering_embedder().unwrap(), options);
+        assert!(home.known_damage().is_empty());
     }
 
     #[test]

@@ -58,7 +58,7 @@ impl Home {
         if self.active_embedder().is_ok_and(|active| active == *settings) {
             return Ok(());
         }
-        self.write_json(ANSWERING, &settings.to_json())
+        self.overwrite_json(ANSWERING, &settings.to_json())
     }
 
     /// The contents of `redact.allow`, if that file exists.

@@ -112,12 +112,17 @@ impl Home {
     }
 
     pub(crate) fn write_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
-        let text = serde_json::to_string_pretty(value)
-            .map_err(|error| HomeError::Io { path: self.dir.join(name), source: io::Error::other(error) })?;
         // A person may have edited the file, so it was used in spite of its checksum. The new one must not hide that.
         if self.read(name).ok().flatten().is_some_and(|old| checksum::is_wrong(&old)) {
             notes::add(&self.dir.join(name), Note::Lost);
         }
+        self.overwrite_json(name, value)
+    }
+
+    /// Writes a value that takes nothing from the old file, and so mends any damage to it.
+    pub(super) fn overwrite_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
+        let text = serde_json::to_string_pretty(value)
+            .map_err(|error| HomeError::Io { path: self.dir.join(name), source: io::Error::other(error) })?;
         self.write(name, &checksum::append(text.into_bytes()))
     }
 
