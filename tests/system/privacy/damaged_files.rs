@@ -9,13 +9,26 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use folklore_tests::{Node, files, inputs::Dice, model::Model, node::text};
+use folklore_tests::{Node, PATIENCE, files, inputs::Dice, model::Model, node::text, until};
 use serde_json::{Value, json};
 
-use super::home_files::{THREAD, paths, well_used};
+use super::home_files::{CACHED_LESSON, THREAD, UsedHome, cached_or_fetched, paths, top_hit, well_used};
 
-/// The rows whose files take an embedding service, a model that answers, or a query-only bank.
-const NOT_IN_THIS_HOME: [&str; 3] = ["answering.json", "episodes/waiting", "lesson-cache"];
+const EMPTY: &str = "its files are empty";
+/// The rows for which the home need not have a file to damage, by their first path, and why.
+const EXEMPT: &[(&str, &str)] = &[
+    ("hooks/approved", EMPTY),
+    ("hooks/refused", EMPTY),
+    ("hooks/taught-by-agent", EMPTY),
+    ("hooks/fired-*", EMPTY),
+    ("damage", EMPTY),
+    ("lock", EMPTY),
+    ("hooks/losses", "its files have only a length, which is a best-effort count"),
+    ("imports/*.runs", "only earlier releases write it"),
+    ("daemon.json", "each start writes it anew"),
+    ("*.tmp", "it exists only during a write"),
+    ("replaced-*", "the node never reads it"),
+];
 const REPAIRABLE: [&str; 4] = ["document", "log", "appended-log", "journal"];
 
 #[derive(Debug, Clone, Copy)]
@@ -70,6 +83,17 @@ fn rows(node: &Node) -> Vec<Row> {
     rows
 }
 
+fn assert_each_is_present_or_exempt(rows: &[Row]) {
+    for (path, reason) in EXEMPT {
+        let is_unchecked = rows.iter().any(|row| row.patterns[0] == *path && row.format == "unchecked");
+        assert!(is_unchecked, "{path} is exempt because {reason}, but the table has no such unchecked row");
+    }
+    for row in rows.iter().filter(|row| row.names.is_empty()) {
+        let is_exempt = EXEMPT.iter().any(|(path, _)| row.patterns[0] == *path);
+        assert!(is_exempt, "have `well_used` write {:?}, or give a reason in `EXEMPT`", row.patterns);
+    }
+}
+
 fn covers(pattern: &str, path: &str) -> bool {
     let mut names = path.split('/');
     pattern.split('/').all(|part| match (names.next(), part.split_once('*')) {
@@ -108,18 +132,31 @@ fn copy_of(node: &Node) -> Node {
     copy
 }
 
-/// What a node says from its database, its indexes and its threads.
-fn answers(node: &Node) -> Value {
+/// What a node says from its database, its indexes, its cache and its threads.
+fn answers(node: &Node, embedder: &Model) -> Value {
     let post = |route: &str, request: Value| node.http().post(route, &request).1;
     let ids = |items: &Value| {
         let mut ids: Vec<String> = items.as_array().into_iter().flatten().map(|item| text(&item["id"])).collect();
         ids.sort();
         ids
     };
+    until("the embedding service's vectors", PATIENCE, || {
+        let embedding = node.status()["embedding"].take();
+        (embedding["answers"] == true && embedding["waiting"] == 0).then_some(())
+    });
+    // Each embedder has an index of its own.
+    let query = json!({"task": "Deploy with make ship.", "scope": "local"});
+    let by_service = top_hit(node, &query);
+    embedder.away(true);
+    let by_builtin = top_hit(node, &query);
+    let cached = cached_or_fetched(node);
+    embedder.away(false);
     json!({
         "lessons": ids(&post("list", json!({"limit": 1000}))["lessons"]),
         "runs": ids(&post("runs", json!({"all": true}))["runs"]),
-        "recalled": post("recall", json!({"task": "Deploy with make ship."}))["hits"][0]["lesson"]["content"],
+        "by_service": by_service,
+        "by_builtin": by_builtin,
+        "cached": cached,
         "thread": post("threads/read", json!({"key": THREAD}))["checkpoints"],
     })
 }
@@ -129,47 +166,41 @@ fn each_damaged_file_is_named_with_a_remedy_or_loses_nothing() {
     let seed: u64 = std::env::var("FOLKLORE_DAMAGE_SEED").map_or(1, |seed| seed.parse().unwrap());
     println!("FOLKLORE_DAMAGE_SEED={seed}");
     let dice = &mut Dice(seed);
-    let model = Model::new(true);
-    let machine = well_used(&model);
-    let node = &machine.node;
-    let (absent, rows): (Vec<Row>, Vec<Row>) = rows(node).into_iter().partition(|row| row.names.is_empty());
-    let absent = absent.iter().filter(|row| row.format != "unchecked");
-    let absent: Vec<&str> = absent.map(|row| row.patterns[0].as_str()).collect();
-    println!("no file of {absent:?}");
+    let home = well_used();
+    let node = &home.machine.node;
+    let mut rows = rows(node);
+    assert_each_is_present_or_exempt(&rows);
+    rows.retain(|row| !row.names.is_empty());
     assert_no_damage(node);
 
     let mut intact = copy_of(node);
     intact.up();
-    let expected = answers(&intact);
-    assert!(expected["recalled"].is_string() && expected["thread"][0].is_object(), "{expected}");
+    let expected = answers(&intact, &home.embedder);
+    assert!(expected["by_service"].is_string() && expected["by_builtin"].is_string(), "{expected}");
+    assert!(expected["cached"] == CACHED_LESSON && expected["thread"][0].is_object(), "{expected}");
     assert_no_damage(&intact);
     intact.kill();
 
-    let mut unchecked = Vec::new();
+    // A daemon rebuilds these files or does without them, so they are damaged all at once.
+    let mut dispensable = vec!["answering.json"];
     for row in &rows {
         match row.format.as_str() {
             "settings" => is_named_until_put_back(node, row, &[Harm::BreakEncoding], dice),
-            "unchecked" => unchecked.push(choose(&row.names, dice)),
-            // All at once, because each is rebuilt.
-            "index" => {
-                let names: Vec<&str> = row.names.iter().map(String::as_str).collect();
-                is_named_or_harmless(node, &names, &expected, dice);
-            }
+            "index" | "unchecked" => dispensable.extend(row.names.iter().map(String::as_str)),
             "database" | "threads" => {
                 for name in &row.names {
-                    is_named_or_harmless(node, &[name.as_str()], &expected, dice);
+                    is_named_or_harmless(&home, &[name.as_str()], &expected, dice);
                 }
             }
             _ => is_named_until_put_back(node, row, &[Harm::Flip, Harm::Truncate], dice),
         }
     }
-    is_named_or_harmless(node, &unchecked, &expected, dice);
+    is_named_or_harmless(&home, &dispensable, &expected, dice);
     assert_no_damage(node);
     for harm in [Harm::Flip, Harm::Truncate] {
         stays_reported_until_repaired(copy_of(node), &rows, harm, dice);
     }
     torn_tails_are_no_damage(intact);
-    assert!(absent.iter().all(|row| NOT_IN_THIS_HOME.contains(row)), "have `well_used` write {absent:?}");
 }
 
 /// Without a daemon. That each report has one damaged file shows that the previous one has cleared.
@@ -184,10 +215,10 @@ fn is_named_until_put_back(node: &Node, row: &Row, harms: &[Harm], dice: &mut Di
     }
 }
 
-fn is_named_or_harmless(original: &Node, names: &[&str], expected: &Value, dice: &mut Dice) {
+fn is_named_or_harmless(home: &UsedHome, names: &[&str], expected: &Value, dice: &mut Dice) {
     for harm in [Harm::Flip, Harm::Truncate] {
         println!("{harm:?} in {names:?}");
-        let mut node = copy_of(original);
+        let mut node = copy_of(&home.machine.node);
         let paths: Vec<PathBuf> = names.iter().map(|name| node.data().join(name)).collect();
         for path in &paths {
             harm.apply(path, dice);
@@ -199,7 +230,7 @@ fn is_named_or_harmless(original: &Node, names: &[&str], expected: &Value, dice:
         let is_salvaged =
             names == ["store/bank/db"] && is_named(&found, &node.data().join("store/bank.damaged"), "backup");
         if !is_salvaged && !paths.iter().all(is_reported) {
-            assert_eq!(answers(&node), *expected, "{found:#?}");
+            assert_eq!(answers(&node, &home.embedder), *expected, "{found:#?}");
         }
         node.kill();
     }
@@ -213,9 +244,8 @@ fn stays_reported_until_repaired(mut node: Node, rows: &[Row], harm: Harm, dice:
         let intact = harm.apply(&path, dice);
         damaged.insert(path, intact);
     }
-    for flags in [&["--verify"][..], &[]] {
-        node.up();
-        let found = findings(&node, flags);
+    let assert_all_named = |node: &Node, flags: &[&str]| {
+        let found = findings(node, flags);
         for (path, intact) in &damaged {
             let is_rewritten_whole = fs::read(path).is_ok_and(|bytes| bytes == *intact);
             assert!(
@@ -223,9 +253,12 @@ fn stays_reported_until_repaired(mut node: Node, rows: &[Row], harm: Harm, dice:
                 "{harm:?} in {path:?}, {flags:?}: {found:#?}"
             );
         }
-        node.stop();
-    }
+    };
     node.up();
+    assert_all_named(&node, &["--verify"]);
+    node.stop();
+    node.up();
+    assert_all_named(&node, &[]);
     let has_no_damage = || node.http().request("GET", "/metrics", "").unwrap().1.contains("folklore_damaged_files 0\n");
     assert!(!has_no_damage());
     assert_eq!(findings(&node, &["--repair", "--verify"]), Vec::<String>::new());

@@ -3,28 +3,46 @@
 use std::{collections::BTreeSet, fs, path::Path};
 
 use folklore_tests::{
-    Node,
+    Node, PATIENCE,
     command::{WAIT_FACTOR, finish},
     files::files,
     inputs::hotel_file,
     model::Model,
     node::text,
     program::workspace,
+    until,
 };
 use serde_json::{Value, json};
 
 use super::machine::{Machine, fix, write};
 
 pub(super) const THREAD: &str = "order-7";
+/// The one lesson of the bank `plant`, which the home only queries.
+pub(super) const CACHED_LESSON: &str = "Warm the boiler before opening the valve.";
+const PRIVATE_CORRECTION: &str = "Send a patient with neuropathy to the second group.";
 
-/// A stopped home that has seen hooks, a team, imports, a fleet's requests, and a model that leaves its jobs waiting.
-pub(super) fn well_used(model: &Model) -> Machine {
-    let induction = format!("[induction]\nprovider = 'openai'\nurl = 'http://{}/v1'\nmodel = 'away'\n", model.address);
-    let hooks = "[hooks]\ncontrol_share = 0.000001\nevaluations = true\n";
-    let mut machine = Machine::new(&format!("{induction}sample = true\n{hooks}"));
+/// A stopped home, and the servers that its daemon talks to.
+pub(super) struct UsedHome {
+    pub machine: Machine,
+    pub embedder: Model,
+    _writer: Model,
+    _peer: Node,
+}
+
+/// It has seen hooks, a team, a peer, imports, a fleet's requests, and a model that went away and left its jobs waiting.
+pub(super) fn well_used() -> UsedHome {
+    let embedder = Model::new(false);
+    let writer = Model::scripted(copy_the_correction);
+    let service = |model: &Model| format!("provider = 'openai'\nurl = 'http://{}/v1'\nmodel = 'mock'\n", model.address);
+    let models = format!("[embedder]\n{}[induction]\n{}sample = true\n", service(&embedder), service(&writer));
+    let mut machine = Machine::new(&format!("{models}[hooks]\ncontrol_share = 0.000001\nevaluations = true\n"));
     let shop = machine.shop.clone();
+    leave_a_lesson_in_review(&machine);
+    writer.away(true);
     machine.start_team(&[]);
+    machine.ok(&["team", "join", "--dismiss"]);
     let teach = |args: &[&str]| text(&machine.ok(&[&["teach", "--json"], args].concat()).json()["id"]);
+    // This must be the first lesson: the mock embedder puts a query near the start of a batch only.
     let pinned = teach(&["Deploy with make ship."]);
     machine.ok(&["pin", &pinned]);
     post(
@@ -46,13 +64,60 @@ pub(super) fn well_used(model: &Model) -> Machine {
     machine.transcript(&shop, &fix("", "pendulum"));
     machine.ok(&["scan", "--learn", "openai"]);
     machine.ok(&["import", hotel_file(&machine.home(), "runs.json", 0..3).to_str().unwrap()]);
+    let peer = join_a_peer(&machine.node);
+    for name in ["answering.json", "members"] {
+        until(name, PATIENCE, || machine.node.data().join(name).exists().then_some(()));
+    }
     machine.node.stop();
     write(&machine.node.data().join("redact.allow"), "example-value-that-stays\n");
     write(&machine.node.data().join("network.json"), r#"{"peers": []}"#);
     machine.ok(&["up", "--detach"]);
     machine.ok(&["down"]);
     spool_an_event(&machine);
-    machine
+    UsedHome { machine, embedder, _writer: writer, _peer: peer }
+}
+
+fn copy_the_correction(_request: &Value) -> String {
+    let text = PRIVATE_CORRECTION;
+    let add = json!({"action": "add", "kind": "strategy", "quote": text, "text": text, "when": ["second group"]});
+    json!({"operations": [add], "lessons": []}).to_string()
+}
+
+/// The model insists on a customer's word, which redaction would take.
+fn leave_a_lesson_in_review(machine: &Machine) {
+    let node = &machine.node;
+    let task = "Mrs Brandvold has had neuropathy since her fall. Does she go to the second group?";
+    post(node, "begin", json!({"name": "patient", "task": task}));
+    post(node, "step", json!({"run": "patient@1", "n": 1, "action": "respond: No.", "observation": "Are you sure?"}));
+    post(node, "end", json!({"run": "patient@1", "outcome": "failure", "correction": PRIVATE_CORRECTION}));
+    until("a lesson in review", PATIENCE, || (node.http().post("review", &json!({})).1["total"] == 1).then_some(()));
+    machine.settle();
+}
+
+/// The bank that both nodes hold stays empty, so the peer cannot make up for what the node's database loses.
+fn join_a_peer(node: &Node) -> Node {
+    let peer = Node::started("peer");
+    let new_bank = |name: &str| {
+        peer.json(["bank", "create", name]);
+        text(&peer.json(["bank", "invite", name])["ticket"])
+    };
+    node.json(["bank", "join", &new_bank("crew"), "--keep-default"]);
+    node.json(["bank", "join", &new_bank("plant"), "--keep-default", "--query-only"]);
+    peer.json(["teach", "--bank", "plant", CACHED_LESSON]);
+    assert_eq!(cached_or_fetched(node), CACHED_LESSON);
+    peer
+}
+
+/// The content of a recall's first hit.
+pub(super) fn top_hit(node: &Node, request: &Value) -> Option<String> {
+    node.recall(request)["hits"].get(0).map(|hit| text(&hit["lesson"]["content"]))
+}
+
+/// Asks the cache first, because the peer's answer would hide an altered copy.
+pub(super) fn cached_or_fetched(node: &Node) -> String {
+    let local = json!({"task": CACHED_LESSON, "bank": "plant", "scope": "local"});
+    let remote = json!({"task": CACHED_LESSON, "bank": "plant", "deadline_ms": 30_000});
+    until("the lesson of the query-only bank", PATIENCE, || top_hit(node, &local).or_else(|| top_hit(node, &remote)))
 }
 
 /// The lock makes the hook take the daemon for one that is still starting.
@@ -105,8 +170,8 @@ pub(super) fn paths(home: &Path) -> BTreeSet<String> {
 
 #[test]
 fn every_file_of_a_well_used_home_is_listed_and_a_backup_restores_them() {
-    let model = Model::new(true);
-    let machine = well_used(&model);
+    let used = well_used();
+    let machine = &used.machine;
     let home = machine.node.data();
     let unlisted = || machine.node.json(["backup", "--list"])["unlisted"].take();
     assert_eq!(unlisted(), json!([]), "add a row to node/src/config/home/files.rs");
@@ -119,7 +184,8 @@ fn every_file_of_a_well_used_home_is_listed_and_a_backup_restores_them() {
     let (mut restored, backup) = (Node::unmade("restored"), machine.home().join("backup"));
     machine.node.json(["backup", backup.to_str().unwrap()]);
     restored.json(["restore", backup.to_str().unwrap()]);
-    let rebuilt = ["store/", "mailboxes/", "lesson-cache/", "daemon.", "door.", "threads/reserve", "new-folder/"];
+    let rebuilt =
+        ["store/", "mailboxes/", "members/", "lesson-cache/", "daemon.", "door.", "threads/reserve", "new-folder/"];
     let mut kept = paths(home);
     kept.retain(|path| !rebuilt.iter().any(|start| path.starts_with(start)) && !path.ends_with("lock"));
     for start in ["episodes/records/", "episodes/errors.json", "imports/", "hooks/runs/", "hooks/pins.json"] {
