@@ -14,10 +14,6 @@ use crate::banks::{
     shards::{Shards, shard_name},
 };
 
-/// The store writes this setting whenever it finds that it was restored or has lost data. Unlike the report of an opening,
-/// it outlasts a crash, and a command that opens the store before the daemon does.
-const SEQ_FLOOR_SETTING: &str = "bank:seq-floor";
-
 pub(super) type ShardCopies = BTreeMap<BankId, TrackedShard>;
 
 pub(super) struct TrackedShard {
@@ -63,7 +59,7 @@ impl Engine {
                 continue;
             }
             let mut history =
-                CopyHistory { has_been_complete: true, seq_floor: self.seq_floor(), ..CopyHistory::default() };
+                CopyHistory { has_been_complete: true, seq_floor: self.store.seq_floor(), ..CopyHistory::default() };
             if !is_original {
                 let members = self.node.members(&bank.id);
                 let latest = members.iter().map(|member| member.last_contact).max().unwrap_or_default();
@@ -157,7 +153,7 @@ impl Engine {
         let tracked = self.shard_copies.get(shard)?;
         let holders = self.holders_of(shard, tracked, &roster);
         let witnesses = self.witnesses(shard, tracked);
-        let seq_floor = self.seq_floor();
+        let seq_floor = self.store.seq_floor();
         let copy = &mut self.shard_copies.get_mut(shard)?.copy;
         copy.note_seq_floor(seq_floor, holders.now);
         copy.history.partners.retain(|id| is_member(&roster, id));
@@ -173,11 +169,6 @@ impl Engine {
             self.incomplete_copies.lock().insert(*shard);
         }
         Some(CopyStatus { gap: copy.gap(&holders), synced: copy.synced(&holders), witnesses })
-    }
-
-    fn seq_floor(&self) -> u64 {
-        let bytes = self.store.setting(SEQ_FLOOR_SETTING).unwrap_or_default();
-        <[u8; 8]>::try_from(bytes).map_or(0, u64::from_le_bytes)
     }
 
     fn holds(&self, shard: &BankId) -> bool {

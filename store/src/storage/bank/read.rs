@@ -488,6 +488,12 @@ impl Store {
         self.index().runs.len()
     }
 
+    /// The lowest sequence number for this node's next record. It rises whenever the store finds that it was restored or
+    /// has lost data. Unlike the report of that opening, it outlasts the process.
+    pub fn seq_floor(&self) -> u64 {
+        self.index().seq_floor
+    }
+
     /// A setting.
     pub fn setting(&self, name: &str) -> Option<Vec<u8>> {
         self.index().settings.get(name).map(|s| s.value.clone())
