@@ -13,6 +13,8 @@ use proptest::prelude::*;
 
 const OWNER: u64 = 0;
 const ME: u64 = 1;
+/// Each is a trivial edit of the other.
+const EDITS: [&str; 2] = ["Pin it.", "pin it!"];
 
 fn key(n: u64) -> Keypair {
     Keypair::from_seed(blake3::hash(&n.to_le_bytes()).as_bytes())
@@ -116,6 +118,40 @@ fn visible(catalogue: &Catalogue) -> Vec<(LessonId, State, f32)> {
     listed.into_iter().map(|it| (it.lesson.id(), it.state, weight(it.lesson.id()))).collect()
 }
 
+/// What `home` shows, without an edit that `other` holds back for a withdrawn text which `home` never received.
+fn visible_beside(home: &Home, other: &Home) -> Vec<(LessonId, State, f32)> {
+    let [first, second] = EDITS.map(|content| lesson(content).id());
+    let mut shown = visible(&home.catalogue);
+    for (original, edit) in [(first, second), (second, first)] {
+        let is_held = other.catalogue.assess(&bank().id, &edit).is_some_and(|it| it.basis == Basis::ResemblesWithdrawn);
+        if is_held && home.store.lesson(&original).unwrap().is_none() {
+            shown.retain(|(id, ..)| *id != edit);
+        }
+    }
+    shown
+}
+
+#[test]
+fn only_a_node_that_received_a_withdrawn_text_holds_back_its_edit() {
+    let [original, edit] = EDITS;
+    let policy = Policy { writers: Access::Listed(vec![id(3)]), ..Policy::default() };
+    let later = vec![withdraw(OWNER, 1, original), say(OWNER, 2, Claim::Policy(policy)), teach(3, 1, edit)];
+
+    let early = Home::new();
+    assert_eq!(early.receive(vec![teach(2, 1, original)]), 1);
+    early.receive(later.clone());
+    assert_eq!(visible(&early.catalogue), [], "barring an author must not let its text return under another key");
+
+    let late = Home::new();
+    late.receive(later);
+    assert_eq!(late.receive(vec![teach(2, 1, original)]), 0);
+    assert_eq!(visible(&late.catalogue).len(), 1);
+    assert_eq!(visible_beside(&late, &early), []);
+
+    late.receive(vec![withdraw(OWNER, 3, edit)]);
+    assert_eq!(visible(&late.catalogue), []);
+}
+
 #[test]
 fn trivial_edits_of_a_withdrawn_lesson_wait_for_a_curator() {
     let original = "Delete the virtualenv and reboot.";
@@ -196,7 +232,7 @@ fn manual_a_million_records_stay_within_the_default_quota() {
 
 fn history(steps: Vec<(u8, u64, u64)>) -> Vec<Incoming> {
     let step = |(seq, (what, a, b)): (u64, (u8, u64, u64))| {
-        let content = ["Pin it.", "pin it!", "Retry.", "Rebuild.", "Wait."][b as usize];
+        let content = [EDITS[0], EDITS[1], "Retry.", "Rebuild.", "Wait."][b as usize];
         let writers = if b == 0 { Access::Listed(vec![id(a)]) } else { Access::Anyone };
         vec![match what {
             0 => withdraw(a, seq, content),
@@ -232,7 +268,7 @@ proptest! {
         let at_once = Home::new();
         at_once.receive(items);
         let rebuilt = Catalogue::load(gradual.store.clone(), id(ME)).unwrap();
-        prop_assert_eq!(visible(&gradual.catalogue), visible(&at_once.catalogue));
+        prop_assert_eq!(visible_beside(&gradual, &at_once), visible_beside(&at_once, &gradual));
         prop_assert_eq!(visible(&gradual.catalogue), visible(&rebuilt));
         prop_assert_eq!(gradual.catalogue.authors(&bank().id), rebuilt.authors(&bank().id));
     }
