@@ -292,7 +292,7 @@ fn many_callers_at_once_all_get_the_models_answer() {
         for caller in 0..32 {
             let bench = &bench;
             // A repeated query would not reach the model.
-            let text = format!("{LOST_CARD} {caller}");
+            let text = format!("{LOST_CARD}{}", " now".repeat(caller));
             scope.spawn(move || assert_eq!(best(bench, &patient(&text)), Some(card_lessons()[1].id())));
         }
     });
