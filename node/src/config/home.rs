@@ -20,6 +20,7 @@ pub(crate) use self::{
     damage::Damage,
     directory::{IDENTITY, STORE},
     identity::refuse_secret,
+    manifest::Membership,
     repair::Repair,
     serving::LOCK,
     tokens::{TOKENS, has_tokens},

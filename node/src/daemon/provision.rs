@@ -54,6 +54,9 @@ impl Provision {
                 tracing::error!(%error, "a bank could not be joined");
             }
         }
+        if let Err(error) = memory.joining().save_memberships() {
+            tracing::warn!(%error, "cannot save how the banks are joined; the next start tries again");
+        }
         if let Err(error) = memory.joining().open_other_shards() {
             tracing::error!(%error, "a bank's shards could not all be opened");
         }

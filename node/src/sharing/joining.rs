@@ -19,7 +19,7 @@ use crate::{
         service::Banks,
         shards::undecided_setting,
     },
-    config::home::DEFAULT_BANK_SETTING,
+    config::home::{DEFAULT_BANK_SETTING, Membership},
     learning::ingest::Ingest,
 };
 
@@ -69,6 +69,7 @@ impl Joining {
         if change == DefaultChange::Moved {
             self.banks.store.set_setting(DEFAULT_BANK_SETTING, &bank.id.0)?;
         }
+        self.save_memberships()?;
         Ok(api::Joined {
             joined,
             default_change: Some(change),
@@ -129,15 +130,33 @@ impl Joining {
         !self.banks.owns(joined) && !joined.is_public()
     }
 
-    /// Applies a saved ticket at start-up. A newly joined private bank becomes the default, unless one is pinned.
+    /// Applies a saved ticket at start-up. A newly joined private bank becomes the default, unless one is pinned. A bank
+    /// that the store has lost is rejoined as it was.
     pub fn join_ticket(&self, ticket: &Ticket) -> Answer<api::BankJoinResponse> {
         let info = ticket.bank();
+        let saved = self.banks.home.membership(&info.id)?;
         let fresh = !self.banks.all().contains(&info) || self.banks.store.setting(DEFAULT_BANK_SETTING).is_none();
+        if let Some(settings) = saved.and_then(|membership| membership.query_only)
+            && !self.banks.store.banks().contains(&info)
+        {
+            self.banks.catalogue.set_query_only(&info.id, Some(settings))?;
+        }
         let joined = self.connect(ticket)?;
-        if fresh && self.may_become_default(&info) {
+        if fresh && self.may_become_default(&info) && saved.is_none_or(|membership| membership.is_default) {
             self.banks.store.set_setting(DEFAULT_BANK_SETTING, &info.id.0)?;
         }
         Ok(joined)
+    }
+
+    /// Copies how each bank is joined to `home.json`, so that losing the store cannot redirect writes to a shared bank.
+    pub fn save_memberships(&self) -> Answer<()> {
+        let Banks { home, lock, store, catalogue, .. } = &*self.banks;
+        let current = |id: &BankId| {
+            let is_stored = store.banks().iter().any(|bank| bank.id == *id);
+            let is_default = store.setting(DEFAULT_BANK_SETTING).is_some_and(|default| default == id.0);
+            is_stored.then(|| Membership { is_default, query_only: catalogue.query_only(id) })
+        };
+        Ok(home.save_memberships(lock, current)?)
     }
 
     /// Opens a ticket's bank and keeps dialling its addresses. Idempotent.
@@ -234,6 +253,7 @@ impl Joining {
         }
         // First, because the next start would rejoin with a saved ticket.
         home.edit_tickets(lock, |ticket| (!is_left(ticket.bank().id)).then_some(ticket))?;
+        self.save_memberships()?;
         if home.pinned_bank()?.is_some_and(is_left) {
             home.pin_bank(lock, home.bank()?.id)?;
         }

@@ -47,6 +47,35 @@ fn a_pinned_default_survives_joins_and_the_loss_of_the_store() {
 }
 
 #[test]
+fn the_loss_of_the_store_changes_neither_the_default_nor_a_query_only_membership() {
+    let [work, club, mut me] = ["work", "club", "me"].map(Node::started);
+    let lose_store = |node: &mut Node| {
+        node.kill();
+        fs::remove_dir_all(node.data().join("store")).unwrap();
+        node.up();
+    };
+    let own = me.default_bank();
+    let work_ticket = work.ticket();
+    me.json(["bank", "join", &work_ticket, "--keep-default"]);
+    me.json(["bank", "join", &club.ticket(), "--keep-default", "--query-only"]);
+    lose_store(&mut me);
+    assert_eq!(me.default_bank(), own);
+    // A node with a full copy would refuse this.
+    me.json(["bank", "join", &club.ticket(), "--keep-default", "--query-only"]);
+
+    // The first start completes the manifest of an earlier release.
+    me.json(["bank", "join", &work_ticket]);
+    me.stop();
+    let path = me.data().join("home.json");
+    let mut manifest: serde_json::Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    manifest.as_object_mut().unwrap().remove("memberships").unwrap();
+    fs::write(&path, manifest.to_string()).unwrap();
+    me.up();
+    lose_store(&mut me);
+    assert_eq!(me.default_bank(), work.default_bank());
+}
+
+#[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn join_asks_on_a_terminal_before_it_moves_the_default() {
     let [club, mut me] = ["club", "me"].map(Node::started);

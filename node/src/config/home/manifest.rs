@@ -1,8 +1,9 @@
-//! `home.json`: the bank that a home owns, the tickets of those it joined, and the pinned default.
+//! `home.json`: the bank that a home owns, the tickets and modes of those it joined, and the pinned default.
 
-use std::{fmt::Display, io};
+use std::{collections::BTreeMap, fmt::Display, io};
 
 use folklore_protocol::bank::BankId;
+use folklore_store::catalogue::QueryOnly;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -32,6 +33,9 @@ pub(super) struct Manifest {
     /// Tickets of the banks that are joined, or will be at the next start.
     #[serde(default)]
     pub tickets: Vec<String>,
+    /// By bank id, for the tickets that a daemon has applied.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub memberships: BTreeMap<String, Membership>,
     /// Id of the bank that `bank use` pinned. Kept here so that losing the store cannot redirect writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pinned: Option<String>,
@@ -41,6 +45,14 @@ pub(super) struct Manifest {
     /// The default of `recall.rerank`. True only in a home that was created by a command that announces the download.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rerank: bool,
+}
+
+/// A copy of the store's settings for a joined bank, with which a node rejoins after losing them.
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Membership {
+    /// Whether writes go to this bank while none is pinned.
+    pub is_default: bool,
+    pub query_only: Option<QueryOnly>,
 }
 
 /// The part of [`Manifest`] that every layout has.
@@ -111,6 +123,33 @@ impl Home {
         let _one_at_a_time = lock.change();
         let tickets = self.tickets()?.into_iter().filter_map(edit).map(|ticket| ticket.to_string()).collect();
         self.write_json(MANIFEST, &Manifest { tickets, ..self.manifest()? })
+    }
+
+    /// `None` if no daemon has joined the bank yet.
+    pub(crate) fn membership(&self, bank: &BankId) -> Result<Option<Membership>, HomeError> {
+        Ok(self.manifest()?.memberships.remove(&bank.to_string()))
+    }
+
+    /// Saves the membership of each ticket's bank, and drops all others. If `current` has none, the saved one stays.
+    pub(crate) fn save_memberships(
+        &self,
+        lock: &HomeLock,
+        current: impl Fn(&BankId) -> Option<Membership>,
+    ) -> Result<(), HomeError> {
+        let _one_at_a_time = lock.change();
+        let manifest = self.manifest()?;
+        let mut memberships = BTreeMap::new();
+        for ticket in self.tickets()? {
+            let bank = ticket.bank().id;
+            let saved = manifest.memberships.get(&bank.to_string()).copied();
+            if let Some(membership) = current(&bank).or(saved) {
+                memberships.insert(bank.to_string(), membership);
+            }
+        }
+        if memberships == manifest.memberships {
+            return Ok(());
+        }
+        self.write_json(MANIFEST, &Manifest { memberships, ..manifest })
     }
 
     /// The default bank, if the user pinned one.
