@@ -88,20 +88,40 @@ fn a_damaged_bank_says_so_uses_no_number_twice_and_gets_everything_back_from_a_p
                 assert!(numbers.insert(number), "{what}: a number twice: {claim}");
             }
         }
-        // What was lost is back, and the doctor is content without a restart.
         if recovery.is_array() {
-            let doctor = until(&format!("{what}: the trouble is over"), PATIENCE, || {
-                let doctor = a.run(["doctor", "--verify"]).json();
-                (doctor["ok"] == true).then_some(doctor)
-            });
-            let lines = a.status()["recovery"].to_string();
-            println!("{what}, then: {lines}");
-            assert!(lines.contains("refilled: ") && doctor.to_string().contains("refilled: "), "{what}: {lines}");
+            assert_only_local_losses_stay_reported(&mut a, what);
         }
         // And from then on it opens as it was left.
         a.stop();
         a.up();
         assert_eq!(a.lessons().len(), whole.len(), "{what}");
+    }
+}
+
+/// Records and lessons return from a peer without a restart. Lost runs and settings fail `doctor` until they are accepted.
+fn assert_only_local_losses_stay_reported(node: &mut Node, what: &str) {
+    let list = node.data().join("store/bank.lost");
+    let is_refillable = |line: &str| line.starts_with("record ") || line.starts_with("the text of lesson ");
+    let is_mended = fs::read_to_string(&list).unwrap_or_default().lines().all(is_refillable);
+    assert!(!is_mended || what != "the database gone", "its runs must be listed as lost");
+    node.json(["sync", "--wait"]);
+    let doctor = until(&format!("{what}: the peer has refilled the bank"), PATIENCE, || {
+        let doctor = node.run(["doctor", "--verify"]).json();
+        let checks = doctor["checks"].as_array().unwrap();
+        let failed: Vec<String> = checks.iter().filter(|it| it["ok"] == false).map(|it| text(&it["name"])).collect();
+        let is_settled = if is_mended { failed.is_empty() } else { failed == ["bank"] };
+        let report = doctor.to_string();
+        (is_settled && report.contains("refilled: ")).then_some(report)
+    });
+    assert!(node.status()["recovery"].to_string().contains("refilled: "), "{what}");
+    if !is_mended {
+        assert!(doctor.contains("has lost data") && doctor.contains("bank.lost"), "{what}: {doctor}");
+        node.stop();
+        fs::remove_file(list).unwrap();
+        node.up();
+        let doctor = node.run(["doctor", "--verify"]).json();
+        let is_passed = doctor["checks"].as_array().unwrap().iter().any(|it| it["name"] == "bank" && it["ok"] == true);
+        assert!(is_passed, "{what}: {doctor}");
     }
 }
 

@@ -103,7 +103,9 @@ impl Admin {
         let recovery = recovery::report(&self.banks.store, &self.opening, snapshot);
         let mut opened = recovery.as_ref().map_or_else(|| "opened cleanly".to_owned(), |r| r.lines.join("; "));
         let is_complete = recovery.is_none_or(|r| r.complete);
-        if self.banks.store.still_lost().is_some() {
+        // Peers refill only records and lessons, so runs and settings may still be lost after that.
+        let has_loss = self.banks.store.still_lost().is_some();
+        if has_loss {
             opened += &format!(
                 ". {} has lost data: if no peer has it, restore a backup, or delete {} and restart",
                 self.banks.home.database_file().display(),
@@ -112,7 +114,7 @@ impl Admin {
         } else if !is_complete && self.banks.store.may_lack() {
             opened += ". Without a peer, restore a backup if anything is missing, or restart to clear this";
         }
-        checks.push(Check::new("bank", is_complete, opened));
+        checks.push(Check::new("bank", is_complete && !has_loss, opened));
         checks
     }
 
