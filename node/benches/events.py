@@ -26,6 +26,7 @@ from pathlib import Path
 from typing import Any
 
 from busy import BUILD, error, fix, name, sentence
+from local_api import await_reranker
 
 PROJECT = "example.com/team/app"
 WARM_UP_CONVERSATIONS = 3
@@ -129,6 +130,8 @@ def fill(program: Path, home: Path, bank: Bank) -> None:
         if stored != bank.lessons:
             raise SystemExit(f"the bank has {stored} lessons instead of {bank.lessons}")
         print(f"\nmemory after the import: {memory(pid)}")
+        # Otherwise the embedding of the import would count towards the measured events.
+        await_reranker(home)
 
 
 def conversation(number: int, bank: Bank) -> Iterator[tuple[str, Json, str]]:

@@ -26,7 +26,8 @@ from typing import Any
 
 from events import Json, cpu_seconds, daemon, quantile
 from gateway import gateway, upstream
-from support_bank import RULE, await_reranker, call, make_home, tasks
+from local_api import await_reranker, call
+from support_bank import RULE, make_home, tasks
 
 SYSTEM_PROMPT = "You answer the customers of a bank. Look up their account before you reply. " * 25
 PARAMETERS = {"type": "object", "properties": {"page": {"type": "integer"}}}

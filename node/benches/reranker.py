@@ -12,8 +12,9 @@ import time
 from pathlib import Path
 
 from events import cpu_seconds, daemon, import_lines, quantile
+from local_api import await_reranker, call
 from onnx_encoder import Encoder
-from support_bank import await_reranker, call, make_home, tasks
+from support_bank import make_home, tasks
 
 # The two encoders take turns, because the speed of a shared machine drifts.
 ROUNDS = 3

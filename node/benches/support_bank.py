@@ -1,20 +1,15 @@
 """A bank of real English for the benchmarks that need the re-ranker: one lesson for each question of Banking77."""
 
 import csv
-import json
 import random
 import subprocess
-import time
-from contextlib import closing
-from http.client import HTTPConnection
 from pathlib import Path
-from typing import Any
 
 from events import PROJECT, Json, daemon, import_lines
+from local_api import await_reranker
 
 # A rule of the project, which every briefing has.
 RULE = "Never promise a refund before the ledger shows it."
-POLL_SECONDS = 0.5
 
 
 def read_questions(path: Path) -> list[tuple[str, str]]:
@@ -37,32 +32,6 @@ def lessons(data: Path, count: int) -> list[Json]:
 def tasks(data: Path) -> list[str]:
     """Questions that no lesson has."""
     return [question for question, _ in read_questions(data / "test.csv")]
-
-
-def call(home: Path, route: str, body: Json | None = None) -> Any:
-    notice = json.loads((home / "daemon.json").read_text())
-    headers = {"Authorization": f"Bearer {notice['token']}", "Content-Type": "application/json"}
-    with closing(HTTPConnection(notice["http"])) as connection:
-        connection.request("POST" if body else "GET", f"/v1/{route}", json.dumps(body) if body else None, headers)
-        response = connection.getresponse()
-        reply = response.read()
-    if response.status >= 300:
-        raise SystemExit(f"{route}: status {response.status}: {reply.decode()}")
-    return json.loads(reply)
-
-
-def await_reranker(home: Path) -> None:
-    """Waits until the model is loaded and has embedded every lesson, unless it is switched off."""
-    while True:
-        checks = call(home, "doctor", {"verify": False})["checks"]
-        state = next(check["detail"] for check in checks if check["name"] == "re-ranking")
-        if state.startswith("cannot") or "_OFFLINE is set" in state:
-            raise SystemExit(state)
-        if not state.startswith("downloading"):
-            break
-        time.sleep(POLL_SECONDS)
-    while (progress := call(home, "status").get("reranking")) and progress["waiting"]:
-        time.sleep(POLL_SECONDS)
 
 
 def make_home(program: Path, home: Path, data: Path, count: int, is_fleet: bool = False) -> None:
