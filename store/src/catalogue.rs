@@ -553,6 +553,11 @@ impl Catalogue {
         query_only::set_query_only(&self.index, bank, settings)
     }
 
+    /// Like [`Self::set_query_only`], unless the store still has the result of an earlier call.
+    pub fn restore_query_only(&self, bank: &BankId, settings: QueryOnly) -> Result<(), WriteError> {
+        query_only::restore(&self.index, bank, settings)
+    }
+
     /// Shrinks a bank's cache to its capacity, which is 0 for a full member and after leaving.
     pub fn trim_cache(&self, bank: &BankId) {
         query_only::trim_cache(&self.index, bank)

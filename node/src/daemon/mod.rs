@@ -360,6 +360,7 @@ async fn open_store(home: &Home, own: BankInfo, me: AuthorId) -> Result<(Store, 
     let (store_dir, vectors) = (home.store_dir(), home.vectors_dir());
     let cache_dir = home.dir().join(LESSON_CACHE);
     let home_dir = home.dir().to_owned();
+    let memberships = home.memberships()?;
     let opened = blocking("open the store", move || {
         let restricted = private::create_dir(&store_dir).and_then(|()| private::restrict(&store_dir));
         restricted.map_err(|error| system(format!("{}: {error}", store_dir.display())))?;
@@ -371,6 +372,12 @@ async fn open_store(home: &Home, own: BankInfo, me: AuthorId) -> Result<(Store, 
         }
         let prepared = preparing.join().map_err(|_| system("cannot load the catalogue; see the daemon's log"))?;
         let catalogue = Catalogue::open_prepared(opened.store.clone(), me, prepared)?;
+        // Before any bank syncs, or a query-only member that has lost this setting would copy the whole bank.
+        for (bank, membership) in memberships {
+            if let Some(settings) = membership.query_only {
+                catalogue.restore_query_only(&bank, settings)?;
+            }
+        }
         catalogue.open_cache(&cache_dir);
         if let Some(restored) = &opened.report.restored {
             results::note_restore(&home_dir, &catalogue, &me, restored.next_seq);

@@ -131,16 +131,11 @@ impl Joining {
     }
 
     /// Applies a saved ticket at start-up. A newly joined private bank becomes the default, unless one is pinned. A bank
-    /// that the store has lost is rejoined as it was.
+    /// that the store has lost becomes the default only if it was before.
     pub fn join_ticket(&self, ticket: &Ticket) -> Answer<api::BankJoinResponse> {
         let info = ticket.bank();
-        let saved = self.banks.home.membership(&info.id)?;
+        let saved = self.banks.home.memberships()?.remove(&info.id);
         let fresh = !self.banks.all().contains(&info) || self.banks.store.setting(DEFAULT_BANK_SETTING).is_none();
-        if let Some(settings) = saved.and_then(|membership| membership.query_only)
-            && !self.banks.store.banks().contains(&info)
-        {
-            self.banks.catalogue.set_query_only(&info.id, Some(settings))?;
-        }
         let joined = self.connect(ticket)?;
         if fresh && self.may_become_default(&info) && saved.is_none_or(|membership| membership.is_default) {
             self.banks.store.set_setting(DEFAULT_BANK_SETTING, &info.id.0)?;

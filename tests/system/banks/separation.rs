@@ -63,6 +63,13 @@ fn the_loss_of_the_store_changes_neither_the_default_nor_a_query_only_membership
     // A node with a full copy would refuse this.
     me.json(["bank", "join", &club.ticket(), "--keep-default", "--query-only"]);
 
+    // A rotation adds the banks to a new store before the daemon rejoins them.
+    me.stop();
+    fs::remove_dir_all(me.data().join("store")).unwrap();
+    me.json(["key", "rotate"]);
+    me.up();
+    me.json(["bank", "join", &club.ticket(), "--keep-default", "--query-only"]);
+
     // The first start completes the manifest of an earlier release.
     me.json(["bank", "join", &work_ticket]);
     me.stop();

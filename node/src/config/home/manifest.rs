@@ -125,9 +125,13 @@ impl Home {
         self.write_json(MANIFEST, &Manifest { tickets, ..self.manifest()? })
     }
 
-    /// `None` if no daemon has joined the bank yet.
-    pub(crate) fn membership(&self, bank: &BankId) -> Result<Option<Membership>, HomeError> {
-        Ok(self.manifest()?.memberships.remove(&bank.to_string()))
+    /// Has no entry for a bank that no daemon has joined yet.
+    pub(crate) fn memberships(&self) -> Result<BTreeMap<BankId, Membership>, HomeError> {
+        let mut memberships = BTreeMap::new();
+        for (id, membership) in self.manifest()?.memberships {
+            memberships.insert(id.parse::<BankId>().map_err(|error| self.damaged_manifest(error))?, membership);
+        }
+        Ok(memberships)
     }
 
     /// Saves the membership of each ticket's bank, and drops all others. If `current` has none, the saved one stays.

@@ -53,6 +53,14 @@ pub(in crate::catalogue) fn set_query_only(
     Ok(())
 }
 
+pub(in crate::catalogue) fn restore(index: &Index, bank: &BankId, settings: QueryOnly) -> Result<(), WriteError> {
+    // A change to a full copy leaves an empty setting.
+    if index.store.setting(&setting_name(bank)).is_some() {
+        return Ok(());
+    }
+    set_query_only(index, bank, Some(settings))
+}
+
 pub(in crate::catalogue) fn trim_cache(index: &Index, bank: &BankId) {
     let capacity = cache_capacity(index, bank);
     index.write().cache.trim(bank, capacity);
