@@ -60,6 +60,7 @@ impl Provision {
         if let Err(error) = memory.joining().open_other_shards() {
             tracing::error!(%error, "a bank's shards could not all be opened");
         }
+        memory.joining().save_copy_histories()?;
         memory.mailboxes().load()?;
         let config = memory.home().config();
         if let Some((key, ticket)) = &self.ticket

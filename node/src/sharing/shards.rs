@@ -48,11 +48,14 @@ impl Joining {
             let first = self.banks.resolve(Some(&created.id))?;
             let was_shard = self.banks.shard(&first).is_some();
             self.open_shards_of(&first)?;
-            if !was_shard {
+            // A public bank's id follows from its name, so a restored node may be creating one that it has lost.
+            let may_have_existed = create.public && self.banks.store.seq_floor() > 0;
+            if !was_shard && !may_have_existed {
                 self.banks.assume_complete(&first.id)?;
             }
         }
         self.open_other_shards()?;
+        self.save_copy_histories()?;
         Ok(created)
     }
 
@@ -134,10 +137,7 @@ impl Joining {
             joined.notice = joined.notice.or(other.notice);
         }
         if let Some(shard) = self.banks.shard(&bank) {
-            // Saves that a copy is new, so that a restart does not take half a download for the whole.
-            for shard in bank.shards() {
-                wait(self.banks.engine.review_copy(shard.id, None))?;
-            }
+            self.save_copy_histories()?;
             if request.assume_complete
                 && let Some(held) = &held
             {
@@ -150,6 +150,14 @@ impl Joining {
             joined.held_shards = Some(bank.shards().into_iter().filter(is_held).map(|shard| shard.name).collect());
         }
         Ok(joined)
+    }
+
+    /// Saves which copies are new, so that a restart does not take half a download for the whole.
+    pub fn save_copy_histories(&self) -> Answer<()> {
+        for shard in self.banks.all().iter().filter(|bank| self.banks.shard(bank).is_some()) {
+            wait(self.banks.engine.review_copy(shard.id, None))?;
+        }
+        Ok(())
     }
 
     /// Saves the holders of a shard that this node is about to copy. The engine forgets them when the node's role

@@ -113,6 +113,21 @@ fn a_sole_holder_is_incomplete_after_a_restore_and_after_losing_its_database() {
 }
 
 #[test]
+fn a_public_bank_that_is_created_again_after_its_loss_is_incomplete_also_after_a_restart() {
+    let mut owner = Node::started("owner");
+    let create = ["bank", "create", "corpus", "--shards", "2", "--public"];
+    owner.json(create);
+    owner.kill();
+    fs::remove_dir_all(owner.data().join("store")).unwrap();
+    owner.up();
+    owner.json(create);
+    owner.kill();
+    owner.up();
+    let health = shard_health(&owner, "corpus@1/2");
+    assert!(text(&health["problem"]).contains("restored, moved or has lost data"), "{health}");
+}
+
+#[test]
 fn a_holder_that_is_cut_off_is_stale_until_it_has_what_it_missed() {
     let [mut owner, mut other] = ["owner", "other"].map(Node::new);
     // A laptop would not be missed.

@@ -58,8 +58,10 @@ impl Engine {
             if has_history || !self.holds(&bank.id) || !(is_original || has_content) {
                 continue;
             }
-            let mut history =
-                CopyHistory { has_been_complete: true, seq_floor: self.store.seq_floor(), ..CopyHistory::default() };
+            // An empty or damaged copy may lack its history because of a loss, which the first review must then notice.
+            let is_intact = has_content && self.store.still_lost().is_none();
+            let seq_floor = if is_intact { self.store.seq_floor() } else { 0 };
+            let mut history = CopyHistory { has_been_complete: true, seq_floor, ..CopyHistory::default() };
             if !is_original {
                 let members = self.node.members(&bank.id);
                 let latest = members.iter().map(|member| member.last_contact).max().unwrap_or_default();
