@@ -137,6 +137,7 @@ pub struct Progress {
 
 // Part of the released API; the mutex inside does not provide it.
 impl std::panic::RefUnwindSafe for Induction {}
+impl std::panic::UnwindSafe for Induction {}
 
 impl Induction {
     /// Restores the budget and history from `store`, which must be the store of `jobs`.
