@@ -25,7 +25,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("lock", EMPTY),
     ("hooks/losses", "its files have only a length, which is a best-effort count"),
     ("imports/*.runs", "only earlier releases write it"),
-    ("daemon.json", "each start writes it anew"),
+    ("daemon.json", "each start rewrites it"),
     ("*.tmp", "it exists only during a write"),
     ("replaced-*", "the node never reads it"),
 ];
