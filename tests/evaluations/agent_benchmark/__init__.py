@@ -1,1 +1,1 @@
-"""Measures whether a model fails less with Folklore. See docs/internals/agent-benchmark.md."""
+"""Measures whether a model fails less with Folklore. See README.md."""

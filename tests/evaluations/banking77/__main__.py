@@ -1,4 +1,4 @@
-"""Streams Banking77 through a fleet, and draws tasks solved against graded runs. See docs/internals/banking77.md."""
+"""Streams Banking77 through a fleet, and draws tasks solved against graded runs. See README.md."""
 
 import argparse
 import logging

@@ -7,7 +7,8 @@ from html import escape
 from pathlib import Path
 
 DOCS = Path(__file__).parents[3] / "docs"
-PAGE = DOCS / "internals/agent-benchmark.md"
+PAGE = DOCS / "internals/benchmarks.md"
+HEADING = "### Four public benchmarks"
 ROW = re.compile(
     r"^\|(?P<tasks>[^|]*)\| (?P<arm>[^|]+) \| \d+ \| (?P<solved>[\d.]+) \((?P<low>\d+) to (?P<high>\d+)\) \|"
     r"[^|]*\| (?P<tokens>[\d,]+) \|$",
@@ -35,9 +36,15 @@ class Result:
     tokens: int
 
 
-def read_results(page: str) -> list[Result]:
+def read_table() -> str:
+    """Returns the first table below `HEADING`, from its rule on. Other tables of the page have the same columns."""
+    section = PAGE.read_text(encoding="utf-8").partition(HEADING)[2]
+    return section.partition("\n| --- ")[2].partition("\n\n")[0]
+
+
+def read_results(table: str) -> list[Result]:
     results = []
-    for row in ROW.finditer(page):
+    for row in ROW.finditer(table):
         tokens = int(row["tokens"].replace(",", ""))
         low, high = int(row["low"]), int(row["high"])
         results.append(Result(row["tasks"].strip(), row["arm"], float(row["solved"]), low, high, tokens))
@@ -88,4 +95,4 @@ def draw(results: list[Result]) -> str:
 
 
 if __name__ == "__main__":
-    print(draw(read_results(PAGE.read_text(encoding="utf-8"))))
+    print(draw(read_results(read_table())))

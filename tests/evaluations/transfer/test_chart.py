@@ -1,4 +1,4 @@
-from .chart import DOCS, PAGE, Result, draw, read_results
+from .chart import DOCS, Result, draw, read_results, read_table
 
 
 def test_a_row_of_the_table_is_read() -> None:
@@ -7,9 +7,8 @@ def test_a_row_of_the_table_is_read() -> None:
 
 
 def test_the_readmes_chart_shows_every_row_of_the_manuals_table() -> None:
-    page = PAGE.read_text(encoding="utf-8")
-    table = page.partition("## Results")[2].partition("\n| --- ")[2].partition("\n\n")[0]
-    results = read_results(page)
+    table = read_table()
+    results = read_results(table)
 
     assert len(results) == table.count("\n")
     assert (DOCS / "results.svg").read_text(encoding="utf-8").strip() == draw(results), "see chart.py to redraw it"
