@@ -3,6 +3,7 @@
 mod advice;
 mod clients;
 mod corrections;
+mod examples;
 mod fleet;
 mod owners;
 mod schemas;
@@ -30,12 +31,17 @@ const OWNERS_RELEASE: &str = "054bd1e";
 const ADVICE_RELEASE: &str = "657bd4d";
 /// The first release that has fleets, results, waiting lessons and shards.
 const FLEET_RELEASE: &str = "1c6277c";
+/// The first release that has examples, checksums in plain files and shard histories.
+const EXAMPLES_RELEASE: &str = "afba5ee";
 const FIRST_RELEASE: &str = "7ebee13";
-const RELEASES: [&str; 6] = [FIRST_RELEASE, HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE];
-const RELEASES_WITH_HOOKS: [&str; 5] = [HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE];
-const RELEASES_WITH_TEAMS: [&str; 4] = [TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE];
-const RELEASES_WITH_OWNERS: [&str; 3] = [OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE];
-const RELEASES_WITH_ADVICE: [&str; 2] = [ADVICE_RELEASE, FLEET_RELEASE];
+const RELEASES: [&str; 7] =
+    [FIRST_RELEASE, HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE];
+const RELEASES_WITH_HOOKS: [&str; 6] =
+    [HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE];
+const RELEASES_WITH_TEAMS: [&str; 5] = [TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE];
+const RELEASES_WITH_OWNERS: [&str; 4] = [OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE];
+const RELEASES_WITH_ADVICE: [&str; 3] = [ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE];
+const RELEASES_WITH_FLEETS: [&str; 2] = [FLEET_RELEASE, EXAMPLES_RELEASE];
 
 fn fixtures() -> PathBuf {
     workspace().join("tests/fixtures/compat")

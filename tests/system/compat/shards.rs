@@ -5,41 +5,53 @@ use std::fs;
 use folklore_tests::{Node, PATIENCE, node::text, until};
 use serde_json::{Value, json};
 
-use super::{ADVICE_RELEASE, FLEET_RELEASE, assert_same_answers, dial, recorded, unpack};
+use super::{ADVICE_RELEASE, FLEET_RELEASE, RELEASES_WITH_FLEETS, assert_same_answers, dial, recorded, unpack};
 
 const HOLDERS: [&str; 2] = ["first", "second"];
 
-fn holder(name: &str) -> Node {
+fn holder(release: &str, name: &str) -> Node {
     let mut node = Node::unmade(name);
-    unpack(FLEET_RELEASE, "shards.tar.gz", node.scratch());
+    unpack(release, "shards.tar.gz", node.scratch());
     node.reserve_peer_port();
     node.up();
     node
 }
 
-fn ticket() -> String {
-    text(&recorded(FLEET_RELEASE, "shards.jsonl")[0]["ticket"])
+fn ticket(release: &str) -> String {
+    text(&recorded(release, "shards.jsonl")[0]["ticket"])
 }
 
 #[test]
 fn each_holder_keeps_its_shard_and_another_import_picks_the_same_lessons() {
-    for (name, shard) in HOLDERS.into_iter().zip(["1/2", "2/2"]) {
-        let node = holder(name);
-        assert_same_answers(FLEET_RELEASE, &format!("shards-{name}.jsonl"), &node, |_| true);
-        let released = node.lesson_ids();
-        let corpus = node.scratch().join("corpus.jsonl");
-        node.json(["import", corpus.to_str().unwrap(), "--bank", "corpus", "--shard", shard]);
-        assert_eq!(node.lesson_ids(), released);
+    for release in RELEASES_WITH_FLEETS {
+        for (name, shard) in HOLDERS.into_iter().zip(["1/2", "2/2"]) {
+            let node = holder(release, name);
+            assert_same_answers(release, &format!("shards-{name}.jsonl"), &node, |_| true);
+            let released = node.lesson_ids();
+            let corpus = node.scratch().join("corpus.jsonl");
+            node.json(["import", corpus.to_str().unwrap(), "--bank", "corpus", "--shard", shard]);
+            assert_eq!(node.lesson_ids(), released);
+        }
     }
 }
 
 #[test]
 fn the_released_ticket_lets_a_new_member_search_every_shard() {
-    let holders = HOLDERS.map(holder);
-    let whole = ticket();
-    let (first, second) = whole.split_once('+').unwrap();
-    for ticket in [whole.as_str(), first, second] {
-        search_every_shard(&holders, ticket);
+    for release in RELEASES_WITH_FLEETS {
+        let holders = HOLDERS.map(|name| holder(release, name));
+        let whole = ticket(release);
+        // A copy with a history notices that its home was unpacked, and then counts as restored.
+        if release != FLEET_RELEASE {
+            for (holder, shard) in holders.iter().zip(["1/2", "2/2"]) {
+                let banks = holder.json(["bank", "list"]);
+                assert_eq!(banks["incomplete"].as_array().map(Vec::len), Some(1), "{banks}");
+                holder.json(["bank", "join", &whole, "--shard", shard, "--assume-complete"]);
+            }
+        }
+        let (first, second) = whole.split_once('+').unwrap();
+        for ticket in [whole.as_str(), first, second] {
+            search_every_shard(&holders, ticket);
+        }
     }
 }
 
