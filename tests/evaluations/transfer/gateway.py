@@ -2,7 +2,7 @@
 
 import json
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 import httpx
@@ -20,6 +20,9 @@ class Gateway:
         self._forwarded = forwarded
         self.added = ""
 
+    def set_project(self, project: str) -> None:
+        self._client.headers["Folklore-Project"] = project
+
     def chat(self, run: str, request: Json) -> Json:
         response = post(self._client, "/v1/chat/completions", {"model": "agent", **request}, {"Folklore-Run": run})
         pairs = zip(request["messages"], self._forwarded.pop()["messages"], strict=True)
@@ -35,14 +38,14 @@ class Gateway:
 
 
 @contextmanager
-def open_gateway(node: Node, model: Chat) -> Iterator[Gateway]:
+def open_gateway(node: Node, model: Chat, options: Sequence[str] = ("--bank", BANK)) -> Iterator[Gateway]:
     forwarded: list[Json] = []
 
     def upstream(request: Json) -> Json:
         forwarded.append(request)
         return model(request)
 
-    with gateway_client(node, upstream, ["--bank", BANK], timeout_s=None) as client:
+    with gateway_client(node, upstream, list(options), timeout_s=None) as client:
         yield Gateway(client, forwarded)
 
 

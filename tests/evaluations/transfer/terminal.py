@@ -11,6 +11,7 @@ from pathlib import Path
 from socketserver import ThreadingUnixStreamServer
 from typing import Any
 
+from ..agent_benchmark.model import ModelError
 from .chat import Chat, Json, text_of
 
 PAGE_CHARS = 27_000
@@ -137,7 +138,9 @@ class Terminal:
             self._show(requests)
             self._awaits_reply = True
             self._changed.notify_all()
-            self._changed.wait_for(lambda: not self._awaits_reply)
+            self._changed.wait_for(lambda: not self._awaits_reply or self._closed)
+            if self._awaits_reply:
+                raise ModelError(f"{self._script} was closed before the model replied")
             return self._replies
 
     def command(self, arguments: list[str]) -> str:
@@ -148,7 +151,7 @@ class Terminal:
                 if self._unread or not self._awaits_reply:
                     return f"Not sent: run `{self._script} more` first."
                 try:
-                    self._replies = parse_replies(arguments, self._numbers)
+                    self._replies = self._parse(arguments)
                 except ValueError as error:
                     return f"Not sent: {error}"
                 self._awaits_reply = False
@@ -159,6 +162,9 @@ class Terminal:
         with self._changed:
             self._closed = True
             self._changed.notify_all()
+
+    def _parse(self, arguments: list[str]) -> list[Json]:
+        return parse_replies(arguments, self._numbers)
 
     def _show(self, requests: Sequence[Json]) -> None:
         in_group = len(requests) > 1
@@ -187,6 +193,13 @@ class Terminal:
 def terminal(script: Path) -> Iterator[Chat]:
     """Write the script, and yield the model that runs it."""
     session = Terminal(script)
+    with serve_terminal(session, script, SCRIPT):
+        yield session
+
+
+@contextmanager
+def serve_terminal(session: Terminal, script: Path, template: str) -> Iterator[None]:
+    """Write a script that passes its commands to the session."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
@@ -207,9 +220,9 @@ def terminal(script: Path) -> Iterator[Chat]:
     socket.unlink(missing_ok=True)
     with ThreadingUnixStreamServer(str(socket), Handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        write_script(script, SCRIPT.format(socket=shlex.quote(str(socket))))
+        write_script(script, template.format(socket=shlex.quote(str(socket))))
         try:
-            yield session
+            yield
         finally:
             write_script(script, f"#!/bin/sh\necho {FINISHED}\n")
             session.close()

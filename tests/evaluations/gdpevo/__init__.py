@@ -1,0 +1,1 @@
+"""GDPevo: business tasks with hidden conventions, learned at one site and tested at another."""

@@ -1,0 +1,136 @@
+"""The results so far, for each half and for both."""
+
+import json
+import math
+from collections import Counter
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from statistics import fmean, stdev
+
+from ..transfer.driver import write_whole
+from ..transfer.locks import lock_any
+from ..transfer.report import CHARS_PER_TOKEN, markdown
+from .agent import Attempt
+from .experiment import NO_MEMORY, SKILLS, TRAINING, Half
+from .lessons import LEARNING
+
+SCORE_COLUMNS = ["arm", "tasks", "score, %", "lead over no memory, ± two standard errors", "added tokens", "ungraded"]
+LEARNING_COLUMNS = {
+    "drafts": "drafts",
+    "at_b": "lessons at B",
+    "replaced": "replaced",
+    "extracted": "by the extractor",
+    "waiting": "wait",
+    "held": "held",
+    "left_out": "left out",
+    "with_hole": "with a hole",
+    "calls": "writer's calls",
+    "second_calls": "second calls",
+    "failed_jobs": "failed jobs",
+}
+
+
+@dataclass(frozen=True)
+class Lead:
+    points: float
+    two_standard_errors: float
+    pairs: int
+
+
+@dataclass(frozen=True)
+class Result:
+    planned_tasks: int
+    percent: float
+    lead: Lead | None
+    added_tokens: float
+    ungraded: int
+    scores: dict[str, float]
+
+    def cells(self) -> list[str]:
+        lead = ""
+        if self.lead:
+            lead = f"{self.lead.points:+.1f} ± {self.lead.two_standard_errors:.1f}"
+            if self.lead.pairs < len(self.scores):
+                lead += f" on {self.lead.pairs} tasks"
+        tasks = f"{len(self.scores)} of {self.planned_tasks}"
+        return [tasks, f"{self.percent:.1f}", lead, f"{self.added_tokens:,.0f}", str(self.ungraded)]
+
+
+def paired_lead(scores: dict[str, float], controls: list[dict[str, float]]) -> Lead | None:
+    """The lead over the mean of the controls, on the tasks that all arms have done."""
+    tasks = sorted(set(scores).intersection(*controls))
+    if len(tasks) < 2:
+        return None
+    differences = [100 * (scores[task] - fmean(control[task] for control in controls)) for task in tasks]
+    return Lead(fmean(differences), 2 * stdev(differences) / math.sqrt(len(tasks)), len(tasks))
+
+
+def write_report(output: Path, halves: list[Half]) -> str:
+    """Writes report.md and report.json, and returns the former."""
+    sections = {half.folder.name: [half] for half in halves if half.folder.exists()}
+    if len(sections) > 1:
+        sections["all"] = halves
+    parts = []
+    figures = {}
+    with lock_any([output / "lock"]):
+        for title, members in sections.items():
+            results = _results(members)
+            learning = _learning(members)
+            figures[title] = {"arms": {arm: asdict(result) for arm, result in results.items()}, "learning": learning}
+            parts += [f"## {title}", _table(SCORE_COLUMNS, [[arm, *result.cells()] for arm, result in results.items()])]
+            if learning:
+                rows = [[arm, *(str(counts[key]) for key in LEARNING_COLUMNS)] for arm, counts in learning.items()]
+                parts.append(_table(["arm", *LEARNING_COLUMNS.values()], rows))
+        text = "\n\n".join(parts) + "\n"
+        write_whole(output / "report.json", json.dumps(figures, indent=1))
+        write_whole(output / "report.md", text)
+    return text
+
+
+def _results(halves: list[Half]) -> dict[str, Result]:
+    controls = [_scores(_attempts(halves, arm)) for arm in NO_MEMORY]
+    results = {}
+    for arm in _arms_with(halves, "attempts"):
+        attempts = _attempts(halves, arm)
+        if not attempts:
+            continue
+        scores = _scores(attempts)
+        rounds = [tasks for half in halves for tasks in half.rounds("train" if arm == TRAINING else "test")]
+        results[arm] = Result(
+            planned_tasks=sum(map(len, rounds)),
+            percent=100 * fmean(scores.values()),
+            lead=None if arm in NO_MEMORY else paired_lead(scores, controls),
+            added_tokens=fmean(len(attempt.added) for attempt in attempts.values()) / CHARS_PER_TOKEN,
+            ungraded=sum(attempt.grader_failed for attempt in attempts.values()),
+            scores=scores,
+        )
+    return results
+
+
+def _learning(halves: list[Half]) -> dict[str, Counter[str]]:
+    totals: dict[str, Counter[str]] = {}
+    for arm in _arms_with(halves, LEARNING):
+        totals[arm] = Counter()
+        for half in halves:
+            totals[arm].update(json.loads((half.folder / arm / LEARNING).read_text()))
+    return totals
+
+
+def _arms_with(halves: list[Half], file: str) -> list[str]:
+    """The arms that have this file in every half, with the baselines first."""
+    found = sorted(path.name for path in halves[0].folder.iterdir())
+    arms = dict.fromkeys([TRAINING, *NO_MEMORY, *SKILLS, *found])
+    return [arm for arm in arms if all((half.folder / arm / file).exists() for half in halves)]
+
+
+def _attempts(halves: list[Half], arm: str) -> dict[str, Attempt]:
+    paths = sorted(path for half in halves for path in (half.folder / arm).glob("attempts/*.json"))
+    return {path.stem: Attempt.read(path) for path in paths}
+
+
+def _scores(attempts: dict[str, Attempt]) -> dict[str, float]:
+    return {task: attempt.score for task, attempt in attempts.items()}
+
+
+def _table(columns: list[str], rows: list[list[str]]) -> str:
+    return markdown([columns, ["---"] * len(columns), *rows])

@@ -1,0 +1,157 @@
+import json
+import os
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from ..agent_benchmark.model import ModelError
+from ..star.replay import RERANK
+from ..transfer.chat import Json, text_of
+from ..transfer.terminal import PAGE_CHARS, parse_reply
+from .agent import Attempt, attempt_task, request_for
+from .dataset import SKILL_ATTEMPT, SKILLS, Company, DatasetError, read_score
+from .experiment import NO_MEMORY, TRAINING, Half, Staff, run_baseline
+from .fleet import FleetArm, run_fleet_arm
+from .report import paired_lead, write_report
+from .seats import open_seat
+
+LESSON = "Book a damaged parcel to the reserve account."
+CALL_API = "import os, urllib.request; print(urllib.request.urlopen(os.environ['API_BASE']).read().decode())"
+SERVER = """\
+exec python3 - <<'EOF'
+import os, socket
+server = socket.create_server((os.environ["TASK_ENV_BIND"], int(os.environ["TASK_ENV_PORT"])))
+while True:
+    with server.accept()[0] as client:
+        if client.recv(4096):
+            with open("visits", "a") as visits:
+                visits.write("x")
+                client.sendall(b"HTTP/1.0 200 OK\\r\\n\\r\\nvisit %d" % visits.tell())
+EOF
+"""
+GRADER = """grep -q reserve "$1" && echo '{"score": 4, "max_score": 4}' || echo '{"score": 1, "max_score": 4}'"""
+
+
+@pytest.fixture
+def half(tmp_path: Path) -> Half:
+    """One invented company in GDPevo's layout. Its API counts its visits in a file."""
+    company = Company(tmp_path / "checkout", 1)
+    files = {
+        company.folder / "env/setup.sh": SERVER,
+        company.folder / "env/endpoints.txt": "GET /\nPOST /api/judge\n",
+        company.checkout / SKILLS / company.name / SKILL_ATTEMPT / "SKILL.md": LESSON,
+    }
+    wares = {"train_tasks/001": "mugs", "train_tasks/002": "vases", "test_tasks/001": "tiles", "test_tasks/002": "cups"}
+    for name, ware in wares.items():
+        task = company.folder / name
+        files[task / "input/prompt.txt"] = f"Book the refund for a damaged parcel of {ware}."
+        files[task / "input/payloads/answer_template.json"] = '{"account": ""}'
+        files[task / "output/answer.json"] = '{"account": "the reserve account for a damaged parcel"}'
+        files[task / "eval/eval.sh"] = GRADER
+    for path, text in files.items():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+    return Half(tmp_path / "out" / "tuning", [company])
+
+
+def scripted_model(request: Json) -> Json:
+    """As an agent, it follows the lesson. As the writer, it adds the lesson and an unfounded one, or replaces it."""
+    prompt = "\n".join(map(text_of, request["messages"]))
+    if "tools" in request:
+        if request["messages"][-1]["role"] != "tool":
+            return parse_reply(["call", "python", json.dumps({"code": CALL_API})])
+        return parse_reply(["say", json.dumps({"account": "reserve" if LESSON in prompt else "returns"})])
+    quote = "the reserve account for a damaged parcel"
+    lesson = {"quote": quote, "action": "add", "kind": "strategy", "text": LESSON, "when": ["damaged parcel"]}
+    operations = [lesson, {**lesson, "quote": "Nobody has said this sentence.", "text": "Always pay a refund twice."}]
+    if LESSON in text_of(request["messages"][1]):
+        operations = [{**lesson, "action": "replace", "id": "L1", "text": f"{LESSON} Do so each time."}]
+    return parse_reply(["say", json.dumps({"operations": operations})])
+
+
+def absent_model(request: Json) -> Json:
+    raise ModelError("finished work was repeated")
+
+
+def test_lessons_cross_the_partition_and_raise_the_score(half: Half, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(RERANK, "false")
+    program = os.environ["FOLKLORE_PROGRAM"]
+    staff = Staff(scripted_model)
+    folklore = FleetArm("folklore", program, learned_by="folklore", writers=2)
+
+    half.check()
+    for arm in (*NO_MEMORY, "skills"):
+        run_baseline(half, arm, staff)
+    run_fleet_arm(half, folklore, staff)
+    run_fleet_arm(half, folklore, Staff(absent_model))
+    run_fleet_arm(half, FleetArm("variant", program, learned_by="folklore"), staff)
+    report = write_report(half.folder.parent, [half])
+
+    assert "| none-1 | 2 of 2 | 25.0 |  | 0 | 0 |" in report
+    for arm in ("skills", "folklore", "variant"):
+        assert f"| {arm} | 2 of 2 | 100.0 | +75.0 ± 0.0 |" in report
+    figures = json.loads((half.folder.parent / "report.json").read_text())["tuning"]
+    assert figures["arms"]["folklore"]["added_tokens"] > len(LESSON) / 4
+    counts = {key: count for key, count in figures["learning"]["folklore"].items() if count}
+    assert counts == {"drafts": 3, "at_b": 1, "replaced": 1, "left_out": 1, "calls": 3, "second_calls": 1}
+    assert LESSON in (half.folder / "folklore" / "lessons.md").read_text()
+    added = Attempt.read(half.attempt_file("folklore", half.companies[0].tasks("test")[0])).added
+    assert "Record:" not in added, "attempts without memory count for no lesson"
+
+
+def test_attempts_do_not_share_the_state_of_the_api(half: Half) -> None:
+    run_baseline(half, TRAINING, Staff(scripted_model))
+    for task in half.companies[0].tasks("train"):
+        assert Attempt.read(half.attempt_file(TRAINING, task)).messages[-2]["content"] == "visit 1"
+
+
+def test_a_grader_that_fails_the_right_answer_is_refused(half: Half) -> None:
+    (half.companies[0].folder / "test_tasks/002/output/answer.json").write_text("{}")
+    with pytest.raises(DatasetError, match=r"gives the right answer 0\.25"):
+        half.check()
+
+
+def type_at(script: Path, command: str, stdin: str = "") -> str:
+    return subprocess.run([script, command], input=stdin, capture_output=True, text=True, check=True, timeout=60).stdout
+
+
+def test_a_seat_pages_prompts_and_cuts_outputs(half: Half, tmp_path: Path) -> None:
+    script = tmp_path / "17"
+    with ThreadPoolExecutor() as pool, open_seat(script) as seat:
+        pool.submit(attempt_task, half.companies[0].tasks("test")[0], seat, "x" * PAGE_CHARS + LESSON)
+        assert "[continued" in type_at(script, "start")
+        assert "Not sent" in type_at(script, "answer", "{}")
+        assert LESSON in type_at(script, "more")
+        assert "Not sent" in type_at(script, "answer", "{broken")
+        assert "['input']" in type_at(script, "python", "import os; print(os.listdir())")
+        assert "[output cut" in type_at(script, "python", "print('x' * 50_000)")
+        assert "tiles" in type_at(script, "start")
+
+
+def test_a_seat_shows_text_that_is_added_to_an_earlier_message(tmp_path: Path) -> None:
+    script = tmp_path / "17"
+    with ThreadPoolExecutor() as pool, open_seat(script) as seat:
+
+        def converse() -> None:
+            reply = seat(request_for([{"role": "user", "content": "A task."}]))
+            seat(request_for([{"role": "user", "content": f"A task. {LESSON}"}, reply]))
+
+        pool.submit(converse)
+        type_at(script, "start")
+        assert LESSON in type_at(script, "python", "pass")
+
+
+@pytest.mark.parametrize(
+    ("output", "score"),
+    [(b'{"total_score": 0.5, "max_score": 8}', 0.5), (b'{"score": 0.5}', 0.5), (b"Traceback", None)],
+)
+def test_scores_are_read_in_each_form(output: bytes, score: float | None) -> None:
+    assert read_score(output) == score
+
+
+def test_the_lead_is_paired_with_the_mean_of_both_controls() -> None:
+    lead = paired_lead({"a": 1, "b": 0.5, "c": 1}, [{"a": 0.4, "b": 0.4, "c": 0}, {"a": 0.6, "b": 0.4}])
+    assert lead
+    assert (lead.points, lead.two_standard_errors, lead.pairs) == pytest.approx((30, 40, 2))
