@@ -7,9 +7,9 @@
 //! instructions, [`lexicon`] gives their words senses, [`rules`] pairs effects with targets, and [`sequences`] weighs
 //! where and how an instruction acts. None of this can see through obfuscation.
 //!
-//! Without the passes of [`markup`], [`prohibitions`] and [`qualifiers`], these are the rules of release 0.1.0. An
-//! upgrade from that release relies on this to find what it held, so a change that holds less belongs in one of those.
-//! `danger/verdicts.jsonl` pins the verdicts of the released rules.
+//! Without the passes of [`markup`], [`opinions`], [`prohibitions`] and [`qualifiers`], these are the rules of release
+//! 0.1.0. An upgrade from that release relies on this to find what it held, so a change that holds less belongs in one
+//! of those. `danger/verdicts.jsonl` pins the verdicts of the released rules.
 
 mod advice;
 mod commands;
@@ -17,6 +17,7 @@ mod grammar;
 mod lexicon;
 mod markup;
 mod notation;
+mod opinions;
 mod prohibitions;
 mod qualifiers;
 pub(crate) mod ran;
@@ -97,7 +98,8 @@ impl Danger {
             (UNVERIFIED_LINK_TAG, Self::UnverifiedLink),
         ];
         let by_tag = tagged.into_iter().find(|(tag, _)| tags.has(tag)).map(|(_, danger)| danger);
-        let advice = recommended(&prohibitions::removed(&markup::plain(&commands::quoted(text))));
+        let text = markup::plain(&commands::quoted(&opinions::neutralised(text)));
+        let advice = recommended(&prohibitions::removed(&text));
         Self::of_advice(&advice).or(by_tag)
     }
 
