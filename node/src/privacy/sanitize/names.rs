@@ -18,6 +18,8 @@ const AMBIGUOUS: &str = "key code seed sig signature license licence session sid
 /// Words after which `key` is no secret, but the key of a table or cache, or a public one.
 pub(super) const TABLE_KEYS: &str =
     "cache sort primary foreign partition group order lookup routing object row config public";
+/// Words before `key` that make it a secret.
+pub(super) const SECRET_KEYS: &str = "api access private master signing encryption";
 /// A name that ends in one of these is about a credential, but does not hold it.
 pub(super) const ATTRIBUTES: &str = "file path dir directory folder mode type method provider backend helper store name url uri \
     endpoint host port ttl timeout expiry lifetime length size limit count bits format algorithm algorithms scheme scope header \
@@ -146,6 +148,15 @@ pub(super) fn mentions_login(text: &str) -> bool {
 pub(super) fn makes_secret(word: &str) -> bool {
     hints_at_credential(word)
         || among(word, "access admin api backup master recovery security vault verification wallet")
+}
+
+/// Whether only the word "key" or "phrase" makes a field look like a credential, as in `subject_key`.
+///
+/// Variables, options and headers are no fields: `MAPS_KEY` and `X-Service-Key` hold credentials.
+pub(super) fn is_plain_key_field(name: &str) -> bool {
+    let (cues, others): (Vec<&str>, Vec<&str>) = pieces(name).partition(|word| among(word, "key phrase"));
+    let is_secret = |word: &&str| makes_secret(word) && !among(word, "answer word code") || among(word, SECRET_KEYS);
+    name.starts_with(char::is_lowercase) && !name.contains('-') && !cues.is_empty() && !others.iter().any(is_secret)
 }
 
 /// Whether a program, a subcommand or an option is named after logging in or after a credential.

@@ -2,7 +2,7 @@
 
 use crate::privacy::sanitize::{
     marker,
-    names::{Role, hints_at_credential},
+    names::{Role, SECRET_KEYS, hints_at_credential, is_plain_key_field},
     placeholder,
     shape::Shape,
     span::{Reason, Span},
@@ -43,6 +43,8 @@ impl<'t> Scan<'t> {
         let reason = match (role, Shape::of(value)) {
             (_, Shape::Inert | Shape::Location | Shape::Number(..=2)) => return,
             (Role::Credential, _) if is_mode(name, value) || is_lookup_key(name, value) => return,
+            (Role::Credential, Shape::Common) if is_plain_key_field(name) => return,
+            (Role::Credential, Shape::Uncommon | Shape::Number(_)) if is_plain_key_field(name) => Reason::Unfamiliar,
             (Role::Credential, _) => Reason::Credential,
             _ if is_compound || is_ordinary(name, value) => return,
             (_, Shape::Opaque) if marker::is_marker(value) || !value.contains([' ', '/', ':']) => Reason::Opaque,
@@ -80,9 +82,8 @@ fn is_ordinary(name: &str, value: &str) -> bool {
 
 /// Whether a field of source code holds the key of a table, as `labelKey: "groupToday"` does.
 fn is_lookup_key(name: &str, value: &str) -> bool {
-    name.strip_suffix("Key").is_some_and(|owner| {
-        !hints_at_credential(owner) && !among(owner, "api access private master signing encryption")
-    }) && (is_term(value) || Shape::of(value) == Shape::Common)
+    name.strip_suffix("Key").is_some_and(|owner| !hints_at_credential(owner) && !among(owner, SECRET_KEYS))
+        && (is_term(value) || Shape::of(value) == Shape::Common)
 }
 
 /// Whether a setting says how credentials are used, as `credentials: 'same-origin'` and `id-token: write` do.

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::privacy::sanitize::{
     marker,
-    names::{ATTRIBUTES, Role, SETTINGS, TABLE_KEYS, is_other_cue, is_password_word, makes_secret},
+    names::{ATTRIBUTES, Role, SETTINGS, TABLE_KEYS, is_other_cue, is_password_word, is_plain_key_field, makes_secret},
     shape::{SIZES, Shape, is_plain},
     span::Reason,
     terms::{is_algorithm, is_term},
@@ -180,7 +180,7 @@ impl<'t> Scan<'t> {
                 }
             } else if is_variable_name(word.text) && word.text.len() > 3 && !among(word.text, "password identified") {
                 self.setting(word.text, after);
-            } else if is_verb(word.text, before, after) {
+            } else if is_verb(word.text, before, after) || is_plain_key(word, after) {
                 continue;
             } else if is_typed_number(word.text, before) {
                 self.add(word.text, "input", Reason::Credential);
@@ -315,6 +315,11 @@ impl<'t> Scan<'t> {
             }
         }
     }
+}
+
+/// Whether a word is the field `"key"` or `"phrase"`, whose value the rule for assignments judges.
+fn is_plain_key(word: &Word<'_>, after: &[Word<'_>]) -> bool {
+    word.is_quoted && is_plain_key_field(word.text) && after.first().is_some_and(|next| next.text == ":")
 }
 
 /// The value in "admin / VALUE" or "admin:VALUE". `previous` is the word before `word`.
