@@ -145,6 +145,9 @@ pub(crate) struct BankPolicy {
     /// Whether the bank's runs may hold customers' data, which its lessons then lose. If not, they lose only secrets.
     #[serde(default = "is_possible_by_default")]
     pub customer_data: bool,
+    /// Whether lessons lose only what identifies a customer. If not, they lose every uncommon word of a customer's.
+    #[serde(default)]
+    pub identifiers_only: bool,
     /// Whether lessons keep the ordinary words and codes of a correction, although they lose customers' data.
     #[serde(default)]
     pub correction_words: bool,
@@ -178,6 +181,9 @@ pub(crate) struct PolicyUpdate {
     pub trials: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub customer_data: Option<bool>,
+    /// True also turns on `customer_data` and `correction_words`. Giving `customer_data` alone turns it off.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub identifiers_only: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub correction_words: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]

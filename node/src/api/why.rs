@@ -66,6 +66,9 @@ pub(crate) struct RunReport {
     pub examples: Vec<LessonName>,
     /// Its lessons that wait in `review`, because redaction would take an essential word.
     pub waiting_lessons: usize,
+    /// For each of its lessons that is neither stored nor waiting, why it was left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<String>,
     /// For an agent that cannot be asked for a lesson, the command that teaches it a rule.
     pub teach: Option<String>,
 }

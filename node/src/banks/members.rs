@@ -142,6 +142,7 @@ impl Members {
             description: String::new(),
             trials,
             customer_data,
+            identifiers_only: false,
             correction_words: false,
             examples: false,
             closed: self.roster.is_closed(),

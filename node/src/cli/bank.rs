@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 
 pub(super) use self::{
     members::{consequences, refusals},
-    policy::{corrections_text, customer_data_text, examples_text, trials_text},
+    policy::{CustomerDataRule, corrections_text, customer_data_text, examples_text, trials_text},
 };
 use super::{
     Context, prompt, team,

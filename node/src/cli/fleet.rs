@@ -13,11 +13,17 @@ use std::{
 use clap::{Args, Subcommand, builder::BoolishValueParser};
 
 use self::{options::SiteArgs, report::Report};
-use super::{Context, bank, gateway, prompt, up::home_config, words::count};
+use super::{
+    Context,
+    bank::{self, CustomerDataRule},
+    gateway, prompt,
+    up::home_config,
+    words::count,
+};
 use crate::{
     api::{
         Answer, ApiError, BankChange, BankCreateRequest, BankInfo, BankRequest, BankState, EXAMPLES_NEED_DECLARATION,
-        InviteRequest, Invited, JoinRequest, Joined, MemberList, NetworkHealth, PolicyUpdate, Tickets, TimeMs,
+        InviteRequest, Invited, JoinRequest, Joined, MemberList, NetworkHealth, PolicyUpdate, Status, Tickets, TimeMs,
         ticket::TicketError,
     },
     interfaces::client::{Client, typed},
@@ -62,9 +68,11 @@ pub(super) struct InitArgs {
     /// Withhold lessons that models wrote from some graded runs, to find out which of them work [default: off]
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     trials: Option<bool>,
-    /// Whether the fleet's runs may hold customers' data. With 'no', lessons lose only secrets [default: yes]
-    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
-    customer_data: Option<bool>,
+    /// Whether the fleet's runs may hold customers' data. Besides secrets, lessons lose every uncommon word of a
+    /// customer's with 'yes', what identifies a customer with 'identifiers', and nothing with 'no' [default:
+    /// identifiers, for a new bank]
+    #[arg(long, value_name = "yes|identifiers|no", value_parser = CustomerDataRule::parse)]
+    customer_data: Option<CustomerDataRule>,
     /// Keep the tasks and right answers of graded runs, and give agents the nearest. Needs --customer-data no
     /// [default: off]
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
@@ -83,11 +91,10 @@ impl InitArgs {
         if self.trials.is_none() && prompt::confirm(context, trials)? {
             self.trials = Some(true);
         }
-        let no_data = "Lessons keep the ordinary words and codes of your team's corrections, even a diagnosis, and \
-            lose customers' names, ids, contact details and amounts. Are your runs free of customers' data? Lessons \
-            then lose only secrets.";
+        let no_data = "Lessons lose customers' names, ids and contact details, and keep other words, even a diagnosis. \
+            Are your runs free of customers' data? Lessons then lose only secrets.";
         if self.customer_data.is_none() && prompt::confirm(context, no_data)? {
-            self.customer_data = Some(false);
+            self.customer_data = Some(CustomerDataRule::SecretsOnly);
         }
         Ok(())
     }
@@ -111,7 +118,7 @@ async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
     let is_new = settings.bank.is_none();
     if is_new {
         args.ask(context)?;
-        if args.examples == Some(true) && args.customer_data != Some(false) {
+        if args.examples == Some(true) && args.customer_data != Some(CustomerDataRule::SecretsOnly) {
             return Err(ApiError::bad_request(EXAMPLES_NEED_DECLARATION));
         }
     }
@@ -120,7 +127,15 @@ async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
     let configured = if args.name.is_none() { gateway::configured_bank(context).await? } else { None };
     let bank = match configured {
         Some(resolved) => resolved.bank.bank,
-        None => create_bank(&client, args.name.as_deref().unwrap_or(DEFAULT_NAME)).await?,
+        None => {
+            let existing = typed::<Status>(&client.get("status").await?)?.banks;
+            let bank = create_bank(&client, args.name.as_deref().unwrap_or(DEFAULT_NAME)).await?;
+            // An existing bank keeps the rule that its owner and its members rely on.
+            if existing.iter().all(|known| known.id != bank) {
+                args.customer_data.get_or_insert(CustomerDataRule::Identifiers);
+            }
+            bank
+        }
     };
     close(&client, &bank, &args, context).await?;
     let request = InviteRequest {
@@ -156,9 +171,8 @@ async fn close(client: &Client, bank: &str, args: &InitArgs, context: &mut Conte
         bank: Some(bank.to_owned()),
         closed: Some(true),
         trials: args.trials,
-        customer_data: args.customer_data,
         examples: args.examples,
-        ..PolicyUpdate::default()
+        ..CustomerDataRule::update(args.customer_data)
     };
     let change: BankChange = typed(&client.post("bank/policy/set", &update).await?)?;
     if had_members && change.tickets_closed {

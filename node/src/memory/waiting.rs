@@ -83,6 +83,7 @@ impl Waiting {
         let waiting = self.visible()?;
         let mut checks = Vec::new();
         for bank in self.banks.all() {
+            checks.extend(self.check_left_out(&bank));
             let count = waiting.iter().filter(|(of, _)| of.id == bank.id).count();
             if count == 0 {
                 continue;
@@ -100,6 +101,18 @@ impl Waiting {
         Ok(checks)
     }
 
+    /// Never fails, because a total cannot be mended.
+    fn check_left_out(&self, bank: &BankInfo) -> Option<Check> {
+        let totals = self.ingest.left_out().totals(&bank.id);
+        if totals.is_empty() {
+            return None;
+        }
+        let parts =
+            Vec::from_iter(totals.iter().map(|(reason, count)| format!("{count} because {}", reason.explanation())));
+        let detail = format!("lessons for bank {}: {}. See 'folklore why RUN'", bank_argument(bank), parts.join("; "));
+        Some(Check::new("left out", true, detail))
+    }
+
     fn how_to_declare(&self, bank: &BankInfo) -> Option<String> {
         let strictness = self.ingest.library().strictness(&bank.id);
         if !self.ingest.library().may_relax_redaction(bank) || !strictness.removes_customer_data() {
@@ -112,6 +125,11 @@ impl Waiting {
         if strictness == Strictness::CustomerData && !bank.is_public() {
             how +=
                 &format!(". After `{policy} --correction-words yes`, new lessons keep a correction's ordinary words");
+        }
+        if strictness == Strictness::CorrectionWords {
+            how += &format!(
+                ". After `{policy} --customer-data identifiers`, new lessons lose only names, ids and contact details"
+            );
         }
         Some(how)
     }

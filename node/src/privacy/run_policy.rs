@@ -9,7 +9,7 @@ use folklore_store::run::{Run, Step};
 
 use super::{
     readers::PRIVATE_TAG,
-    sanitize::{Caller, GATEWAY_AGENT, is_local_work},
+    sanitize::{Caller, GATEWAY_AGENT, is_local_work, is_shell_command},
 };
 
 /// The domain of a coding agent's runs.
@@ -53,8 +53,8 @@ impl RunPolicy {
         let (serves_callers, is_fleet_agent) = match bank {
             _ if is_marked => (true, true),
             _ if is_coding || run.tags.has(REASONING_TRACE) => (false, false),
-            BankUse::Fleet => (true, !works_in_shell(run)),
-            BankUse::General => (is_own_work(run) && !works_in_shell(run), false),
+            BankUse::Fleet => (true, !mostly_calls(run, is_shell_command)),
+            BankUse::General => (is_own_work(run) && !mostly_calls(run, is_local_work), false),
         };
         let mut caller = Self::caller(serves_callers, &run.agent, &run.steps);
         // A lesson about a plain question is of no use without the question's words.
@@ -114,9 +114,9 @@ fn is_own_work(run: &Run) -> bool {
     run.is_private() || run.source.starts_with(&Run::recorded("", true))
 }
 
-/// Whether most calls are shell commands or work on files, as those of a coding agent that names no domain are.
-fn works_in_shell(run: &Run) -> bool {
+/// Whether most calls are like those of a coding agent, which may name no domain.
+fn mostly_calls(run: &Run, is_coding_call: fn(&str) -> bool) -> bool {
     let calls = run.steps.iter().filter(|step| step.is_call());
-    let local_calls = calls.clone().filter(|step| is_local_work(&step.action));
+    let local_calls = calls.clone().filter(|step| is_coding_call(&step.action));
     2 * local_calls.count() > calls.count()
 }

@@ -50,6 +50,9 @@ pub(crate) enum Decision {
     /// An owner's choice whether graded runs become examples. Ordered like `CustomerData`. `declaration` is the round
     /// that says that there is no customers' data, and a contrary one of that round or a later one ends the choice.
     Examples { round: u32, on: bool, declaration: u32 },
+    /// An owner's choice that lessons lose only what identifies their case. It holds while the declaration about
+    /// customers' data of this round is in force, so an earlier release's declaration ends it too.
+    IdentifiersOnly { declaration: u32 },
 }
 
 impl Decision {
@@ -110,6 +113,8 @@ pub(crate) struct Decisions {
     pub corrections: CorrectionRule,
     pub description: Description,
     pub examples: ExampleSwitch,
+    /// The latest declaration for which an owner has chosen [`Decision::IdentifiersOnly`].
+    relaxed_declaration: Option<u32>,
 }
 
 /// The decisions about examples that are in force. Without any, they are off.
@@ -183,6 +188,14 @@ impl CustomerData {
     pub fn set(self, possible: bool) -> Decision {
         Decision::CustomerData { round: self.round.saturating_add(1), possible }
     }
+
+    /// The decisions after which runs may hold customers' data, and lessons lose only its identifiers.
+    pub fn set_identifiers_only(self) -> Vec<Decision> {
+        if self.is_possible {
+            return vec![Decision::IdentifiersOnly { declaration: self.round }];
+        }
+        vec![self.set(true), Decision::IdentifiersOnly { declaration: self.round.saturating_add(1) }]
+    }
 }
 
 /// The decision about the words of corrections that is in force. Without any, lessons do not keep them.
@@ -236,6 +249,7 @@ impl Decisions {
         let mut corrections = CorrectionRule::default();
         let mut description = Description::default();
         let mut examples = ExampleSwitch::default();
+        let mut relaxed_declaration = None;
         for record in records {
             match Decision::of(record.claim()) {
                 Some(Decision::Pin { lesson, project, position }) if curators.may_grant(record) => {
@@ -264,6 +278,9 @@ impl Decisions {
                 Some(Decision::CorrectionWords { round, kept }) if curators.is_by_owner(record) => {
                     corrections = corrections.max(CorrectionRule { round, is_strict: !kept });
                 }
+                Some(Decision::IdentifiersOnly { declaration }) if curators.is_by_owner(record) => {
+                    relaxed_declaration = relaxed_declaration.max(Some(declaration));
+                }
                 Some(Decision::Description { round, text }) if curators.is_by_owner(record) => {
                     description = description.max(Description { round, text });
                 }
@@ -279,11 +296,18 @@ impl Decisions {
             corrections,
             description,
             examples,
+            relaxed_declaration,
         };
         for (lesson, record) in approvals.into_iter().filter(|(_, record)| !undone.contains(record)) {
             decisions.approvals.entry(lesson).or_default().insert(record);
         }
         decisions
+    }
+
+    /// Whether lessons lose only what identifies their case. An owner who withholds a correction's words ends that.
+    pub fn removes_only_identifiers(&self) -> bool {
+        let CustomerData { round, is_possible } = self.customer_data;
+        is_possible && self.relaxed_declaration == Some(round) && self.corrections.keeps_words()
     }
 
     /// The position that puts a new pin after all of these.

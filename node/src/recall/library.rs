@@ -116,8 +116,10 @@ impl Library {
     /// How much this node's lessons for a bank lose. A declaration that cannot be read relaxes nothing.
     pub fn strictness(&self, bank: &BankId) -> Strictness {
         let info = self.bank_info(bank).filter(|info| self.may_relax_redaction(info));
+        let is_private = info.as_ref().is_some_and(|info| !info.is_public());
         match info.and_then(|info| self.decisions(&info).ok()) {
             Some(decisions) if !decisions.customer_data.is_possible => Strictness::SecretsOnly,
+            Some(decisions) if is_private && decisions.removes_only_identifiers() => Strictness::Identifiers,
             Some(decisions) if decisions.corrections.keeps_words() => Strictness::CorrectionWords,
             _ => Strictness::CustomerData,
         }
@@ -127,8 +129,10 @@ impl Library {
     pub fn bank_use(&self, bank: &BankId) -> BankUse {
         let Some(info) = self.bank_info(bank) else { return BankUse::General };
         let is_closed = self.catalogue.roster(bank).is_some_and(|roster| roster.is_closed());
-        let declaration = self.decisions(&info).ok().map(|decisions| decisions.customer_data);
-        let has_customers = declaration.is_none_or(|it| it.is_declared() && it.is_possible);
+        let has_customers = self.decisions(&info).ok().is_none_or(|decisions| {
+            let declaration = decisions.customer_data;
+            declaration.is_declared() && declaration.is_possible || decisions.removes_only_identifiers()
+        });
         if is_closed || has_customers { BankUse::Fleet } else { BankUse::General }
     }
 

@@ -21,7 +21,7 @@ use crate::{
     },
     learning::ingest::Ingest,
     privacy::sanitize::{brief, redacted},
-    recall::decisions::{Decisions, MAX_DESCRIPTION_BYTES, has_decisions},
+    recall::decisions::{Decision, Decisions, MAX_DESCRIPTION_BYTES, has_decisions},
 };
 
 pub(crate) struct Governance {
@@ -56,6 +56,7 @@ impl Governance {
         Ok(api::BankPolicy {
             bank: self.banks.label(&members.bank),
             description: redacted(&decisions.description.text),
+            identifiers_only: decisions.removes_only_identifiers(),
             correction_words,
             examples,
             ..policy
@@ -67,6 +68,9 @@ impl Governance {
         let members = self.owned(update.bank.as_deref())?;
         if update.correction_words == Some(true) && members.bank.is_public() {
             return Err(ApiError::bad_request("only the lessons of a private bank can keep the words of corrections"));
+        }
+        if update.identifiers_only == Some(true) && members.bank.is_public() {
+            return Err(ApiError::bad_request("only the lessons of a private bank can lose just identifiers"));
         }
         if update.closed == Some(true) && !members.roster.is_closed() {
             self.check_knows_authors(&members.bank)?;
@@ -83,7 +87,7 @@ impl Governance {
         change.claims.extend(update.unvouched_quota.map(|records| Statement::UnvouchedQuota(records).to_claim()));
         change.claims.extend((policy != *roster.policy()).then_some(Claim::Policy(policy)));
         let decisions = self.ingest.library().decisions(&members.bank)?;
-        let Decisions { trials, customer_data, corrections, description, examples, .. } = &*decisions;
+        let Decisions { trials, customer_data, description, examples, .. } = &*decisions;
         if let Some(text) = update.description.as_deref().map(checked_description).transpose()?
             && text != description.text
         {
@@ -92,16 +96,11 @@ impl Governance {
         if let Some(on) = update.trials.filter(|on| *on != trials.is_on) {
             change.claims.push(trials.set(on).to_claim());
         }
-        if let Some(possible) = update.customer_data
-            && (possible != customer_data.is_possible || !customer_data.is_declared())
-        {
-            change.claims.push(customer_data.set(possible).to_claim());
-        }
-        if let Some(kept) = update.correction_words.filter(|kept| *kept != corrections.keeps_words()) {
-            change.claims.push(corrections.set(kept).to_claim());
-        }
+        change.claims.extend(redaction_changes(&decisions, update)?.iter().map(Decision::to_claim));
         if let Some(on) = update.examples {
-            if on && (!has_decisions(&members.bank) || update.customer_data.unwrap_or(customer_data.is_possible)) {
+            let has_customers =
+                update.identifiers_only == Some(true) || update.customer_data.unwrap_or(customer_data.is_possible);
+            if on && (!has_decisions(&members.bank) || has_customers) {
                 return Err(ApiError::bad_request(api::EXAMPLES_NEED_DECLARATION));
             }
             if on != examples.is_on() {
@@ -344,4 +343,33 @@ fn updated(policy: &Policy, update: &PolicyUpdate) -> Answer<Policy> {
         return Err(ApiError::bad_request(format!("a policy lists at most {MAX_POLICY_KEYS} keys: use invitations")));
     }
     Ok(policy)
+}
+
+/// The decisions that give a bank the rule for customers' data that `update` asks for.
+fn redaction_changes(decisions: &Decisions, update: &PolicyUpdate) -> Answer<Vec<Decision>> {
+    let Decisions { customer_data, corrections, .. } = decisions;
+    let is_relaxed = decisions.removes_only_identifiers();
+    let mut changes = Vec::new();
+    let mut keeps_words = update.correction_words;
+    if update.identifiers_only == Some(true) {
+        if update.customer_data == Some(false) || keeps_words == Some(false) {
+            return Err(ApiError::bad_request(
+                "a bank that removes only identifiers has customers' data and keeps a correction's words: choose one rule",
+            ));
+        }
+        keeps_words = Some(true);
+        if !is_relaxed {
+            changes = customer_data.set_identifiers_only();
+        }
+    } else if let Some(possible) = update.customer_data {
+        if possible != customer_data.is_possible || !customer_data.is_declared() || is_relaxed {
+            changes.push(customer_data.set(possible));
+        }
+    } else if is_relaxed && (update.identifiers_only == Some(false) || keeps_words == Some(false)) {
+        changes.push(customer_data.set(true));
+    }
+    if let Some(kept) = keeps_words.filter(|kept| *kept != corrections.keeps_words()) {
+        changes.push(corrections.set(kept));
+    }
+    Ok(changes)
 }

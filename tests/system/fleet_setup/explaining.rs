@@ -19,7 +19,7 @@ fn why_until(node: &Node, args: &[&str], part: &str) -> String {
 fn a_corrected_run_is_followed_through_its_model_job_to_its_lesson() {
     let node = Node::unmade("a");
     let [agents, author] = [agent_model(), author_model()];
-    set_up(&node, &agents, &["init", "--model", "m", "--model-url", &url_of(&author)]).ok();
+    set_up(&node, &agents, &["init", "--model", "m", "--model-url", &url_of(&author), "--customer-data", "yes"]).ok();
     for command in ["why", "stats", "doctor"] {
         let printed = typed(&node, &[command]).stdout;
         assert!(printed.contains("'folklore gateway'") && !printed.contains("install"), "{printed}");

@@ -3,6 +3,7 @@
 mod explaining;
 mod grades;
 mod overview;
+mod redaction;
 mod settings;
 
 use std::{

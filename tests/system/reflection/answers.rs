@@ -28,7 +28,7 @@ fn what_the_conversation_does_not_show_gets_one_objection_and_fails_the_job() {
         (json!({"quote": "the"}), "too short"),
         (json!({"text": "Run `refresh-theme --force` first."}), "does not occur"),
         (json!({"text": "Run refresh-theme with --force first."}), "does not occur"),
-        (json!({"text": "Run `make docs` again. ".repeat(40)}), "50 words"),
+        (json!({"text": "Run `make docs` again. ".repeat(80)}), "120 words"),
         (json!({"action": "replace", "id": "L7"}), "no existing lesson"),
         (json!({"kind": "convention"}), "needs a quote of the user"),
         (

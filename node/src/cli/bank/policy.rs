@@ -1,6 +1,9 @@
 //! `folklore bank policy`.
 
-use clap::{Args, builder::BoolishValueParser};
+use clap::{
+    Args, Command,
+    builder::{BoolishValueParser, TypedValueParser},
+};
 
 use super::members::consequences;
 use crate::{
@@ -13,6 +16,33 @@ use crate::{
 
 /// Stands for an empty list.
 const NONE: &str = "none";
+
+/// A value of `--customer-data`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::cli) enum CustomerDataRule {
+    Strict,
+    Identifiers,
+    SecretsOnly,
+}
+
+impl CustomerDataRule {
+    pub fn parse(text: &str) -> Result<Self, &'static str> {
+        match BoolishValueParser::new().parse_ref(&Command::default(), None, text.as_ref()) {
+            Ok(true) => Ok(Self::Strict),
+            Ok(false) => Ok(Self::SecretsOnly),
+            Err(_) if text.eq_ignore_ascii_case("identifiers") => Ok(Self::Identifiers),
+            Err(_) => Err("choose yes, identifiers or no"),
+        }
+    }
+
+    /// The update that sets a rule, and nothing else.
+    pub fn update(rule: Option<Self>) -> PolicyUpdate {
+        match rule {
+            Some(Self::Identifiers) => PolicyUpdate { identifiers_only: Some(true), ..PolicyUpdate::default() },
+            _ => PolicyUpdate { customer_data: rule.map(|rule| rule == Self::Strict), ..PolicyUpdate::default() },
+        }
+    }
+}
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct PolicyArgs {
@@ -42,11 +72,12 @@ pub(in crate::cli) struct PolicyArgs {
     /// Withhold lessons that models wrote from some graded runs, to find out which of them work
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     trials: Option<bool>,
-    /// Whether the bank's runs may hold customers' data. With 'no', lessons lose only secrets
-    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
-    customer_data: Option<bool>,
+    /// Whether the bank's runs may hold customers' data. Besides secrets, lessons lose every uncommon word of a
+    /// customer's with 'yes', what identifies a customer with 'identifiers', and nothing with 'no'
+    #[arg(long, value_name = "yes|identifiers|no", value_parser = CustomerDataRule::parse)]
+    customer_data: Option<CustomerDataRule>,
     /// Whether lessons keep the ordinary words and codes of your corrections. Customers' names, ids, contact details
-    /// and amounts are still removed
+    /// and amounts are still removed. With --customer-data no, 'yes' also lets a lesson quote its user's request
     #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     correction_words: Option<bool>,
     /// Keep the tasks and right answers of graded runs, and give agents the nearest. Needs --customer-data no
@@ -89,11 +120,11 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
         curators,
         review,
         trials,
-        customer_data,
         correction_words,
         author_quota,
         examples,
         unvouched_quota,
+        ..CustomerDataRule::update(customer_data)
     };
     if update == PolicyUpdate::default() {
         return context.post("bank/policy", &BankRequest { bank }, text).await;
@@ -106,13 +137,17 @@ pub(in crate::cli) fn trials_text(is_on: bool) -> &'static str {
     if is_on { "on" } else { "off" }
 }
 
-pub(in crate::cli) fn customer_data_text(is_possible: bool) -> &'static str {
-    if is_possible { "possible: lessons lose it" } else { "none: lessons lose only secrets" }
+pub(in crate::cli) fn customer_data_text(policy: &BankPolicy) -> &'static str {
+    match (policy.customer_data, policy.identifiers_only) {
+        (false, _) => "none: lessons lose only secrets",
+        (true, true) => "possible: lessons lose names, ids and contact details, and keep other words, even a diagnosis",
+        (true, false) => "possible: lessons lose it",
+    }
 }
 
-/// Empty in a bank without customers' data, whose lessons keep all words.
+/// Empty in a bank whose lessons keep all ordinary words.
 pub(in crate::cli) fn corrections_text(policy: &BankPolicy) -> &'static str {
-    match (policy.customer_data, policy.correction_words) {
+    match (policy.customer_data && !policy.identifiers_only, policy.correction_words) {
         (false, _) => "",
         (true, true) => "lessons keep their ordinary words and codes",
         (true, false) => "a lesson that needs their uncommon words waits for approval",
@@ -139,7 +174,7 @@ fn text(policy: &BankPolicy) -> String {
         ("curators", &list(&policy.curators)),
         ("review", if policy.review { "on" } else { "off" }),
         ("trials", trials_text(policy.trials)),
-        ("customer data", customer_data_text(policy.customer_data)),
+        ("customer data", customer_data_text(policy)),
         ("corrections", corrections_text(policy)),
         ("examples", examples_text(policy)),
         ("author quota", &quota(policy.author_quota)),

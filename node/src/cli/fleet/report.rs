@@ -30,6 +30,9 @@ pub(super) struct Report {
     /// Null until the bank's policy has arrived, like `customer_data`.
     trials: Option<bool>,
     customer_data: Option<bool>,
+    identifiers_only: Option<bool>,
+    #[serde(skip)]
+    customer_data_text: &'static str,
     examples: Option<bool>,
     #[serde(skip)]
     examples_text: &'static str,
@@ -67,6 +70,8 @@ impl Report {
             model: status.induction.and_then(|it| it.service),
             trials: policy.as_ref().map(|it| it.trials),
             customer_data: policy.as_ref().map(|it| it.customer_data),
+            identifiers_only: policy.as_ref().map(|it| it.identifiers_only),
+            customer_data_text: policy.as_ref().map_or("", bank::customer_data_text),
             examples: policy.as_ref().map(|it| it.examples),
             examples_text: policy.as_ref().map_or("", bank::examples_text),
             corrections: policy.as_ref().map_or("", bank::corrections_text),
@@ -84,6 +89,8 @@ impl Report {
     pub fn forget_policy(&mut self) {
         self.trials = None;
         self.customer_data = None;
+        self.identifiers_only = None;
+        self.customer_data_text = "";
         self.examples = None;
         self.examples_text = "";
         self.corrections = "";
@@ -106,7 +113,7 @@ impl Report {
             ("upstream", self.upstream.as_deref().unwrap_or_default()),
             ("model", self.model.as_deref().unwrap_or(no_model)),
             ("trials", self.trials.map_or("", bank::trials_text)),
-            ("customer data", self.customer_data.map_or("", bank::customer_data_text)),
+            ("customer data", self.customer_data_text),
             ("corrections", self.corrections),
             ("examples", self.examples_text),
             ("base URL", &self.base_url),

@@ -80,6 +80,7 @@ pub(super) fn learned(run: &RunReport, mut lessons: Vec<String>) -> String {
             }
         ));
     }
+    lessons.extend(run.left_out.iter().map(|reason| format!("A lesson was left out, because {reason}.")));
     if !lessons.is_empty() {
         return lessons.join("\n");
     }

@@ -213,6 +213,10 @@ const DO_WITHOUT: &str = "Redaction removes what may be a secret or a customer's
     essential, and is no secret and says nothing about a customer, keep it: a person will then review the lesson before \
     any agent gets it.";
 
+/// Follows [`DO_WITHOUT`] for a model that may clear a word.
+pub(super) const CLEAR_TERMS: &str = " A word that you add to \"terms\" needs no review. If a removed word was under \
+    \"terms\" already, the conversation has it as a name, an id or a secret, so do without it.";
+
 /// The prompt with which an agent reviews its own run before its final answer (sequential test-time scaling).
 ///
 /// The first round looks for omissions, the second tries to refute the result, and later ones compare attempts.

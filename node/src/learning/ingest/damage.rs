@@ -1,11 +1,16 @@
 //! Finds out what redaction would take from a model's lesson, before the lesson is stored.
 
-use folklore_protocol::BankId;
+use folklore_protocol::{BankId, Evidence, Lesson};
 use folklore_store::learn::Draft;
 
-use super::{waiting::WaitingLesson, writer::Ingest};
+use super::{
+    error::{IngestError, Result},
+    unattended::elide_quoted_holes,
+    waiting::WaitingLesson,
+    writer::Ingest,
+};
 use crate::{
-    privacy::sanitize::{Redactions, Strictness, Supplied, count_holes},
+    privacy::sanitize::{Redactions, Strictness, Supplied, count_holes, placeholder},
     recall::given_text,
 };
 
@@ -38,7 +43,8 @@ impl Ingest {
         let (draft, mut supplied) = self.for_redaction(&bank, draft, supplied);
         let mut declared = supplied.clone();
         declared.set_strictness(Strictness::SecretsOnly);
-        let is_whole_if_declared = Damage::of(draft.clone(), &declared).is_none_or(|damage| damage.words.is_empty());
+        let is_whole_if_declared = Damage::of(draft.clone(), &declared).is_none_or(|damage| damage.words.is_empty())
+            && !words.iter().any(|word| placeholder::occurs_in(word));
         let Draft { mut fields, mut evidence } = draft;
         supplied.keep_words(&words);
         Redactions::default().withhold(&mut fields, &mut evidence, &supplied);
@@ -69,6 +75,26 @@ impl Damage {
                 words.push(word);
             }
         }
+        if words.is_empty() && supplied.allows_no_holes() {
+            // A pattern has removed a contact detail.
+            words.extend(placeholder::holes(&text).map(String::from));
+        }
         Some(Self { text, words })
     }
+}
+
+/// Redacts and validates a lesson. Fails if its bank stores no lesson with a hole, and the advice would have one.
+pub(super) fn redact_whole(
+    draft: Draft,
+    supplied: &Supplied,
+    redactions: &mut Redactions,
+) -> Result<(Lesson, Evidence)> {
+    let Draft { mut fields, mut evidence } = draft;
+    let mut words = redactions.withhold(&mut fields, &mut evidence, supplied);
+    if supplied.allows_no_holes() && !elide_quoted_holes(&mut fields) {
+        words.sort();
+        words.dedup();
+        return Err(IngestError::PrivateWords(words));
+    }
+    Ok((Lesson::new(fields)?, redactions.evidence(evidence)))
 }

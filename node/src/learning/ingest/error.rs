@@ -37,6 +37,10 @@ pub(crate) enum IngestError {
     Waiting(FileError),
     #[error("{0} lessons wait for review already: decide on them with 'folklore review', then retry the job")]
     TooManyWaiting(usize),
+    #[error(
+        "not stored, because the lesson may identify a customer: say it without contact details, and without {0:?}"
+    )]
+    PrivateWords(Vec<String>),
 }
 
 impl From<IngestError> for ApiError {
@@ -44,7 +48,7 @@ impl From<IngestError> for ApiError {
         match error {
             IngestError::UnknownBank(_) => Self::not_found(error.to_string()),
             IngestError::Forbidden(..) | IngestError::TooManyWaiting(_) => Self::refused(error.to_string()),
-            IngestError::InvalidLesson(_) => Self::bad_request(error.to_string()),
+            IngestError::InvalidLesson(_) | IngestError::PrivateWords(_) => Self::bad_request(error.to_string()),
             IngestError::Queue(_) => Self::unavailable(error.to_string()),
             IngestError::Read(error) => error.into(),
             IngestError::Write(error) => error.into(),

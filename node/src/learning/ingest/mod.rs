@@ -14,6 +14,7 @@ mod extract;
 mod import_history;
 mod imports;
 mod jobs;
+mod left_out;
 mod origins;
 mod personal;
 mod pipeline;
@@ -53,6 +54,7 @@ pub(crate) use self::{
     examples::{ExampleRow, GradedRun},
     extract::{Backend, is_label_free},
     import_history::{Entry, ImportHistory, ImportLog, Reflected},
+    left_out::{LeftOut, OmissionReason},
     personal::SharedRule,
     pipeline::{Pipeline, Report},
     prepare::Rejected,
@@ -98,6 +100,11 @@ impl Ingest {
     /// The lessons that wait for a person, because redaction would ruin them.
     pub fn waiting(&self) -> WaitingLessons {
         WaitingLessons::new(&self.home)
+    }
+
+    /// The lessons that were drafted, and are neither stored nor waiting.
+    pub fn left_out(&self) -> LeftOut<'_> {
+        LeftOut(self)
     }
 
     /// The policy of a run whose lessons go to `bank`.
@@ -159,7 +166,7 @@ impl Ingest {
         redactions: &mut Redactions,
     ) -> Result<(Lesson, Evidence)> {
         let (draft, supplied) = self.for_redaction(bank, draft, supplied);
-        Ok(redactions.automatic(draft, &supplied)?)
+        damage::redact_whole(draft, &supplied, redactions)
     }
 
     /// A draft for the readers of `bank`, and all values that it must not repeat there.
@@ -178,6 +185,9 @@ impl Ingest {
     /// `supplied`, without what the readers of a lesson in `bank` have. Those of a public bank have nothing.
     fn unknown_to_readers(&self, bank: &BankId, lesson: &LessonDraft, mut supplied: Supplied) -> Supplied {
         supplied.set_strictness(self.library.strictness(bank));
+        if self.library.is_fleet_bank(bank) {
+            supplied.set_fleet();
+        }
         if self.is_public(bank) { supplied } else { self.origins.unknown_to_readers(bank, lesson, supplied) }
     }
 

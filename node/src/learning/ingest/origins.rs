@@ -62,11 +62,11 @@ impl Origins {
         if let Some(operator) = self.operator(bank) {
             supplied.set_operator(operator);
         }
-        supplied.keep_vocabulary();
+        let LessonDraft { title, applies_when, not_when, content, task, .. } = lesson;
+        let text = [title, applies_when, not_when, content, task].map(String::as_str).join("\n");
+        supplied.keep_vocabulary(&text);
         let projects: Vec<String> = lesson.tags.projects().cloned().collect();
         if !projects.is_empty() {
-            let LessonDraft { title, applies_when, not_when, content, task, .. } = lesson;
-            let text = [title, applies_when, not_when, content, task].map(String::as_str).join("\n");
             supplied.keep_tracked(&text, |values| match self.projects.folder_of_all(&projects) {
                 Some(checkout) => tracked_lines(&checkout, values),
                 None => String::new(),

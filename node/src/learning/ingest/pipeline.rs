@@ -19,13 +19,16 @@ use folklore_store::{
 };
 
 use super::{
+    damage::redact_whole,
     dedup::{Deduplicator, Repeat},
     dry_run::DryRun,
-    error::Result,
+    error::{IngestError, Result},
     extract::{Backend, is_label_free, is_unconfirmed},
     import_history::ImportLog,
+    left_out::OmissionReason,
     personal::PersonalRules,
     prepare::PreparedLesson,
+    sources::SourceId,
     transcripts, unattended,
     writer::Ingest,
 };
@@ -38,7 +41,7 @@ use crate::{
     },
     privacy::{
         personal, readers,
-        sanitize::{Caller, Redactions, Supplied},
+        sanitize::{Caller, Redactions, Strictness, Supplied},
     },
     recall::sightings,
     workspace::notes,
@@ -260,8 +263,10 @@ impl<'a> Pipeline<'a> {
             Some(run) if is_rule => Supplied::of_work(Caller::Team, &run.task, &run.steps),
             first => self.ingest.supplied(&self.bank, first.copied()),
         };
-        let Some((lesson, evidence)) = self.validate(draft, &supplied) else { return };
-        let worded = if is_observation { unattended::as_observation(&lesson) } else { Some(lesson) };
+        let Some((lesson, evidence)) = self.validate(draft, &supplied, runs, session) else { return };
+        let allows_placeholders = self.ingest.library.strictness(&self.bank) != Strictness::Identifiers;
+        let worded =
+            if is_observation { unattended::as_observation(&lesson, allows_placeholders) } else { Some(lesson) };
         let Some(lesson) = worded else { return };
         let mut uncommitted = || self.dry.as_mut().map(|dry| take(&mut dry.sightings)).unwrap_or_default();
         let sightings = self.sightings.get_or_insert_with(|| self.ingest.library.sightings.update(uncommitted()));
@@ -385,7 +390,7 @@ impl<'a> Pipeline<'a> {
             if draft.evidence.induced_by == learn::INDUCED_BY && self.has_fleet_agent(&runs) {
                 unattended::drop_quotations(&mut draft.fields);
             }
-            if let Some((lesson, evidence)) = self.validate(draft, &supplied)
+            if let Some((lesson, evidence)) = self.validate(draft, &supplied, &runs, None)
                 && !self.dedup.is_claimed(&lesson.id())
             {
                 // The rules word lessons from templates. In a model's text, any word may change the meaning.
@@ -439,12 +444,37 @@ impl<'a> Pipeline<'a> {
     }
 
     /// Withholds supplied values. Redacts again, because extraction can join two harmless fragments into a secret.
-    fn validate(&mut self, mut draft: Draft, supplied: &Supplied) -> Option<(Lesson, Evidence)> {
+    fn validate(
+        &mut self,
+        mut draft: Draft,
+        supplied: &Supplied,
+        runs: &[&Run],
+        session: Option<&str>,
+    ) -> Option<(Lesson, Evidence)> {
         if !personal::is_personal(&draft.fields) {
             draft.fields = self.ingest.for_readers(&self.bank, draft.fields);
         }
         let supplied = self.ingest.unknown_to_readers(&self.bank, &draft.fields, supplied.clone());
-        Redactions::default().automatic(draft, &supplied).map_err(|error| self.report.explain("", error)).ok()
+        let text = draft.fields.content.clone();
+        match redact_whole(draft, &supplied, &mut Redactions::default()) {
+            Ok(valid) => return Some(valid),
+            Err(IngestError::PrivateWords(_)) => self.leave_out(runs.first()?, session, &text),
+            Err(error) => self.report.explain("", error),
+        }
+        None
+    }
+
+    /// Reports and counts a lesson of the rules that needs a private word. They cannot reword it.
+    fn leave_out(&mut self, run: &Run, session: Option<&str>, text: &str) {
+        let reason = OmissionReason::PrivateWord;
+        self.report.explain(describe(run), format!("a lesson was left out, because {}", reason.explanation()));
+        let stored = || SourceId::Run(archive::run_in_bank(&self.bank, &run.digest()));
+        let source = session.map_or_else(stored, SourceId::conversation);
+        if self.dry.is_none()
+            && let Err(error) = self.ingest.left_out().record(&self.bank, source, reason, text)
+        {
+            tracing::warn!(%error, "cannot count a lesson that was left out");
+        }
     }
 
     /// Returns the lesson to keep, and reports the dropped text if there is one.

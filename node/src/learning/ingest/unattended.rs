@@ -1,6 +1,11 @@
 //! What the rules do differently for a fleet's agents, which cannot be asked to explain a failure.
 
-use folklore_fixes::{ToolKind, failure, lesson_text, step::exited_observation, tags::UNCONFIRMED};
+use folklore_fixes::{
+    ToolKind, failure,
+    lesson_text::{self, FixAdvice},
+    step::exited_observation,
+    tags::UNCONFIRMED,
+};
 use folklore_protocol::{Lesson, LessonDraft};
 use folklore_store::{
     learn::{self, Draft, Given},
@@ -26,16 +31,33 @@ const MIN_SHARED_WORD_BYTES: usize = 3;
 const MAX_ACKNOWLEDGEMENT_WORDS: usize = 2;
 
 /// Adds a caveat to a fix that its run does not establish. A fix for an unmarked error also gets a trigger phrase.
-pub(super) fn as_observation(lesson: &Lesson) -> Option<Lesson> {
+pub(super) fn as_observation(lesson: &Lesson, allows_placeholders: bool) -> Option<Lesson> {
     let mut fields = LessonDraft { content: format!("{}\n{CAVEAT}", lesson.content), ..lesson.fields().clone() };
     if fields.tags.iter().any(|tag| tag == UNMARKED_ERROR) {
-        // A placeholder in a phrase stands for any text.
-        let phrase = fields.task.replace('…', &placeholder::of_kind(placeholder::UNNAMED));
+        let phrase = if allows_placeholders {
+            // A placeholder in a phrase stands for any text.
+            fields.task.replace('…', &placeholder::of_kind(placeholder::UNNAMED))
+        } else {
+            fields.task.split('…').max_by_key(|part| part.len()).unwrap_or_default().trim().to_owned()
+        };
         if let Err(error) = set_phrases(&mut fields, &[phrase]) {
             tracing::debug!(%error, "only the briefing will give a fix");
         }
     }
     Lesson::new(fields).ok()
+}
+
+/// Puts an ellipsis for what redaction took from a lesson's quoted error, its title and its task, which differs from
+/// case to case anyway. Returns false if the advice itself has lost more than a credential.
+pub(super) fn elide_quoted_holes(lesson: &mut LessonDraft) -> bool {
+    let advice = FixAdvice::parse(&lesson.content).map_or(lesson.content.as_str(), |fix| fix.remedy);
+    if placeholder::holes(advice).chain(placeholder::holes(&lesson.not_when)).next().is_some() {
+        return false;
+    }
+    for text in [&mut lesson.content, &mut lesson.title, &mut lesson.applies_when, &mut lesson.task] {
+        *text = placeholder::elide_holes(text).into_owned();
+    }
+    true
 }
 
 /// Removes the request that a lesson quotes as its example, and the agent's reason for declining it. Both describe

@@ -16,10 +16,10 @@ use folklore_store::jobs::{JobId, Settings};
 use super::{
     Reflections,
     ledger::{self, Ledger},
-    support::source_ids,
+    support::{main_id, source_ids},
 };
 use crate::{
-    api::{Answer, ErrorCode, ReportVerdict, SupersedeResponse},
+    api::{Answer, ErrorCode, LessonState, ReportVerdict, SupersedeResponse},
     config::private_files as files,
     learning::{
         episodes::{Episode, ProjectLesson, Replaced, State},
@@ -28,7 +28,7 @@ use crate::{
             reflection::{Digest, Note, NoteKind, Operation, Reflection, Source, Transcript},
             worker::{Completion, ReflectionOutput},
         },
-        ingest::{Ingest, Reflected, Relation},
+        ingest::{Ingest, OmissionReason, Reflected, Relation},
     },
     privacy::{
         personal,
@@ -55,7 +55,9 @@ impl Reflections {
             Subject::Digest(id) => Some(self.with_earlier_lessons(self.read(id)?)?),
             Subject::Episode(id) => self.open_episode(id)?.map(digest_of_episode),
         };
-        Ok(digest.map(|digest| self.prepare_with_holders(self.with_labels(digest))))
+        let Some(mut digest) = digest else { return Ok(None) };
+        digest.source.judges_words = self.removes_only_identifiers(&digest.source);
+        Ok(Some(self.prepare_with_holders(self.with_labels(digest))))
     }
 
     /// Commits nothing if the job was dropped while the model was answering.
@@ -99,6 +101,7 @@ impl Reflections {
                     None => self.confirm(&digest.source, id)?,
                 },
                 Operation::Report(verdicts) => self.report(&digest.source, verdicts.clone())?,
+                Operation::Invalid(text) => self.leave_out(&digest.source, OmissionReason::Invalid, text)?,
                 Operation::Add(note) => written.extend(self.add(digest, output, note, None)?),
                 Operation::Replace(old, note) => written.extend(self.add(digest, output, note, Some(*old))?),
             }
@@ -109,6 +112,10 @@ impl Reflections {
             self.sample.note_lesson(kinds);
         }
         Ok(written)
+    }
+
+    pub(super) fn leave_out(&self, source: &Source, reason: OmissionReason, text: &str) -> Answer<()> {
+        Ok(self.ingest.left_out().record(&source.bank, main_id(source), reason, text)?)
     }
 
     fn report(&self, source: &Source, mut verdicts: BTreeMap<LessonId, ReportVerdict>) -> Answer<()> {
@@ -156,7 +163,7 @@ impl Reflections {
             return self.teach(digest, output, note, replaced, Vec::new());
         }
         if source.drops_personal {
-            tracing::info!("a reflection's personal lesson was left out, because its user has no bank on this node");
+            self.leave_out(source, OmissionReason::Personal, &note.text)?;
             return Ok(None);
         }
         let local = self.ingest.ensure_local_bank()?;
@@ -199,6 +206,9 @@ impl Reflections {
             similar.iter().map(|known| known.lesson.id()).filter(|id| self.has_counted(source, id)).collect();
         let SupersedeResponse { taught, confirmed, .. } = self.episodes.teach_project(lesson)?;
         let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse::<LessonId>() else { return Ok(None) };
+        if taught.state == Some(LessonState::Withdrawn) {
+            self.leave_out(source, OmissionReason::Removed, &note.text)?;
+        }
         let mut entries = vec![(counted(source, &id), 1)];
         // An earlier attempt at this commit may have stored it.
         let is_new = taught.new
@@ -313,8 +323,8 @@ pub(super) fn project_lesson(
     if source.is_graders_case() {
         let correction = source.correction.as_ref().map(|it| it.texts().join("\n")).unwrap_or_default();
         lesson.supplied.read_correction(caller, &correction);
-        lesson.supplied.set_judgement(note.judgement.clone());
     }
+    lesson.supplied.set_judgement(note.judgement.clone());
     let steps = transcript.steps.iter().flat_map(|step| [&step.think, &step.action, &step.observation]);
     let texts = steps.chain([&transcript.task, &source.instructions]).map(String::as_str);
     lesson.supplied.set_writers_input(texts.chain(source.correction.iter().flat_map(|it| it.texts())));

@@ -10,9 +10,9 @@ use crate::{
     learning::{
         episodes::ProjectLesson,
         induction::reflection::{Digest, MASK, Operation, Source},
-        ingest::{Damage, Placement, SourceId},
+        ingest::{Damage, OmissionReason, Placement, SourceId},
     },
-    privacy::sanitize::Supplied,
+    privacy::sanitize::{Strictness, Supplied},
     recall::triggers,
 };
 
@@ -27,12 +27,16 @@ impl Reflections {
         digest
     }
 
+    pub(super) fn removes_only_identifiers(&self, source: &Source) -> bool {
+        source.serves_callers && self.ingest.library().strictness(&source.bank) == Strictness::Identifiers
+    }
+
     /// What redaction would take from the lesson that an operation writes, if anything.
     pub fn damage(&self, digest: &Digest, operation: &Operation) -> Answer<Option<Damage>> {
         let (note, replaced) = match operation {
             Operation::Add(note) => (note, None),
             Operation::Replace(old, note) => (note, Some(*old)),
-            Operation::Confirm(_) | Operation::Report(_) => return Ok(None),
+            Operation::Confirm(_) | Operation::Report(_) | Operation::Invalid(_) => return Ok(None),
         };
         self.damage_of(&digest.source, &project_lesson(&self.ingest, digest, note, ""), replaced)
     }
@@ -50,7 +54,7 @@ impl Reflections {
 
     /// Has a lesson wait if it would lose more than credentials. Returns whether it is kept out of the bank.
     ///
-    /// The lesson of a routine run is not worth a person's time, and is dropped instead.
+    /// The strict rule objects to so many lessons of routine runs that those are left out instead.
     pub(super) fn hold_if_damaged(
         &self,
         source: &Source,
@@ -61,8 +65,8 @@ impl Reflections {
         if words.is_empty() {
             return Ok(false);
         }
-        if source.sampled_kinds.is_some() {
-            tracing::info!("leaving out a routine run's lesson, because it needs a word that redaction would take");
+        if source.sampled_kinds.is_some() && !self.removes_only_identifiers(source) {
+            self.leave_out(source, OmissionReason::PrivateWord, &lesson.fields.content)?;
             return Ok(true);
         }
         let (mut draft, supplied) = self.draft_of(lesson, replaces)?;
@@ -89,7 +93,7 @@ impl Reflections {
         let (draft, supplied) = self.draft_of(lesson, replaced)?;
         let mut damage = self.ingest.damage(&lesson.bank, &draft, &supplied);
         // The model has copied the mask of a value that it was not shown.
-        if source.is_graders_case() && text.contains(MASK) {
+        if text.contains(MASK) && (source.is_graders_case() || self.removes_only_identifiers(source)) {
             damage.get_or_insert_with(|| Damage { text: text.clone(), words: Vec::new() }).words.push(MASK.into());
         }
         Ok(damage)

@@ -25,7 +25,7 @@ pub(super) fn source_ids(source: &Source) -> Vec<SourceId> {
     std::iter::once(main).chain(others).collect()
 }
 
-fn main_id(source: &Source) -> SourceId {
+pub(super) fn main_id(source: &Source) -> SourceId {
     source.run.map_or_else(|| SourceId::conversation(&source.conversation), SourceId::Run)
 }
 

@@ -128,7 +128,7 @@ impl History {
         lessons.extend(self.fixes_seen_in(&origin));
         let name = gateway_run_name(&summary).map_or_else(|| id.chars().take(ID_PREFIX_CHARS).collect(), String::from);
         let teach = origin.unattended.then(|| self.teach_command(bank.as_ref(), &origin.project));
-        let report = self.report(conversations, summary, &[id.to_owned()], &stored, lessons)?;
+        let report = self.report(conversations, summary, &[id.to_owned(), origin.session.clone()], &stored, lessons)?;
         let given_examples = shown.given_examples.iter().map(|id| conversations.lesson_name(id)).collect();
         Ok(Some(RunReport { name, teach, given_examples, ..report }))
     }
@@ -179,7 +179,7 @@ impl History {
         Ok(RunReport { given, withheld, set_aside, given_examples, ..report })
     }
 
-    /// Reflection knows the run under `names`, and induction as the `stored` runs. `lessons` are known to come from it.
+    /// Reflection and the rules know the run under `names`, and induction as the `stored` runs. `lessons` are known to come from it.
     fn report(
         &self,
         conversations: &Conversations,
@@ -200,6 +200,8 @@ impl History {
         jobs.retain(|job| reflections.contains(&job.id) || job.runs.iter().any(|run| digests.contains(run)));
         let waiting = self.finder.ingest.waiting().all()?;
         let waiting = waiting.iter().filter(|lesson| lesson.sources.iter().any(|source| sources.contains(source)));
+        let left_out = summary.bank.parse().map(|bank| self.finder.ingest.left_out().reasons(&bank, &sources));
+        let left_out = left_out.unwrap_or_default();
         let examples = stored.iter().flat_map(|(key, _)| self.finder.ingest.run_examples(key).examples);
         Ok(RunReport {
             name: summary.name.clone(),
@@ -215,6 +217,7 @@ impl History {
             given_examples: Vec::new(),
             examples: examples.map(|id| conversations.lesson_name(&id)).collect(),
             waiting_lessons: waiting.count(),
+            left_out: left_out.into_iter().map(|reason| reason.explanation().to_owned()).collect(),
             teach: None,
             summary,
         })
@@ -288,6 +291,7 @@ fn job_text(run: &RunReport) -> String {
 fn lesson_text(run: &RunReport) -> String {
     match &run.learned[..] {
         [] if run.waiting_lessons > 0 => "its lesson waits in 'folklore review'".to_owned(),
+        [] if !run.left_out.is_empty() => "its lesson was left out".to_owned(),
         [] => "no lesson".to_owned(),
         [only] => format!("lesson {}", short_id(&only.lesson.id)),
         several => format!("{} lessons", several.len()),

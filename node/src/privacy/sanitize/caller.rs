@@ -4,6 +4,8 @@
 //! result is private unless it is in the vocabulary, or is the application's own: the name of a tool or of a field, or
 //! a word of the [`Operator`]'s tool definitions.
 //! The output of a shell is a program's text rather than a caller's, so there only proper names are private.
+//!
+//! That is the strict rule. In a new fleet, [`Identifiers`] takes its place.
 
 use std::{
     collections::BTreeSet,
@@ -14,12 +16,14 @@ use std::{
 use folklore_fixes::{ToolKind, failure};
 use folklore_store::run::Step;
 use regex::Regex;
-use serde_json::Value as Json;
+use serde_json::{Map, Value as Json};
 
 use super::{
     amounts::Amounts,
+    identifiers::Identifiers,
     names::Role,
     operator::Operator,
+    sources::Sources,
     span::{Reason, Span, is_within},
     text::unescape,
     vocabulary::Vocabulary,
@@ -72,6 +76,8 @@ pub(super) struct CallerData {
     pub vocabulary: Arc<Vocabulary>,
     /// The amounts in a correction.
     amounts: Amounts,
+    /// Present in a bank whose lessons lose only these.
+    pub identifiers: Option<Arc<Identifiers>>,
 }
 
 impl CallerData {
@@ -100,6 +106,28 @@ impl CallerData {
             if has_shell {
                 self.add_unlisted_names(prompt);
             } else {
+                self.read_text(prompt);
+            }
+        }
+    }
+
+    /// Reads the work again for a fleet's bank, where only a shell is exempt, whatever a tool's arguments are called.
+    pub fn read_for_fleet(&mut self, sources: &Sources) {
+        let calls: Vec<&Step> = sources.steps.iter().filter(|step| step.is_call()).collect();
+        if !calls.iter().any(|step| is_local_work(&step.action)) {
+            return;
+        }
+        let services: Vec<&Step> = calls.iter().copied().filter(|step| !is_shell_command(&step.action)).collect();
+        for step in services.iter().filter(|step| is_local_work(&step.action)) {
+            for (tool, arguments) in tool_calls(&step.action) {
+                self.read_call(tool, &arguments.into(), step);
+            }
+        }
+        if 2 * services.len() >= calls.len() {
+            self.is_service |= !sources.is_program;
+            let messages = sources.steps.iter().filter(|step| !step.is_call());
+            let replies = messages.flat_map(|step| [step.words().unwrap_or_default(), &step.observation]);
+            for prompt in sources.tasks.iter().map(String::as_str).chain(replies) {
                 self.read_text(prompt);
             }
         }
@@ -235,6 +263,9 @@ impl CallerData {
 
     /// The caller's data in the text of a lesson.
     pub fn find(&self, text: &str) -> Vec<Span> {
+        if let Some(identifiers) = &self.identifiers {
+            return joined(text, identifiers.find(text));
+        }
         let mut ranges = self.ranges_in(text);
         if self.is_service {
             // The author may know more of the conversation than the steps that were kept.
@@ -289,6 +320,23 @@ impl CallerData {
 /// Whether a call is a shell command or work on a file, and not a call of the application's own tools.
 pub(crate) fn is_local_work(action: &str) -> bool {
     !action.lines().all(|line| service_call(line).is_some()) && service_call(action).is_none() && !is_code(action)
+}
+
+/// Whether a call is a command line, or goes to a tool that is named as a shell is.
+pub(crate) fn is_shell_command(action: &str) -> bool {
+    // The call of a shell is formatted as its bare command.
+    let is_shell = |(tool, arguments): (&str, Map<String, Json>)| {
+        tool_call::parse(&folklore_formats::steps::action(tool, &arguments.into())).is_none()
+    };
+    tool_calls(action).into_iter().all(is_shell) && !is_code(action)
+}
+
+/// An action has one call of a tool, one on each line, or none.
+fn tool_calls(action: &str) -> Vec<(&str, Map<String, Json>)> {
+    match tool_call::parse(action) {
+        Some(call) => vec![call],
+        None => action.lines().map(tool_call::parse).collect::<Option<_>>().unwrap_or_default(),
+    }
 }
 
 /// The tool and the arguments of a call that is neither a shell command nor work on a file.

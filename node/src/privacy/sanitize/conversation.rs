@@ -131,6 +131,10 @@ pub(crate) fn mask_prompt(text: &mut String) -> Vec<Reason> {
 pub(crate) fn mask_message(text: &mut String, strictness: Strictness) {
     let mut spans = private_spans(text, Syntax::Prose);
     spans.retain(|span| strictness.removes(span.reason, span.value(text), text));
+    if strictness == Strictness::Identifiers {
+        // The writer needs to see how a right answer formats a number. Its lesson still loses the number.
+        spans.retain(|span| span.reason != Reason::LongNumber);
+    }
     mask(text, &spans);
 }
 

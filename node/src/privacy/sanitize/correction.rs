@@ -6,12 +6,9 @@
 //! left to [`codes`].
 
 mod codes;
-mod fields;
 mod identities;
-mod lexicon;
-mod sentence;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 mod usage;
 
 use std::{collections::BTreeSet, ops::Range};
@@ -21,17 +18,23 @@ use folklore_store::index::tokens::tokenize;
 use self::{
     codes::{RECORDS, RunCodes},
     identities::Identities,
-    lexicon::{Lexicon, WordClass, has_english_form},
-    sentence::{Article, Case, PERSONS, Sentence, Word, sentences, tokens},
     usage::Usage,
 };
+pub(super) use self::{
+    codes::{is_amount, is_named_code, is_record_id, is_teams_code},
+    identities::given_name,
+    usage::excludes_name,
+};
 use super::{
+    fields,
     judgement::WordJudgement,
+    lexicon::{Lexicon, WordClass, has_english_form},
     names::mentions_login,
     operator::Operator,
     placeholder,
     render::without_markers,
     scan::{Syntax, scan},
+    sentence::{Article, Case, PERSONS, Sentence, Word, sentences, tokens},
     sources::Sources,
     span::is_within,
     text::{range_in, unescape},
@@ -42,6 +45,8 @@ use super::{
 const MAX_ACRONYM_BYTES: usize = 4;
 /// The sentences of system prompts that are read for one correction.
 const MAX_PROMPT_SENTENCES: usize = 64;
+/// The words before a value that can say that it is for a login.
+const LOGIN_REACH: usize = 8;
 
 #[derive(Debug, Default, Clone)]
 pub(super) struct CorrectionWords {
@@ -348,7 +353,7 @@ impl RunReader {
 }
 
 /// A text without JSON escapes, in which every value that is already redacted is `<>`.
-fn plain(text: &str) -> String {
+pub(super) fn plain(text: &str) -> String {
     placeholder::replace_all(&without_markers(&unescape(&unescape(text))), "<>").to_string()
 }
 
@@ -389,6 +394,16 @@ fn may_be_password(sentence: &Sentence, at: usize) -> bool {
     let is_verb = sentence.next(at).is_some_and(|next| next.opens_noun_phrase);
     let is_known = word.is_derived() || pieces(&word.lower).all(is_listed);
     at > 0 && word.article == Article::None && !is_short && !is_verb && !is_known
+}
+
+/// Whether a sentence gives a word as input, as in "log in with walrus" and "enter green walrus".
+pub(super) fn is_stated_secret(sentence: &Sentence, at: usize) -> bool {
+    let follows_login = || {
+        let before: Vec<&str> =
+            sentence.words[at.saturating_sub(LOGIN_REACH)..at].iter().map(|word| word.text).collect();
+        before.last() == Some(&"with") && mentions_login(&before.join(" "))
+    };
+    (follows_login() || is_in_entered_phrase(sentence, at)) && may_be_password(sentence, at)
 }
 
 /// The stem of a word in lower case. Anything but a single word is its own stem.

@@ -5,6 +5,7 @@
 //! [`render`] replaces them: by markers in a [`conversation`], and by placeholders in a lesson ([`Supplied`]).
 //! A lesson keeps what its readers have anyway: the words of the project's source, those of an [`operator`], and the
 //! operator's [`labels`]. A bank's [`Strictness`] can add the words of a [`correction`], or limit all this to secrets.
+//! A new fleet's lessons skip those steps, and lose only secrets and the [`identifiers`] of their case.
 //!
 //! The rules share their vocabulary. [`names`] has the words for credentials, [`shape`] says what a value looks like,
 //! [`words`] lists the ordinary words, [`terms`] knows others by their form, and [`text`] reads quotations and escapes.
@@ -15,9 +16,12 @@ mod caller;
 mod conversation;
 mod correction;
 mod documentation;
+mod fields;
+mod identifiers;
 mod injected;
 mod judgement;
 mod labels;
+mod lexicon;
 mod lists;
 mod marker;
 mod names;
@@ -28,6 +32,7 @@ mod redactions;
 mod reference;
 mod render;
 mod scan;
+mod sentence;
 mod shape;
 mod sources;
 mod span;
@@ -46,7 +51,7 @@ pub(crate) use folklore_formats::brief;
 
 pub(crate) use self::{
     audit::{is_automatic, private_values_of},
-    caller::{Caller, GATEWAY_AGENT, is_local_work},
+    caller::{Caller, GATEWAY_AGENT, is_local_work, is_shell_command},
     conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
     injected::{INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
     judgement::WordJudgement,

@@ -190,6 +190,10 @@ impl Operator {
         !self.labels.is_empty()
     }
 
+    pub(super) fn labels(&self) -> impl Iterator<Item = &str> {
+        self.labels.values().map(String::as_str)
+    }
+
     pub(super) fn has_label(&self, value: &str) -> bool {
         self.labels.get(&Fingerprint::of(value)).is_some_and(|label| label == value)
     }

@@ -2,14 +2,20 @@
 //!
 //! The patterns of [`folklore_store::redact`] write the same form.
 
-use std::{borrow::Cow, sync::LazyLock};
+use std::{borrow::Cow, ops::Range, sync::LazyLock};
 
-use regex::{NoExpand, Regex};
+use regex::{Captures, NoExpand, Regex};
+
+use super::names::hints_at_credential;
 
 /// The kind of a value that has no usable name.
 pub(crate) const UNNAMED: &str = "value";
 
 pub(super) const START: &str = "[REDACTED:";
+
+/// Shortening a text may have cut off the end of its last placeholder.
+static PLACEHOLDER: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]?").expect("the pattern is valid"));
 
 pub(crate) fn of_kind(kind: &str) -> String {
     format!("{START}{kind}]")
@@ -20,10 +26,23 @@ pub(crate) fn occurs_in(text: &str) -> bool {
 }
 
 pub(crate) fn replace_all<'t>(text: &'t str, with: &str) -> Cow<'t, str> {
-    // Shortening a text may have cut off the end of its last placeholder.
-    static PLACEHOLDER: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]?").expect("the pattern is valid"));
     PLACEHOLDER.replace_all(text, NoExpand(with))
+}
+
+pub(super) fn ranges(text: &str) -> Vec<Range<usize>> {
+    PLACEHOLDER.find_iter(text).map(|found| found.range()).collect()
+}
+
+/// The placeholders of `text` that stand for anything but a credential.
+pub(crate) fn holes(text: &str) -> impl Iterator<Item = &str> {
+    PLACEHOLDER.find_iter(text).map(|found| found.as_str()).filter(|placeholder| !hints_at_credential(placeholder))
+}
+
+/// Replaces the [`holes`] of a quoted error by the ellipsis that stands for its other varying parts.
+pub(crate) fn elide_holes(text: &str) -> Cow<'_, str> {
+    PLACEHOLDER.replace_all(text, |found: &Captures<'_>| {
+        if hints_at_credential(&found[0]) { &found[0] } else { "…" }.to_owned()
+    })
 }
 
 #[cfg(test)]

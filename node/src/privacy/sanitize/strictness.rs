@@ -12,6 +12,8 @@ pub(crate) enum Strictness {
     CustomerData,
     /// Like `CustomerData`, but the ordinary words and codes of the team's [correction](super::correction) stay.
     CorrectionWords,
+    /// A caller's run loses only its [identifiers](super::identifiers). A coding agent's is treated as in any bank.
+    Identifiers,
     /// The owner has declared that the bank's runs hold no customers' data.
     SecretsOnly,
     /// A person has approved the text as it is.
@@ -20,7 +22,7 @@ pub(crate) enum Strictness {
 
 impl Strictness {
     pub fn removes_customer_data(self) -> bool {
-        matches!(self, Self::CustomerData | Self::CorrectionWords)
+        matches!(self, Self::CustomerData | Self::CorrectionWords | Self::Identifiers)
     }
 
     /// Whether a `value` of `text` must go, if it was found for this `reason`.
@@ -29,7 +31,7 @@ impl Strictness {
             return true;
         }
         match self {
-            Self::CustomerData | Self::CorrectionWords => true,
+            Self::CustomerData | Self::CorrectionWords | Self::Identifiers => true,
             Self::SecretsOnly => {
                 let sentences = text.lines().flat_map(|line| line.split(". "));
                 let is_near_credential = || sentences.filter(|it| it.contains(value)).any(mentions_credential);

@@ -15,6 +15,7 @@ pub(crate) use self::recent::{RecentValue, RecentValues};
 use self::values::{MIN_REPEATED_BYTES, Values, is_vocabulary};
 use super::{
     caller::{self, Caller, CallerData},
+    identifiers::Identifiers,
     marker::{self, Fingerprint},
     names::mentions_credential,
     operator::Operator,
@@ -86,6 +87,19 @@ impl Supplied {
         }
     }
 
+    /// Whether the lesson is stored whole or not at all, apart from credentials. Follows [`Self::set_strictness`].
+    pub fn allows_no_holes(&self) -> bool {
+        self.context.strictness == Strictness::Identifiers && self.context.caller.has_caller
+    }
+
+    /// For a lesson in a fleet's bank, where work on files may be work for a customer too.
+    pub fn set_fleet(&mut self) {
+        if self.context.caller.has_caller {
+            let context = self.context_mut();
+            context.caller.read_for_fleet(&context.vocabulary_sources);
+        }
+    }
+
     /// Lets a lesson keep these words, unless they are credentials. Follows [`Self::keep_vocabulary`].
     pub fn keep_words(&mut self, words: &[String]) {
         let vocabulary = Arc::make_mut(&mut self.context_mut().caller.vocabulary);
@@ -122,8 +136,14 @@ impl Supplied {
     }
 
     /// Lets the lessons from a caller's conversation keep the application's words. Follows [`Self::set_operator`].
-    pub fn keep_vocabulary(&mut self) {
-        if self.context.caller.has_caller {
+    ///
+    /// `lesson` has all texts of the lesson that is about to be redacted.
+    pub fn keep_vocabulary(&mut self, lesson: &str) {
+        if self.allows_no_holes() {
+            let Context { vocabulary_sources, caller, writers_input, .. } = &*self.context;
+            let identifiers = Identifiers::of(vocabulary_sources, &caller.operator, lesson, writers_input.is_some());
+            self.context_mut().caller.identifiers = Some(Arc::new(identifiers));
+        } else if self.context.caller.has_caller {
             let Context { vocabulary_sources, caller, strictness, .. } = &*self.context;
             let vocabulary = Vocabulary::of(vocabulary_sources, &caller.operator, *strictness);
             self.forget_all(|value| vocabulary.has(value));
@@ -261,9 +281,16 @@ impl Supplied {
             Reason::Unfamiliar => {
                 let is_named = segments(value).any(|it| !is_plain(it)) && segments(value).all(is_familiar);
                 let caller = &self.context.caller;
-                is_proposed || is_named || caller.operator.defines_all(value) || caller.vocabulary.has(value)
+                let is_applications = caller.operator.defines_all(value) || caller.vocabulary.has(value);
+                is_proposed || is_named || is_applications || self.is_cleared(value)
             }
         }
+    }
+
+    /// Whether a new fleet's rule keeps an unfamiliar value. One that was given to a command may be a password.
+    fn is_cleared(&self, value: &str) -> bool {
+        let is_kept = self.context.caller.identifiers.as_ref().is_some_and(|rule| rule.keeps_unfamiliar(value));
+        is_kept && !self.context.commanded.contains(&Fingerprint::of(value))
     }
 
     /// The places where `text` repeats a known value, whole or cut short.

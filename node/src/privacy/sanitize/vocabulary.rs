@@ -22,7 +22,7 @@ use super::{
 /// Words of a line in which a search may repeat its query.
 const ECHOES: &str = "query search searched searching result results match matches matching found keywords terms";
 /// Numbers that convert between units, such as the days of a year, and so say nothing about a case.
-const UNIT_FACTORS: [&str; 6] = ["100", "360", "365", "1000", "1024", "3600"];
+pub(super) const UNIT_FACTORS: [&str; 6] = ["100", "360", "365", "1000", "1024", "3600"];
 const MAX_ACRONYM_BYTES: usize = 6;
 
 /// A field and its value, in JSON or as a keyword argument.

@@ -180,3 +180,20 @@ fn only_owners_let_lessons_keep_a_corrections_words_and_the_cautious_one_wins_a_
     assert!(!bank.decisions().corrections.keeps_words());
     assert_eq!(canonical::encode(&rule.set(true)), [1, 6, 2, 1]);
 }
+
+#[test]
+fn only_an_owner_relaxes_redaction_and_any_later_declaration_ends_that() {
+    let mut bank = Bank::default();
+    bank.list_curators(&[SECOND]);
+    bank.decide(FOUNDER, CorrectionRule::default().set(true));
+    bank.decide(SECOND, Decision::IdentifiersOnly { declaration: 0 });
+    assert!(!bank.decisions().removes_only_identifiers());
+    for possible in [true, false, true] {
+        for decision in bank.decisions().customer_data.set_identifiers_only() {
+            bank.decide(FOUNDER, decision);
+        }
+        assert!(bank.decisions().removes_only_identifiers());
+        bank.decide(FOUNDER, bank.decisions().customer_data.set(possible));
+        assert!(!bank.decisions().removes_only_identifiers());
+    }
+}

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
-    Inquiry, KnownLesson, MASK, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable,
+    Inquiry, KnownLesson, MASK, MAX_TEXT_WORDS, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable,
     digest::{Voice, shortened},
 };
 use crate::{
@@ -18,13 +18,17 @@ use crate::{
     service::chat::Prompt,
 };
 
-/// Well above the 50 words that are asked for.
-pub(super) const MAX_TEXT_CHARS: usize = 600;
+/// Well above [`MAX_TEXT_WORDS`], even if many are the names of fields. Such a lesson still fits a briefing.
+pub(super) const MAX_TEXT_CHARS: usize = 1_400;
+/// The length of a quotation, and of a lesson's task.
+pub(super) const MAX_PASSAGE_CHARS: usize = 600;
 /// The letters and digits without which a quotation proves nothing.
 const MIN_QUOTE_CHARS: usize = 6;
 
 /// So many patterns of any allowed length fit a lesson.
 const MAX_PATHS: usize = 4;
+/// The operations beyond the limit that are counted as lost. Each costs a write.
+const MAX_COUNTED_EXCESS: usize = 16;
 
 /// The usable operations of an answer, and what is wrong with the others.
 #[derive(Debug, Default)]
@@ -33,6 +37,8 @@ pub(crate) struct Checked {
     /// Apart from the others, because it does not make up for operations that are all invalid.
     pub report: Option<Operation>,
     pub problems: Vec<String>,
+    /// An [`Operation::Invalid`] for each lesson that is lost.
+    lost: Vec<Operation>,
     /// Whether a refused operation rests on what is said only once: a decision, or a correction.
     pub loses_statement: bool,
 }
@@ -40,6 +46,17 @@ pub(crate) struct Checked {
 impl Checked {
     pub fn is_usable(&self) -> bool {
         self.problems.is_empty() || !self.operations.is_empty()
+    }
+
+    /// All that is to be committed.
+    pub fn into_operations(self) -> Vec<Operation> {
+        self.operations.into_iter().chain(self.report).chain(self.lost).collect()
+    }
+
+    fn lose(&mut self, operation: &Value) {
+        if operation["action"] != "confirm" {
+            self.lost.push(Operation::Invalid(operation.to_string()));
+        }
     }
 }
 
@@ -93,7 +110,10 @@ impl Reflection {
     pub(in crate::learning::induction) fn check(&self, answer: &str) -> Checked {
         let Answer { operations, lists } = match answer::read::<Answer>(answer, "operations") {
             Ok(answer) => answer,
-            Err(problem) => return Checked { problems: vec![problem], ..Checked::default() },
+            Err(problem) => {
+                let lost = vec![Operation::Invalid(answer.to_owned())];
+                return Checked { problems: vec![problem], lost, ..Checked::default() };
+            }
         };
         let sent = |text: &str| Prompt { system: String::new(), user: text.to_owned() }.outgoing().user;
         let corrections =
@@ -116,23 +136,29 @@ impl Reflection {
                 Ok(Operation::Confirm(_)) if self.digest.source.inquiry.is_some() => {}
                 Ok(operation) if checked.operations.iter().any(|earlier| overlap(earlier, &operation)) => {
                     checked.problems.push(format!("operation {number}: an earlier one is about the same lesson"));
+                    checked.lose(value);
                 }
                 Ok(operation) => checked.operations.push(operation),
                 Err(problem) => {
                     checked.problems.push(format!("operation {number}: {problem}"));
+                    checked.lose(value);
                     checked.loses_statement |= value["kind"] == "decision" || self.digest.source.correction.is_some();
                 }
             }
+        }
+        for value in operations.iter().skip(self.max_operations()).take(MAX_COUNTED_EXCESS) {
+            checked.lose(value);
         }
         checked
     }
 }
 
-/// The strings in one of an answer's lists. A model without a schema may give a single string instead.
-fn strings<'a>(lists: &'a BTreeMap<String, Value>, name: &str) -> Vec<&'a str> {
+/// The strings in one of an answer's lists. A model without a schema may give a single string, or numbers.
+fn strings(lists: &BTreeMap<String, Value>, name: &str) -> Vec<String> {
+    let text = |item: &Value| item.as_str().map(String::from).or(item.as_number().map(ToString::to_string));
     match lists.get(name) {
-        Some(Value::Array(items)) => items.iter().filter_map(Value::as_str).collect(),
-        Some(Value::String(item)) => vec![item.as_str()],
+        Some(Value::Array(items)) => items.iter().filter_map(text).collect(),
+        Some(Value::String(item)) => vec![item.clone()],
         _ => Vec::new(),
     }
 }
@@ -221,12 +247,13 @@ impl Checker<'_> {
         let written = Written::deserialize(value).map_err(|error| error.to_string())?;
         let text = masked_line(&written.text);
         if text.is_empty() || text.chars().count() > MAX_TEXT_CHARS {
-            return Err("the text must have 1 to 50 words".into());
+            return Err(format!("the text must have 1 to {MAX_TEXT_WORDS} words"));
         }
         self.check_authority(written.kind, voices)?;
         let old_text = old.map(|old| masked_line(&old.content));
         let sources: Vec<&str> = self.texts.iter().map(|(_, text)| text).chain(&old_text).map(String::as_str).collect();
-        let is_shown = |quote: &str| sources.iter().any(|source| occurs(quote, source));
+        let known = self.reflection.known.iter().map(|known| known.content.as_str());
+        let is_shown = |quote: &str| sources.iter().copied().chain(known.clone()).any(|source| occurs(quote, source));
         if let Some(invented) = quotations(&text).into_iter().find(|quote| !is_shown(quote)) {
             return Err(format!("`{invented}` does not occur in the conversation: quote only what it shows"));
         }
@@ -240,12 +267,12 @@ impl Checker<'_> {
         // A bad phrase is not worth a second call.
         let searched = [sources.as_slice(), &[text.as_str()]].concat().join("\n").to_lowercase();
         let mut when = written.when.unwrap_or_default();
-        when.retain(|phrase| searched.contains(&masked_line(phrase).to_lowercase()));
+        when.retain(|phrase| !phrase.contains(MASK) && searched.contains(&masked_line(phrase).to_lowercase()));
         Ok(Note {
             kind: written.kind,
             text,
             when: reflected_phrases(when),
-            task: shortened(&masked_line(&written.task.unwrap_or_default()), MAX_TEXT_CHARS),
+            task: shortened(&masked_line(&written.task.unwrap_or_default()), MAX_PASSAGE_CHARS),
             always: written.always.unwrap_or_default(),
             temporary: written.temporary.unwrap_or_default(),
             risky: written.risky.unwrap_or_default(),

@@ -73,6 +73,9 @@ pub(crate) struct Source {
     /// Filled in when the job starts.
     #[serde(skip)]
     pub task_wording: TaskWording,
+    /// Whether the model decides which rare words and numbers its lessons keep. Filled in when the job starts.
+    #[serde(skip)]
+    pub judges_words: bool,
 }
 
 /// How a lesson names the task that taught it, so that a similar task finds the lesson.
@@ -114,6 +117,7 @@ impl Source {
             replaces_induction: false,
             sampled_kinds: None,
             task_wording: TaskWording::Omitted,
+            judges_words: false,
         }
     }
 
@@ -249,6 +253,10 @@ pub(super) const DETAILS: [Detail; 6] = [
     Detail { user: 400, assistant: 120, call: 80, output: 0, error: 80 },
     Detail { user: 160, assistant: 0, call: 40, output: 0, error: 0 },
 ];
+
+/// Tried first for a graded pass. Its lessons are the choices in its answer, and the records that led to them.
+pub(super) const PASSED_DETAIL: Detail =
+    Detail { user: 6_000, assistant: 6_000, call: 2_000, output: 3_000, error: 3_000 };
 
 /// Tried first for a corrected run. The reason for the right answer is often in an output that showed no error.
 pub(super) fn corrected_details() -> [Detail; 7] {

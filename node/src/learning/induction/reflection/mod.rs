@@ -17,6 +17,8 @@ use crate::{api::ReportVerdict, privacy::sanitize::WordJudgement, scope::StatedS
 
 /// The most operations that one reflection may ask for.
 const MAX_OPERATIONS: usize = 3;
+/// The length of a lesson that a model is told. It has room for a rule with several parts.
+const MAX_TEXT_WORDS: usize = 120;
 
 /// What a lesson has where its model copied a placeholder of the conversation.
 pub(crate) const MASK: &str = "<redacted>";
@@ -72,13 +74,15 @@ pub(crate) enum Operation {
     Confirm(LessonId),
     Replace(LessonId, Note),
     Report(BTreeMap<LessonId, ReportVerdict>),
+    /// A lesson that the checks refused, as the model wrote it. It is only counted.
+    Invalid(String),
 }
 
 impl Operation {
     /// The existing lesson that it confirms or replaces.
     pub fn subject(&self) -> Option<LessonId> {
         match self {
-            Self::Add(_) | Self::Report(_) => None,
+            Self::Add(_) | Self::Report(_) | Self::Invalid(_) => None,
             Self::Confirm(id) | Self::Replace(id, _) => Some(*id),
         }
     }
@@ -99,7 +103,7 @@ pub(crate) struct Note {
     pub safety: bool,
     pub personal: bool,
     pub scope: StatedScope,
-    /// What the model says about the words of the run's correction.
+    /// What the model says about its words, and about those of the run's correction.
     pub judgement: WordJudgement,
 }
 

@@ -4,9 +4,9 @@ use folklore_protocol::Outcome;
 use serde_json::{Value, json};
 
 use super::{
-    Inquiry, REPORT_LISTS, Reflection, Replaceable, TaskWording, Transcript,
-    check::MAX_TEXT_CHARS,
-    digest::{DETAILS, corrected_details, shortened},
+    Inquiry, MAX_TEXT_WORDS, REPORT_LISTS, Reflection, Replaceable, TaskWording, Transcript,
+    check::{MAX_PASSAGE_CHARS, MAX_TEXT_CHARS},
+    digest::{DETAILS, PASSED_DETAIL, corrected_details, shortened},
 };
 use crate::{
     learning::induction::{obstacle::has_obstacle, render::quoted},
@@ -37,7 +37,7 @@ Reply with JSON: {"operations": [...]}, with at most 3 operations. An empty list
 - "id": the existing lesson, such as "L2"; "" for add.
 A confirmation needs nothing more. To add or replace, also give:
 - "kind": one of the four above.
-- "text": one fact in at most 50 words, complete without the conversation. Put commands in backticks as they were run, with <name> for a part that belongs to this task. A replacement keeps the old lesson's names and gives only what holds now.
+- "text": one fact or rule, complete without the conversation. Be brief: a fact takes a sentence or two, and a rule with several parts at most MAX_WORDS words. Put commands in backticks as they were run, with <name> for a part that belongs to this task. A replacement keeps the old lesson's names and gives only what holds now.
 - "when": up to 4 phrases of a few words that will appear word for word in a later error, command or request just when the lesson is needed, and rarely otherwise. Copy an error's phrase from its message. For a decision, name its subject as the user did. Use no file names or values of this task.
 - "always": true only if most tasks in the project need it.
 - "temporary": true if it holds only until somebody repairs something.
@@ -62,8 +62,10 @@ const RECOVERED: &str = "The agent met an obstacle and still passed. Quote the o
                          unless an existing lesson says so.\n";
 
 const PASSED: &str = "The grader accepted this work. Keep something only if the agent made a choice that the request \
-                      does not dictate, that another agent could well get wrong, and that no existing lesson has. \
-                      Quote the agent's own answer or call for it. Most such runs teach nothing new.\n";
+                      does not dictate, that another agent could well get wrong, and that no existing lesson has: a \
+                      formula, a tie-break, a source, or one of several similar labels. Keep all such choices for \
+                      one subject in one lesson. Quote the agent's own answer or call for it. Most runs on a subject \
+                      that has a lesson teach nothing new.\n";
 
 const FAILED: &str = "The grader did not accept this work, and gave no correction. Keep a lesson only if the record shows \
                       the cause, and quote what shows it. Do not guess, and do not advise the rejected answer.\n";
@@ -76,7 +78,7 @@ const CORRECTED: &str = r#"The correction comes from the team's grader or review
 - Say which cases it covers, and exactly what to do: the method, unit, scale, rounding or format, or the tools, their order and the conditions that decide. Check that the rule yields the correction, and claim no more than this case shows.
 - Leave out every name, id and amount of a customer. Keep the names of tools, fields and products, and the limits of a policy. Prefer the correction's words to the user's. Put only copied text in backticks. A fact about one person is no rule: leave it out, or mark it "personal".
 - Under "when", name the subject as another request of this kind would, in two or three words each, with its usual abbreviation or the tool that comes just before the mistake. Each phrase must occur in the conversation or in your text. Use none that requests on other subjects share. "always" is false unless the subject does not matter.
-- An agent may get only one lesson for a request, so keep all that one subject needs in one lesson, of up to 80 words. Confirm an existing lesson that has the rule. Replace one that the correction contradicts or refines, and keep what still holds of it. A lesson on another subject is not contradicted.
+- An agent may get only one lesson for a request, so keep all that one subject needs in one lesson. Confirm an existing lesson that has the rule. Replace one that the correction contradicts or refines, and keep what still holds of it. A lesson on another subject is not contradicted.
 If the correction shows only a slip, or no rule explains it, add nothing.
 "#;
 
@@ -92,7 +94,7 @@ const REVISION: &str = r#"These runs had the lesson marked (to revise), and the 
 "#;
 
 const FROM_VERDICTS: &str = r#"Write the lesson like this:
-- Commit to one cause. Say which cases it covers and exactly what to do, as a plain instruction. Do not call it a guess: its readers are told. End with what has already failed, and keep that from a lesson that you replace. Use up to 80 words.
+- Commit to one cause. Say which cases it covers and exactly what to do, as a plain instruction. Do not call it a guess: its readers are told. End with what has already failed, and keep that from a lesson that you replace.
 - Use the kind "strategy" or "pitfall", and quote the agent's own answer or call. Confirm nothing.
 - Leave out every name, id and amount of a customer. Put only copied text in backticks.
 - Under "when", name the subject as another request of this kind would, in two or three words each. Each phrase must occur in the conversation or in your text. Use none that requests on other subjects share.
@@ -112,6 +114,9 @@ const EARLIER: &str = "The lessons marked (before the correction) were written f
 const WORD_LISTS: &str = r#"Beside "operations", give two lists for redaction, copied from the correction. "names": every name or user name of a person or a customer in it, even one in lower case or one that is also a word. "terms": its rare or capitalised words that you use and that identify no person or customer, such as a drug, a product or jargon. Redaction may remove a rare word that is not under "terms".
 "#;
 
+const LESSON_WORD_LISTS: &str = r#"Beside "operations", give two lists for redaction. "names": every name or user name of a person or a customer that the correction or your lessons have, even one in lower case or one that is also a word. "terms": everything in your lessons and their phrases that could be mistaken for a customer's data, but identifies no person or customer: jargon and other rare words, capitalised names of things, codes, and numbers such as a policy's limit. Be generous: a lesson waits for a person if it has such a word that is not under "terms". The id of a record never passes, not even as an example.
+"#;
+
 const REPORT: &str = "The agent was given the lessons marked (given). Beside \"operations\", list their ids under \
                       \"helped\" if the agent followed or needed one, \"irrelevant\" if it had nothing to do with \
                       this work, or \"wrong\" if the conversation shows it to be wrong or outdated. A warning that \
@@ -125,6 +130,8 @@ impl Reflection {
         let mut details: Vec<_> = DETAILS.into_iter().enumerate().collect();
         if self.needs_details() {
             details.splice(0..0, corrected_details().map(|detail| (0, detail)));
+        } else if self.digest.source.learns_from_grade() {
+            details.insert(0, (0, PASSED_DETAIL));
         }
         for (level, detail) in details {
             // The context is shortened only once the conversation has lost its outputs.
@@ -147,7 +154,7 @@ impl Reflection {
         if self.asks_for_report() {
             lists.extend(REPORT_LISTS.map(|(list, _)| list));
         }
-        if self.digest.source.correction.is_some() {
+        if self.word_lists().is_some() {
             lists.extend(["names", "terms"]);
         }
         let mut required = vec!["operations"];
@@ -173,7 +180,7 @@ impl Reflection {
     }
 
     fn rules(&self) -> String {
-        let mut text = RULES.to_owned();
+        let mut text = RULES.replace("MAX_WORDS", &MAX_TEXT_WORDS.to_string());
         if self.has_places() {
             text += PLACE_FIELDS;
         }
@@ -211,6 +218,12 @@ impl Reflection {
             text += "\n";
         }
         text
+    }
+
+    /// The request for the lists `names` and `terms`, if redaction reads them.
+    fn word_lists(&self) -> Option<&'static str> {
+        let source = &self.digest.source;
+        if source.judges_words { Some(LESSON_WORD_LISTS) } else { source.correction.as_ref().map(|_| WORD_LISTS) }
     }
 
     fn asks_for_report(&self) -> bool {
@@ -299,9 +312,7 @@ impl Reflection {
         if !source.earlier_lessons().is_empty() {
             text += EARLIER;
         }
-        if source.correction.is_some() {
-            text += WORD_LISTS;
-        }
+        text.extend(self.word_lists());
         if self.asks_for_report() {
             text += REPORT;
         }
@@ -323,10 +334,10 @@ fn with_limits(portable: Value, max_operations: usize) -> Schemas {
     let operations = &mut constrained["properties"]["operations"];
     operations["maxItems"] = json!(max_operations);
     let fields = &mut operations["items"]["properties"];
-    fields["quote"]["maxLength"] = json!(MAX_TEXT_CHARS);
+    fields["quote"]["maxLength"] = json!(MAX_PASSAGE_CHARS);
     fields["text"]["maxLength"] = json!(MAX_TEXT_CHARS);
     if let Some(task) = fields.get_mut("task") {
-        task["maxLength"] = json!(MAX_TEXT_CHARS);
+        task["maxLength"] = json!(MAX_PASSAGE_CHARS);
     }
     fields["when"]["maxItems"] = json!(MAX_REFLECTED_PHRASES);
     Schemas { constrained, portable }

@@ -122,12 +122,14 @@ impl ModelCalls<'_> {
             if !checked.problems.is_empty() {
                 tracing::warn!(invalid = checked.problems.len(), "leaving out invalid operations about a routine run");
             }
-            checked.operations.extend(checked.report);
-            return Ok(checked.operations);
+            return Ok(checked.into_operations());
         }
         let damaged = or_none(host.damaged_notes(reflection.digest.clone(), checked.operations.clone()).await);
         if !checked.is_usable() || checked.loses_statement || !damaged.is_empty() {
-            let objection = prompt::objections(&checked.problems, &damaged);
+            let mut objection = prompt::objections(&checked.problems, &damaged);
+            if reflection.digest.source.judges_words && !damaged.is_empty() {
+                objection += prompt::CLEAR_TERMS;
+            }
             let second = self.ask_fitted(fit, &[Reply { answered: &first, objection: &objection }]).await;
             match second.map(|answer| reflection.check(&answer)) {
                 Ok(second) if second.operations.len() >= checked.operations.len() => checked = second,
@@ -145,8 +147,7 @@ impl ModelCalls<'_> {
                 "leaving out operations that the conversation does not support"
             );
         }
-        checked.operations.extend(checked.report);
-        Ok(checked.operations)
+        Ok(checked.into_operations())
     }
 
     async fn ask(&self, ask: Ask, runs: &[&Run], replies: &[Reply<'_>]) -> Result<String, ModelError> {

@@ -2,15 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{
-    Side,
-    fields::{CONTACTS, Field, FieldKind, IDS},
-    identities::Identities,
-    sentence::{Case, PERSONS, Sentence, Word, tokens},
-};
+use super::{Side, identities::Identities};
 use crate::privacy::sanitize::{
     amounts::Amounts,
+    fields::{CONTACTS, Field, FieldKind, IDS},
     labels::layout,
+    sentence::{Case, PERSONS, Sentence, Word, tokens},
     text::{head, tail},
     words::{among, is_digits, is_function_word, pieces},
 };
@@ -78,7 +75,7 @@ impl RunCodes {
         if self.ids.contains(&code) || identities.suspects(word.text) || !is_written_as_code(sentence, at) {
             return false;
         }
-        let digits = word.text.chars().filter(|c| c.is_numeric()).count();
+        let digits = digits_of(word);
         let noun = nouns_before(sentence, at).first().copied().unwrap_or_default();
         let is_amount = is_amount(word);
         if !is_amount && (among(noun, KINDS) || self.errors.contains(&code)) {
@@ -103,7 +100,35 @@ impl RunCodes {
     }
 }
 
-fn is_amount(word: &Word) -> bool {
+/// Whether a sentence gives a token as the id of a record, as in "order W2378". "Order 3 more" has a count.
+pub(in crate::privacy::sanitize) fn is_record_id(sentence: &Sentence, at: usize) -> bool {
+    let word = &sentence.words[at];
+    let is_in_prose = [" ", " #", ": ", ". ", " `"].contains(&word.gap);
+    is_in_prose && word.text.len() > MAX_TERM_DIGITS && names_record(&nouns_before(sentence, at))
+}
+
+/// Whether a sentence or a field calls a token a code, as in "error 404".
+pub(in crate::privacy::sanitize) fn is_named_code(sentence: &Sentence, at: usize) -> bool {
+    let word = &sentence.words[at];
+    let nouns = nouns_before(sentence, at);
+    let is_named = nouns.first().is_some_and(|noun| among(noun, KINDS)) && !names_record(&nouns);
+    is_named && digits_of(word) <= MAX_NAMED_CODE_DIGITS && !is_amount(word)
+}
+
+/// Whether a token has the form of `GL-4010`, which is too short to number all customers.
+pub(in crate::privacy::sanitize) fn is_teams_code(sentence: &Sentence, at: usize) -> bool {
+    let word = &sentence.words[at];
+    word.text.starts_with(char::is_uppercase)
+        && digits_of(word) <= MAX_CODE_DIGITS
+        && is_written_as_code(sentence, at)
+        && !is_about_one_person(sentence, at, &Identities::default())
+}
+
+fn digits_of(word: &Word) -> usize {
+    word.text.chars().filter(|c| c.is_numeric()).count()
+}
+
+pub(in crate::privacy::sanitize) fn is_amount(word: &Word) -> bool {
     const CURRENCY_BYTES: usize = 12;
     let passage = format!("{}{}{}", tail(word.gap, CURRENCY_BYTES), word.text, head(word.rest, CURRENCY_BYTES));
     word.text.split(',').any(|group| Amounts::occur_with(&passage, group))

@@ -2,12 +2,10 @@
 
 use std::{collections::BTreeSet, ops::Range};
 
-use super::{
+use crate::privacy::sanitize::{
     fields::{Field, FieldKind},
     lexicon::{Lexicon, WordClass},
     sentence::{Article, Case, MAX_NAME_WORDS, PERSONS, Sentence, TITLES, Word},
-};
-use crate::privacy::sanitize::{
     word_ranges::{identifier_around, word_ranges},
     words::{is_digits, is_function_word, is_listed, pieces, segments},
 };
@@ -172,6 +170,15 @@ fn name_around(sentence: &Sentence, at: usize) -> Range<usize> {
     sentence.run_around(at, |position, word| {
         let is_near = sentence.is_english || position == at + 1;
         is_near && word.case == case && word.class != WordClass::Common
+    })
+}
+
+/// The name or the address at `at`, if its sentence gives it as a person's.
+pub(in crate::privacy::sanitize) fn given_name(sentence: &Sentence, at: usize) -> Option<Range<usize>> {
+    let word = &sentence.words[at];
+    introduced_full_name(sentence, at).or_else(|| {
+        let is_word = word.case != Case::Code && !word.opens_noun_phrase && !is_function_word(word.text);
+        if is_word { stated_name(sentence, at).or_else(|| address(sentence, at)) } else { None }
     })
 }
 

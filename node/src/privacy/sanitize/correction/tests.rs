@@ -11,20 +11,20 @@ use crate::privacy::sanitize::{
 };
 
 #[derive(Clone, Copy)]
-struct Case<'a> {
-    strictness: Strictness,
-    caller: Caller,
-    prompt: &'a str,
-    task: &'a str,
+pub(in crate::privacy::sanitize) struct Case<'a> {
+    pub strictness: Strictness,
+    pub caller: Caller,
+    pub prompt: &'a str,
+    pub task: &'a str,
     /// The result of the run's only call. Empty for a run without tools.
-    record: &'a str,
-    correction: &'a str,
+    pub record: &'a str,
+    pub correction: &'a str,
     /// The lists in the writer's answer.
-    names: &'a [&'a str],
-    terms: &'a [&'a str],
+    pub names: &'a [&'a str],
+    pub terms: &'a [&'a str],
 }
 
-const NEW_BANK: Case = Case {
+pub(in crate::privacy::sanitize) const NEW_BANK: Case = Case {
     strictness: Strictness::CorrectionWords,
     caller: Caller::Customer,
     prompt: "Help.",
@@ -36,7 +36,7 @@ const NEW_BANK: Case = Case {
 };
 
 impl Case<'_> {
-    fn stored(&self, content: &str) -> LessonDraft {
+    pub fn stored(&self, content: &str) -> LessonDraft {
         let mut operator = Operator::default();
         operator.note(&OperatorText::new(self.prompt, std::iter::empty()).unwrap());
         let [task, correction] = [self.task, self.correction].map(|text| {
@@ -53,7 +53,7 @@ impl Case<'_> {
         supplied.set_judgement(WordJudgement::new(self.names, self.terms));
         supplied.set_strictness(self.strictness);
         supplied.set_operator(Arc::new(operator));
-        supplied.keep_vocabulary();
+        supplied.keep_vocabulary(content);
         let draft = LessonDraft {
             kind: LessonKind::Strategy,
             title: String::new(),
@@ -73,7 +73,7 @@ impl Case<'_> {
     }
 
     /// Asserts that a copy has none of the `private` words, on the gateway's route and on a program's.
-    fn assert_loses(self, private: &str) {
+    pub fn assert_loses(self, private: &str) {
         for caller in [Caller::Customer, Caller::Program] {
             let stored = Self { caller, ..self }.copy();
             assert!(
@@ -188,7 +188,7 @@ const PLACES: [&str; 10] = [
 ];
 
 /// Asserts that a name goes from each of the places, as it is given and in lower case.
-fn assert_name_goes(case: Case, name: &str) {
+pub(in crate::privacy::sanitize) fn assert_name_goes(case: Case, name: &str) {
     for place in PLACES {
         for name in [name, &name.to_lowercase()] {
             Case { correction: &place.replace("NAME", name), ..case }.assert_loses(name);

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{
-    MAX_ACRONYM_BYTES, Side,
+use super::{MAX_ACRONYM_BYTES, Side, stem};
+use crate::privacy::sanitize::{
     sentence::{Article, Case, Sentence},
-    stem,
+    words::{is_function_word, segments},
 };
-use crate::privacy::sanitize::words::{is_function_word, segments};
 
 /// All are stems.
 #[derive(Default)]
@@ -54,7 +53,7 @@ impl Usage {
 }
 
 /// Whether a word stands where no name can: as a noun with its article, a verb, a unit or a function.
-fn excludes_name(sentence: &Sentence, at: usize) -> bool {
+pub(in crate::privacy::sanitize) fn excludes_name(sentence: &Sentence, at: usize) -> bool {
     let word = &sentence.words[at];
     let follows_number = word.gap == " " && sentence.previous(at).is_some_and(|previous| previous.case == Case::Code);
     let is_unit = follows_number && word.text.len() <= MAX_ACRONYM_BYTES;

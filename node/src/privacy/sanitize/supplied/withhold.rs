@@ -3,7 +3,7 @@
 use folklore_fixes::{
     causes_in,
     lesson_text::{FixAdvice, FixCondition},
-    tags::{ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, Tags},
+    tags::{ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, TRIGGERS, Tags},
 };
 use folklore_protocol::{
     Evidence, LessonDraft,
@@ -14,6 +14,7 @@ use folklore_protocol::{
         MAX_TITLE_BYTES,
     },
 };
+use folklore_store::phrases::{add_phrase, condition, phrases};
 
 use super::Supplied;
 use crate::privacy::personal::SCOPE_PREFIX;
@@ -21,11 +22,14 @@ use crate::privacy::sanitize::{
     audit::{TRACKED_TAG, private_values_of},
     marker::{self, Fingerprint},
     names::mentions_credential,
-    reference, render,
+    placeholder, reference, render,
     scan::{Syntax, is_labelled_id, scan},
     shape::Shape,
     span::{Reason, Span, disjoint, is_within},
 };
+
+/// So many words in a row identify a message.
+const MIN_MESSAGE_WORDS: usize = 5;
 
 /// What a lesson has lost.
 #[derive(Debug, Default)]
@@ -53,10 +57,18 @@ impl Supplied {
             all.forget(value);
         }
         let mut withheld = Withheld::default();
+        let title = draft.title.clone();
         for (text, limit) in texts(draft) {
             let mut own = self.private_spans(text, &ids, is_wary);
             own.retain(|span| span.reason != Reason::Credential || !is_one_of(&words, span, text));
             all.replace(text, own, limit, &mut withheld);
+        }
+        if self.context.caller.has_caller {
+            drop_damaged_phrases(draft);
+        }
+        // A title that only repeats the content lacks the context that let the content keep a word.
+        if self.allows_no_holes() && draft.content.contains(title.trim_end_matches('…')) {
+            draft.title = title;
         }
         withheld.count += all.withhold_from_label(&mut draft.domain, MAX_DOMAIN_BYTES);
         withheld.count += all.withhold_from_label(&mut evidence.judged_by, claim::MAX_NAME_BYTES);
@@ -74,7 +86,8 @@ impl Supplied {
         }
         let is_kept = |value: &String| texts(draft).iter().any(|(text, _)| text.contains(value));
         let keeps_tracked = self.context.tracked.iter().filter(|value| looks_generated(value)).any(is_kept);
-        let is_relaxed = !self.context.strictness.removes_customer_data() || !words.is_empty();
+        let is_relaxed =
+            !self.context.strictness.removes_customer_data() || self.allows_no_holes() || !words.is_empty();
         let keeps_allowed = is_relaxed && !private_values_of(draft, true).is_empty();
         if (keeps_tracked || keeps_allowed) && draft.tags.len() < MAX_TAGS && !draft.tags.has(TRACKED_TAG) {
             draft.tags.push(TRACKED_TAG.into());
@@ -143,6 +156,8 @@ impl Supplied {
         let corrected = vocabulary.correction.find(text);
         let own = own.into_iter().map(|span| (span.reason, span));
         let repeated = self.repetitions(text).into_iter().map(|span| (self.reason_of(span.value(text)), span));
+        let repeated =
+            repeated.filter(|(reason, span)| *reason != Reason::Unfamiliar || !self.is_cleared(span.value(text)));
         let mut credentials = Vec::new();
         let mut spans = Vec::new();
         for (reason, span) in own.chain(repeated) {
@@ -162,7 +177,10 @@ impl Supplied {
             spans.extend(identities.map(|range| Span::new(range, "", Reason::Unfamiliar)));
         }
         let operator = &self.context.caller.operator;
-        let spans: Vec<_> = disjoint(spans).into_iter().flat_map(|span| operator.with_references(text, span)).collect();
+        let mut spans = disjoint(spans);
+        if !self.allows_no_holes() {
+            spans = spans.into_iter().flat_map(|span| operator.with_references(text, span)).collect();
+        }
         let is_word = |span: &&Span| {
             !reference::is_kind(&span.name) && !credentials.iter().any(|it| span.range.contains(&it.start))
         };
@@ -198,6 +216,27 @@ fn texts(draft: &mut LessonDraft) -> [(&mut String, usize); 5] {
         (not_when, MAX_CONDITION_BYTES),
         (task, MAX_TASK_BYTES),
     ]
+}
+
+/// What is left of such a phrase would bring its lesson to unrelated requests. The exception is the fixed part of a
+/// message that names its customer, which becomes a phrase of its own.
+fn drop_damaged_phrases(draft: &mut LessonDraft) {
+    let (damaged, whole): (Vec<_>, Vec<_>) =
+        phrases(draft).map(String::from).partition(|it| placeholder::occurs_in(it));
+    if damaged.is_empty() {
+        return;
+    }
+    draft.applies_when = condition(draft);
+    draft.tags.retain(|tag| tag != TRIGGERS);
+    for phrase in &whole {
+        add_phrase(draft, phrase);
+    }
+    for phrase in &damaged {
+        let parts = placeholder::replace_all(phrase, "\n");
+        if let Some(message) = parts.lines().find(|part| part.split_whitespace().count() >= MIN_MESSAGE_WORDS) {
+            add_phrase(draft, message.trim());
+        }
+    }
 }
 
 /// Whether a span of `text` is one of `words`, whole or cut short.

@@ -59,6 +59,18 @@ pub(super) fn has_english_form(word: &str) -> bool {
     word.is_ascii() && (has_frequent_root(word) || ends_like_frequent_words(word))
 }
 
+/// Whether a word in lower case is frequent, or is formed from frequent words.
+pub(super) fn is_everyday_word(word: &str, class: WordClass) -> bool {
+    let is_formed = || !is_headword(word) && (has_english_form(word) || is_compound(word));
+    class == WordClass::Common || class == WordClass::Unknown && is_formed()
+}
+
+/// As "shortlist" is. Many surnames join two frequent words too, so both halves must be in the project's short list.
+fn is_compound(word: &str) -> bool {
+    let mut halves = (MIN_ROOT_BYTES..word.len()).filter_map(|at| word.split_at_checked(at));
+    halves.any(|(head, tail)| tail.len() >= MIN_ROOT_BYTES && is_headword(head) && is_listed(tail))
+}
+
 /// As "rebook" and "refundable" have.
 fn has_frequent_root(word: &str) -> bool {
     let is_frequent = |root: String| root.len() >= MIN_ROOT_BYTES && classify(&root) == WordClass::Common;

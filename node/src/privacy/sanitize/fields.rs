@@ -27,7 +27,7 @@ pub(super) enum FieldKind {
 }
 
 impl FieldKind {
-    fn of(key: &str) -> Option<Self> {
+    pub fn of(key: &str) -> Option<Self> {
         let words: Vec<String> = pieces(key).filter(|piece| !is_digits(piece)).map(str::to_lowercase).collect();
         let (last, qualifiers) = words.split_last()?;
         let ends_in = |list: &str| among(last, list) || among(last.trim_end_matches('s'), list);
@@ -37,7 +37,7 @@ impl FieldKind {
             Some(if is_persons { Self::Person } else { Self::Name })
         } else if ends_in(CONTACTS) || is_qualified(CONTACTS) && ends_in("number code line") {
             Some(Self::Contact)
-        } else if ends_in(PERSONS) || ends_in("login handle") || ends_in(IDS) && is_qualified(PERSONS) {
+        } else if ends_in(PERSONS) || ends_in("login handle contact") || ends_in(IDS) && is_qualified(PERSONS) {
             Some(Self::Person)
         } else if ends_in(IDS) {
             Some(Self::Id)
@@ -48,6 +48,7 @@ impl FieldKind {
 }
 
 pub(super) struct Field<'t> {
+    pub key: &'t str,
     pub kind: FieldKind,
     pub value: &'t str,
 }
@@ -73,7 +74,7 @@ pub(super) fn identifying(text: &str) -> Vec<Field<'_>> {
                 kind = FieldKind::Person;
             }
         }
-        fields.push(Field { kind, value });
+        fields.push(Field { key: key.as_str(), kind, value });
     }
     fields
 }

@@ -1,0 +1,264 @@
+//! The rule of a new fleet: a lesson loses what identifies its case, and keeps all other words.
+//!
+//! Each word of a lesson is judged in three steps:
+//!
+//! 1. A name, an id or a contact detail goes, whatever the lesson's writer says.
+//! 2. Any other rare word, proper name or number of the run goes, unless the writer has [cleared](WordJudgement) it.
+//! 3. Everything else stays.
+//!
+//! [`run_words`] collects what the run shows about its words. Secrets are found by [`mod@super::scan`], as in any bank.
+
+mod records;
+mod run_words;
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
+
+use self::run_words::{RunWords, key_of, significant_digits};
+use super::{
+    correction::{excludes_name, is_amount, is_record_id},
+    judgement::WordJudgement,
+    lexicon::{Lexicon, WordClass, is_everyday_word},
+    operator::Operator,
+    placeholder,
+    sentence::{Case, Sentence, sentences, tokens},
+    sources::Sources,
+    span::is_within,
+    text::range_in,
+    vocabulary::UNIT_FACTORS,
+    word_ranges::word_ranges,
+    words::{is_digits, is_english_function_word, pieces, segments},
+};
+
+/// A shorter number occurs in a lesson and in its run by chance.
+const MIN_DIGITS: usize = 3;
+/// A number with fewer significant digits equals one of a run's ids by chance.
+const MIN_ID_DIGITS: usize = 4;
+/// The digits of a phone number with its area code.
+const MIN_PHONE_DIGITS: usize = 9;
+/// A longer word in capitals may be a name or a booking's reference.
+const MAX_ACRONYM_BYTES: usize = 4;
+/// A run with more words in its names has listed many records. A lesson shares everyday words with those by chance.
+const MAX_NAME_WORDS_OF_ONE_CASE: usize = 24;
+
+#[derive(Debug, Clone)]
+pub(super) struct Identifiers {
+    run: RunWords,
+    judgement: WordJudgement,
+    /// False for an agent, which may know more of its conversation than the steps that were kept.
+    has_writers_input: bool,
+}
+
+/// A word of a lesson, or one part of a joined word such as `late_fee`.
+#[derive(Clone, Copy)]
+struct Part<'s, 't> {
+    sentence: &'s Sentence<'t>,
+    /// The position of its word in the sentence.
+    at: usize,
+    text: &'t str,
+    class: WordClass,
+}
+
+impl Part<'_, '_> {
+    /// Whether it has a capital that the start of its sentence does not explain.
+    fn is_written_as_name(&self) -> bool {
+        let word = &self.sentence.words[self.at];
+        match word.case {
+            Case::Capitalised if self.at > 0 => self.text.starts_with(char::is_uppercase),
+            Case::Capitalised => self.sentence.starts_with_singular_subject() && !word.rest.starts_with([':', ',']),
+            _ => false,
+        }
+    }
+
+    /// Whether it stands as a verb, as a noun with its article, or inside the name of a field.
+    fn is_used_as_word(&self) -> bool {
+        self.sentence.words[self.at].case == Case::Joined || excludes_name(self.sentence, self.at)
+    }
+
+    /// The capitalised words that it stands among, as a [key](key_of), and their number.
+    fn phrase(&self) -> (String, usize) {
+        let words = &self.sentence.words[self.sentence.capitalised_around(self.at)];
+        (words.iter().map(|word| key_of(word.text)).collect(), words.len())
+    }
+}
+
+impl Identifiers {
+    /// `lesson` has all texts that will be judged.
+    pub fn of(sources: &Sources, operator: &Operator, lesson: &str, has_writers_input: bool) -> Self {
+        Self { run: RunWords::of(sources, operator, lesson), judgement: sources.judgement.clone(), has_writers_input }
+    }
+
+    /// The places where a lesson's text identifies its case, or may.
+    pub fn find(&self, text: &str) -> Vec<Range<usize>> {
+        let mut lexicon = Lexicon::default();
+        let mut found = self.full_names_in(text);
+        for sentence in &sentences(text, &mut lexicon) {
+            for (at, word) in sentence.words.iter().enumerate() {
+                let words = pieces(word.text).filter(|piece| !is_digits(piece));
+                // A function word of another language, such as "della", is rare in an English sentence.
+                let mut class = |piece: &str| if piece == word.text { word.class } else { lexicon.class(piece) };
+                let parts: Vec<Part> = words.map(|text| Part { sentence, at, text, class: class(text) }).collect();
+                let identifies = self.is_id(sentence, at) || parts.iter().any(|part| self.is_name(part));
+                if identifies || self.is_doubtful(sentence, at, &parts) {
+                    found.push(range_in(text, word.text));
+                }
+            }
+        }
+        let placeholders = placeholder::ranges(text);
+        found.retain(|range| !is_within(range, &placeholders));
+        found
+    }
+
+    /// Whether a lesson keeps a value that is merely unfamiliar, as far as its words pass [`Self::find`].
+    ///
+    /// A value that a run offers in prose may be a password, even if it is made of everyday words.
+    pub fn keeps_unfamiliar(&self, value: &str) -> bool {
+        tokens(value).all(|token| {
+            let key = key_of(token);
+            !self.may_be_copied(&key) || self.run.is_applications(&key) || self.judgement.clears(token)
+        })
+    }
+
+    fn may_be_copied(&self, key: &str) -> bool {
+        self.run.said.contains(key) || !self.has_writers_input && !self.run.known.contains(key)
+    }
+
+    /// Adjacent words that stand together in a name, however they are joined.
+    fn full_names_in(&self, text: &str) -> Vec<Range<usize>> {
+        let words: Vec<&str> = word_ranges(text).flat_map(|word| pieces(&text[word])).collect();
+        let mut found = Vec::new();
+        for pair in words.windows(2) {
+            let range = range_in(text, pair[0]).start..range_in(text, pair[1]).end;
+            let is_adjacent = range.len() <= pair[0].len() + pair[1].len() + 1;
+            // A team called Customer Success does not take those words from a lesson.
+            let is_everyday_phrase = pair.iter().all(|word| self.run.lower_case.contains(*word));
+            if is_adjacent && !is_everyday_phrase && self.run.name_pairs.contains(&key_of(&text[range.clone()])) {
+                found.push(range);
+            }
+        }
+        found
+    }
+
+    /// Whether a word is an id or a contact's number, or has one in it.
+    fn is_id(&self, sentence: &Sentence, at: usize) -> bool {
+        let is_known_id = |key: String| {
+            let is_distinct =
+                !is_digits(&key) || significant_digits(&key) >= MIN_ID_DIGITS || is_record_id(sentence, at);
+            is_distinct && self.run.ids.contains(&key)
+        };
+        let parts: Vec<&str> = segments(sentence.words[at].text).collect();
+        let mut runs = (1..=parts.len()).flat_map(|length| parts.windows(length));
+        runs.any(|run| is_known_id(key_of(&run.concat()))) || self.is_in_phone_number(sentence, at)
+    }
+
+    /// Whether a word is among the groups of a long number that the run has.
+    fn is_in_phone_number(&self, sentence: &Sentence, at: usize) -> bool {
+        let is_group = |text: &str| text.split('-').all(is_digits) && self.may_be_copied(&key_of(text));
+        if !is_group(sentence.words[at].text) {
+            return false;
+        }
+        let groups = &sentence.words[sentence.run_around(at, |_, word| is_group(word.text))];
+        let digits: String = groups.iter().map(|word| key_of(word.text)).collect();
+        let area_code = if groups[0].gap.starts_with(')') { MIN_DIGITS } else { 0 };
+        significant_digits(&digits) + area_code >= MIN_PHONE_DIGITS
+    }
+
+    /// Whether the run or the writer gives a word as a name, and the lesson does not use it in an everyday sense.
+    fn is_name(&self, part: &Part) -> bool {
+        let lower = part.text.to_lowercase();
+        if !self.run.names.contains(&lower) {
+            return false;
+        }
+        if part.class == WordClass::Name || !is_everyday_word(&lower, part.class) && !self.run.nouns.contains(&lower) {
+            return true;
+        }
+        if part.is_written_as_name() {
+            // The bank of Anna Green may offer a Green Account.
+            let (phrase, words) = part.phrase();
+            return words == 1 || !self.run.phrases.contains(&phrase);
+        }
+        let is_everyday = part.is_used_as_word() || is_english_function_word(&lower);
+        let is_chance = self.run.names.len() > MAX_NAME_WORDS_OF_ONE_CASE && !self.run.corrected.contains(&lower);
+        !is_everyday && !is_chance && !self.run.lower_case.contains(&lower)
+    }
+
+    /// Whether a word needs the writer's clearance, and lacks it.
+    fn is_doubtful(&self, sentence: &Sentence, at: usize, parts: &[Part]) -> bool {
+        let word = &sentence.words[at];
+        if self.judgement.clears(word.text) || self.run.offered.contains(&key_of(word.text)) {
+            return false;
+        }
+        if word.text.contains(|c: char| c.is_alphabetic() && !c.is_lowercase() && !c.is_uppercase()) {
+            return self.run.shares_caseless_text(&self.judgement.without_terms(word.text));
+        }
+        let mut numbers = word.text.split('/').chain(word.text.split(['/', '-', '_'])).chain([word.text]);
+        if numbers.any(|number| self.is_doubtful_number(number, is_amount(word))) {
+            return true;
+        }
+        if is_written_as_reference(sentence, at) && self.may_be_copied(&key_of(word.text)) {
+            return true;
+        }
+        let is_field = word.text.contains('_') && self.run.quoted.contains(&key_of(word.text));
+        let common = parts.iter().filter(|part| part.class == WordClass::Common).count();
+        let mut open = parts.iter().filter(|part| !self.judgement.clears(part.text));
+        if is_field {
+            // A user name is joined as a field or a choice is, but has few everyday words.
+            2 * common <= parts.len() && open.any(|part| part.class != WordClass::Common && self.is_proper_name(part))
+        } else {
+            open.any(|part| self.is_doubtful_word(part))
+        }
+    }
+
+    fn is_doubtful_number(&self, number: &str, is_amount: bool) -> bool {
+        let key = key_of(number);
+        let digits = key.trim_start_matches('0').chars().filter(|c| c.is_numeric()).count();
+        let is_telling = digits >= MIN_DIGITS && !UNIT_FACTORS.contains(&key.as_str()) || is_amount && digits > 0;
+        is_telling && self.may_be_copied(&key) && !self.run.offered.contains(&key) && !self.judgement.clears(number)
+    }
+
+    fn is_proper_name(&self, part: &Part) -> bool {
+        part.class == WordClass::Name || self.run.proper_names.contains(&part.text.to_lowercase())
+    }
+
+    fn is_doubtful_word(&self, part: &Part) -> bool {
+        let Self { run, .. } = self;
+        let lower = part.text.to_lowercase();
+        if run.offered.contains(&lower) {
+            return false;
+        }
+        if run.suspects.contains(&lower) && !run.lower_case.contains(&lower) {
+            return true;
+        }
+        if part.class == WordClass::Common {
+            let (phrase, words) = part.phrase();
+            let is_everyday = words == 1 && run.lower_case.contains(&lower) || is_english_function_word(&lower);
+            return part.is_written_as_name()
+                && self.is_proper_name(part)
+                && !is_everyday
+                && !run.offered.contains(&phrase);
+        }
+        if !run.said.contains(&lower) {
+            return part.is_written_as_name() && self.may_be_copied(&lower);
+        }
+        if self.is_proper_name(part) && !run.nouns.contains(&lower) {
+            return true;
+        }
+        let is_acronym = part.text.len() <= MAX_ACRONYM_BYTES && !part.text.contains(char::is_lowercase);
+        // In another language, nearly every word is rare.
+        let is_everyday = !part.sentence.is_english || is_everyday_word(&lower, part.class);
+        !(is_acronym || is_everyday || run.nouns.contains(&lower) || run.known.contains(&lower))
+    }
+}
+
+/// Whether a word mixes capitals and digits as a booking's reference does, or as one group of a postcode or a plate.
+fn is_written_as_reference(sentence: &Sentence, at: usize) -> bool {
+    let word = &sentence.words[at];
+    let is_group =
+        |text: &str| text.contains(char::is_uppercase) && text.chars().all(|c| c.is_uppercase() || c.is_numeric());
+    if word.case != Case::Code || !is_group(word.text) || word.text.len() < MIN_DIGITS {
+        return false;
+    }
+    let is_mixed = word.text.len() > MAX_ACRONYM_BYTES && pieces(word.text).count() > 2;
+    is_mixed || sentence.run_around(at, |_, other| other.text.len() > 1 && is_group(other.text)).len() > 1
+}

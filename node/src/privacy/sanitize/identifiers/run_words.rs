@@ -1,0 +1,391 @@
+//! What a run shows about its words: which of them are names and ids, and which belong to the application.
+
+use std::{
+    collections::{BTreeSet, HashSet},
+    ops::Range,
+};
+
+use folklore_store::run::Step;
+
+use super::{MAX_ACRONYM_BYTES, records};
+use crate::privacy::sanitize::{
+    caller::is_shell_command,
+    correction::{excludes_name, given_name, is_named_code, is_record_id, is_stated_secret, is_teams_code, plain},
+    fields::{Field, FieldKind},
+    labels::layout,
+    lexicon::{Lexicon, WordClass, is_everyday_word},
+    operator::Operator,
+    sentence::{Case, Sentence, Word, sentences, tokens},
+    sources::Sources,
+    span::is_within,
+    text::range_in,
+    word_ranges::word_ranges,
+    words::{is_digits, is_english_function_word, pieces, segments},
+};
+
+/// The sentences of system prompts that are read for each word of a lesson.
+const PROMPT_SENTENCES_PER_WORD: usize = 4;
+/// A shorter group of an id's digits may be a year or a count.
+const MIN_ID_GROUP_DIGITS: usize = 5;
+
+/// Who wrote a text.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Side {
+    /// A user, a tool or a system prompt.
+    Customer,
+    Grader,
+    /// The agent, or a program in its shell. Their words in lower case are their own.
+    Program,
+}
+
+/// Each set holds [keys](key_of).
+#[derive(Debug, Default, Clone)]
+pub(super) struct RunWords {
+    /// The words of people's and customers' names, and of addresses.
+    pub names: HashSet<String>,
+    /// The adjacent words of those.
+    pub name_pairs: HashSet<String>,
+    /// Ids, the numbers of contact details, and the words that a correction gives as input to a login.
+    pub ids: HashSet<String>,
+    /// All words and numbers that may be a customer's.
+    pub said: HashSet<String>,
+    /// The words that are written as the name of a person or a thing.
+    pub proper_names: HashSet<String>,
+    /// The runs of several capitalised words.
+    pub phrases: HashSet<String>,
+    /// The words of a correction's sentences.
+    pub corrected: HashSet<String>,
+    /// The words in lower case that stand where a customer's name would.
+    pub suspects: HashSet<String>,
+    /// The words that are written in lower case, outside names and a correction's sentences.
+    pub lower_case: HashSet<String>,
+    /// The words that are used as no name can be: in the name of a field, or as a noun or a verb.
+    pub nouns: HashSet<String>,
+    /// The words that are the key or the value of a field.
+    pub quoted: HashSet<String>,
+    /// The words of programs and of the documentation.
+    pub known: HashSet<String>,
+    /// Choices, codes, a page's labels, and what the bank's readers have already.
+    pub offered: HashSet<String>,
+    /// The adjacent characters of texts in a script without capitals.
+    caseless_pairs: HashSet<[char; 2]>,
+}
+
+impl RunWords {
+    pub fn of(sources: &Sources, operator: &Operator, lesson: &str) -> Self {
+        let mut reader = Reader::default();
+        for task in &sources.tasks {
+            reader.read(task, Side::Customer);
+        }
+        for step in &sources.steps {
+            reader.read_step(step, operator);
+        }
+        reader.read_operator(operator, lesson);
+        reader.read(&sources.correction, Side::Grader);
+        for text in &sources.published {
+            reader.words.offered.extend(tokens(text).chain(segments(text)).map(key_of));
+        }
+        for sentence in sentences(lesson, &mut reader.lexicon) {
+            let nouns = (0..sentence.words.len()).filter(|at| is_noun_or_verb(&sentence, *at));
+            reader.words.known.extend(nouns.map(|at| key_of(sentence.words[at].text)));
+        }
+        for name in sources.judgement.whole_names() {
+            reader.add_name(name);
+        }
+        reader.finish()
+    }
+
+    /// Whether a word is a field, a value of one, a choice or a code.
+    pub fn is_applications(&self, key: &str) -> bool {
+        self.offered.contains(key) || self.quoted.contains(key)
+    }
+
+    /// Such a script does not mark its names, so any two characters that a text shares with the run may be one.
+    pub fn shares_caseless_text(&self, text: &str) -> bool {
+        caseless_pairs(text).any(|pair| self.caseless_pairs.contains(&pair))
+    }
+}
+
+/// The form in which words are compared. It is equal for `AC-1200` and `ac1200`, and for `1,200.00` and `1200`.
+pub(super) fn key_of(text: &str) -> String {
+    let is_decimal =
+        text.rsplit_once('.').is_some_and(|(whole, part)| is_digits(part) && whole.split(',').all(is_digits));
+    if is_decimal {
+        return text.trim_end_matches('0').trim_end_matches('.').replace(',', "");
+    }
+    text.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+}
+
+pub(super) fn significant_digits(number: &str) -> usize {
+    // One or two zeros end many ids, and more of them make a round number.
+    if number.ends_with("000") { number.trim_end_matches('0').len() } else { number.len() }
+}
+
+#[derive(Default)]
+struct Reader {
+    lexicon: Lexicon,
+    words: RunWords,
+    /// The labels of a page's elements.
+    labels: HashSet<String>,
+    /// The proper names in the customer's sentences and records. A page may show a customer's name as a label.
+    mentioned: HashSet<String>,
+}
+
+impl Reader {
+    fn finish(mut self) -> RunWords {
+        // A choice such as `"owner": "billing_team"` identifies no customer.
+        self.words.ids.retain(|id| id.contains(char::is_numeric) || !self.words.offered.contains(id));
+        self.words.offered.extend(self.labels.difference(&self.mentioned).cloned());
+        self.words
+    }
+
+    fn read_step(&mut self, step: &Step, operator: &Operator) {
+        self.read(&step.think, Side::Program);
+        self.read(step.words().unwrap_or(&step.action), Side::Program);
+        if operator.reads_documentation(step) {
+            // A search may repeat its query.
+            let query: HashSet<String> = tokens(&step.action).map(key_of).collect();
+            self.words.known.extend(tokens(&plain(&step.observation)).map(key_of).filter(|key| !query.contains(key)));
+        } else if step.is_call() && is_shell_command(&step.action) {
+            self.read(&step.observation, Side::Program);
+        } else {
+            self.read(&step.observation, Side::Customer);
+        }
+    }
+
+    /// Reads what the tool definitions and the system prompts say about the words of a lesson.
+    fn read_operator(&mut self, operator: &Operator, lesson: &str) {
+        let mut prompted = BTreeSet::new();
+        for token in tokens(lesson) {
+            let is_plain = self.lexicon.class(token) == WordClass::Common;
+            let is_defined = if is_plain { operator.defines_name(&key_of(token)) } else { operator.defines_all(token) };
+            if is_defined {
+                self.words.offered.insert(key_of(token));
+            } else if !is_plain || token.contains(char::is_uppercase) {
+                prompted.extend(segments(token).map(str::to_lowercase).filter(|word| operator.has_prompted(word)));
+            }
+        }
+        self.words.offered.extend(operator.labels().map(key_of));
+        let mut relevant = BTreeSet::new();
+        for word in &prompted {
+            let has_word = |sentence: &&str| segments(&sentence.to_lowercase()).any(|other| other == word);
+            relevant.extend(operator.sentences().filter(has_word).take(PROMPT_SENTENCES_PER_WORD));
+        }
+        for sentence in relevant {
+            self.read(sentence, Side::Customer);
+        }
+    }
+
+    fn read(&mut self, text: &str, side: Side) {
+        let text = plain(text);
+        self.words.caseless_pairs.extend(caseless_pairs(&text));
+        if side == Side::Customer {
+            self.read_choices_and_labels(&text);
+        }
+        let mut values: Vec<Range<usize>> = Vec::new();
+        for field in records::identifying_fields(&text) {
+            let range = range_in(&text, field.value);
+            // In a program, a value without quotes is a variable.
+            let is_literal = side != Side::Program || text[..range.start].ends_with(['"', '\'']);
+            if (is_literal || field.value.starts_with(char::is_uppercase)) && self.read_field(&field) {
+                values.push(range);
+            }
+        }
+        for sentence in sentences(&text, &mut self.lexicon) {
+            let mut name = 0..0;
+            for (at, word) in sentence.words.iter().enumerate() {
+                if let Some(given) =
+                    given_name(&sentence, at).filter(|_| side != Side::Program || word.case != Case::Lower)
+                {
+                    self.add_name(&Vec::from_iter(sentence.words[given.clone()].iter().map(|it| it.text)).join(" "));
+                    name = given.start..given.end.max(name.end);
+                }
+                let range = range_in(&text, word.text);
+                let nearest = values.partition_point(|value| value.start <= range.start);
+                let is_in_name = name.contains(&at) || is_within(&range, &values[nearest.saturating_sub(1)..nearest]);
+                self.read_word(&sentence, at, side, is_in_name);
+            }
+        }
+    }
+
+    fn read_choices_and_labels(&mut self, text: &str) {
+        self.words.offered.extend(records::choices(text).map(key_of));
+        for label in records::labels(text) {
+            let words: Vec<&str> = segments(label).collect();
+            if words.iter().all(|word| self.is_everyday(word)) {
+                let capitalised = words.split(|word| !word.starts_with(char::is_uppercase));
+                self.labels.extend(capitalised.map(|run| key_of(&run.concat())));
+            }
+        }
+    }
+
+    fn is_everyday(&mut self, text: &str) -> bool {
+        pieces(text).all(|piece| is_everyday_word(&piece.to_lowercase(), self.lexicon.class(piece)))
+    }
+
+    /// Returns false for a value that only describes its field, as in `"email": "in lower case"`.
+    fn read_field(&mut self, Field { key: raw_key, kind, value }: &Field) -> bool {
+        let key = raw_key.to_lowercase();
+        let is_name = key.contains("name") && *kind == FieldKind::Person;
+        let is_description = !value.contains(char::is_uppercase) && self.is_everyday(value);
+        let is_id = *kind == FieldKind::Id || pieces(raw_key).any(|word| word.eq_ignore_ascii_case("id"));
+        if is_description && segments(&key).eq(["name"]) && value.split(' ').count() == 2 {
+            self.words.suspects.extend(pieces(value).map(key_of));
+            return true;
+        }
+        if value.contains('|') || is_description && !is_name && !(is_id && value.contains('_')) {
+            return false;
+        }
+        self.mentioned.insert(key_of(value));
+        // An owner is as often a team or a kind of entity, so the writer decides unless the value reads as a name.
+        let is_acronym = value.len() <= MAX_ACRONYM_BYTES && !value.contains(char::is_lowercase);
+        let may_be_team = key.contains("owner") && !is_name && (is_acronym || self.is_everyday(value));
+        match if may_be_team { FieldKind::Name } else { *kind } {
+            FieldKind::Name => self.words.proper_names.extend(pieces(value).map(key_of)),
+            FieldKind::Person | FieldKind::Contact if value.contains([' ', '-']) || !value.contains('_') => {
+                value.split(['"', ',']).for_each(|name| self.add_name(name));
+            }
+            _ => {
+                // A value of several words is a description, apart from its numbers.
+                for item in value.split(['"', '\'', ',']).map(str::trim) {
+                    let is_one_word = !item.contains(' ') && (item.contains('_') || !self.is_everyday(item));
+                    tokens(item)
+                        .filter(|it| is_one_word || it.contains(char::is_numeric))
+                        .for_each(|it| self.add_id(it));
+                }
+            }
+        }
+        true
+    }
+
+    fn add_name(&mut self, name: &str) {
+        let has_capitals = name.contains(char::is_uppercase);
+        let mut words: Vec<&str> = Vec::new();
+        for token in tokens(name) {
+            if token.contains(char::is_numeric) || token.contains('_') {
+                self.add_id(token);
+            } else if !has_capitals || !token.starts_with(char::is_lowercase) || !self.is_everyday(token) {
+                words.extend(word_ranges(token).flat_map(|word| pieces(&token[word])));
+                if pieces(token).count() > 1 {
+                    self.add_id(token);
+                }
+            }
+        }
+        self.words.name_pairs.extend(words.windows(2).map(|pair| key_of(&pair.concat())));
+        self.words.names.extend(words.into_iter().filter(|word| word.chars().count() > 1).map(key_of));
+    }
+
+    fn add_id(&mut self, id: &str) {
+        self.words.ids.insert(key_of(id));
+        let groups = pieces(id).filter(|piece| is_digits(piece) && piece.len() >= MIN_ID_GROUP_DIGITS);
+        self.words.ids.extend(groups.map(String::from));
+    }
+
+    fn read_word(&mut self, sentence: &Sentence, at: usize, side: Side, is_in_name: bool) {
+        let word = &sentence.words[at];
+        if word.case == Case::Code {
+            self.read_number(sentence, at, side);
+        }
+        let is_handle = side != Side::Program
+            && word.gap.ends_with('@')
+            && (word.text.contains('.') || word.class != WordClass::Common);
+        if is_handle || side == Side::Grader && is_stated_secret(sentence, at) {
+            self.add_id(word.text);
+        }
+        self.read_capitals(sentence, at, side);
+        let keys = word.text.split('/').chain(pieces(word.text)).chain([word.text]).map(key_of);
+        let is_programs = side == Side::Program && word.case != Case::Capitalised && !is_in_name;
+        if is_programs && !is_long_number(word) {
+            self.words.known.extend(keys.filter(|key| !self.words.said.contains(key)));
+        } else {
+            self.words.said.extend(keys);
+        }
+        if !is_in_name {
+            self.read_usage(sentence, at, side);
+        }
+    }
+
+    fn read_number(&mut self, sentence: &Sentence, at: usize, side: Side) {
+        let word = &sentence.words[at];
+        let key = key_of(word.text);
+        // A grader may name another record of a kind that the run has.
+        let is_like_id = || self.words.ids.iter().any(|id| id.len() == key.len() && layout(id) == layout(&key));
+        if is_record_id(sentence, at) {
+            self.add_id(word.text);
+        } else if is_named_code(sentence, at)
+            || side == Side::Grader && is_teams_code(sentence, at) && !self.words.said.contains(&key) && !is_like_id()
+        {
+            self.words.offered.insert(key);
+        }
+    }
+
+    fn read_capitals(&mut self, sentence: &Sentence, at: usize, side: Side) {
+        let word = &sentence.words[at];
+        // German nouns have a capital too.
+        if word.case != Case::Capitalised || !sentence.is_english && sentence.is_common_noun(at) {
+            return;
+        }
+        let range = sentence.run_around(at, |_, other| other.case == Case::Capitalised);
+        let is_in_prose = range.start > 0 && sentence.words[range.start].gap == " ";
+        let is_subject = side == Side::Grader && at == 0 && sentence.starts_with_singular_subject();
+        let is_rare_value = at > 0 && word.class != WordClass::Common;
+        let is_among_capitals = at > 0 && range.len() > 1;
+        let is_in_correction = side == Side::Grader && at > 0 && !is_quoted(word);
+        if is_in_prose || is_subject || is_rare_value || is_among_capitals || is_in_correction {
+            self.words.proper_names.extend(pieces(word.text).map(key_of));
+        }
+        let name = &sentence.words[sentence.capitalised_around(at)];
+        let phrase: String = name.iter().map(|word| key_of(word.text)).collect();
+        if side == Side::Customer && is_in_prose && word.text == name[0].text && !word.follows_article {
+            self.mentioned.insert(phrase.clone());
+        }
+        self.words.phrases.insert(phrase);
+    }
+
+    /// Notes the signs that a word is no name. A grader may write a name in lower case.
+    fn read_usage(&mut self, sentence: &Sentence, at: usize, side: Side) {
+        let word = &sentence.words[at];
+        let parts = || pieces(word.text).map(key_of);
+        let is_key = word.rest.trim_start_matches(['"', '\'']).starts_with([':', '=', '(']);
+        if is_quoted(word) || is_key || word.text.contains('_') && word.case == Case::Joined && side != Side::Grader {
+            self.words.quoted.insert(key_of(word.text));
+        }
+        if is_key && word.text.starts_with(char::is_lowercase) && word.case != Case::Code
+            || is_noun_or_verb(sentence, at)
+        {
+            self.words.nouns.extend(parts());
+            self.words.lower_case.extend(parts());
+        } else if side == Side::Grader && !is_quoted(word) {
+            self.words.corrected.extend(parts());
+            let is_subject = at == 0 && word.case == Case::Lower && sentence.next(0).is_some();
+            let is_in_customers_place =
+                sentence.is_recipient(at) || is_subject && sentence.starts_with_singular_subject();
+            if is_in_customers_place && !is_english_function_word(word.text) && !word.is_derived() {
+                self.words.suspects.extend(parts());
+            }
+        } else if word.case == Case::Lower && side == Side::Customer && !word.text.contains(['.', '/']) {
+            self.words.lower_case.extend(parts());
+        }
+    }
+}
+
+fn is_noun_or_verb(sentence: &Sentence, at: usize) -> bool {
+    let word = &sentence.words[at];
+    (word.case == Case::Lower || at == 0) && word.class != WordClass::Name && excludes_name(sentence, at)
+}
+
+/// Whether a word is a whole string, or one of its alternatives.
+fn is_quoted(word: &Word) -> bool {
+    let edges = ['"', '\'', '`', '|'];
+    word.gap.ends_with(edges) && word.rest.starts_with(edges)
+}
+
+/// Unlike a version or a port, such a number may be a customer's even in a program's output.
+fn is_long_number(word: &Word) -> bool {
+    word.text.split(['.', '/']).any(|part| part.bytes().filter(u8::is_ascii_digit).count() >= MIN_ID_GROUP_DIGITS)
+}
+
+fn caseless_pairs(text: &str) -> impl Iterator<Item = [char; 2]> {
+    let is_caseless = |c: &char| !c.is_ascii() && c.is_alphabetic() && !c.is_lowercase() && !c.is_uppercase();
+    text.chars().zip(text.chars().skip(1)).map(<[char; 2]>::from).filter(move |pair| pair.iter().all(is_caseless))
+}
