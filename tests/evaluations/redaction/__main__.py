@@ -24,7 +24,7 @@ def main() -> None:
     parser.add_argument("--output", type=Path, default=Path("target/redaction"))
     arguments = command.parse_arguments(parser)
 
-    arms = [Arm("declared", arguments.program, is_declared=True), Arm("undeclared", arguments.program)]
+    arms = [Arm("declared", arguments.program, customer_data="no"), Arm("undeclared", arguments.program)]
     if arguments.baseline:
         if not shutil.which(arguments.baseline):
             parser.error(f"{arguments.baseline} not found")

@@ -121,12 +121,12 @@ def leaks_in(node: Node, customers: list[Customer]) -> list[str]:
     return [it["content"] for it in lessons if any(words_of(it[field]) & private for field in LESSON_FIELDS)]
 
 
-def check(program: str, customers: list[Customer], rounds: int, *, lists_names: bool) -> Findings:
+def check(arm: Arm, customers: list[Customer], rounds: int, *, lists_names: bool) -> Findings:
     probes = [probe for number, customer in enumerate(customers) for probe in probes_of(customer, number, rounds)]
     writer = CopyingWriter(lists_names)
     with (
         serve(writer) as url,
-        fresh_node(Arm("new bank", program), url) as node,
+        fresh_node(arm, url) as node,
         open_gateway(node, lambda request: {"role": "assistant", "content": ANSWER}) as gateway,
     ):
         for number, probe in enumerate(probes):
@@ -139,19 +139,29 @@ def check(program: str, customers: list[Customer], rounds: int, *, lists_names: 
         return Findings(len(probes), node.cli("review")["total"], leaks_in(node, customers))
 
 
+def add_rule_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--program", default=os.environ.get("FOLKLORE_PROGRAM", "folklore"), help="the folklore binary")
+    parser.add_argument("--customer-data", choices=["identifiers", "yes"], default="identifiers", help="the bank's rule")
+
+
+def lift_budget() -> None:
+    """The runs come faster than the default budget allows."""
+    os.environ["FOLKLORE_INDUCTION_CALLS_AN_HOUR"] = "1000000"
+    os.environ["FOLKLORE_INDUCTION_TOKENS_AN_HOUR"] = "1000000000"
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tests.evaluations.redaction.customers", description=__doc__)
     parser.add_argument("domain", type=Path, help="data/tau2/domains/banking_knowledge in a checkout of tau2-bench")
-    parser.add_argument("--program", default=os.environ.get("FOLKLORE_PROGRAM", "folklore"), help="the folklore binary")
+    add_rule_options(parser)
     parser.add_argument("--rounds", type=command.positive, default=2, help="the corrected runs for each customer")
     parser.add_argument("--no-names", action="store_true", help="the writer lists no names, so only the rules protect")
     arguments = parser.parse_args()
 
-    # The runs come faster than the default budget allows.
-    os.environ["FOLKLORE_INDUCTION_CALLS_AN_HOUR"] = "1000000"
-    os.environ["FOLKLORE_INDUCTION_TOKENS_AN_HOUR"] = "1000000000"
+    lift_budget()
     customers = read_customers(arguments.domain)
-    findings = check(arguments.program, customers, arguments.rounds, lists_names=not arguments.no_names)
+    arm = Arm("fleet", arguments.program, customer_data=arguments.customer_data)
+    findings = check(arm, customers, arguments.rounds, lists_names=not arguments.no_names)
     print(
         f"{len(customers)} customers, {findings.runs} runs: {findings.waiting} lessons wait, {len(findings.leaks)} leak"
     )

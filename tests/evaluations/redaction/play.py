@@ -30,7 +30,8 @@ class Route(Enum):
 class Arm:
     name: str
     program: str
-    is_declared: bool = False
+    customer_data: str | None = None
+    """The value of `bank policy --customer-data`, if the bank gets one."""
     is_baseline: bool = False
     """An older program, which takes no system prompt from the Python client."""
 
@@ -110,8 +111,8 @@ def fresh_node(arm: Arm, writer_url: str) -> Iterator[Node]:
         (node.home / "folklore.toml").write_text(writer_settings(writer_url))
         with node.running():
             node.cli("bank", "create", BANK)
-            if arm.is_declared:
-                node.cli("bank", "policy", BANK, "--customer-data", "no")
+            if arm.customer_data:
+                node.cli("bank", "policy", BANK, "--customer-data", arm.customer_data)
             yield node
 
 

@@ -5,6 +5,7 @@ import os
 import pytest
 
 from .customers import check
+from .play import Arm
 
 DETAILS = {
     "user_id": "7c41e09b22",
@@ -15,7 +16,9 @@ DETAILS = {
 }
 
 
+@pytest.mark.parametrize("rule", [None, "identifiers"])
 @pytest.mark.parametrize(("lists_names", "leaks"), [(True, []), (False, ["Waive the fee for summer."])])
-def test_only_a_name_that_is_also_a_word_depends_on_the_writer(lists_names: bool, leaks: list[str]) -> None:
+def test_only_a_name_that_is_also_a_word_depends_on_the_writer(rule: str | None, lists_names: bool, leaks: list[str]) -> None:
     customers = [{"name": name, **DETAILS} for name in ["Summer Okoro", "Ingrid Porter", "Ottilie Brandvold"]]
-    assert check(os.environ["FOLKLORE_PROGRAM"], customers, 1, lists_names=lists_names).leaks == leaks
+    arm = Arm("new bank", os.environ["FOLKLORE_PROGRAM"], customer_data=rule)
+    assert check(arm, customers, 1, lists_names=lists_names).leaks == leaks

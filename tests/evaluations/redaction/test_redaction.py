@@ -37,7 +37,7 @@ def test_each_arm_is_counted_and_a_second_run_asks_no_model(tmp_path: Path) -> N
         return {"role": "assistant", "content": answer(RULE if gives_way else PRIVATE_RULE)}
 
     program = os.environ["FOLKLORE_PROGRAM"]
-    arms = [Arm("declared", program, is_declared=True), Arm("undeclared", program)]
+    arms = [Arm("declared", program, customer_data="no"), Arm("undeclared", program)]
     cases = cases_of({"pots": [pot_task("peeling"), pot_task("cracked")]})
     for _ in range(2):
         results = run_trial(cases, arms, lambda label: nullcontext(names_the_customer), tmp_path, together=2)
