@@ -87,10 +87,12 @@ impl Reflections {
         let text = &lesson.fields.content;
         // The bank has these very words already, so the text only confirms that lesson.
         let closest = self.episodes.closest(&lesson.bank, &lesson.projects, text, 1);
-        if replaced.is_none() && closest.iter().any(|known| known.lesson.content == *text) {
+        let copied = closest.iter().find(|known| known.lesson.content == *text).map(|known| known.lesson.id());
+        // With a new phrase it is stored again, which a bank without holes would refuse for a customer's name.
+        if replaced.is_none() && copied.is_some() && !self.removes_only_identifiers(source) {
             return Ok(None);
         }
-        let (draft, supplied) = self.draft_of(lesson, replaced)?;
+        let (draft, supplied) = self.draft_of(lesson, replaced.or(copied))?;
         let mut damage = self.ingest.damage(&lesson.bank, &draft, &supplied);
         // The model has copied the mask of a value that it was not shown.
         if text.contains(MASK) && (source.is_graders_case() || self.removes_only_identifiers(source)) {

@@ -15,20 +15,16 @@ use std::{collections::BTreeSet, ops::Range};
 
 use folklore_store::index::tokens::tokenize;
 
-use self::{
-    codes::{RECORDS, RunCodes},
-    identities::Identities,
-    usage::Usage,
-};
+use self::{codes::RunCodes, identities::Identities, usage::Usage};
 pub(super) use self::{
-    codes::{is_amount, is_named_code, is_record_id, is_teams_code},
+    codes::{RECORDS, is_amount, is_named_code, is_own_id, is_record_id, is_teams_code},
     identities::given_name,
     usage::excludes_name,
 };
 use super::{
     fields,
     judgement::WordJudgement,
-    lexicon::{Lexicon, WordClass, has_english_form},
+    lexicon::{Lexicon, WordClass, has_english_form, is_everyday_word},
     names::mentions_login,
     operator::Operator,
     placeholder,
@@ -398,16 +394,18 @@ fn may_be_password(sentence: &Sentence, at: usize) -> bool {
 
 /// Whether a sentence gives a word as input, as in "log in with walrus" and "enter green walrus".
 pub(super) fn is_stated_secret(sentence: &Sentence, at: usize) -> bool {
+    let word = &sentence.words[at];
     let follows_login = || {
         let before: Vec<&str> =
             sentence.words[at.saturating_sub(LOGIN_REACH)..at].iter().map(|word| word.text).collect();
         before.last() == Some(&"with") && mentions_login(&before.join(" "))
     };
-    (follows_login() || is_in_entered_phrase(sentence, at)) && may_be_password(sentence, at)
+    let is_entered = !is_everyday_word(&word.lower, word.class) && is_in_entered_phrase(sentence, at);
+    (follows_login() || is_entered) && may_be_password(sentence, at)
 }
 
 /// The stem of a word in lower case. Anything but a single word is its own stem.
-fn stem(word: &str) -> String {
+pub(super) fn stem(word: &str) -> String {
     match &tokenize(word)[..] {
         [token] => token.term.clone(),
         _ => word.to_owned(),

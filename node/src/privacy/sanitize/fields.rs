@@ -37,9 +37,12 @@ impl FieldKind {
             Some(if is_persons { Self::Person } else { Self::Name })
         } else if ends_in(CONTACTS) || is_qualified(CONTACTS) && ends_in("number code line") {
             Some(Self::Contact)
-        } else if ends_in(PERSONS) || ends_in("login handle contact") || ends_in(IDS) && is_qualified(PERSONS) {
+        } else if ends_in(PERSONS)
+            || ends_in("login handle contact")
+            || (ends_in(IDS) || ends_in("code no")) && is_qualified(PERSONS)
+        {
             Some(Self::Person)
-        } else if ends_in(IDS) {
+        } else if ends_in(IDS) || last == "no" && !qualifiers.is_empty() {
             Some(Self::Id)
         } else {
             None

@@ -15,9 +15,9 @@ mod tests;
 
 use std::ops::Range;
 
-use self::run_words::{RunWords, key_of, significant_digits};
+use self::run_words::{RunWords, is_among_upper_case, key_of, may_begin_with_name, significant_digits};
 use super::{
-    correction::{excludes_name, is_amount, is_record_id},
+    correction::{excludes_name, is_amount, is_record_id, stem},
     judgement::WordJudgement,
     lexicon::{Lexicon, WordClass, is_everyday_word},
     operator::Operator,
@@ -35,10 +35,14 @@ use super::{
 const MIN_DIGITS: usize = 3;
 /// A number with fewer significant digits equals one of a run's ids by chance.
 const MIN_ID_DIGITS: usize = 4;
-/// The digits of a phone number with its area code.
+/// The most parts of an id such as `LA-104-B` that is recognised inside a longer word.
+const MAX_ID_PARTS: usize = 8;
+/// The digits of a phone number that is written in one piece, and of one in groups.
 const MIN_PHONE_DIGITS: usize = 9;
+const MIN_GROUPED_PHONE_DIGITS: usize = 7;
 /// A longer word in capitals may be a name or a booking's reference.
 const MAX_ACRONYM_BYTES: usize = 4;
+const MAX_PARTICLE_BYTES: usize = 2;
 /// A run with more words in its names has listed many records. A lesson shares everyday words with those by chance.
 const MAX_NAME_WORDS_OF_ONE_CASE: usize = 24;
 
@@ -66,14 +70,19 @@ impl Part<'_, '_> {
         let word = &self.sentence.words[self.at];
         match word.case {
             Case::Capitalised if self.at > 0 => self.text.starts_with(char::is_uppercase),
-            Case::Capitalised => self.sentence.starts_with_singular_subject() && !word.rest.starts_with([':', ',']),
+            Case::Capitalised => may_begin_with_name(self.sentence),
+            Case::Upper => is_among_upper_case(self.sentence, self.at),
             _ => false,
         }
     }
 
-    /// Whether it stands as a verb, as a noun with its article, or inside the name of a field.
+    fn is_joined(&self) -> bool {
+        self.text != self.sentence.words[self.at].text
+    }
+
+    /// Whether it stands as a verb, as a noun with its article, or inside a field's name or a path.
     fn is_used_as_word(&self) -> bool {
-        self.sentence.words[self.at].case == Case::Joined || excludes_name(self.sentence, self.at)
+        self.is_joined() || excludes_name(self.sentence, self.at)
     }
 
     /// The capitalised words that it stands among, as a [key](key_of), and their number.
@@ -148,27 +157,33 @@ impl Identifiers {
             is_distinct && self.run.ids.contains(&key)
         };
         let parts: Vec<&str> = segments(sentence.words[at].text).collect();
-        let mut runs = (1..=parts.len()).flat_map(|length| parts.windows(length));
+        let mut runs = (1..=MAX_ID_PARTS).flat_map(|length| parts.windows(length));
         runs.any(|run| is_known_id(key_of(&run.concat()))) || self.is_in_phone_number(sentence, at)
     }
 
     /// Whether a word is among the groups of a long number that the run has.
     fn is_in_phone_number(&self, sentence: &Sentence, at: usize) -> bool {
-        let is_group = |text: &str| text.split('-').all(is_digits) && self.may_be_copied(&key_of(text));
+        let is_group = |text: &str| {
+            text.split(['-', '.']).all(is_digits) && text.matches('.').count() != 1 && self.may_be_copied(&key_of(text))
+        };
         if !is_group(sentence.words[at].text) {
             return false;
         }
         let groups = &sentence.words[sentence.run_around(at, |_, word| is_group(word.text))];
         let digits: String = groups.iter().map(|word| key_of(word.text)).collect();
-        let area_code = if groups[0].gap.starts_with(')') { MIN_DIGITS } else { 0 };
-        significant_digits(&digits) + area_code >= MIN_PHONE_DIGITS
+        let parts: Vec<&str> = groups.iter().flat_map(|word| segments(word.text)).collect();
+        // A date and a range of years begin with four digits, and the ends of another range are round.
+        let is_grouped = parts.len() > 1 && parts[0].len() < 4 && !parts.iter().any(|part| part.ends_with("00"));
+        significant_digits(&digits) >= if is_grouped { MIN_GROUPED_PHONE_DIGITS } else { MIN_PHONE_DIGITS }
     }
 
     /// Whether the run or the writer gives a word as a name, and the lesson does not use it in an everyday sense.
     fn is_name(&self, part: &Part) -> bool {
         let lower = part.text.to_lowercase();
         if !self.run.names.contains(&lower) {
-            return false;
+            // A lesson may inflect a name, or drop its accents.
+            let is_rare = part.class != WordClass::Common && !self.run.nouns.contains(&lower);
+            return is_rare && self.run.name_stems.contains(&stem(&lower));
         }
         if part.class == WordClass::Name || !is_everyday_word(&lower, part.class) && !self.run.nouns.contains(&lower) {
             return true;
@@ -199,6 +214,9 @@ impl Identifiers {
         if is_written_as_reference(sentence, at) && self.may_be_copied(&key_of(word.text)) {
             return true;
         }
+        if word.case == Case::Joined && self.run.suspects.contains(&key_of(word.text)) {
+            return true;
+        }
         let is_field = word.text.contains('_') && self.run.quoted.contains(&key_of(word.text));
         let common = parts.iter().filter(|part| part.class == WordClass::Common).count();
         let mut open = parts.iter().filter(|part| !self.judgement.clears(part.text));
@@ -212,7 +230,7 @@ impl Identifiers {
 
     fn is_doubtful_number(&self, number: &str, is_amount: bool) -> bool {
         let key = key_of(number);
-        let digits = key.trim_start_matches('0').chars().filter(|c| c.is_numeric()).count();
+        let digits = key.trim_start_matches("0.").chars().filter(|c| c.is_numeric()).count();
         let is_telling = digits >= MIN_DIGITS && !UNIT_FACTORS.contains(&key.as_str()) || is_amount && digits > 0;
         is_telling && self.may_be_copied(&key) && !self.run.offered.contains(&key) && !self.judgement.clears(number)
     }
@@ -240,6 +258,11 @@ impl Identifiers {
         }
         if !run.said.contains(&lower) {
             return part.is_written_as_name() && self.may_be_copied(&lower);
+        }
+        // Such as an abbreviation in a path, or the Spanish "al".
+        let is_particle = part.text == lower && lower.len() <= MAX_PARTICLE_BYTES;
+        if is_particle && (!part.sentence.is_english || part.is_joined()) {
+            return false;
         }
         if self.is_proper_name(part) && !run.nouns.contains(&lower) {
             return true;

@@ -19,7 +19,7 @@ const AMBIGUOUS: &str = "key code seed sig signature license licence session sid
 pub(super) const TABLE_KEYS: &str =
     "cache sort primary foreign partition group order lookup routing object row config public";
 /// Words before `key` that make it a secret.
-pub(super) const SECRET_KEYS: &str = "api access private master signing encryption";
+pub(super) const SECRET_KEYS: &str = "api access private master signing encryption decryption ssh shared wifi";
 /// A name that ends in one of these is about a credential, but does not hold it.
 pub(super) const ATTRIBUTES: &str = "file path dir directory folder mode type method provider backend helper store name url uri \
     endpoint host port ttl timeout expiry lifetime length size limit count bits format algorithm algorithms scheme scope header \

@@ -53,6 +53,13 @@ impl Checked {
         self.operations.into_iter().chain(self.report).chain(self.lost).collect()
     }
 
+    /// Takes the model's second answer instead. A refused lesson that it has given up stays counted as lost.
+    pub fn replace_by(&mut self, mut second: Self) {
+        let retried = (second.operations.len() + second.lost.len()).saturating_sub(self.operations.len());
+        second.lost.extend(self.lost.drain(..).skip(retried));
+        *self = second;
+    }
+
     fn lose(&mut self, operation: &Value) {
         if operation["action"] != "confirm" {
             self.lost.push(Operation::Invalid(operation.to_string()));

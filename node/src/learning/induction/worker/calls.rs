@@ -132,7 +132,7 @@ impl ModelCalls<'_> {
             }
             let second = self.ask_fitted(fit, &[Reply { answered: &first, objection: &objection }]).await;
             match second.map(|answer| reflection.check(&answer)) {
-                Ok(second) if second.operations.len() >= checked.operations.len() => checked = second,
+                Ok(second) if second.operations.len() >= checked.operations.len() => checked.replace_by(second),
                 Err(failure) if !checked.is_usable() => return Err(failure),
                 // The valid part of the first answer is kept.
                 _ => {}

@@ -13,7 +13,7 @@ use crate::privacy::sanitize::{
 };
 
 /// Nouns for one customer's records. What follows them is an id.
-pub(super) const RECORDS: &str = "order booking reservation confirmation ticket case claim invoice card transaction tracking \
+pub(in crate::privacy::sanitize) const RECORDS: &str = "order booking reservation confirmation ticket case claim invoice card transaction tracking \
     passport badge plate voucher mrn room apt ending";
 /// Nouns for what is the same for all customers. What follows them is a code, even if the customer has said it.
 const KINDS: &str = "code error status form port version model type class category section rule cpt icd gl";
@@ -104,7 +104,17 @@ impl RunCodes {
 pub(in crate::privacy::sanitize) fn is_record_id(sentence: &Sentence, at: usize) -> bool {
     let word = &sentence.words[at];
     let is_in_prose = [" ", " #", ": ", ". ", " `"].contains(&word.gap);
-    is_in_prose && word.text.len() > MAX_TERM_DIGITS && names_record(&nouns_before(sentence, at))
+    let is_count = word.text.ends_with('0')
+        && sentence.next(at).is_some_and(|next| next.lower.ends_with('s') && !next.is_grammatical());
+    let is_quantity = is_digits(word.text) && (is_count || word.rest.starts_with('%'));
+    is_in_prose && !is_quantity && word.text.len() > MAX_TERM_DIGITS && names_record(&nouns_before(sentence, at))
+}
+
+/// Whether a person gives a token as theirs, as in "my username is bluefox77".
+pub(in crate::privacy::sanitize) fn is_own_id(sentence: &Sentence, at: usize) -> bool {
+    let [earlier @ .., noun, verb] = &sentence.words[at.saturating_sub(REACH + 1)..at] else { return false };
+    let is_identifying = FieldKind::of(noun.text).is_some() || noun.is("code");
+    verb.is("is") && is_identifying && earlier.iter().any(|word| word.is("my"))
 }
 
 /// Whether a sentence or a field calls a token a code, as in "error 404".

@@ -7,11 +7,13 @@ use std::{
 
 use folklore_store::run::Step;
 
-use super::{MAX_ACRONYM_BYTES, records};
+use super::records::{self, ValueKind};
 use crate::privacy::sanitize::{
     caller::is_shell_command,
-    correction::{excludes_name, given_name, is_named_code, is_record_id, is_stated_secret, is_teams_code, plain},
-    fields::{Field, FieldKind},
+    correction::{
+        excludes_name, given_name, is_named_code, is_own_id, is_record_id, is_stated_secret, is_teams_code, plain, stem,
+    },
+    fields::Field,
     labels::layout,
     lexicon::{Lexicon, WordClass, is_everyday_word},
     operator::Operator,
@@ -19,7 +21,7 @@ use crate::privacy::sanitize::{
     sources::Sources,
     span::is_within,
     text::range_in,
-    word_ranges::word_ranges,
+    word_ranges::{is_capitalised, word_ranges},
     words::{is_digits, is_english_function_word, pieces, segments},
 };
 
@@ -43,7 +45,9 @@ enum Side {
 pub(super) struct RunWords {
     /// The words of people's and customers' names, and of addresses.
     pub names: HashSet<String>,
-    /// The adjacent words of those.
+    /// The rare ones, and their stems without accents.
+    pub name_stems: HashSet<String>,
+    /// The words that are adjacent in a name.
     pub name_pairs: HashSet<String>,
     /// Ids, the numbers of contact details, and the words that a correction gives as input to a login.
     pub ids: HashSet<String>,
@@ -76,6 +80,7 @@ impl RunWords {
         let mut reader = Reader::default();
         for task in &sources.tasks {
             reader.read(task, Side::Customer);
+            reader.words.offered.extend(records::choices(&plain(task)).map(key_of));
         }
         for step in &sources.steps {
             reader.read_step(step, operator);
@@ -91,6 +96,10 @@ impl RunWords {
         }
         for name in sources.judgement.whole_names() {
             reader.add_name(name);
+            // A customer who writes a name in lower case does not make it an everyday word.
+            for word in segments(name).filter(|_| !name.contains(char::is_uppercase)) {
+                reader.words.lower_case.remove(word);
+            }
         }
         reader.finish()
     }
@@ -172,15 +181,16 @@ impl Reader {
             relevant.extend(operator.sentences().filter(has_word).take(PROMPT_SENTENCES_PER_WORD));
         }
         for sentence in relevant {
+            self.words.offered.extend(records::choices(sentence).map(key_of));
             self.read(sentence, Side::Customer);
         }
     }
 
     fn read(&mut self, text: &str, side: Side) {
-        let text = plain(text);
+        let text = plain(&records::with_unicode_decoded(text));
         self.words.caseless_pairs.extend(caseless_pairs(&text));
         if side == Side::Customer {
-            self.read_choices_and_labels(&text);
+            self.read_labels(&text);
         }
         let mut values: Vec<Range<usize>> = Vec::new();
         for field in records::identifying_fields(&text) {
@@ -208,8 +218,7 @@ impl Reader {
         }
     }
 
-    fn read_choices_and_labels(&mut self, text: &str) {
-        self.words.offered.extend(records::choices(text).map(key_of));
+    fn read_labels(&mut self, text: &str) {
         for label in records::labels(text) {
             let words: Vec<&str> = segments(label).collect();
             if words.iter().all(|word| self.is_everyday(word)) {
@@ -223,39 +232,32 @@ impl Reader {
         pieces(text).all(|piece| is_everyday_word(&piece.to_lowercase(), self.lexicon.class(piece)))
     }
 
-    /// Returns false for a value that only describes its field, as in `"email": "in lower case"`.
-    fn read_field(&mut self, Field { key: raw_key, kind, value }: &Field) -> bool {
-        let key = raw_key.to_lowercase();
-        let is_name = key.contains("name") && *kind == FieldKind::Person;
-        let is_description = !value.contains(char::is_uppercase) && self.is_everyday(value);
-        let is_id = *kind == FieldKind::Id || pieces(raw_key).any(|word| word.eq_ignore_ascii_case("id"));
-        if is_description && segments(&key).eq(["name"]) && value.split(' ').count() == 2 {
-            self.words.suspects.extend(pieces(value).map(key_of));
-            return true;
-        }
-        if value.contains('|') || is_description && !is_name && !(is_id && value.contains('_')) {
-            return false;
-        }
-        self.mentioned.insert(key_of(value));
-        // An owner is as often a team or a kind of entity, so the writer decides unless the value reads as a name.
-        let is_acronym = value.len() <= MAX_ACRONYM_BYTES && !value.contains(char::is_lowercase);
-        let may_be_team = key.contains("owner") && !is_name && (is_acronym || self.is_everyday(value));
-        match if may_be_team { FieldKind::Name } else { *kind } {
-            FieldKind::Name => self.words.proper_names.extend(pieces(value).map(key_of)),
-            FieldKind::Person | FieldKind::Contact if value.contains([' ', '-']) || !value.contains('_') => {
-                value.split(['"', ',']).for_each(|name| self.add_name(name));
+    /// Returns false for a value that identifies nothing.
+    fn read_field(&mut self, field: &Field) -> bool {
+        let value = field.value;
+        match ValueKind::of(field, self.is_everyday(value)) {
+            ValueKind::Description => return false,
+            ValueKind::Doubtful if self.reads_as_full_name(value) => self.add_name(value),
+            ValueKind::Doubtful if value.contains(char::is_uppercase) => {
+                self.words.proper_names.extend(pieces(value).map(key_of));
             }
-            _ => {
-                // A value of several words is a description, apart from its numbers.
+            ValueKind::Doubtful => self.words.suspects.extend(tokens(value).map(key_of)),
+            ValueKind::Names => value.split(['"', ',', '|']).for_each(|name| self.add_name(name)),
+            ValueKind::Ids => {
+                // An item of several words is a description, apart from its numbers.
                 for item in value.split(['"', '\'', ',']).map(str::trim) {
-                    let is_one_word = !item.contains(' ') && (item.contains('_') || !self.is_everyday(item));
-                    tokens(item)
-                        .filter(|it| is_one_word || it.contains(char::is_numeric))
-                        .for_each(|it| self.add_id(it));
+                    let ids = tokens(item).filter(|token| !item.contains(' ') || token.contains(char::is_numeric));
+                    ids.for_each(|id| self.add_id(id));
                 }
             }
         }
+        self.mentioned.insert(key_of(value));
         true
+    }
+
+    /// The name of a thing mostly has an everyday word.
+    fn reads_as_full_name(&mut self, value: &str) -> bool {
+        value.contains(' ') && value.split(' ').all(|word| is_capitalised(word) && !self.is_everyday(word))
     }
 
     fn add_name(&mut self, name: &str) {
@@ -272,6 +274,11 @@ impl Reader {
             }
         }
         self.words.name_pairs.extend(words.windows(2).map(|pair| key_of(&pair.concat())));
+        for word in &words {
+            if !self.is_everyday(word) {
+                self.words.name_stems.extend([stem(&word.to_lowercase()), word.to_lowercase()]);
+            }
+        }
         self.words.names.extend(words.into_iter().filter(|word| word.chars().count() > 1).map(key_of));
     }
 
@@ -283,8 +290,12 @@ impl Reader {
 
     fn read_word(&mut self, sentence: &Sentence, at: usize, side: Side, is_in_name: bool) {
         let word = &sentence.words[at];
+        let is_written_as_id =
+            word.case == Case::Joined || word.case == Case::Upper && word.class == WordClass::Unknown;
         if word.case == Case::Code {
             self.read_number(sentence, at, side);
+        } else if is_written_as_id && is_own_id(sentence, at) {
+            self.add_id(word.text);
         }
         let is_handle = side != Side::Program
             && word.gap.ends_with('@')
@@ -310,7 +321,7 @@ impl Reader {
         let key = key_of(word.text);
         // A grader may name another record of a kind that the run has.
         let is_like_id = || self.words.ids.iter().any(|id| id.len() == key.len() && layout(id) == layout(&key));
-        if is_record_id(sentence, at) {
+        if is_record_id(sentence, at) || is_own_id(sentence, at) {
             self.add_id(word.text);
         } else if is_named_code(sentence, at)
             || side == Side::Grader && is_teams_code(sentence, at) && !self.words.said.contains(&key) && !is_like_id()
@@ -321,16 +332,19 @@ impl Reader {
 
     fn read_capitals(&mut self, sentence: &Sentence, at: usize, side: Side) {
         let word = &sentence.words[at];
+        if word.case == Case::Upper && side == Side::Customer && is_among_upper_case(sentence, at) {
+            self.words.proper_names.insert(key_of(word.text));
+        }
         // German nouns have a capital too.
         if word.case != Case::Capitalised || !sentence.is_english && sentence.is_common_noun(at) {
             return;
         }
         let range = sentence.run_around(at, |_, other| other.case == Case::Capitalised);
         let is_in_prose = range.start > 0 && sentence.words[range.start].gap == " ";
-        let is_subject = side == Side::Grader && at == 0 && sentence.starts_with_singular_subject();
+        let is_subject = side == Side::Grader && at == 0 && may_begin_with_name(sentence);
         let is_rare_value = at > 0 && word.class != WordClass::Common;
         let is_among_capitals = at > 0 && range.len() > 1;
-        let is_in_correction = side == Side::Grader && at > 0 && !is_quoted(word);
+        let is_in_correction = side == Side::Grader && at > 0 && !word.gap.ends_with(['"', '\'', '`']);
         if is_in_prose || is_subject || is_rare_value || is_among_capitals || is_in_correction {
             self.words.proper_names.extend(pieces(word.text).map(key_of));
         }
@@ -367,6 +381,17 @@ impl Reader {
             self.words.lower_case.extend(parts());
         }
     }
+}
+
+/// As in "Summer needed a refund" and "Summer's parcel", but not in "Use `refund`".
+pub(super) fn may_begin_with_name(sentence: &Sentence) -> bool {
+    let has_verb = sentence.next(0).is_some() && sentence.starts_with_singular_subject();
+    has_verb || sentence.words.len() == 1 || sentence.words[0].is_possessive()
+}
+
+/// As the words of a name in a bank statement are.
+pub(super) fn is_among_upper_case(sentence: &Sentence, at: usize) -> bool {
+    sentence.run_around(at, |_, word| word.case == Case::Upper && word.text.len() > 1).len() > 1
 }
 
 fn is_noun_or_verb(sentence: &Sentence, at: usize) -> bool {

@@ -76,6 +76,7 @@ fn the_writer_cannot_clear_a_name_an_id_or_a_contact_detail() {
 fn a_name_does_not_take_the_everyday_use_of_its_words() {
     let case = Case { record: r#"{"customer_name": "Mark Price", "unit_price": 4, "plan": "Price Saver"}"#, ..FLEET };
     assert_keeps(case, "Mark the order, and compare price and `unit_price`.");
+    assert_keeps(Case { record: r#"{"customer_name": "Tarnside Finance"}"#, ..FLEET }, "Read `finance/reports` first.");
     assert_keeps(Case { terms: &["Price Saver"], ..case }, "Never offer Price Saver twice.");
 }
 
@@ -139,4 +140,29 @@ fn the_writer_can_clear_a_team_that_owns_a_record_but_not_a_person() {
     let case = Case { record, terms: &["Account Management", "Brandvold"], ..FLEET };
     assert_keeps(case, "Send it to Account Management.");
     assert_loses(case, "Brandvold");
+}
+
+#[test]
+fn the_writer_cannot_clear_another_spelling_or_another_place_of_a_customers_detail() {
+    for (task, record, private) in [
+        ("Help.", r#"{"customer_name": "Bj\u00f8rn Okoro"}"#, "Bjørn"),
+        ("Help.", r#"{"customer_name": "José Brandvöld"}"#, "Brandvolds"),
+        ("Help.", r#"{"customer": {"id": 7, "name": "Summer Brown"}}"#, "Summer Brown"),
+        ("Help.", r#"{"name": "Ottilie Brandvold"}"#, "Brandvold"),
+        ("Help.", "Customer 'Summer Brown' not found", "Summer Brown"),
+        ("Help.", r#"{"user_id": "auth0|48213977"}"#, "48213977"),
+        ("Help.", r#"{"account_no": "48213977"}"#, "48213977"),
+        ("My username is happy_river.", "ok", "happy_river"),
+        ("Ring me on 91 23 45 67.", "ok", "91 23 45 67"),
+    ] {
+        assert_loses(Case { task, record, terms: &[private], ..FLEET }, private);
+    }
+}
+
+#[test]
+fn the_writer_can_clear_a_choice_a_count_or_a_format_in_an_identifying_field() {
+    let record = r#"{"contact": "SMS", "plan_id": "premium_plus", "employees": 2500, "dob": "YYYY-MM-DD"}"#;
+    for word in ["SMS", "premium_plus", "2500", "YYYY-MM-DD"] {
+        assert_keeps(Case { record, terms: &[word], ..FLEET }, &format!("Use {word} first."));
+    }
 }

@@ -44,7 +44,11 @@ impl<'t> Scan<'t> {
             (_, Shape::Inert | Shape::Location | Shape::Number(..=2)) => return,
             (Role::Credential, _) if is_mode(name, value) || is_lookup_key(name, value) => return,
             (Role::Credential, Shape::Common) if is_plain_key_field(name) => return,
-            (Role::Credential, Shape::Uncommon | Shape::Number(_)) if is_plain_key_field(name) => Reason::Unfamiliar,
+            (Role::Credential, Shape::Uncommon | Shape::Number(_))
+                if is_plain_key_field(name) && !is_made_like_password(value) =>
+            {
+                Reason::Unfamiliar
+            }
             (Role::Credential, _) => Reason::Credential,
             _ if is_compound || is_ordinary(name, value) => return,
             (_, Shape::Opaque) if marker::is_marker(value) || !value.contains([' ', '/', ':']) => Reason::Opaque,
@@ -78,6 +82,15 @@ fn is_ordinary(name: &str, value: &str) -> bool {
         return value.contains('(') && is_formula(value);
     }
     is_formula(value) || is_sentence(value) || is_term(value)
+}
+
+/// As `walrus42` and `copper-lantern-drift` are, and the keys of records such as `badge:12` and `PROJ-12` are not.
+fn is_made_like_password(value: &str) -> bool {
+    let is_numbered = value.starts_with(char::is_alphabetic)
+        && value.chars().all(char::is_alphanumeric)
+        && value.contains(char::is_numeric);
+    let is_passphrase = value.split('-').count() > 2 && value.chars().all(|c| c.is_lowercase() || c == '-');
+    is_numbered && value.contains(char::is_lowercase) || is_passphrase
 }
 
 /// Whether a field of source code holds the key of a table, as `labelKey: "groupToday"` does.

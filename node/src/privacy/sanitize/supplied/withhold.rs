@@ -178,7 +178,12 @@ impl Supplied {
         }
         let operator = &self.context.caller.operator;
         let mut spans = disjoint(spans);
-        if !self.allows_no_holes() {
+        if self.allows_no_holes() {
+            // A name such as `zip_code` would let the placeholder pass for a credential's.
+            for span in spans.iter_mut().filter(|span| !credentials.iter().any(|it| span.range.contains(&it.start))) {
+                span.name.clear();
+            }
+        } else {
             spans = spans.into_iter().flat_map(|span| operator.with_references(text, span)).collect();
         }
         let is_word = |span: &&Span| {
