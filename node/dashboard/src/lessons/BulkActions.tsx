@@ -10,7 +10,6 @@ const LISTED_TITLES = 8;
 
 const REMOVALS: Record<RemovalEffect, string> = {
   withdrawn: "removed for all members",
-  disputed: "removed for your agents, and sent to the bank's curators",
   forgotten: "erased from this node",
   kept: "kept",
   "already-removed": "already removed",

@@ -16,7 +16,7 @@ export function History({ shown: { claims, members, bank, trail } }: { shown: Sh
         .map(({ author, seq, at, claim, reason, evidence }) => (
           <li key={`${author} ${seq}`} class="stack tight">
             <p class="meta">
-              <Badge state={claim === "withdrawn" && successorIn(reason) ? "replaced" : claim} />
+              <Badge state={claim === "withdrawn" && reason && successorIn(reason) ? "replaced" : claim} />
               <span title={author}>{names.get(author)}</span>
               <Ago time={at} />
             </p>
@@ -38,7 +38,7 @@ export function History({ shown: { claims, members, bank, trail } }: { shown: Sh
   );
 }
 
-function successorIn(reason = ""): string | undefined {
+function successorIn(reason: string): string | undefined {
   return /^superseded by (\w+)$/.exec(reason)?.[1];
 }
 

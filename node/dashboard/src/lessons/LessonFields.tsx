@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { bankName, useNode } from "../api/node";
-import { type Draft, KINDS } from "../api/types";
+import { type Draft, KINDS, type LessonKind } from "../api/types";
 import { useProjects } from "../briefings/useProjects";
 import { projectOf } from "../format";
 import { splitTriggers } from "./triggers";
@@ -54,7 +54,7 @@ export function LessonFields({ draft, bank }: { draft: Partial<Draft>; bank?: st
       <div class="columns">
         <label>
           Kind
-          <select name="kind" value={kind} onChange={(event) => setKind(event.currentTarget.value)}>
+          <select name="kind" value={kind} onChange={(event) => setKind(event.currentTarget.value as LessonKind)}>
             {KINDS.map((it) => (
               <option key={it}>{it}</option>
             ))}

@@ -1,6 +1,6 @@
 import { useNode } from "../api/node";
 import { may } from "../api/session";
-import { KINDS } from "../api/types";
+import { KINDS, type LessonKind } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { sentence } from "../format";
 import { Card } from "../ui/Card";
@@ -16,7 +16,7 @@ export function SearchResults({ query, kind }: { query: string; kind?: string })
     task: query,
     bank: useNode().bank,
     k: MATCHES,
-    kinds: kind ? [kind] : KINDS,
+    kinds: kind ? [kind as LessonKind] : KINDS,
     explain: may("read", "node"),
   };
   // Not polled, because an embedding service may charge for each query.

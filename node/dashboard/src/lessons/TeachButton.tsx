@@ -1,6 +1,6 @@
 import { call } from "../api/client";
 import { may } from "../api/session";
-import type { Draft, Taught } from "../api/types";
+import type { Draft, LessonKind, Taught } from "../api/types";
 import { plural, projectOf } from "../format";
 import { lessonHref } from "../router";
 import { dialog } from "../ui/Dialog";
@@ -25,7 +25,7 @@ export function TeachButton({ label, bank, draft = {}, supersedes }: Props) {
     const project = field("project").trim();
     const keepsProject = project === (projectOf(draft) ?? "");
     const taught = await call("teach", {
-      kind: field("kind"),
+      kind: field("kind") as LessonKind,
       title: field("title"),
       applies_when: field("applies_when"),
       not_when: field("not_when"),

@@ -46,7 +46,7 @@ export function TeachResult({ id }: { id: string }) {
   );
 }
 
-function Related({ lead, lessons, bank }: { lead: string; lessons: RelatedLesson[]; bank: string }) {
+function Related({ lead, lessons, bank }: { lead: string; lessons: RelatedLesson[]; bank: Taught["bank"] }) {
   if (lessons.length === 0) return null;
   return (
     <>

@@ -9,18 +9,28 @@ export type Filters = Partial<
   Record<"kind" | "project" | "author" | "state" | "days" | "text" | "sort" | "window" | "offset", string>
 >;
 
-export function toQuery({ kind, project, author, state, days, text, sort, window }: Filters): LessonQuery {
+/** The daemon validates the values, which come from the URL. */
+export function toQuery({
+  kind,
+  project,
+  author,
+  state,
+  days,
+  text,
+  sort,
+  window,
+}: Filters): LessonQuery & { window: number } {
   // From midnight, so that the request stays the same between polls.
   const since = new Date().setHours(0, 0, 0, 0) - (Number(days) - 1) * DAY_MS;
   return {
-    kind,
+    kind: kind as LessonQuery["kind"],
     project: project === NO_PROJECT ? "" : project,
     author,
-    state: state === "held" ? undefined : state,
+    state: state === "held" ? undefined : (state as LessonQuery["state"]),
     held: state ? state === "held" : undefined,
     since: since > 0 ? new Date(since).toISOString() : undefined,
     text,
-    sort,
+    sort: sort as LessonQuery["sort"],
     window: Number(window) || 0,
   };
 }

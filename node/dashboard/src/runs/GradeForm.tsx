@@ -1,6 +1,6 @@
 import { useRef, useState } from "preact/hooks";
 import { call } from "../api/client";
-import type { Run } from "../api/types";
+import type { Outcome, Run } from "../api/types";
 import { sentence } from "../format";
 import { useAction } from "../ui/useAction";
 import { useShortcuts } from "../ui/useShortcuts";
@@ -20,7 +20,7 @@ export function GradeForm({ run }: { run: Run }) {
   const expected = draft.expected.trim() || undefined;
   const hasText = Boolean(correction ?? expected);
 
-  const grade = (outcome: string) =>
+  const grade = (outcome: Outcome) =>
     action.run(async () => {
       const reply = await call("end", { run: run.id, outcome, correction, expected, judged_by: "dashboard" });
       // The other reasons say why the rules drew no lesson from the steps.

@@ -7,7 +7,7 @@ import { type RunFilters, toQuery } from "./filters";
 /** Leads to the neighbours of a run in the list from which it was opened. */
 export function RunNavigation({ id, filters }: { id: string; filters: RunFilters }) {
   const { data } = useQuery("runs/recent", { ...toQuery(filters), bank: useNode().bank, around: id }, { live: false });
-  const open = (run?: string) => run && location.assign(href(`runs/${run}`, filters));
+  const open = (run?: string | null) => run && location.assign(href(`runs/${run}`, filters));
   useShortcuts({ j: () => open(data?.next), k: () => open(data?.previous) });
   return (
     <div class="actions">
