@@ -59,17 +59,40 @@ async fn calls(address: SocketAddr) -> Option<Calls> {
 }
 
 fn describe(Calls { tasks, plain, unread }: &Calls) -> String {
-    let unread: u64 = unread.values().sum();
     let mut text = match (tasks, plain) {
-        (0, 0) if unread == 0 => "and no agent has called it yet".to_owned(),
+        (0, 0) if unread.is_empty() => "and no agent has called it yet".to_owned(),
         (0, 1..) => format!(
             "but took none of {} for an agent's task: send the header Folklore-Run, or pass --assume-task",
             count(*plain, "call")
         ),
         _ => format!("and has read {} of agents", count(*tasks, "call")),
     };
-    if unread > 0 {
-        text += &format!("; warning: {} passed unread, and its log says why", count(unread, "call"));
+    if *tasks > 0 && *plain > 0 {
+        text += &format!(
+            "; {} passed as plain, without lessons or learning: if an agent makes such calls, send the header \
+             Folklore-Run, or pass --assume-task",
+            count(*plain, "call")
+        );
+    }
+    for (reason, calls) in unread {
+        let effect = if reason == "websocket" { "got no connection" } else { "passed unread" };
+        text += &format!("; warning: {} {effect} ({reason}): {}", count(*calls, "call"), remedy(reason));
     }
     text
+}
+
+/// A gateway of another release may give a reason that this one does not know.
+fn remedy(reason: &str) -> &'static str {
+    match reason {
+        "unknown_api" => {
+            "use Chat Completions, Responses, Messages, Gemini, Converse or Ollama's chat, or report the runs with the SDK"
+        }
+        "signed" => "use a Bedrock API key instead of an AWS signature",
+        "encoding" => "compress requests with gzip, deflate or zstd, or not at all",
+        "too_long" => "trim the history, or send large files by reference",
+        "malformed" => "send JSON with the messages of the path's API",
+        "no_daemon" => "keep the daemon running, or raise --wait-ms",
+        "websocket" => "set the client to use HTTP",
+        _ => "see the gateway's log",
+    }
 }
