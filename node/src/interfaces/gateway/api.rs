@@ -47,6 +47,8 @@ pub(super) enum Operation<'a> {
     Poll(Api),
     /// Creates one of Gemini's context caches.
     CreateCache,
+    /// Has OpenAI replace a history with a summary.
+    Compact,
     /// Probably a model call, in an API that the gateway does not read. It has the end of the path.
     Unknown(&'a str),
     Other,
@@ -80,6 +82,7 @@ impl<'a> Operation<'a> {
         match last {
             "completions" if parent.ends_with("/chat") => Self::Generate(Api::Chat),
             "responses" => Self::Generate(Api::Responses),
+            "compact" if parent.ends_with("/responses") => Self::Compact,
             "input_tokens" if parent.ends_with("/responses") => Self::Count(Api::Responses),
             "messages" if parent.is_empty() || parent.ends_with("/v1") => Self::Generate(Api::Messages),
             "count_tokens" => Self::Count(Api::Messages),

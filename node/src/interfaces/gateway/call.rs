@@ -1,12 +1,16 @@
 //! A model request as turns of a conversation, and whether it belongs to an agent's task.
 
+use std::collections::HashSet;
+
 use serde_json::json;
 
 use super::{
+    compaction::Compaction,
     history::{Mark, Outline, hash},
+    hosted,
     labels::Labels,
     rebuilt,
-    request::ModelRequest,
+    request::{ModelRequest, with_parts},
     splice::Spot,
 };
 use crate::formats::turns::{self, Place, Reply, ToolResult, Turn};
@@ -31,6 +35,14 @@ pub(super) struct Call<'a> {
     pub dropped: Option<ToolResult>,
     /// The place of the only prompt, if it is a later step of a conversation. All added text goes there.
     rebuilt_at: Option<Place>,
+    /// The hash of the provider's latest summary of the history, and the position of its turn.
+    pub compaction: Option<(Mark, usize)>,
+    /// Whether the first turn is that summary, in the place of a prompt.
+    pub begins_with_summary: bool,
+    /// Whether the request or its message thread offers tools.
+    offers_tools: bool,
+    /// The ids of the calls whose results go to the model's program, and must stay as they are.
+    program_calls: HashSet<String>,
 }
 
 /// The part of a conversation that a request continues without repeating it.
@@ -39,18 +51,37 @@ pub(super) struct Earlier {
     pub conversation: Option<u64>,
     pub marks: Vec<Mark>,
     pub reply: Option<Reply>,
+    pub has_tools: bool,
+    /// Whether the model's program has made any of the reply's calls.
+    pub has_program_calls: bool,
 }
 
 impl<'a> Call<'a> {
     pub fn new(request: &'a ModelRequest<'a>, labels: &'a Labels, earlier: Earlier) -> Self {
-        let mut turns = turns::read(&request.messages, earlier.reply);
+        let program_calls = program_calls(request, &earlier);
+        let mut turns = turns::read(&request.messages, earlier.reply.clone());
+        if turns.is_empty() {
+            // A request without messages resumes a reply that the server has paused.
+            turns.extend(earlier.reply.map(Turn::Reply));
+        }
+        let summary = if request.continues.is_none() { Compaction::find(&request.messages) } else { None };
+        let begins_with_summary = summary.is_some() && !matches!(turns.first(), Some(Turn::Prompt(..)));
+        let mut compaction = None;
+        if let Some(Compaction { mark, message, text }) = summary {
+            let mut at = turns::read(&request.messages[..message], None).len();
+            if begins_with_summary {
+                turns.insert(0, Turn::Prompt(text.to_owned(), Place::of_message(message)));
+                at += 1;
+            }
+            compaction = Some((mark, at.min(turns.len() - 1)));
+        }
         let has_prompt = request.continues.is_some() || turns.iter().any(|turn| matches!(turn, Turn::Prompt(..)));
         if !has_prompt && !request.system_text().trim().is_empty() {
-            // The task is in the system message, which then also takes its lessons.
+            // The task is in the system message, which also takes its lessons unless media follow it.
             turns.insert(0, Turn::Prompt(String::new(), request.system_place()));
         }
         let prompt = match &turns[..] {
-            [Turn::Prompt(text, _)] if request.continues.is_none() => {
+            [Turn::Prompt(text, _)] if request.continues.is_none() && compaction.is_none() => {
                 Some(rebuilt::Prompt::new(&request.system_prompt(), text))
             }
             _ => None,
@@ -68,6 +99,10 @@ impl<'a> Call<'a> {
             prompt,
             dropped: None,
             rebuilt_at: None,
+            compaction,
+            begins_with_summary,
+            offers_tools: request.offers_tools() || (request.is_in_message_thread && earlier.has_tools),
+            program_calls,
         }
     }
 
@@ -101,14 +136,17 @@ impl<'a> Call<'a> {
         if is_dialogue || is_at_work || is_continued { 0 } else { self.turns.len() - 1 }
     }
 
-    /// Where text for the turn at `at` goes. `None` if the request does not have that turn, or the turn has no text.
+    /// Where text for the turn at `at` goes. `None` if the request does not have that turn, or the turn can take none.
     pub fn spot(&self, at: usize) -> Option<Spot> {
-        let place = match (self.rebuilt_at, self.turn(at)) {
-            (Some(place), _) => place,
-            (None, Some(Turn::Prompt(_, place) | Turn::Result(_, place))) => *place,
-            _ => return None,
-        };
-        self.request.spot(place)
+        match (self.rebuilt_at, self.turn(at)) {
+            (Some(place), _) => self.request.spot_of_prompt(place),
+            _ if at == 0 && self.begins_with_summary => None,
+            (None, Some(Turn::Prompt(_, place))) => self.request.spot_of_prompt(*place),
+            (None, Some(Turn::Result(result, place))) if !self.program_calls.contains(&result.call_id) => {
+                self.request.spot(*place)
+            }
+            _ => None,
+        }
     }
 
     /// The text of the request's last message, as the client wrote it.
@@ -133,7 +171,7 @@ impl<'a> Call<'a> {
     /// Whether the request itself shows that it belongs to an agent's task.
     pub fn is_task(&self) -> bool {
         let is_labelled = self.labels.run.is_some() || self.labels.outcome.is_some();
-        self.labels.is_task.unwrap_or_else(|| is_labelled || self.request.offers_tools() || self.has_results())
+        self.labels.is_task.unwrap_or_else(|| is_labelled || self.offers_tools || self.has_results())
     }
 
     /// Whether it has calls and then a prompt, but offers no tools, as a request for a summary or a grade does.
@@ -143,7 +181,7 @@ impl<'a> Call<'a> {
             && self.labels.outcome.is_none()
             && ends_with_prompt
             && self.has_calls()
-            && !self.request.offers_tools()
+            && !self.offers_tools
     }
 
     /// Whether the agent writes its actions into its replies, and has had a result.
@@ -154,13 +192,26 @@ impl<'a> Call<'a> {
     /// The hash of the caller and its system prompt, if the request offers no tools and the prompt is long enough to
     /// identify an agent.
     pub fn agent_prompt(&self) -> Option<Mark> {
-        if self.request.offers_tools() {
+        if self.offers_tools {
             return None;
         }
         let prompt = self.request.system_prompt();
         let is_distinct = prompt.len() >= MIN_AGENT_PROMPT_BYTES;
         is_distinct.then(|| hash("system", [self.labels.caller().as_str(), &prompt]))
     }
+}
+
+fn program_calls(request: &ModelRequest<'_>, earlier: &Earlier) -> HashSet<String> {
+    let items = request.messages.iter().flat_map(with_parts);
+    let mut ids: HashSet<String> = items.filter_map(hosted::program_call_id).map(String::from).collect();
+    if earlier.has_program_calls {
+        // Anthropic's results do not name their caller, and a receipt may not list all the calls.
+        let items = request.messages.iter().flat_map(with_parts);
+        ids.extend(
+            items.filter_map(|item| item["tool_use_id"].as_str().or(item["call_id"].as_str())).map(String::from),
+        );
+    }
+    ids
 }
 
 #[cfg(test)]

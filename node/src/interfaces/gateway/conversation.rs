@@ -36,6 +36,8 @@ pub(super) struct Conversation {
     pub model: (String, String),
     /// Whether any of its requests has offered tools.
     pub has_tools: bool,
+    /// Whether a tool that the provider runs has failed.
+    pub has_hosted_failure: bool,
     /// The latest reply, if it has no calls.
     pub answer: Option<String>,
     pub stored: VecDeque<StoredResponse>,
@@ -62,6 +64,7 @@ pub(super) struct StoredResponse {
     pub turns: usize,
     /// `None` while it runs in the background.
     pub reply: Option<Reply>,
+    pub has_program_calls: bool,
 }
 
 /// Cuts a text to the length that a step keeps.
@@ -81,6 +84,7 @@ impl Conversation {
             touched: Instant::now(),
             model: Default::default(),
             has_tools: false,
+            has_hosted_failure: false,
             answer: None,
             stored: VecDeque::new(),
             step: None,
@@ -139,8 +143,13 @@ impl Conversation {
     }
 
     /// Notes that the model's server keeps the response to the latest request under `id`.
-    pub fn note_stored(&mut self, id: &str, reply: Option<Reply>) {
-        self.stored.push_back(StoredResponse { id: id.to_owned(), turns: self.history.marks.len(), reply });
+    pub fn note_stored(&mut self, id: &str, reply: Option<Reply>, has_program_calls: bool) {
+        self.stored.push_back(StoredResponse {
+            id: id.to_owned(),
+            turns: self.history.marks.len(),
+            reply,
+            has_program_calls,
+        });
         if self.stored.len() > MAX_STORED_RESPONSES {
             self.stored.pop_front();
         }

@@ -3,22 +3,26 @@
 use std::{sync::Arc, time::Instant};
 
 use folklore_store::run::elide;
+use tokio::sync::oneshot;
 
 use super::{
+    api::Api,
     call::Call,
     conversation::{Conversation, shortened},
     dropped::{LastText, OpenCall},
     events::PendingText,
     history::{Additions, Mark, ReplyOutline, RequestState, mark_of_item, mark_of_signature},
+    hosted::Output,
     keys::Keys,
     labels::Labels,
     rebuilt,
     receipts::Saving,
+    report,
     tracker::{RECEIPT_WAIT, Tracker},
 };
 use crate::{
     conversations::receipts::{AddedText, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt},
-    formats::turns::Reply,
+    formats::turns::{Reply, ToolResult},
 };
 
 pub(super) struct Exchange {
@@ -45,6 +49,10 @@ pub(super) struct Exchange {
     pub prompt: Option<rebuilt::Prompt>,
     /// Whether the server generates the reply in the background.
     is_queued: bool,
+    /// Whether a later request can continue the response by its id.
+    may_be_stored: bool,
+    /// Whether the answer goes to the daemon after the provider's own steps, and so not with the receipt.
+    is_answer_sent: bool,
 }
 
 impl Exchange {
@@ -68,6 +76,8 @@ impl Exchange {
             added_bytes: 0,
             prompt: None,
             is_queued: false,
+            may_be_stored: call.request.api != Api::Messages || call.request.is_in_message_thread,
+            is_answer_sent: false,
         }
     }
 
@@ -108,9 +118,45 @@ impl Exchange {
         self.receipt.is_reported.then(|| self.save(vec![key], None, None))
     }
 
+    /// Records the calls that the provider has run, and then the answer. The receiver closes when that is done.
+    ///
+    /// They become steps only once one has failed. No example can be given in the middle of a response, so a run's
+    /// answer is of more use if it follows its prompt directly.
+    pub fn record_hosted(&mut self, reply: &Reply, output: &Output) -> Option<oneshot::Receiver<()>> {
+        let steps = output.steps(reply);
+        if steps.is_empty() || !self.receipt.is_reported {
+            return None;
+        }
+        let has_failed = |step: &ToolResult| step.is_error() || step.observation().starts_with("<returncode>");
+        let has_failure = steps.iter().any(has_failed);
+        let mut batches = None;
+        self.update(|conversation| {
+            conversation.has_hosted_failure |= has_failure;
+            if conversation.has_hosted_failure {
+                batches = Some((conversation.channel.batch(), conversation.channel.batch()));
+            }
+        });
+        let (mut of_steps, of_answer) = batches?;
+        for (id, step) in output.event_ids(&steps, &self.marks).into_iter().zip(&steps) {
+            of_steps.push(id, report::event_of_result(step, None));
+        }
+        self.tracker.recorder.deliver(of_steps);
+        let answer = answer_of(&output.for_client(reply));
+        let receipt = Receipt { reply: Some(answer), is_closed: self.labels.outcome.is_some(), ..self.receipt.clone() };
+        let tracker = self.tracker.clone();
+        let (done, recording) = oneshot::channel();
+        self.tracker.recorder.in_turn(of_answer, async move {
+            let _ = tracker.receipts.save(Vec::new(), receipt).await;
+            drop(done);
+        });
+        self.is_answer_sent = true;
+        Some(recording)
+    }
+
     /// Notes the model's reply. `id` is the one by which a later request can continue it.
-    pub fn answered(&mut self, reply: Reply, id: Option<&str>) -> Option<Saving> {
+    pub fn answered(&mut self, whole: Reply, id: Option<&str>, output: &Output) -> Option<Saving> {
         self.tracker.receipts.count_sent(std::mem::take(&mut self.added_bytes));
+        let reply = output.for_client(&whole);
         let action = first_action(&reply);
         let has_call = !reply.calls.is_empty();
         let is_action = has_call || !action.is_empty();
@@ -122,21 +168,29 @@ impl Exchange {
             self.tracker.table.lock().remove(self.conversation);
             return None;
         }
-        let outline = ReplyOutline::new(&reply, self.marks.len(), self.chain);
-        let id = self.thread.as_deref().or(id);
+        let outline = ReplyOutline::new(&whole, self.marks.len(), self.chain);
+        let id = if self.may_be_stored { self.thread.as_deref().or(id) } else { None };
         let mut keys = Keys(&self.labels).of_reply(&outline);
         let mut calls = None;
         if let Some(id) = id {
             keys.push(Keys(&self.labels).stored(id));
             keys.extend(mark_of_item(&reply).map(|item| Keys(&self.labels).item(item)));
             calls = Some(calls_of(&reply));
+            // A conversation's id outlasts this reply.
+            if output.has_program_calls() && self.thread.is_none() {
+                keys.push(Keys(&self.labels).program(id));
+            }
         }
         if let Some(cache) = &self.agent_cache {
             keys.push(Keys(&self.labels).cache(cache));
         }
         keys.extend(self.latest_keys());
-        let saving = self.save(keys, calls, Some(answer_of(&reply)));
-        let step = self.prompt.take().and_then(|prompt| prompt.answered(&reply, &action, outline.at));
+        let summary = output.compaction();
+        keys.extend(summary.map(|summary| Keys(&self.labels).compaction(summary)));
+        let is_only_summary = summary.is_some() && !has_call && reply.text.is_empty();
+        let answer = if self.is_answer_sent || is_only_summary { None } else { Some(answer_of(&reply)) };
+        let saving = self.save(keys, calls, answer);
+        let step = self.prompt.take().and_then(|prompt| prompt.answered(&whole, &action, outline.at));
         let open_call = match self.last_text {
             Some(before) if has_call => Some(OpenCall { before, action: shortened(&action) }),
             Some(before) if is_action => Some(OpenCall { before, action }),
@@ -144,11 +198,14 @@ impl Exchange {
         };
         self.update(|conversation| {
             conversation.note_reply(&reply, outline.mark);
+            if is_only_summary {
+                conversation.answer = None;
+            }
             conversation.history.signature = outline.signature.or(conversation.history.follows);
             conversation.step = step;
             conversation.open_call = open_call;
             if let Some(id) = id {
-                conversation.note_stored(id, Some(reply));
+                conversation.note_stored(id, Some(whole), output.has_program_calls());
             }
         });
         self.end_if_graded();
@@ -159,7 +216,7 @@ impl Exchange {
     pub fn queued(&mut self, id: &str) -> Saving {
         self.tracker.receipts.count_sent(std::mem::take(&mut self.added_bytes));
         self.is_queued = true;
-        self.update(|conversation| conversation.note_stored(id, None));
+        self.update(|conversation| conversation.note_stored(id, None, false));
         let mut keys = vec![Keys(&self.labels).stored(id)];
         keys.extend(self.latest_keys());
         // An empty message takes back the report of an earlier attempt that failed.
@@ -236,14 +293,16 @@ impl Drop for Exchange {
 }
 
 /// Notes the reply of a background response, which any gateway may have started.
-pub(super) async fn polled(tracker: Arc<Tracker>, labels: Labels, id: String, reply: Reply) {
+pub(super) async fn polled(tracker: Arc<Tracker>, labels: Labels, id: String, whole: Reply, output: Output) {
+    let reply = output.for_client(&whole);
     for conversation in tracker.table.lock().open.values_mut().filter(|it| labels.is_caller_of(&it.labels)) {
         let Some(stored) = conversation.stored.iter_mut().rfind(|it| it.id == id && it.reply.is_none()) else {
             continue;
         };
-        stored.reply = Some(reply.clone());
+        stored.reply = Some(whole.clone());
+        stored.has_program_calls = output.has_program_calls();
         if stored.turns == conversation.history.marks.len() {
-            let mark = ReplyOutline::new(&reply, stored.turns, 0).mark;
+            let mark = ReplyOutline::new(&whole, stored.turns, 0).mark;
             conversation.note_reply(&reply, mark);
         }
     }

@@ -8,7 +8,7 @@ use super::{
     events::Channel,
     exchange::Exchange,
     history::{Additions, History, Mark, Relation},
-    keys::Keys,
+    keys::{Keys, ReplyKey},
     labels::Labels,
     receipts::NoAnswer,
     report::{self, Unreported},
@@ -19,7 +19,7 @@ use super::{
     traffic::Unread,
 };
 use crate::{
-    conversations::receipts::FoundReceipt,
+    conversations::receipts::{FoundReceipt, MAX_KEYS},
     formats::turns::{Reply, Turn},
     privacy::sanitize::resolve_references,
 };
@@ -48,8 +48,13 @@ pub(super) struct Treatment {
 impl Treatment {
     /// What becomes of the thinking in a call with this history.
     fn of_thinking(call: &Call<'_>, history: &History) -> Self {
+        // The receipts of a message thread or a compacted history may not have all the earlier text.
+        let may_lack_text = history.may_lack_text || call.request.is_in_message_thread || call.begins_with_summary;
+        // Earlier releases put the text for these turns before their media, or into a program's result.
+        let may_have_moved = |at: &usize| call.spot(*at).is_none_or(Spot::is_new_element);
+        let may_differ = call.outline.is_signed() && (may_lack_text || history.additions.keys().any(may_have_moved));
         // No gateway adds text to a plain chat.
-        let is_doubtful = history.may_lack_text && (call.is_followed || call.is_task() || call.has_results());
+        let is_doubtful = may_differ && (call.is_followed || call.is_task() || call.has_results());
         Self {
             refused_thinking: history.refused_thinking,
             doubtful_thinking: if is_doubtful { call.outline.signature() } else { None },
@@ -155,7 +160,8 @@ impl Tracker {
         {
             return Ok((known, None));
         }
-        match self.receipts.find(vec![Keys(labels).stored(id)], self.recorder.deadline()).await {
+        let keys = vec![Keys(labels).program(id), Keys(labels).stored(id)];
+        match self.receipts.find(keys, self.recorder.deadline()).await {
             Ok(Some(found)) => {
                 if let Some(known) = known
                     && let Some(id) = known.conversation
@@ -165,7 +171,13 @@ impl Tracker {
                 }
                 let mut reply = Reply::default();
                 reply.calls = found.receipt.calls.clone().unwrap_or_default();
-                Ok((Earlier { reply: Some(reply), ..Earlier::default() }, Some(found)))
+                let earlier = Earlier {
+                    reply: Some(reply),
+                    has_tools: found.receipt.has_tools,
+                    has_program_calls: found.key == 0,
+                    ..Earlier::default()
+                };
+                Ok((earlier, Some(found)))
             }
             Ok(None) => Ok((known.unwrap_or_default(), None)),
             Err(NoAnswer) => Ok((known.ok_or(Unread::NoDaemon)?, None)),
@@ -177,11 +189,20 @@ impl Tracker {
         let is_signed = call.outline.is_signed();
         let known = self.table.lock().closest(call);
         let is_certain = known.is_some_and(|known| known.is_certain);
-        if call.outline.replies.is_empty() || is_certain || !(may_be_followed || is_signed) {
+        let is_first = call.outline.replies.is_empty() && call.compaction.is_none();
+        if is_first || is_certain || !(may_be_followed || is_signed) {
             return Ok(None);
         }
         let is_extension = known.is_some_and(|known| known.relation == Relation::Extended);
-        let keys = Keys(call.labels).of_request(&call.outline, !is_extension);
+        let mut keys = Keys(call.labels).of_request(&call.outline, !is_extension);
+        if let Some((summary, at)) = call.compaction {
+            // The summary's turn may also hold the reply that followed it, whose receipt is newer.
+            let has_reply =
+                matches!(call.turn(at), Some(Turn::Reply(it)) if !it.calls.is_empty() || !it.text.is_empty());
+            let newer = keys.partition_point(|key| key.at > at || (key.at == at && has_reply));
+            keys.insert(newer, ReplyKey { key: Keys(call.labels).compaction(summary), at });
+            keys.truncate(MAX_KEYS);
+        }
         let mut deadline = self.recorder.deadline();
         if is_signed {
             deadline = deadline.max(tokio::time::Instant::now() + RECEIPT_WAIT);

@@ -38,6 +38,16 @@ impl Keys<'_> {
         self.derive("stored", id)
     }
 
+    /// A stored response with calls that the model's program has made.
+    pub fn program(&self, id: &str) -> u64 {
+        self.derive("program", id)
+    }
+
+    /// The last reply before a provider's summary replaced the history.
+    pub fn compaction(&self, summary: Mark) -> u64 {
+        self.history(summary)
+    }
+
     /// A context cache with tools. Vertex AI has several spellings for the path before its id.
     pub fn cache(&self, name: &str) -> u64 {
         self.derive("cache", name.rsplit('/').next().unwrap_or(name))

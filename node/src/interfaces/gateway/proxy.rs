@@ -11,7 +11,7 @@ use axum::{
 };
 use folklore_store::run::elide;
 use reqwest::Url;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -20,7 +20,7 @@ use super::{
     api::{Api, Operation},
     bedrock,
     body::{self, Received},
-    caches,
+    caches, compaction,
     error::GatewayError,
     follow::Unfollowed,
     history::Mark,
@@ -152,6 +152,7 @@ impl Gateway {
             Operation::Generate(api) => self.read(api, false, &path, &mut head.headers, body, &labels).await?,
             Operation::Count(api) => self.read(api, true, &path, &mut head.headers, body, &labels).await?,
             Operation::CreateCache => return self.create_cache(url, head, body, &labels).await,
+            Operation::Compact => return self.compact(url, head, body, &labels).await,
             Operation::Poll(api) => Outgoing { response_to: Some(ResponseTo::Poll(api, labels)), ..body.into() },
             Operation::Unknown(name) => {
                 self.traffic.count_unread(Unread::UnknownApi, name);
@@ -239,6 +240,31 @@ impl Gateway {
         let response = self.upstream.send(url, head, request.into()).await?;
         let (response, text) = response::with_text(response).await?;
         self.tracker.note_cache(labels, &text).await;
+        Ok(response)
+    }
+
+    async fn compact(&self, url: Url, mut head: Parts, body: Body, labels: &Labels) -> Result<Response, GatewayError> {
+        let parse = |bytes: &[u8]| -> Value {
+            body::check_values(bytes).ok().and_then(|()| serde_json::from_slice(bytes).ok()).unwrap_or_default()
+        };
+        let request = match body::receive(body).await? {
+            Received::Whole(bytes) => bytes,
+            Received::TooLong(stream) => return self.upstream.send(url, head, stream).await,
+        };
+        let decoded = body::decompress(&head.headers, &request).unwrap_or_default();
+        response::accept_readable_encodings(&mut head.headers);
+        let (mut response, text) = response::with_text(self.upstream.send(url, head, request.into()).await?).await?;
+        let request = parse(&decoded);
+        let compacted = parse(text.as_bytes());
+        self.tracker.note_compaction(labels, &request, &compacted).await;
+        // Only a history that the server has kept can hold added text.
+        if request["previous_response_id"].is_string()
+            && let Some(cleaned) = compaction::without_added_text(&compacted)
+        {
+            response.headers_mut().remove(header::CONTENT_ENCODING);
+            response.headers_mut().insert(header::CONTENT_LENGTH, cleaned.len().into());
+            *response.body_mut() = cleaned.into();
+        }
         Ok(response)
     }
 

@@ -4,7 +4,12 @@ use std::{collections::BTreeMap, io};
 
 use serde_json::{Value, json};
 
-use super::{api::Api, bedrock, gemini, interactions};
+use super::{
+    api::Api,
+    bedrock, gemini,
+    hosted::{self, Output},
+    interactions, thinking,
+};
 use crate::formats::turns::Reply;
 
 /// A longer response, or a stream with a longer event, is not read.
@@ -19,7 +24,7 @@ pub(super) enum Finding {
     /// The server generates the reply in the background.
     Queued { id: String },
     /// A later request can continue the reply by its `id`, if it has one.
-    Reply { reply: Reply, id: Option<String> },
+    Reply { reply: Reply, id: Option<String>, output: Output },
 }
 
 /// How a response is divided into events.
@@ -63,8 +68,10 @@ struct Deltas {
     texts: BTreeMap<u64, String>,
     /// By index.
     calls: BTreeMap<u64, PartialCall>,
-    /// Finished output items, for servers whose last event does not repeat them, or Gemini's parts.
+    /// Finished output items, for servers whose last event does not repeat them, Anthropic's blocks as they
+    /// began, or Gemini's parts.
     items: Vec<Value>,
+    message_id: Option<String>,
     signature: Option<String>,
 }
 
@@ -137,7 +144,9 @@ impl ReplyParser {
 
     fn answered(&mut self, reply: Reply, id: Option<&str>) {
         self.is_finished = true;
-        self.findings.push(Finding::Reply { reply, id: id.map(String::from) });
+        let has_output = matches!(self.api, Api::Messages | Api::Responses);
+        let output = if has_output { Output(self.deltas.items.clone()) } else { Output::default() };
+        self.findings.push(Finding::Reply { reply, id: id.map(String::from), output });
     }
 
     fn queued(&mut self, response: &Value) {
@@ -159,17 +168,25 @@ impl ReplyParser {
         if response["error"].is_object() {
             return;
         }
-        let items = match self.api {
-            Api::Chat => std::slice::from_ref(&response["choices"][0]["message"]),
+        let items: &[Value] = match self.api {
+            Api::Chat => &[thinking::with_routed_block(response["choices"][0]["message"].clone())],
             Api::Ollama => std::slice::from_ref(&response["message"]),
-            Api::Messages => std::slice::from_ref(response),
+            Api::Messages => {
+                self.deltas.items = response["content"].as_array().cloned().unwrap_or_default();
+                std::slice::from_ref(response)
+            }
             Api::Converse => &[bedrock::message(&response["output"]["message"])],
             Api::Responses | Api::Interactions
                 if response["status"] == "queued" || response["status"] == "in_progress" =>
             {
                 return self.queued(response);
             }
-            Api::Responses => response["output"].as_array().filter(|it| !it.is_empty()).unwrap_or(&self.deltas.items),
+            Api::Responses => {
+                if let Some(output) = response["output"].as_array().filter(|it| !it.is_empty()) {
+                    self.deltas.items.clone_from(output);
+                }
+                &self.deltas.items
+            }
             Api::Interactions => {
                 let steps = response["steps"].as_array().filter(|steps| !steps.is_empty());
                 let reply = steps.map_or_else(|| self.deltas.reply(), |steps| interactions::reply(steps));
@@ -183,7 +200,7 @@ impl ReplyParser {
                 return self.gemini_end();
             }
         };
-        let id = if self.api == Api::Responses { response["id"].as_str() } else { None };
+        let id = if matches!(self.api, Api::Responses | Api::Messages) { response["id"].as_str() } else { None };
         self.answered(Reply::of(items), id);
     }
 
@@ -268,27 +285,57 @@ impl ReplyParser {
             "response.completed" | "response.incomplete" => self.whole(&event["response"]),
             // The client may leave this stream, and fetch the reply later.
             "response.created" if event["response"]["background"] == true => self.queued(&event["response"]),
-            "content_block_start" if event["content_block"]["type"] == "redacted_thinking" => {
-                self.signed(&event["content_block"]["data"]);
+            "message_start" => self.message_start(&event["message"]),
+            "content_block_start" => self.block_start(index, &event["content_block"]),
+            "content_block_delta" if delta["type"] == "compaction_delta" => {
+                let mut block = delta.clone();
+                block["type"] = "compaction".into();
+                self.deltas.items.push(block);
             }
             "content_block_delta" if delta["signature"].is_string() => self.signed(&delta["signature"]),
-            "content_block_start" if event["content_block"]["id"].is_string() => {
-                let block = &event["content_block"];
-                self.deltas.add_call(index, &block["id"], &block["name"], &Value::Null);
-            }
             "content_block_delta" if delta["partial_json"].is_string() => {
                 self.deltas.add_call(index, &Value::Null, &Value::Null, &delta["partial_json"]);
             }
             "content_block_delta" => self.deltas.add_text(index, &delta["text"]),
-            "message_delta" => self.answered(self.deltas.reply(), None),
+            "message_delta" => self.message_end(),
+            "message_stop" if !self.is_finished => self.message_end(),
             _ => self.chat_chunk(&event["choices"][0]),
         }
+    }
+
+    /// A message that resumes the model's program may begin with its calls.
+    fn message_start(&mut self, message: &Value) {
+        self.deltas.message_id = message["id"].as_str().map(String::from);
+        for (block, index) in message["content"].as_array().into_iter().flatten().zip(0..) {
+            self.block_start(index, block);
+        }
+    }
+
+    fn block_start(&mut self, index: u64, block: &Value) {
+        if block["type"] == "redacted_thinking" {
+            self.signed(&block["data"]);
+        } else if block["id"].is_string() {
+            // The arguments of a program's call are not generated, so they may come at once.
+            let has_input = block["input"].as_object().is_some_and(|fields| !fields.is_empty());
+            let is_whole = has_input && hosted::program_call_id(block).is_some();
+            let arguments = if is_whole { block["input"].to_string().into() } else { Value::Null };
+            self.deltas.add_call(index, &block["id"], &block["name"], &arguments);
+        }
+        self.deltas.items.push(block.clone());
+    }
+
+    fn message_end(&mut self) {
+        let id = self.deltas.message_id.clone();
+        self.answered(self.deltas.reply(), id.as_deref());
     }
 
     /// Of several choices, the first is followed.
     fn chat_chunk(&mut self, choice: &Value) {
         if choice["index"].as_u64().unwrap_or(0) != 0 {
             return;
+        }
+        if let Some(signature) = thinking::routed_signature(&choice["delta"]) {
+            self.signed(signature);
         }
         self.deltas.add_text(0, &choice["delta"]["content"]);
         for (call, position) in choice["delta"]["tool_calls"].as_array().into_iter().flatten().zip(0..) {
@@ -347,7 +394,7 @@ mod tests {
         let describe = |finding| match finding {
             Finding::Signature(signature) => format!("signed {signature}"),
             Finding::Queued { id } => format!("queued {id}"),
-            Finding::Reply { reply, id } => {
+            Finding::Reply { reply, id, .. } => {
                 let actions = reply.calls.into_iter().map(|(_, action)| format!(" `{action}`"));
                 let id = id.map(|id| format!(" as {id}"));
                 [reply.text].into_iter().chain(actions).chain(id).collect()

@@ -65,7 +65,10 @@ pub(super) fn send(
     }
     let task_at = if is_first { call.task_position() } else { 0 };
     let mut system_task = None;
-    if is_first && let Some(Turn::Prompt(prompt, _)) = call.turn(task_at) {
+    if is_first
+        && !call.begins_with_summary
+        && let Some(Turn::Prompt(prompt, _)) = call.turn(task_at)
+    {
         let system = call.request.system_text();
         system_task = tracker.templates.lock().task_in(&call.labels.caller(), &system, prompt);
     }
@@ -133,7 +136,7 @@ fn event_of_turn(turn: &Turn, referenced: Option<&Reply>) -> Option<Kind> {
     }
 }
 
-fn event_of_result(result: &ToolResult, referenced: Option<&Reply>) -> Kind {
+pub(super) fn event_of_result(result: &ToolResult, referenced: Option<&Reply>) -> Kind {
     let call = referenced.and_then(|reply| reply.calls.iter().find(|(id, _)| *id == result.call_id));
     let action = match call {
         Some((_, action)) if result.action.is_empty() => action,

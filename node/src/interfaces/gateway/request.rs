@@ -1,6 +1,6 @@
 //! Reads a model request in any of the APIs.
 
-use std::{slice, sync::OnceLock};
+use std::{iter, slice, sync::OnceLock};
 
 use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
@@ -9,6 +9,7 @@ use super::{
     api::{self, Api},
     bedrock, gemini, interactions,
     splice::{Spot, elements, field, one_or_more},
+    thinking,
     tools::Tools,
 };
 use crate::{formats::turns::Place, interfaces::hooks::client::without_surrogates};
@@ -23,6 +24,8 @@ pub(super) struct ModelRequest<'a> {
     pub continues: Option<String>,
     /// The id of the server's conversation, which the response extends.
     pub thread: Option<String>,
+    /// Whether it creates or continues one of Anthropic's message threads, which keep the system prompt and tools too.
+    pub is_in_message_thread: bool,
     /// The name of the context cache that holds the start of the request.
     pub cache: Option<String>,
     /// Whether that cache is known to hold tools.
@@ -32,6 +35,8 @@ pub(super) struct ModelRequest<'a> {
     raw_system: Option<&'a RawValue>,
     /// The messages after the first.
     raw: Vec<&'a RawValue>,
+    /// Whether they are in a list, to which another can be added.
+    is_list: bool,
     /// The spot in each part of each of these. A message is read once, however many of its parts get text.
     part_spots: Vec<OnceLock<Vec<Option<Spot>>>>,
 }
@@ -66,6 +71,8 @@ struct Envelope<'a> {
     previous_response_id: Option<String>,
     #[serde(default)]
     conversation: Value,
+    #[serde(default)]
+    thread: Value,
 }
 
 impl<'a> Envelope<'a> {
@@ -103,23 +110,28 @@ impl<'a> ModelRequest<'a> {
                 content if api == Api::Gemini => gemini::message(&content),
                 step if api == Api::Interactions => interactions::message(&step),
                 message if api == Api::Converse => bedrock::message(&message),
+                message if api == Api::Chat => thinking::with_routed_block(message),
                 message => message,
             });
         }
         let tools = envelope.tools(api, &raw);
         let conversation = &envelope.conversation;
         let thread = conversation.as_str().or(conversation["id"].as_str()).map(String::from);
+        let message_thread = if api == Api::Messages { &envelope.thread } else { &Value::Null };
+        let previous_message = message_thread["previous_message_id"].as_str().map(String::from);
         Some(Self {
             api,
             model: envelope.model.or_else(|| api::model_in(path).map(String::from)).unwrap_or_default(),
             messages,
-            continues: envelope.previous_response_id.or(thread.clone()),
+            continues: envelope.previous_response_id.or(previous_message).or(thread.clone()),
             thread,
+            is_in_message_thread: message_thread.is_object(),
             cache: envelope.cached_content,
             has_cached_tools: false,
             tools,
             body,
             raw_system: envelope.system,
+            is_list: envelope.input.or(envelope.contents).is_none_or(|input| input.get().starts_with('[')),
             part_spots: vec![OnceLock::new(); raw.len()],
             raw,
         })
@@ -155,16 +167,58 @@ impl<'a> ModelRequest<'a> {
 
     /// Where text can be appended to `place`.
     pub fn spot(&self, place: Place) -> Option<Spot> {
-        let Some(at) = place.message.checked_sub(1) else { return Spot::in_value(self.body, self.raw_system?) };
+        let Some(at) = place.message.checked_sub(1) else { return self.spot_in(self.raw_system?) };
         let message = *self.raw.get(at)?;
-        let Some(part) = place.part else { return Spot::in_value(self.body, message) };
+        let Some(part) = place.part else { return self.spot_in(message).or_else(|| self.spot_after_screenshot(at)) };
         let spots = self.part_spots[at].get_or_init(|| {
-            let name = if self.api == Api::Gemini { "parts" } else { "content" };
-            let parts = field(message, name).map(one_or_more);
-            parts.into_iter().flatten().map(|part| Spot::in_value(self.body, part)).collect()
+            let parts = self.content_of(message).map(one_or_more).unwrap_or_default();
+            let spot = |(index, part): (usize, &&RawValue)| {
+                let is_text = self.messages[place.message]["content"][index]["text"].is_string();
+                let following = if is_text { &parts[index + 1..] } else { &[] };
+                Spot::after_media(self.api, self.body, following).or_else(|| self.spot_in(part))
+            };
+            parts.iter().enumerate().map(spot).collect()
         });
         *spots.get(part)?
     }
+
+    /// Like [`Self::spot`], for a prompt that may go on in messages that have only media.
+    pub fn spot_of_prompt(&self, place: Place) -> Option<Spot> {
+        let after_media = |(message, raw): (&Value, &&RawValue)| {
+            if message["role"] != "user" {
+                return None;
+            }
+            let parts = match self.content_of(raw) {
+                Some(content) => elements(content)?,
+                // In Interactions, the input may be a list of parts.
+                None if self.is_list => vec![*raw],
+                None => return None,
+            };
+            Spot::after_media(self.api, self.body, &parts)
+        };
+        let following = self.messages[1..].iter().zip(&self.raw).skip(place.message);
+        following.map_while(after_media).last().or_else(|| self.spot(place))
+    }
+
+    /// A result of OpenAI's computer tool has no room for text. No message goes between the results of one reply.
+    fn spot_after_screenshot(&self, at: usize) -> Option<Spot> {
+        let kind = |at: usize| self.messages.get(at + 1).and_then(|item| item["type"].as_str()).unwrap_or_default();
+        let is_last_result = kind(at) == "computer_call_output" && !kind(at + 1).ends_with("_output");
+        (self.is_list && is_last_result).then(|| Spot::after_item(self.body, self.raw[at]))
+    }
+
+    fn spot_in(&self, value: &RawValue) -> Option<Spot> {
+        Spot::in_value(self.api, self.body, value)
+    }
+
+    fn content_of<'m>(&self, message: &'m RawValue) -> Option<&'m RawValue> {
+        field(message, if self.api == Api::Gemini { "parts" } else { "content" })
+    }
+}
+
+/// A message or an item, and then its parts.
+pub(super) fn with_parts(message: &Value) -> impl Iterator<Item = &Value> {
+    iter::once(message).chain(message["content"].as_array().into_iter().flatten())
 }
 
 fn decode(raw: &RawValue) -> Option<Value> {

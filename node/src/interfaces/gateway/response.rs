@@ -127,15 +127,20 @@ impl Observer {
                 let saving = match finding {
                     Finding::Signature(signature) => exchange.signed(&signature),
                     Finding::Queued { id } => Some(exchange.queued(&id)),
-                    Finding::Reply { reply, id } => exchange.answered(reply, id.as_deref()),
+                    Finding::Reply { reply, id, output } => {
+                        if let Some(recording) = exchange.record_hosted(&reply, &output) {
+                            self.pending.lock().push(recording.map(drop).boxed());
+                        }
+                        exchange.answered(reply, id.as_deref(), &output)
+                    }
                 };
                 if let Some(saving) = saving {
                     self.pending.lock().push(saving.map(drop).boxed());
                 }
             }
             ResponseTo::Poll(_, labels) => {
-                if let Finding::Reply { reply, id: Some(id) } = finding {
-                    let noted = exchange::polled(self.tracker.clone(), labels.clone(), id, reply);
+                if let Finding::Reply { reply, id: Some(id), output } = finding {
+                    let noted = exchange::polled(self.tracker.clone(), labels.clone(), id, reply, output);
                     self.pending.lock().push(tokio::spawn(noted).map(drop).boxed());
                 }
             }

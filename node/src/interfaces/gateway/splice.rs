@@ -5,12 +5,29 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 use axum::body::Bytes;
 use serde_json::{Value, value::RawValue};
 
-use super::gemini::RESULT_FIELDS;
+use super::{api::Api, gemini::RESULT_FIELDS};
 
 /// From a tool result through its list of parts and a part to the text.
 const MAX_DEPTH: u8 = 4;
 /// The field that is added to a result that has no text of its own.
 const NOTE_FIELD: &str = "folklore";
+/// The types of parts that hold an image, a recording or a file. Gemini and Converse have a field of this name instead.
+const MEDIA: [&str; 14] = [
+    "image",
+    "image_url",
+    "input_image",
+    "audio",
+    "input_audio",
+    "video",
+    "video_url",
+    "document",
+    "file",
+    "input_file",
+    "inlineData",
+    "inline_data",
+    "fileData",
+    "file_data",
+];
 
 /// Where text can go, with its offset in the body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,25 +39,85 @@ pub(super) struct Spot {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum SpotKind {
     EndOfString,
-    EndOfObject { is_empty: bool },
+    EndOfObject {
+        is_empty: bool,
+    },
+    /// A new object in a list. `opening` is its JSON up to the text.
+    NewElement {
+        opening: &'static str,
+    },
 }
 
 impl Spot {
-    /// The end of the last text in `value`, which is a slice of `body`.
+    /// The end of the last text in `value`, which is a slice of `body`, or a new part if media come last.
     ///
-    /// Text added there stays the same if a client turns a string into a list of parts, as it does to mark a cache.
-    pub fn in_value(body: &[u8], value: &RawValue) -> Option<Self> {
-        let (last, kind) = match returned_value(value) {
+    /// A spot never depends on cache marks. Clients move them with each request, and turn a string into a list of parts
+    /// to set one, while added text must stay where it was.
+    pub fn in_value(api: Api, body: &[u8], value: &RawValue) -> Option<Self> {
+        if let Some(blocks) = field(value, "toolResult").and_then(|result| elements(field(result, "content")?))
+            && let Some(spot) = Self::after_media(api, body, &blocks[blocks.len().saturating_sub(1)..])
+        {
+            return Some(spot);
+        }
+        match returned_value(value) {
             Some(response) if response.get().starts_with('{') => {
                 let fields = fields(response)?;
                 let text =
                     RESULT_FIELDS.iter().filter_map(|name| fields.get(*name)).find(|it| it.get().starts_with('"'));
                 let whole = (response, SpotKind::EndOfObject { is_empty: fields.is_empty() });
-                text.map_or(whole, |text| (*text, SpotKind::EndOfString))
+                let (last, kind) = text.map_or(whole, |text| (*text, SpotKind::EndOfString));
+                Some(Self { offset: span(body, last).end - 1, kind })
             }
-            returned => (last_text(returned.unwrap_or(value), MAX_DEPTH)?, SpotKind::EndOfString),
+            returned => Self::at_end(api, body, returned.unwrap_or(value), MAX_DEPTH),
+        }
+    }
+
+    fn at_end(api: Api, body: &[u8], value: &RawValue, depth: u8) -> Option<Self> {
+        let depth = depth.checked_sub(1)?;
+        match value.get().bytes().next()? {
+            b'"' => Some(Self { offset: span(body, value).end - 1, kind: SpotKind::EndOfString }),
+            b'[' => elements(value)?.into_iter().rev().find_map(|part| {
+                Self::after_media(api, body, &[part]).or_else(|| Self::at_end(api, body, part, depth))
+            }),
+            _ => {
+                let fields = fields(value)?;
+                let names = ["text", "content", "output", "stderr"];
+                names.iter().find_map(|name| Self::at_end(api, body, fields.get(*name)?, depth))
+            }
+        }
+    }
+
+    /// A new part after the media with which `parts` begin, if they do. They must be elements of a list.
+    ///
+    /// The text before media is their caption, or fixed instructions that a cache may hold.
+    pub fn after_media(api: Api, body: &[u8], parts: &[&RawValue]) -> Option<Self> {
+        let count = parts.iter().take_while(|part| is_media(part) || field(part, "cachePoint").is_some()).count();
+        if !parts[..count].iter().any(|part| is_media(part)) {
+            return None;
+        }
+        let opening = match api {
+            Api::Chat | Api::Messages | Api::Interactions | Api::Ollama => r#"{"type":"text","text":"#,
+            Api::Responses => r#"{"type":"input_text","text":"#,
+            Api::Gemini | Api::Converse => r#"{"text":"#,
         };
-        Some(Self { offset: span(body, last).end - 1, kind })
+        Some(Self { offset: span(body, parts[count - 1]).end, kind: SpotKind::NewElement { opening } })
+    }
+
+    /// A new message after `item`, which is an element of a list in the Responses API.
+    pub fn after_item(body: &[u8], item: &RawValue) -> Self {
+        Self { offset: span(body, item).end, kind: SpotKind::NewElement { opening: r#"{"role":"user","content":"# } }
+    }
+
+    pub fn is_new_element(self) -> bool {
+        matches!(self.kind, SpotKind::NewElement { .. })
+    }
+}
+
+fn is_media(part: &RawValue) -> bool {
+    let fields = fields(part).unwrap_or_default();
+    match fields.get("type") {
+        Some(kind) => MEDIA.contains(&kind.get().trim_matches('"')),
+        None => MEDIA.iter().any(|name| fields.get(*name).is_some_and(|media| media.get().starts_with('{'))),
     }
 }
 
@@ -67,18 +144,6 @@ fn returned_value(part: &RawValue) -> Option<&RawValue> {
         return blocks.into_iter().rev().find_map(|block| field(block, "text").or_else(|| field(block, "json")));
     }
     if part.get("type")?.get() == "\"function_result\"" { part.get("result").copied() } else { None }
-}
-
-fn last_text(value: &RawValue, depth: u8) -> Option<&RawValue> {
-    let depth = depth.checked_sub(1)?;
-    match value.get().bytes().next()? {
-        b'"' => Some(value),
-        b'[' => elements(value)?.into_iter().rev().find_map(|part| last_text(part, depth)),
-        _ => {
-            let fields = fields(value)?;
-            ["text", "content", "output", "stderr"].iter().find_map(|name| last_text(fields.get(*name)?, depth))
-        }
-    }
 }
 
 pub(super) fn elements(value: &RawValue) -> Option<Vec<&RawValue>> {
@@ -111,6 +176,7 @@ pub(super) fn splice(body: &[u8], additions: Vec<(Spot, Arc<str>)>) -> Bytes {
             SpotKind::EndOfString => format!("\\n\\n{}", &quoted[1..quoted.len() - 1]),
             SpotKind::EndOfObject { is_empty: true } => format!("\"{NOTE_FIELD}\":{quoted}"),
             SpotKind::EndOfObject { is_empty: false } => format!(",\"{NOTE_FIELD}\":{quoted}"),
+            SpotKind::NewElement { opening } => format!(",{opening}{quoted}}}"),
         };
         spliced.extend_from_slice(&body[copied..offset]);
         spliced.extend_from_slice(inserted.as_bytes());
@@ -144,7 +210,7 @@ mod tests {
                 r#"{"function_response": {"response": {"folklore":"x\n\n\"y\""}}}"#,
             ),
         ] {
-            let spot = Spot::in_value(before.as_bytes(), serde_json::from_str(before).unwrap()).unwrap();
+            let spot = Spot::in_value(Api::Gemini, before.as_bytes(), serde_json::from_str(before).unwrap()).unwrap();
             assert_eq!(splice(before.as_bytes(), vec![(spot, "x".into()), (spot, "\"y\"".into())]), after);
         }
     }

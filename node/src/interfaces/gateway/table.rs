@@ -95,7 +95,13 @@ impl Table {
         self.open.iter().rev().filter(|(_, it)| labels.is_caller_of(&it.labels)).find_map(|(conversation, it)| {
             let stored = it.stored.iter().rfind(|stored| stored.id == id)?;
             let marks = it.history.marks.get(..stored.turns)?.to_vec();
-            Some(Earlier { conversation: Some(*conversation), marks, reply: Some(stored.reply.clone()?) })
+            Some(Earlier {
+                conversation: Some(*conversation),
+                marks,
+                reply: Some(stored.reply.clone()?),
+                has_tools: it.has_tools,
+                has_program_calls: stored.has_program_calls,
+            })
         })
     }
 

@@ -1,0 +1,108 @@
+//! Follows a conversation whose provider replaces its history with a summary.
+//!
+//! The summary's hash leads to the conversation's latest receipt, so the next request continues the same run.
+
+use serde_json::Value;
+
+use super::{
+    history::{Mark, hash, mark_of_item},
+    keys::Keys,
+    labels::Labels,
+    request::with_parts,
+    tracker::Tracker,
+};
+use crate::{formats::turns::Reply, privacy::sanitize::strip_injected};
+
+const BLOCK_START: &str = "BEGIN FOLKLORE";
+
+/// The latest summary in a request.
+pub(super) struct Compaction<'a> {
+    pub mark: Mark,
+    /// The index of its message.
+    pub message: usize,
+    /// Empty if it is encrypted.
+    pub text: &'a str,
+}
+
+impl<'a> Compaction<'a> {
+    pub fn find(messages: &'a [Value]) -> Option<Self> {
+        messages.iter().enumerate().rev().find_map(|(message, value)| {
+            let (mark, block) = with_parts(value).find_map(|block| Some((mark_of(block)?, block)))?;
+            Some(Self { mark, message, text: block["content"].as_str().unwrap_or_default() })
+        })
+    }
+}
+
+/// `None` unless the block or item is a summary.
+pub(super) fn mark_of(block: &Value) -> Option<Mark> {
+    if block["type"] != "compaction" {
+        return None;
+    }
+    Some(hash("compaction", [block["content"].as_str().or(block["encrypted_content"].as_str())?]))
+}
+
+impl Tracker {
+    /// Links the summary in a response of `/responses/compact` to the conversation of its request.
+    pub async fn note_compaction(&self, labels: &Labels, request: &Value, response: &Value) -> Option<()> {
+        let summary = Compaction::find(response["output"].as_array()?)?.mark;
+        let key = match request["previous_response_id"].as_str() {
+            Some(id) => Keys(labels).stored(id),
+            None => Keys(labels).item(mark_of_item(&Reply::of(request["input"].as_array()?))?),
+        };
+        let deadline = self.recorder.deadline();
+        let found = self.receipts.find(vec![key], deadline).await.ok()??;
+        let saving = self.receipts.save(vec![Keys(labels).compaction(summary)], found.receipt);
+        // The write goes on after the deadline.
+        tokio::time::timeout_at(deadline, saving).await.ok().map(drop)
+    }
+}
+
+/// A response of `/responses/compact` without the text that gateways added to its retained messages, which the client
+/// would store as its own. `None` if it has no such text.
+pub(super) fn without_added_text(response: &Value) -> Option<String> {
+    let mut cleaned = response.clone();
+    remove_added_text(cleaned.get_mut("output")?);
+    (cleaned != *response).then(|| cleaned.to_string())
+}
+
+/// Returns whether all of `value` was added, so that its list must drop it.
+fn remove_added_text(value: &mut Value) -> bool {
+    if value["role"] == "assistant" {
+        return false;
+    }
+    match value {
+        Value::String(text) => {
+            let Some(start) = text.find(BLOCK_START) else { return false };
+            if !is_only_blocks(&text[start..]) {
+                return false;
+            }
+            if let Some(length) = text[..start].strip_suffix("\n\n").map(str::len) {
+                text.truncate(length);
+            }
+            start == 0
+        }
+        Value::Array(elements) => {
+            // A list of the client's never begins with an added element.
+            let mut is_first = true;
+            elements.retain_mut(|element| {
+                let is_added = remove_added_text(element);
+                std::mem::take(&mut is_first) || !is_added
+            });
+            matches!(&elements[..], [only] if only["text"].as_str().is_some_and(is_only_blocks))
+        }
+        Value::Object(fields) => {
+            // A result stays in any case, because its call needs it.
+            if let Some(output) = fields.get_mut("output") {
+                remove_added_text(output);
+            }
+            ["text", "content"].iter().any(|name| fields.get_mut(*name).is_some_and(remove_added_text))
+        }
+        _ => false,
+    }
+}
+
+fn is_only_blocks(text: &str) -> bool {
+    let mut rest = text.to_owned();
+    strip_injected(&mut rest);
+    text.starts_with(BLOCK_START) && rest.trim().is_empty()
+}
