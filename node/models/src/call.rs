@@ -323,7 +323,7 @@ async fn send_once(
         (CallError::Unreachable { url: url.to_owned(), reason: reason(error), unsent: error.is_connect() }, None)
     };
     let response = request.send().await.map_err(|error| unreachable(&error))?;
-    let status = response.status();
+    let mut status = response.status();
     let headers = response.headers().clone();
     let mut bytes = Vec::new();
     let mut chunks = response.bytes_stream();
@@ -345,7 +345,8 @@ async fn send_once(
         }
     }
     if status.is_success() {
-        return Ok(bytes);
+        let Some(failure) = diagnosis::failure_in_body(&bytes) else { return Ok(bytes) };
+        (status, bytes) = failure;
     }
     let (url, words) = (url.to_owned(), excerpt(&bytes));
     let passing = status.is_server_error()

@@ -103,7 +103,7 @@ pub(super) fn outgoing(text: &str) -> String {
 /// A model's name becomes part of a URL or a command line, so it must not be able to lead elsewhere.
 #[doc(hidden)]
 pub fn check_model_name(name: &str) -> Result<(), ConfigError> {
-    let sound = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | ':' | '/' | '@');
+    let sound = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | ':' | '/' | '@' | '~');
     if name.is_empty() || !name.chars().all(sound) || name.contains("..") {
         return Err(ConfigError::ModelName);
     }
@@ -297,6 +297,12 @@ mod tests {
             assert_eq!(body.pointer(limit), Some(&MAX_ANSWER_TOKENS.into()), "{body}");
             assert!(!body.to_string().contains("temperature"), "{body}");
         }
+    }
+
+    #[test]
+    fn a_routers_alias_is_a_model_name() {
+        assert!(check_model_name("~vendor/model-latest").is_ok());
+        assert!(check_model_name("~/../model").is_err());
     }
 
     #[test]

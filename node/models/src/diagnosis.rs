@@ -6,7 +6,9 @@ use std::{
 };
 
 use regex::Regex;
-use reqwest::header::HeaderMap;
+use reqwest::{StatusCode, header::HeaderMap};
+use serde::Deserialize;
+use serde_json::{Value, json};
 
 /// The longest wait that a service can ask for.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(3600);
@@ -107,4 +109,55 @@ pub(super) fn retry_delay(headers: &HeaderMap, body: &[u8]) -> Option<Duration> 
     };
     let delay = milliseconds().or_else(|| seconds(header("retry-after")?)).or_else(date).or_else(google)?;
     Some(delay.min(MAX_RETRY_DELAY))
+}
+
+/// The status and the body that a failure would have had, if a router had not sent HTTP 200 before it happened.
+pub(super) fn failure_in_body(body: &[u8]) -> Option<(StatusCode, Vec<u8>)> {
+    #[derive(Default, Deserialize)]
+    #[serde(default)]
+    struct Response {
+        error: Value,
+        choices: Value,
+    }
+    let Response { error, choices } = serde_json::from_slice(body).ok()?;
+    let choice = &choices[0];
+    let error = if error.is_null() { &choice["error"] } else { &error };
+    let status = match error_status(&error["code"]).or_else(|| error_status(&error["type"])) {
+        Some(status) => status,
+        None if choice["finish_reason"] == "error" => StatusCode::INTERNAL_SERVER_ERROR,
+        None => return None,
+    };
+    Some((status, json!({"error": error}).to_string().into_bytes()))
+}
+
+fn error_status(code: &Value) -> Option<StatusCode> {
+    let number = match code.as_str() {
+        Some("server_error" | "api_error") => 500,
+        Some("overloaded_error") => 503,
+        Some("rate_limit_exceeded" | "rate_limit_error") => 429,
+        Some(digits) => digits.parse().ok()?,
+        None => code.as_u64()?.try_into().ok()?,
+    };
+    StatusCode::from_u16(number).ok().filter(|status| status.is_client_error() || status.is_server_error())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_in_a_successful_response_has_its_own_status() {
+        for (body, status) in [
+            (json!({"error": {"code": 502}}), Some(502)),
+            (json!({"error": {"code": "402"}, "choices": null}), Some(402)),
+            (json!({"error": {"type": "overloaded_error"}}), Some(503)),
+            (json!({"choices": [{"error": {"code": 429}, "message": {"content": "Half"}}]}), Some(429)),
+            (json!({"choices": [{"finish_reason": "error"}]}), Some(500)),
+            (json!({"error": {"code": 200}, "choices": [{"finish_reason": "stop"}]}), None),
+            (json!({"error": "no such route"}), None),
+        ] {
+            let failure = failure_in_body(body.to_string().as_bytes());
+            assert_eq!(failure.map(|(status, _)| status.as_u16()), status, "{body}");
+        }
+    }
 }

@@ -12,7 +12,7 @@ pub enum ConfigError {
     NotHttp(String),
     #[error("a password or key in the URL would appear in messages: supply the key separately")]
     CredentialsInUrl,
-    #[error("the model needs a name of letters, digits and -_.:/@: --model NAME")]
+    #[error("the model needs a name of letters, digits and -_.:/@~: --model NAME")]
     ModelName,
     #[error("the key file {}: {}", .0.display(), .1)]
     KeyUnreadable(PathBuf, io::Error),

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::{Asked, ChatModel, ChatProvider, dialect::Dialect, request::Ordered};
 use crate::{
     CallError, Patience,
+    call::excerpt,
     diagnosis::{CUT_OFF, FILTERED, GREEDY_LOOP, LOOPING, OVERFLOW, SUSPENDED},
 };
 
@@ -96,6 +97,9 @@ impl ChatModel {
                 }
                 self.manner.raise_limit();
                 invalid(format!("{CUT_OFF} at {} tokens", dialect.limit()))
+            }
+            _ if text.trim().is_empty() && !response["error"].is_null() => {
+                invalid(format!("an error in it: {}", excerpt(response["error"].to_string().as_bytes())))
             }
             _ if choice.is_null() => invalid(format!("no {list} in it")),
             _ if text.trim().is_empty() => {
