@@ -30,6 +30,7 @@ class Provider:
         self.received = server.received
         self.prefixes = ("/v1/", "/v1beta/")
         self.may_list = True
+        self.models = MODELS
         server.respond = self._respond
 
     def _respond(self, handler: Handler, request: Received) -> None:
@@ -44,7 +45,7 @@ class Provider:
         if request.method == "GET" and not self.may_list:
             return 403, "Missing scopes"
         if request.method == "GET":
-            return 200, {"models": [{"name": "models/current"}]} if "v1beta" in request.path else {"data": MODELS}
+            return 200, {"models": [{"name": "models/current"}]} if "v1beta" in request.path else {"data": self.models}
         if request.json.get("model") not in ("current", "alias"):
             return 404, "No such model"
         lesson = {"action": "add", "kind": "strategy", "quote": RULE, "text": RULE, "when": []}
@@ -103,6 +104,16 @@ def test_a_listed_model_costs_nothing_and_the_printed_join_command_has_its_api(
     assert [request.method for request in provider.received] == ["GET"]
     ticket = site.cli("bank", "invite", "fleet")["ticket"]
     assert "refuses the key" in fleet(new_daemon(), f"join {ticket} {options}", exit_code=1, GOOGLE_API_KEY="wrong")
+
+
+def test_a_listed_model_without_chat_completions_is_refused_when_it_is_named(site: Daemon, provider: Provider) -> None:
+    provider.models = [{"id": "gpt-9-pro"}]
+    command = f"set --upstream {provider.url} --model gpt-9-pro"
+    assert "refuses the model gpt-9-pro" in fleet(site, command, exit_code=1, OPENAI_API_KEY=KEY)
+    assert "the model is unchecked" in fleet(site, command)
+    provider.received.clear()
+    fleet(site, "set", OPENAI_API_KEY=KEY)
+    assert [request.method for request in provider.received] == ["GET"]
 
 
 def test_a_model_that_may_work_is_saved(site: Daemon, provider: Provider) -> None:

@@ -10,7 +10,10 @@ use crate::{
         Config,
         induction::{InductionOptions, Target},
     },
-    service::{CallError, ChatProvider, Endpoint, chat::ModelProblem},
+    service::{
+        CallError, ChatModel, ChatProvider, Endpoint, Patience,
+        chat::{ModelProblem, Prompt},
+    },
     timing,
 };
 
@@ -23,10 +26,10 @@ pub(super) async fn run(args: &mut SiteArgs, dir: &Path, config: &Config, contex
     let named = args.model_options(config)?;
     let is_named = named.is_some();
     let options = named.unwrap_or_else(|| config.induction.clone().unwrap_or_default().options);
-    let Some(mut finding) = check(options, dir).await else { return Ok(()) };
+    let Some(mut finding) = check(options, dir, is_named).await else { return Ok(()) };
     if is_named && let Some(url) = finding.azure_url() {
         let completed = args.with_model_server(&finding.target.url, &url);
-        let second = check(completed.model_options(config)?.unwrap_or_default(), dir).await;
+        let second = check(completed.model_options(config)?.unwrap_or_default(), dir, is_named).await;
         if second.as_ref().is_none_or(Finding::has_reached_api) {
             context.out.note(&format!("This server has Azure OpenAI's paths, so its base URL is {url}."));
             *args = completed;
@@ -42,7 +45,7 @@ pub(super) async fn run(args: &mut SiteArgs, dir: &Path, config: &Config, contex
 }
 
 /// Returns `None` if the model works, or if the options name no model server.
-async fn check(mut options: InductionOptions, dir: &Path) -> Option<Finding> {
+async fn check(mut options: InductionOptions, dir: &Path, is_named: bool) -> Option<Finding> {
     options.key_file = options.key_file.map(|file| dir.join(file));
     let target = options.target().ok().filter(|target| target.client().is_none())?;
     let variable = |name: &str| std::env::var(name).ok().filter(|key| !key.trim().is_empty());
@@ -55,9 +58,38 @@ async fn check(mut options: InductionOptions, dir: &Path) -> Option<Finding> {
     let problem = match target.open(&options, variable) {
         Err(reason) => ModelProblem::Unchecked(unsent(reason)),
         Ok(_) if needs_key && key_source.is_none() => ModelProblem::Key(unsent("it needs one".into())),
-        Ok(model) => model.check(&TimeMs::now().to_string(), timing::wait(REQUEST_TIMEOUT)).await?,
+        Ok(model) => match model.check(&TimeMs::now().to_string(), timing::wait(REQUEST_TIMEOUT)).await {
+            // The prompt may be billed, so a model that is already in use gets none.
+            minor @ (None | Some(ModelProblem::Retiring(_))) if is_named && may_be_listed_without_chat(&target) => {
+                chat_refusal(&model).await.or(minor)?
+            }
+            problem => problem?,
+        },
     };
     Some(Finding { target, key_source, problem })
+}
+
+/// OpenAI and its proxies also list models that lack Chat Completions. Azure and resellers have had a prompt already.
+fn may_be_listed_without_chat(target: &Target) -> bool {
+    let Ok(endpoint) = Endpoint::parse(&target.url) else { return false };
+    let name = target.model.trim_start_matches("openai/");
+    let version = name.strip_prefix("gpt-").or(name.strip_prefix('o')).unwrap_or_default();
+    let has_openai_name = version.starts_with(|c: char| c.is_ascii_digit()) || name.starts_with("codex");
+    let is_proxy = has_openai_name && endpoint.is_self_hosted() && !endpoint.may_be_azure();
+    target.provider == ChatProvider::OpenAi && (endpoint.is_vendors() || is_proxy)
+}
+
+/// The server's refusal to use this model for a short prompt.
+async fn chat_refusal(model: &ChatModel) -> Option<ModelProblem> {
+    let prompt = Prompt { system: "This is a connection test.".into(), user: "Reply with OK.".into() };
+    let patience = Patience { timeout: timing::wait(REQUEST_TIMEOUT), ..Patience::QUERY };
+    let error = model.ask(&prompt, &[], patience).await.err()?;
+    let is_about_model = match &error {
+        CallError::Refused { status: 404, .. } => true,
+        CallError::Refused { status: 400, words, .. } => error.cause().is_none() && words.contains("model"),
+        _ => false,
+    };
+    is_about_model.then(|| ModelProblem::Unknown { error, offered: Vec::new() })
 }
 
 struct Finding {
