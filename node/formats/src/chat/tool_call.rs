@@ -21,6 +21,8 @@ impl<'a> ToolCall<'a> {
         let name = text(&["name", "function", "function_name", "tool_name", "toolName"]);
         let mut arguments = levels().map(|level| field(level, &["arguments", "args", "input", "parameters", "action"]));
         let arguments = arguments.find(|arguments| !arguments.is_null());
+        // A `computer_call` may have a batch of actions.
+        let batch = part.get("actions").filter(|actions| has_call_type(part) && actions.get(0).is_some());
         let is_call = has_call_type(part) || (name.is_some() && (inner.is_some() || arguments.is_some()));
         // Built-in tools, such as `web_search_call`, have only a type.
         let built_in =
@@ -28,11 +30,24 @@ impl<'a> ToolCall<'a> {
         is_call.then(|| Self {
             id: text(&CALL_IDS).unwrap_or_default(),
             name: name.or(built_in).unwrap_or_default(),
-            arguments: arguments.unwrap_or(&Value::Null),
+            arguments: arguments.or(batch).unwrap_or(&Value::Null),
         })
     }
 }
 
 pub(super) fn has_call_type(part: &Value) -> bool {
     ["_call", "tool_use", "tool-call"].iter().any(|end| string(part, &["type"]).ends_with(end))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_computer_call_keeps_its_batch_of_actions() {
+        let part = json!({"type": "computer_call", "action": null, "actions": [{"type": "click"}, {"type": "wait"}]});
+        assert_eq!(ToolCall::parse(&part).unwrap().arguments, &part["actions"]);
+        assert!(ToolCall::parse(&json!({"name": "menu", "actions": ["open"]})).is_none());
+    }
 }
