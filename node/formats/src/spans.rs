@@ -10,11 +10,13 @@ mod messages;
 mod pairing;
 mod span;
 mod trace;
+mod tree;
 mod turn;
 
 pub use evaluation::Evaluation;
 pub(super) use span::{Attributes, Span};
 pub use trace::Trace;
+pub(super) use turn::Key;
 
 use super::prelude::*;
 

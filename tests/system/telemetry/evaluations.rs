@@ -141,6 +141,15 @@ fn a_call_without_tools_becomes_a_run_when_its_response_is_evaluated() {
 }
 
 #[test]
+fn an_evaluation_in_the_graders_own_trace_finds_its_run_by_the_response() {
+    let node = node();
+    send_spans(node.http(), &[answer("a1"), root("a1"), root("b2")]);
+    evaluate(&node, "", &evaluation("b2", 1, "correctness", "fail"));
+    wait_until_delivered(&node);
+    assert_eq!(outcome(&node), "failure");
+}
+
+#[test]
 fn a_trace_is_graded_by_its_id_while_it_waits_and_afterwards() {
     let node = node();
     send_spans(node.http(), &whole_trace("a1"));

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, value::RawValue};
 use super::{json, protobuf};
 use crate::{
     MAX_ITEM_VALUES,
-    spans::{Evaluation, Span, Trace},
+    spans::{Evaluation, Key, Span, Trace},
     value::brief,
 };
 
@@ -61,12 +61,15 @@ fn invalid(error: impl ToString) -> ExportError {
 pub struct Export {
     /// By trace id, each with the number of its spans or log records. Root spans are included whatever they are about.
     pub traces: BTreeMap<String, (Trace, u64)>,
-    /// The results of evaluators, whose traces may be in other requests.
+    /// The results of evaluators, whose traces may be in other requests. One that has both a trace and a response is
+    /// followed by a copy that names the response.
     pub evaluations: Vec<Evaluation>,
     /// The number of spans or log records that were refused.
     pub rejected: u64,
     /// Why the latest of them was refused.
     pub reason: String,
+    /// The trace id and the link of each dropped span, which may lie between an evaluator and its model call.
+    links: Vec<(String, (Key, Key))>,
 }
 
 impl Export {
@@ -76,6 +79,11 @@ impl Export {
         match encoding {
             Encoding::Protobuf => export.read_protobuf(bytes, signal)?,
             Encoding::Json => export.read_json(bytes)?,
+        }
+        for (trace_id, link) in std::mem::take(&mut export.links) {
+            if let Some((trace, _)) = export.traces.get_mut(&trace_id) {
+                trace.link(link);
+            }
         }
         if export.traces.values().filter(|(trace, _)| trace.is_gen_ai()).count() > MAX_TRACES {
             return Err(ExportError::TooMany { limit: MAX_TRACES, what: "traces of agents" });
@@ -134,12 +142,17 @@ impl Export {
             if evaluation.run.is_empty() {
                 self.reject(1, "an evaluation has neither a trace id nor a gen_ai.response.id".into());
             } else {
+                let copy = evaluation.by_response();
                 self.evaluations.push(evaluation);
+                self.evaluations.extend(copy);
             }
         }
         // A log record has no id of its own, and ends no other record's trace.
         let may_end_trace = span.is_root && !span.id.is_empty();
-        if !span.is_gen_ai() && !may_end_trace {
+        if !span.is_gen_ai() && !span.is_evaluator() && !may_end_trace {
+            if let Some(link) = span.link() {
+                self.links.push((span.trace_id.to_ascii_lowercase(), link));
+            }
             return;
         }
         if span.trace_id.is_empty() {

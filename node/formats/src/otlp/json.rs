@@ -66,6 +66,7 @@ pub(super) fn span(span: &Value) -> Span {
     Span {
         trace_id: string(span, &["traceId"]).to_owned(),
         id: string(span, &["spanId"]).to_owned(),
+        parent_id: string(span, &["parentSpanId"]).to_owned(),
         name: string(span, &["name"]).to_owned(),
         start: time(&span["startTimeUnixNano"]),
         end: time(&span["endTimeUnixNano"]),
@@ -83,7 +84,8 @@ pub(super) fn log(record: &Value) -> Span {
     };
     let trace_id = string(record, &["traceId"]).to_owned();
     let name = string(record, &["eventName"]).to_owned();
-    Span::of_log(trace_id, time, name, attributes(&record["attributes"], 0), plain(&record["body"], 0))
+    let log = Span::of_log(trace_id, time, name, attributes(&record["attributes"], 0), plain(&record["body"], 0));
+    Span { parent_id: string(record, &["spanId"]).to_owned(), ..log }
 }
 
 fn time(nanoseconds: &Value) -> u64 {

@@ -81,6 +81,8 @@ struct LogRecord {
     attributes: Vec<KeyValue>,
     #[prost(bytes = "vec", tag = "9")]
     trace_id: Vec<u8>,
+    #[prost(bytes = "vec", tag = "10")]
+    span_id: Vec<u8>,
     #[prost(fixed64, tag = "11")]
     observed_time_unix_nano: u64,
     #[prost(string, tag = "12")]
@@ -122,6 +124,7 @@ pub(super) fn span(bytes: &[u8]) -> Result<Span, DecodeError> {
     Ok(Span {
         trace_id: HEXLOWER.encode(&span.trace_id),
         id: HEXLOWER.encode(&span.span_id),
+        parent_id: HEXLOWER.encode(&span.parent_span_id),
         name: span.name,
         start: span.start_time_unix_nano,
         end: span.end_time_unix_nano,
@@ -136,7 +139,8 @@ pub(super) fn log(bytes: &[u8]) -> Result<Span, DecodeError> {
     let record = LogRecord::decode(bytes)?;
     let time = if record.time_unix_nano == 0 { record.observed_time_unix_nano } else { record.time_unix_nano };
     let trace_id = HEXLOWER.encode(&record.trace_id);
-    Ok(Span::of_log(trace_id, time, record.event_name, attributes(record.attributes), plain(record.body)))
+    let log = Span::of_log(trace_id, time, record.event_name, attributes(record.attributes), plain(record.body));
+    Ok(Span { parent_id: HEXLOWER.encode(&record.span_id), ..log })
 }
 
 pub(super) fn partial_success(rejected: u64, reason: &str) -> Vec<u8> {

@@ -19,6 +19,8 @@ const FAIL_LABELS: [&str; 7] = ["fail", "failed", "failure", "false", "incorrect
 pub struct Evaluation {
     /// The id of its trace, or else the [name of its response](super::Trace::response_name). Empty if it has neither.
     pub run: String,
+    /// The name of its response, if `run` is a trace. That trace may be the grader's own.
+    response: Option<String>,
     /// What was evaluated, such as `correctness`.
     pub name: String,
     /// The evaluator's reasons. May be empty.
@@ -38,13 +40,11 @@ impl Evaluation {
         let mut evaluations = Vec::new();
         for (_, fields) in events {
             let text = |name: &str| fields.get(name).map(text_of).unwrap_or_default();
-            let run = if span.has_trace() {
-                Some(span.trace_id.to_ascii_lowercase())
-            } else {
-                response_name(&text(RESPONSE_ID))
-            };
+            let mut response = response_name(&text(RESPONSE_ID));
+            let run = if span.has_trace() { Some(span.trace_id.to_ascii_lowercase()) } else { response.take() };
             evaluations.push(Self {
                 run: run.unwrap_or_default(),
+                response,
                 name: text("gen_ai.evaluation.name"),
                 explanation: text("gen_ai.evaluation.explanation"),
                 expected: text("folklore.expected"),
@@ -54,6 +54,11 @@ impl Evaluation {
             });
         }
         evaluations
+    }
+
+    /// A copy that names its response, if it has both a trace and a response.
+    pub(crate) fn by_response(&self) -> Option<Self> {
+        Some(Self { run: self.response.clone()?, response: None, ..self.clone() })
     }
 
     /// What its label says, or else whether its score reaches `pass_mark`. `None` if neither decides.

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 
+use super::turn::{Key, key};
 use crate::value::text_of;
 
 pub(crate) type Attributes = Map<String, Value>;
@@ -15,6 +16,8 @@ const MAX_TRACE_ID_BYTES: usize = 64;
 pub(crate) struct Span {
     pub trace_id: String,
     pub id: String,
+    /// The id of its parent, or of the span that a log record was written in. May be empty.
+    pub parent_id: String,
     pub name: String,
     /// Nanoseconds since 1970.
     pub start: u64,
@@ -46,6 +49,22 @@ impl Span {
         (1..=MAX_TRACE_ID_BYTES).contains(&self.trace_id.len()) && !self.trace_id.starts_with(LONE_RECORD)
     }
 
+    /// Stands for its id. A log record has the key of its span.
+    pub(super) fn key(&self) -> Option<Key> {
+        id_key(&self.id).or_else(|| id_key(&self.parent_id))
+    }
+
+    /// Its key and its parent's.
+    pub(crate) fn link(&self) -> Option<(Key, Key)> {
+        id_key(&self.id).zip(id_key(&self.parent_id))
+    }
+
+    /// Whether OpenInference or Pydantic Evals marks it as an evaluator's. The GenAI conventions have no such mark.
+    pub(crate) fn is_evaluator(&self) -> bool {
+        self.attributes.get("openinference.span.kind").is_some_and(|kind| kind == "EVALUATOR")
+            || (self.name.contains("evaluator: ") && self.attributes.contains_key("evaluator_name"))
+    }
+
     /// The first of these attributes that the span has, or else one of its events.
     pub(crate) fn get(&self, names: &[&str]) -> Option<&Value> {
         let mut levels = [&self.attributes].into_iter().chain(self.events.iter().map(|(_, fields)| fields));
@@ -62,4 +81,8 @@ impl Span {
         self.attributes.keys().any(|key| key.starts_with("gen_ai.") || MARKS.contains(&key.as_str()))
             || self.events.iter().any(|(name, _)| name.starts_with("gen_ai."))
     }
+}
+
+fn id_key(id: &str) -> Option<Key> {
+    (!id.is_empty()).then(|| key(&[&id.to_ascii_lowercase()]))
 }

@@ -3,7 +3,7 @@
 //! Every model call repeats the conversation so far, a tool's span repeats its call, and an exporter repeats a batch
 //! that was not acknowledged. A turn therefore has a key, and its reports are merged, in whatever order they come.
 
-use std::collections::{BTreeMap, btree_map};
+use std::collections::{BTreeMap, BTreeSet, btree_map};
 
 use folklore_fixes::step::running_observation;
 use folklore_store::run::Run;
@@ -14,6 +14,7 @@ use super::{
     evaluation::{RESPONSE_ID, response_name},
     pairing,
     span::Span,
+    tree::SpanTree,
     turn::{Call, Key, Turn, key},
 };
 use crate::{chat::Chat, parts::new_run};
@@ -28,23 +29,38 @@ pub struct Trace {
     is_gen_ai: bool,
     /// The time and the name of the latest response that has an id.
     last_response: Option<(u64, String)>,
+    /// The same for each span, because the latest may turn out to be an evaluator's.
+    #[serde(default)]
+    responses: BTreeMap<Key, (u64, String)>,
+    #[serde(default)]
+    tree: SpanTree,
 }
 
 #[derive(Serialize, Deserialize)]
 struct Entry {
     /// The time and the number of its earliest report.
     position: (u64, u64),
+    /// The span of that report. The files of older releases lack it.
+    span: Option<Key>,
     turn: Turn,
+}
+
+impl Entry {
+    fn is_from(&self, spans: &BTreeSet<Key>) -> bool {
+        self.span.is_some_and(|span| spans.contains(&span))
+    }
 }
 
 impl Trace {
     pub(crate) fn add(&mut self, span: &Span) {
         self.has_root |= span.is_root;
+        self.tree.add(span);
         if !span.is_gen_ai() {
             return;
         }
         self.is_gen_ai = true;
         let response = response_name(&span.text(&[RESPONSE_ID])).map(|name| (span.start, name));
+        self.responses.extend(span.key().zip(response.clone()));
         self.last_response = self.last_response.take().max(response);
         let mut occurrences: BTreeMap<Key, usize> = BTreeMap::new();
         for (time, turn) in conventions::turns(span) {
@@ -53,20 +69,27 @@ impl Trace {
             let count = occurrences.entry(identity).or_default();
             *count += 1;
             let turn_key = key(&[&identity.to_string(), &count.to_string()]);
-            self.insert(turn_key, Entry { position: (time, self.reports), turn });
+            self.insert(turn_key, Entry { position: (time, self.reports), span: span.key(), turn });
             self.reports += 1;
         }
     }
 
+    /// Notes the parent of a span that says nothing else.
+    pub(crate) fn link(&mut self, link: (Key, Key)) {
+        self.tree.link(link);
+    }
+
     /// Adds what other spans of the same trace have said.
     pub fn merge(&mut self, other: Self) {
-        for (turn_key, Entry { position: (time, report), turn }) in other.entries {
-            self.insert(turn_key, Entry { position: (time, self.reports + report), turn });
+        for (turn_key, Entry { position: (time, report), span, turn }) in other.entries {
+            self.insert(turn_key, Entry { position: (time, self.reports + report), span, turn });
         }
         self.reports += other.reports;
         self.has_root |= other.has_root;
         self.is_gen_ai |= other.is_gen_ai;
         self.last_response = self.last_response.take().max(other.last_response);
+        self.responses.extend(other.responses);
+        self.tree.merge(other.tree);
     }
 
     fn insert(&mut self, turn_key: Key, entry: Entry) {
@@ -77,7 +100,10 @@ impl Trace {
                 return;
             }
         };
-        known.position = known.position.min(entry.position);
+        if entry.position < known.position {
+            known.position = entry.position;
+            known.span = entry.span;
+        }
         match (&mut known.turn, entry.turn) {
             (Turn::Call(call), Turn::Call(other)) | (Turn::Execution(call), Turn::Execution(other)) => {
                 call.absorb(other);
@@ -93,7 +119,13 @@ impl Trace {
 
     /// Stands for the id of its last response, by which an evaluation outside the trace refers to it.
     pub fn response_name(&self) -> Option<&str> {
-        self.last_response.as_ref().map(|(_, name)| name.as_str())
+        let evaluators = self.tree.evaluator_spans();
+        let latest = if evaluators.is_empty() {
+            self.last_response.as_ref()
+        } else {
+            self.responses.iter().filter(|(span, _)| !evaluators.contains(span)).map(|(_, response)| response).max()
+        };
+        latest.map(|(_, name)| name.as_str())
     }
 
     /// Whether any span was a model's, a tool's or an agent's.
@@ -122,7 +154,13 @@ impl Trace {
     }
 
     fn turns(&self) -> impl Iterator<Item = &Turn> {
-        self.entries.values().map(|entry| &entry.turn)
+        self.agent_entries().map(|entry| &entry.turn)
+    }
+
+    /// A judge's model calls are no part of the run that it grades.
+    fn agent_entries(&self) -> impl Iterator<Item = &Entry> {
+        let evaluators = self.tree.evaluator_spans();
+        self.entries.values().filter(move |entry| !entry.is_from(&evaluators))
     }
 
     /// Passes every message to `edit_message`, and every action with its observation to `edit_call`. It has no other text.
@@ -139,7 +177,7 @@ impl Trace {
 
     /// What the traces of one conversation share, because each repeats its history: the id of the first call.
     pub fn conversation_key(&self) -> Option<u64> {
-        let calls = self.entries.values().filter_map(|entry| match &entry.turn {
+        let calls = self.agent_entries().filter_map(|entry| match &entry.turn {
             Turn::Call(call) => Some((entry.position, call)),
             _ => None,
         });
@@ -150,7 +188,8 @@ impl Trace {
     /// An unlabelled run. If some calls have results, the others are marked as still running, so that they prove no fix.
     pub fn into_run(self) -> Run {
         let missing_result = if self.has_results() { running_observation("") } else { String::new() };
-        let mut entries: Vec<Entry> = self.entries.into_values().collect();
+        let evaluators = self.tree.evaluator_spans();
+        let mut entries: Vec<Entry> = self.entries.into_values().filter(|entry| !entry.is_from(&evaluators)).collect();
         entries.sort_by_key(|entry| entry.position);
         let mut chat = Chat::default();
         for turn in pairing::pair(entries.into_iter().map(|entry| entry.turn).collect()) {

@@ -9,7 +9,7 @@ use crate::steps::action;
 const MIN_UNIQUE_ID_BYTES: usize = 16;
 
 /// Stands for a text that is only compared, so that the text is not stored.
-pub(super) type Key = u64;
+pub(crate) type Key = u64;
 
 pub(super) fn key(parts: &[&str]) -> Key {
     let hash = blake3::hash(parts.join("\0").as_bytes());

@@ -199,3 +199,28 @@ fn millions_of_empty_messages_are_refused_before_they_are_decoded() {
     let refused = Export::decode(&b"\x0a\x00".repeat(2_000_001), Encoding::Protobuf, Signal::Traces);
     assert!(matches!(refused, Err(ExportError::TooMany { what: "values", .. })));
 }
+
+#[test]
+fn a_judges_model_call_is_no_part_of_the_run() {
+    let exchange = |start, prompt: &str, reply: &str| {
+        let output = json!([{"role": "assistant", "content": reply}]);
+        span(
+            start,
+            json!({"gen_ai.input.messages": [user(prompt)], "gen_ai.output.messages": output, "gen_ai.response.id": reply}),
+        )
+    };
+    for mark in [json!({"evaluator_name": "Judge"}), json!({"openinference.span.kind": "EVALUATOR"})] {
+        let mut spans = [exchange(1, "Add", "4"), span(2, mark), span(3, json!({})), exchange(4, "Grade it", "pass")];
+        spans[1]["name"] = json!("evaluator: Judge");
+        for (parent, span) in spans.iter_mut().enumerate() {
+            span["parentSpanId"] = json!(parent.to_string());
+        }
+        assert_eq!(imported(&spans), [["respond: 4", ""]]);
+        let batches = [&spans[..1], &spans[2..], &spans[1..2]].map(|batch| decode_json(&request(batch)));
+        let agents_response = batches[0].traces["7a"].0.response_name().unwrap().to_owned();
+        let stored = serde_json::to_string(&merge(batches)[0]).unwrap();
+        let trace: Trace = serde_json::from_str(&stored).unwrap();
+        assert_eq!(trace.response_name().unwrap(), agents_response);
+        assert_eq!(actions(&trace.into_run()), ["respond: 4"]);
+    }
+}

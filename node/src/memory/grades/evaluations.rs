@@ -37,6 +37,8 @@ const MIN_DELAY: Duration = Duration::from_secs(6);
 /// A longer wait is this fraction of the evaluation's age, up to [`MAX_DELAY`].
 const AGE_PER_DELAY: u32 = 4;
 const MAX_DELAY: Duration = Duration::from_secs(1800);
+/// How long it waits for its own trace alone. Some servers repeat their response ids, so the trace is the safer name.
+const PREFER_TRACE: Duration = Duration::from_secs(20);
 /// How long an evaluation waits for a trace that no member has.
 const KEEP_UNMATCHED: Duration = Duration::from_secs(3600);
 /// How long it waits while a member does not answer, or cannot store it.
@@ -49,6 +51,15 @@ struct Queued {
     bank: BankId,
     received_ms: u64,
     submission: Submission,
+    /// The name of the graded response and its submission, in case `run` is the trace of the grader.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    by_response: Option<(String, Submission)>,
+}
+
+impl Queued {
+    fn age(&self) -> Duration {
+        Duration::from_millis(TimeMs::now().0.saturating_sub(self.received_ms))
+    }
 }
 
 /// A directory with a file for each [`Queued`].
@@ -114,25 +125,30 @@ impl EvaluationQueue {
 impl Grades {
     /// Durably queues the evaluations of a request, and counts in `export` those that are refused. Blocks.
     pub fn receive_evaluations(&self, export: &mut Export, pass_mark: Option<f64>) -> Answer<()> {
-        let mut by_run: BTreeMap<String, Vec<(Evaluation, bool)>> = BTreeMap::new();
-        for evaluation in std::mem::take(&mut export.evaluations) {
+        let mut by_run: BTreeMap<_, Vec<(Evaluation, bool)>> = BTreeMap::new();
+        let mut received = std::mem::take(&mut export.evaluations).into_iter().peekable();
+        while let Some(evaluation) = received.next() {
+            let response = received.next_if(|next| is_copy_by_response(&evaluation, next)).map(|copy| copy.run);
             if let Err(error) = self.conversations.check_takes_evaluations() {
                 export.reject(1, error.message);
                 continue;
             }
+            let names = (evaluation.run.clone(), response);
             match evaluation.has_passed(pass_mark) {
-                Some(has_passed) => by_run.entry(evaluation.run.clone()).or_default().push((evaluation, has_passed)),
+                Some(has_passed) => by_run.entry(names).or_default().push((evaluation, has_passed)),
                 None => export.reject(1, undecided(&evaluation)),
             }
         }
         let bank = self.memory.bank(None)?.id;
-        for (run, evaluations) in by_run {
+        for ((run, response), evaluations) in by_run {
             if self.queue().is_full() {
                 export
                     .reject(evaluations.len() as u64, format!("{MAX_QUEUED} evaluations already wait for their runs"));
                 continue;
             }
-            let queued = Queued { run, bank, received_ms: TimeMs::now().0, submission: to_submission(evaluations) };
+            let by_response = response.map(|name| (name.clone(), to_submission(&name, &evaluations)));
+            let submission = to_submission(&run, &evaluations);
+            let queued = Queued { run, bank, received_ms: TimeMs::now().0, submission, by_response };
             // Exporters retry on this error.
             self.queue().push(&queued).map_err(|error| ApiError::unavailable(error.to_string()))?;
         }
@@ -159,8 +175,7 @@ impl Grades {
         if let Some(queued) = self.blocking(move |this| Ok(this.queue().read(&name)?)).await?
             && let Err(error) = self.deliver_queued(&queued).await
         {
-            let age = Duration::from_millis(TimeMs::now().0.saturating_sub(queued.received_ms));
-            if let Some(delay) = retry_delay(error.code, age) {
+            if let Some(delay) = retry_delay(error.code, queued.age()) {
                 return Ok(Some(delay));
             }
             tracing::warn!(%error, "dropping an evaluation");
@@ -170,8 +185,15 @@ impl Grades {
     }
 
     async fn deliver_queued(&self, queued: &Queued) -> Answer<()> {
-        let query = RunQuery { name: NameHash::of(&queued.run), project: None };
-        let delivered = self.within(queued.bank).deliver(query, queued.submission.clone()).await?;
+        let query = |name: &str| RunQuery { name: NameHash::of(name), project: None };
+        let grades = self.within(queued.bank);
+        let mut delivered = grades.deliver(query(&queued.run), queued.submission.clone()).await?;
+        if delivered.is_err()
+            && queued.age() >= timing::interval(PREFER_TRACE)
+            && let Some((response, submission)) = &queued.by_response
+        {
+            delivered = grades.deliver(query(response), submission.clone()).await?.or(delivered);
+        }
         let graded = delivered.map_err(|missing| missing.into_error(&queued.run))?;
         activity::note();
         for none in graded.ended.response.no_lesson.iter().filter(|none| api::is_about_correction(&none.reason)) {
@@ -185,6 +207,13 @@ impl Grades {
     }
 }
 
+/// Whether `next` is the same event under its second name; see [`Export::evaluations`].
+fn is_copy_by_response(evaluation: &Evaluation, next: &Evaluation) -> bool {
+    let names_response = |it: &Evaluation| it.run.starts_with("response-");
+    let is_same_event = next.time_ns == evaluation.time_ns && next.name == evaluation.name;
+    is_same_event && names_response(next) && !names_response(evaluation)
+}
+
 fn undecided(evaluation: &Evaluation) -> String {
     format!(
         "the evaluation '{}' is no grade: label it pass or fail, or send its score with a Folklore-Pass-Mark header",
@@ -193,19 +222,19 @@ fn undecided(evaluation: &Evaluation) -> String {
 }
 
 /// The explanations of the failures become the correction.
-fn to_submission(evaluations: Vec<(Evaluation, bool)>) -> Submission {
+fn to_submission(run: &str, evaluations: &[(Evaluation, bool)]) -> Submission {
     let mut verdicts = Verdicts::default();
     let mut explanations = Vec::new();
     let mut expected = None;
     for (evaluation, has_passed) in evaluations {
         // The traces of a chat's turns form one run, and each has its own verdicts.
-        let criterion = digest(&[&evaluation.run, &evaluation.name]);
-        verdicts.add(Verdict { criterion, at_ns: evaluation.time_ns, has_passed });
+        let criterion = digest(&[run, &evaluation.name]);
+        verdicts.add(Verdict { criterion, at_ns: evaluation.time_ns, has_passed: *has_passed });
         if !has_passed && !evaluation.expected.trim().is_empty() {
             expected = Some(elide(&redacted(&clean(&evaluation.expected)), MAX_CORRECTION_BYTES));
         }
         if !has_passed && !evaluation.explanation.trim().is_empty() {
-            explanations.push(evaluation.explanation);
+            explanations.push(evaluation.explanation.as_str());
         }
     }
     let mut grade = Grade { expected, ..verdicts.outcome().into() };
