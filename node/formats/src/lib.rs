@@ -14,6 +14,7 @@ mod any_agent;
 mod arguments;
 mod atif;
 mod blobs;
+mod browser_use;
 mod chat;
 mod checkout;
 mod claude_code;
@@ -206,6 +207,7 @@ pub fn formats() -> &'static [Format] {
         gemini_cli::FORMAT,
         opencode::FORMAT,
         langsmith::FORMAT,
+        browser_use::FORMAT,
         messages::ROWS,
         messages::LIST,
         reasoning_traces::FORMAT,

@@ -221,6 +221,12 @@ pub const SAMPLES: &[(&str, &str, usize, usize)] = &[
     ("reasoning-traces", r#"{"problem":"q","generations":["<think>r</think>a"],"answer":"1"}"#, 1, 0),
     ("message-list", r#"[{"from":"human","value":"q"},{"from":"gpt","value":"a"}]"#, 1, 0),
     (
+        "browser-use",
+        r#"{"history":[{"model_output":{"next_goal":"g","action":[{"click":{"index":3}}]},"result":[{"is_done":false,"extracted_content":"o"}],"state":{"url":"u","interacted_element":[{"node_name":"A","attributes":{},"ax_name":"Go"}]},"state_message":"<user_request>q</user_request>"}]}"#,
+        1,
+        0,
+    ),
+    (
         "atif",
         r#"{"schema_version":"ATIF-v1.4","session_id":"s","agent":{"name":"a","model_name":"m"},"steps":[{"step_id":1,"source":"user","message":"q"},{"step_id":2,"source":"agent","message":"m","reasoning_content":"r","tool_calls":[{"tool_call_id":"c","function_name":"f","arguments":{}}],"observation":{"results":[{"source_call_id":"c","content":"o"}]}}]}"#,
         1,
