@@ -67,7 +67,7 @@ fn at_depth(value: &Value, depth: usize) -> String {
 /// The kind of a part that is not text, and so is not kept.
 fn media(value: &Value) -> Option<&'static str> {
     Some(match value.get("type").and_then(Value::as_str)? {
-        "image" | "image_url" | "input_image" => "image",
+        "image" | "image_url" | "input_image" | "computer_screenshot" => "image",
         "input_audio" | "audio" => "audio",
         "document" | "file" | "blob" => "file",
         _ => return None,
