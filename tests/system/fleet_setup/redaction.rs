@@ -101,6 +101,16 @@ fn a_lesson_that_is_left_out_is_counted_and_explained() {
 }
 
 #[test]
+fn a_lesson_may_quote_a_path_that_the_agents_program_joined() {
+    let site = Site::start(&["init"]);
+    let code = json!({"code": "for name in ['ledgers']: get('/api/' + name)"});
+    let texts = ["Read `/api/ledgers/<id>` first.", "Read `/api/invented` first."];
+    site.learn("one", ("python", code), json!({"operations": texts.map(lesson)}));
+    let exported = site.exported();
+    assert!(exported.contains(texts[0]) && !exported.contains(texts[1]), "{exported}");
+}
+
+#[test]
 fn a_fix_of_the_rules_has_no_placeholder_for_the_customer_in_its_error() {
     let site = Site::start(&["init"]);
     let error = "Error: the card of Maud Wenlock is blocked: request a review first";

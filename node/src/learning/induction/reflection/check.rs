@@ -261,7 +261,13 @@ impl Checker<'_> {
         let sources: Vec<&str> = self.texts.iter().map(|(_, text)| text).chain(&old_text).map(String::as_str).collect();
         let known = self.reflection.known.iter().map(|known| known.content.as_str());
         let is_shown = |quote: &str| sources.iter().copied().chain(known.clone()).any(|source| occurs(quote, source));
-        if let Some(invented) = quotations(&text).into_iter().find(|quote| !is_shown(quote)) {
+        // A program joins the path of an API from its parts, so a fleet's conversation may never show it whole.
+        let is_joined_path = |quote: &str| {
+            let is_path =
+                self.reflection.digest.source.serves_callers && quote.contains('/') && !quote.contains([' ', ':']);
+            is_path && quote.split(['/', '?', '&', '=']).all(is_shown)
+        };
+        if let Some(invented) = quotations(&text).into_iter().find(|quote| !is_shown(quote) && !is_joined_path(quote)) {
             return Err(format!("`{invented}` does not occur in the conversation: quote only what it shows"));
         }
         // The rule behind a correction is inferred, and so are its numbers.
