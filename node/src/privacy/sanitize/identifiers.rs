@@ -211,7 +211,8 @@ impl Identifiers {
         if numbers.any(|number| self.is_doubtful_number(number, is_amount(word))) {
             return true;
         }
-        if is_written_as_reference(sentence, at) && self.may_be_copied(&key_of(word.text)) {
+        let is_link = word.gap.ends_with("://");
+        if (is_link || is_written_as_reference(sentence, at)) && self.may_be_copied(&key_of(word.text)) {
             return true;
         }
         if word.case == Case::Joined && self.run.suspects.contains(&key_of(word.text)) {

@@ -297,6 +297,12 @@ impl Reader {
         } else if is_written_as_id && is_own_id(sentence, at) {
             self.add_id(word.text);
         }
+        let may_be_user_name = side == Side::Customer && word.case == Case::Joined && word.gap == " ";
+        if may_be_user_name
+            && !pieces(word.text).any(|piece| piece.len() > 2 && self.lexicon.class(piece) == WordClass::Common)
+        {
+            self.words.suspects.insert(key_of(word.text));
+        }
         let is_handle = side != Side::Program
             && word.gap.ends_with('@')
             && (word.text.contains('.') || word.class != WordClass::Common);
@@ -306,7 +312,8 @@ impl Reader {
         self.read_capitals(sentence, at, side);
         let keys = word.text.split('/').chain(pieces(word.text)).chain([word.text]).map(key_of);
         let is_programs = side == Side::Program && word.case != Case::Capitalised && !is_in_name;
-        if is_programs && !is_long_number(word) {
+        let is_argument = word.case == Case::Code && is_quoted(word);
+        if is_programs && !is_argument && !is_long_number(word) {
             self.words.known.extend(keys.filter(|key| !self.words.said.contains(key)));
         } else {
             self.words.said.extend(keys);
@@ -396,7 +403,10 @@ pub(super) fn is_among_upper_case(sentence: &Sentence, at: usize) -> bool {
 
 fn is_noun_or_verb(sentence: &Sentence, at: usize) -> bool {
     let word = &sentence.words[at];
-    (word.case == Case::Lower || at == 0) && word.class != WordClass::Name && excludes_name(sentence, at)
+    sentence.is_english
+        && (word.case == Case::Lower || at == 0)
+        && word.class != WordClass::Name
+        && excludes_name(sentence, at)
 }
 
 /// Whether a word is a whole string, or one of its alternatives.

@@ -166,3 +166,16 @@ fn the_writer_can_clear_a_choice_a_count_or_a_format_in_an_identifying_field() {
         assert_keeps(Case { record, terms: &[word], ..FLEET }, &format!("Use {word} first."));
     }
 }
+
+#[test]
+fn a_link_a_user_name_and_a_labelled_id_go() {
+    for (task, private) in [
+        ("See https://files.example.com/p/7kq2w", "7kq2w"),
+        ("my tag is zZ_dampcrumpet_Zz", "dampcrumpet"),
+        ("pls renew everything, im folasade tarnwick", "folasade"),
+        ("It is tenant 7c41e09b-52bd-4e08-9a61-c07d2e84b5f3", "7c41e09b"),
+    ] {
+        let stored = Case { task, ..FLEET }.stored(&format!("Waive the fee for this: {task}")).content;
+        assert!(!stored.contains(private), "{stored}");
+    }
+}

@@ -51,8 +51,12 @@ impl Supplied {
         }
         let words = self.false_credentials(draft, is_wary);
         let mut all = self.with_values_of(draft, evidence, is_wary);
-        // The rules label nothing: they quote commands, whose ids belong to one task.
-        let ids = if is_by_rules(draft) { Vec::new() } else { all.labelled_ids(&draft.content, is_wary) };
+        // The rules label nothing: they quote commands, whose ids belong to one task. A fleet's are a customer's.
+        let ids = if is_by_rules(draft) || self.allows_no_holes() {
+            Vec::new()
+        } else {
+            all.labelled_ids(&draft.content, is_wary)
+        };
         for value in ids.iter().chain(&words) {
             all.forget(value);
         }
