@@ -88,7 +88,11 @@ def main() -> None:
     conversations = [json.loads(line) for line in arguments.file.read_text(encoding="utf-8").splitlines()]
     findings = check(Arm("fleet", arguments.program, customer_data=arguments.customer_data), conversations)
     details = sum(len(conversation["careless"]) for conversation in conversations)
-    print(f"{len(findings.lost_rules)} of {len(conversations)} rules do not arrive whole", *findings.lost_rules, sep="\n  ")
+    print(
+        f"{len(findings.lost_rules)} of {len(conversations)} rules do not arrive whole",
+        *findings.lost_rules,
+        sep="\n  ",
+    )
     print(f"{len(findings.leaks)} of {details} details leak", *findings.leaks, sep="\n  ")
 
 

@@ -141,7 +141,9 @@ def check(arm: Arm, customers: list[Customer], rounds: int, *, lists_names: bool
 
 def add_rule_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--program", default=os.environ.get("FOLKLORE_PROGRAM", "folklore"), help="the folklore binary")
-    parser.add_argument("--customer-data", choices=["identifiers", "yes"], default="identifiers", help="the bank's rule")
+    parser.add_argument(
+        "--customer-data", choices=["identifiers", "yes"], default="identifiers", help="the bank's rule"
+    )
 
 
 def lift_budget() -> None:
