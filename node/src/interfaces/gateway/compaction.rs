@@ -5,13 +5,10 @@
 use serde_json::Value;
 
 use super::{
-    history::{Mark, hash, mark_of_item},
-    keys::Keys,
-    labels::Labels,
+    history::{Mark, hash},
     request::with_parts,
-    tracker::Tracker,
 };
-use crate::{formats::turns::Reply, privacy::sanitize::strip_injected};
+use crate::privacy::sanitize::strip_injected;
 
 const BLOCK_START: &str = "BEGIN FOLKLORE";
 
@@ -39,22 +36,6 @@ pub(super) fn mark_of(block: &Value) -> Option<Mark> {
         return None;
     }
     Some(hash("compaction", [block["content"].as_str().or(block["encrypted_content"].as_str())?]))
-}
-
-impl Tracker {
-    /// Links the summary in a response of `/responses/compact` to the conversation of its request.
-    pub async fn note_compaction(&self, labels: &Labels, request: &Value, response: &Value) -> Option<()> {
-        let summary = Compaction::find(response["output"].as_array()?)?.mark;
-        let key = match request["previous_response_id"].as_str() {
-            Some(id) => Keys(labels).stored(id),
-            None => Keys(labels).item(mark_of_item(&Reply::of(request["input"].as_array()?))?),
-        };
-        let deadline = self.recorder.deadline();
-        let found = self.receipts.find(vec![key], deadline).await.ok()??;
-        let saving = self.receipts.save(vec![Keys(labels).compaction(summary)], found.receipt);
-        // The write goes on after the deadline.
-        tokio::time::timeout_at(deadline, saving).await.ok().map(drop)
-    }
 }
 
 /// A response of `/responses/compact` without the text that gateways added to its retained messages, which the client

@@ -3,11 +3,13 @@
 use std::{sync::Arc, time::Instant};
 
 use folklore_store::run::elide;
+use serde_json::Value;
 use tokio::sync::oneshot;
 
 use super::{
     api::Api,
     call::Call,
+    compaction::Compaction,
     conversation::{Conversation, shortened},
     dropped::{LastText, OpenCall},
     events::PendingText,
@@ -289,6 +291,22 @@ impl Drop for Exchange {
                 }
             }
         });
+    }
+}
+
+impl Tracker {
+    /// Links the summary in a response of `/responses/compact` to the conversation of its request.
+    pub async fn note_compaction(&self, labels: &Labels, request: &Value, response: &Value) -> Option<()> {
+        let summary = Compaction::find(response["output"].as_array()?)?.mark;
+        let key = match request["previous_response_id"].as_str() {
+            Some(id) => Keys(labels).stored(id),
+            None => Keys(labels).item(mark_of_item(&Reply::of(request["input"].as_array()?))?),
+        };
+        let deadline = self.recorder.deadline();
+        let found = self.receipts.find(vec![key], deadline).await.ok()??;
+        let saving = self.receipts.save(vec![Keys(labels).compaction(summary)], found.receipt);
+        // The write goes on after the deadline.
+        tokio::time::timeout_at(deadline, saving).await.ok().map(drop)
     }
 }
 

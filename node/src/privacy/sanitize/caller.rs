@@ -13,13 +13,14 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
-use folklore_fixes::{ToolKind, failure};
+use folklore_fixes::failure;
 use folklore_store::run::Step;
 use regex::Regex;
-use serde_json::{Map, Value as Json};
+use serde_json::Value as Json;
 
 use super::{
     amounts::Amounts,
+    calls::{is_code, is_local_work, is_shell_command, service_call, tool_calls},
     identifiers::Identifiers,
     names::Role,
     operator::Operator,
@@ -30,7 +31,6 @@ use super::{
     word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
     words::{is_digits, is_listed, pieces, segments},
 };
-use crate::workspace::tool_call;
 
 /// The agent of the gateway's conversations and runs.
 pub(crate) const GATEWAY_AGENT: &str = "gateway";
@@ -315,45 +315,6 @@ impl CallerData {
         ranges.extend(quotes.windows(2).map(|pair| pair[0] + 1..pair[1]).filter(is_value));
         ranges
     }
-}
-
-/// Whether a call is a shell command or work on a file, and not a call of the application's own tools.
-pub(crate) fn is_local_work(action: &str) -> bool {
-    !action.lines().all(|line| service_call(line).is_some()) && service_call(action).is_none() && !is_code(action)
-}
-
-/// Whether a call is a command line, or goes to a tool that is named as a shell is.
-pub(crate) fn is_shell_command(action: &str) -> bool {
-    // The call of a shell is formatted as its bare command.
-    let is_shell = |(tool, arguments): (&str, Map<String, Json>)| {
-        tool_call::parse(&folklore_formats::steps::action(tool, &arguments.into())).is_none()
-    };
-    tool_calls(action).into_iter().all(is_shell) && !is_code(action)
-}
-
-/// An action has one call of a tool, one on each line, or none.
-fn tool_calls(action: &str) -> Vec<(&str, Map<String, Json>)> {
-    match tool_call::parse(action) {
-        Some(call) => vec![call],
-        None => action.lines().map(tool_call::parse).collect::<Option<_>>().unwrap_or_default(),
-    }
-}
-
-/// The tool and the arguments of a call that is neither a shell command nor work on a file.
-fn service_call(action: &str) -> Option<(&str, Json)> {
-    let (tool, arguments) = tool_call::parse(action)?;
-    let has = |keys: [&str; 2]| keys.iter().any(|key| arguments.contains_key(*key));
-    let is_shell = ToolKind::of_tool(tool) == ToolKind::Execute && has(["command", "cmd"]);
-    (!is_shell && !has(["path", "file_path"])).then_some((tool, Json::Object(arguments)))
-}
-
-/// Whether an action begins with an assignment or a function call, as no shell command does.
-fn is_code(action: &str) -> bool {
-    static STATEMENT: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"^(\w+(, \w+)* = |[\w.]+\(($|[^)]|\)$)|(for|if|try|with|def)\b.*:$)").expect("the pattern is valid")
-    });
-    let is_preamble = |line: &&str| line.is_empty() || ["#", "import ", "from "].iter().any(|it| line.starts_with(it));
-    action.lines().map(str::trim).find(|line| !is_preamble(line)).is_some_and(|line| STATEMENT.is_match(line))
 }
 
 /// Whether a field of a failed call's result holds the application's own sentence. Like an error in plain text, it

@@ -13,6 +13,7 @@
 mod amounts;
 mod audit;
 mod caller;
+mod calls;
 mod conversation;
 mod correction;
 mod documentation;
@@ -51,7 +52,8 @@ pub(crate) use folklore_formats::brief;
 
 pub(crate) use self::{
     audit::{is_automatic, private_values_of},
-    caller::{Caller, GATEWAY_AGENT, is_local_work, is_shell_command},
+    caller::{Caller, GATEWAY_AGENT},
+    calls::{is_local_work, is_shell_command},
     conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
     injected::{INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
     judgement::WordJudgement,

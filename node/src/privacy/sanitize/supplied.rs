@@ -14,7 +14,8 @@ use folklore_store::{redact::Allow, run::Step};
 pub(crate) use self::recent::{RecentValue, RecentValues};
 use self::values::{MIN_REPEATED_BYTES, Values, is_vocabulary};
 use super::{
-    caller::{self, Caller, CallerData},
+    caller::{Caller, CallerData},
+    calls::is_local_work,
     identifiers::Identifiers,
     marker::{self, Fingerprint},
     names::mentions_credential,
@@ -206,7 +207,7 @@ impl Supplied {
                 continue;
             }
             let given = self.note(action, Syntax::Command, is_wary, Reason::Unfamiliar);
-            if caller::is_local_work(action) {
+            if is_local_work(action) {
                 self.context_mut().commanded.extend(&given);
             }
             if is_wary {

@@ -9,7 +9,7 @@ use folklore_store::run::Step;
 
 use super::records::{self, ValueKind};
 use crate::privacy::sanitize::{
-    caller::is_shell_command,
+    calls::is_shell_command,
     correction::{
         excludes_name, given_name, is_named_code, is_own_id, is_record_id, is_stated_secret, is_teams_code, plain, stem,
     },
