@@ -164,6 +164,16 @@ fn commands_keep_their_flags() {
         // Placeholders may be renamed: `--bank <BANK>` becomes `--bank <>`.
         let help: String = run(&["-h"]).ok().stdout.split('<').map(strip_placeholder).collect::<Vec<_>>().join("<");
         for flag in released_flags {
+            // A flag may gain choices. Each released one must still be listed and accepted.
+            if let Some((name, released_choices)) = choices(&flag) {
+                let listed = help.lines().filter_map(choices).find(|(listed_name, _)| *listed_name == name);
+                let (_, listed_choices) = listed.unwrap_or_default();
+                for choice in released_choices {
+                    assert!(listed_choices.contains(&choice), "`folklore {command}` lacks {name} {choice}:\n{help}");
+                    run(&[name, choice, "-h"]).ok();
+                }
+                continue;
+            }
             match flag.split_once('=') {
                 // Arguments are parsed in order, so an invalid value fails before help is shown.
                 Some((name, value)) if !value.contains('<') => drop(run(&[name, value, "-h"]).ok()),
@@ -175,6 +185,13 @@ fn commands_keep_their_flags() {
         }
     }
     finish(folklore(["recall", "--scope", "no-such-scope", "-h"]), None).code(2);
+}
+
+/// The name and the choices of a flag such as `--review <on|off>`.
+fn choices(line: &str) -> Option<(&str, Vec<&str>)> {
+    let (name, rest) = line.trim_start().split_once(" <")?;
+    let (values, _) = rest.split_once('>')?;
+    values.contains('|').then(|| (name, values.split('|').collect()))
 }
 
 fn strip_placeholder(text: &str) -> &str {
