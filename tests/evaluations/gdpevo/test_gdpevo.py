@@ -65,7 +65,7 @@ def scripted_model(request: Json) -> Json:
         return parse_reply(["say", json.dumps({"account": "reserve" if LESSON in prompt else "returns"})])
     quote = "the reserve account for a damaged parcel"
     lesson = {"quote": quote, "action": "add", "kind": "strategy", "text": LESSON, "when": ["damaged parcel"]}
-    operations = [lesson, {**lesson, "quote": "Nobody has said this sentence.", "text": "Always pay a refund twice."}]
+    operations = [lesson, {**lesson, "quote": "This sentence is not in the run.", "text": "Always pay a refund twice."}]
     if LESSON in text_of(request["messages"][1]):
         operations = [{**lesson, "action": "replace", "id": "L1", "text": f"{LESSON} Do so each time."}]
     return parse_reply(["say", json.dumps({"operations": operations})])
