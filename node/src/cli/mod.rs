@@ -333,6 +333,12 @@ impl Context {
         self.remote.parse()
     }
 
+    /// Whether the command uses the home's own daemon, and that home has settings for a gateway.
+    fn has_gateway(&self) -> Answer<bool> {
+        let config = self.data().and_then(|dir| up::home_config(&dir));
+        Ok(self.remote()?.is_none() && config.is_ok_and(|config| config.gateway.is_set_up()))
+    }
+
     fn client(&self) -> Answer<Client> {
         match self.remote()? {
             Some(remote) => Ok(Client::remote(&remote)?),

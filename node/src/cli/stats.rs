@@ -6,7 +6,6 @@ use clap::Args;
 
 use super::{
     Context, trail,
-    up::home_config,
     words::{count, indent, len, short_id, table, with_lines},
 };
 use crate::api::{
@@ -43,9 +42,7 @@ pub(super) struct StatsArgs {
 }
 
 pub(super) async fn run(args: StatsArgs, context: &mut Context) -> Answer<u8> {
-    let config = context.data().and_then(|dir| home_config(&dir));
-    let is_fleet = context.remote()?.is_none() && config.is_ok_and(|config| config.gateway.is_set_up());
-    let advice = if is_fleet { &FOR_FLEETS } else { &FOR_OTHERS };
+    let advice = if context.has_gateway()? { &FOR_FLEETS } else { &FOR_OTHERS };
     context.post("stats", &StatsRequest { bank: args.bank, days: Some(args.days) }, |stats| text(stats, advice)).await
 }
 

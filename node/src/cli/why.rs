@@ -10,7 +10,6 @@ use serde::Serialize;
 
 use super::{
     Context, doctor, show, trail,
-    up::home_config,
     words::{count, indent, short_hash, short_id, table, with_lines},
 };
 use crate::{
@@ -21,7 +20,7 @@ use crate::{
     },
     interfaces::client::typed,
     learning::episodes::MAX_REQUESTS,
-    privacy::sanitize::GATEWAY_AGENT,
+    privacy::run_policy::RunKind,
     workspace::project::{OPT_OUT_FILE, Project},
 };
 
@@ -56,7 +55,7 @@ struct Report {
     latest_run: Option<String>,
     /// Whether the home has settings for a gateway.
     #[serde(skip)]
-    is_fleet: bool,
+    has_gateway: bool,
     /// The ids of the withdrawn ones among its lessons.
     #[serde(skip)]
     withdrawn: BTreeSet<String>,
@@ -79,10 +78,9 @@ pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context:
     let mut response: WhyResponse = typed(&client.post("hook/why", &request).await?)?;
     let hooks = if context.remote()?.is_none() { Some(doctor::hooks::check(&context.data()?).await) } else { None };
     let opted_out = project.is_some_and(|project| project.opted_out);
-    let config = context.data().and_then(|dir| home_config(&dir));
-    let is_fleet = hooks.is_some() && config.is_ok_and(|config| config.gateway.is_set_up());
+    let has_gateway = context.has_gateway()?;
     let has_hooks = hooks.as_ref().is_some_and(|checks| !checks.is_empty());
-    if (is_fleet || !has_hooks) && !opted_out && response.latest_run.is_some() {
+    if (has_gateway || !has_hooks) && !opted_out && response.latest_run.is_some() {
         let latest = WhyRequest { conversation: response.latest_run, project: None };
         response = typed(&client.post("hook/why", &latest).await?)?;
     }
@@ -99,7 +97,7 @@ pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context:
     let trails = lessons.into_iter().filter_map(|it| Some((it.shown.lesson.id, it.trail?))).collect();
     let project = request.project;
     let report =
-        Report { project, opted_out, hooks, conversation, run, latest_run, is_fleet, withdrawn, outdated, trails };
+        Report { project, opted_out, hooks, conversation, run, latest_run, has_gateway, withdrawn, outdated, trails };
     context.show_own(&report, text)
 }
 
@@ -107,7 +105,7 @@ fn text(report: &Report) -> String {
     let mut parts = match (&report.conversation, &report.run) {
         (Some(found), _) => conversation(found, report),
         (None, Some(run)) => recorded_run(run, report),
-        (None, None) if report.is_fleet && report.hooks.as_ref().is_some_and(Vec::is_empty) => {
+        (None, None) if report.has_gateway && report.hooks.as_ref().is_some_and(Vec::is_empty) => {
             let advice = "Run 'folklore gateway', and give your agents its base URL. 'folklore doctor' shows whether \
                 their calls arrive.";
             return format!("No run is on record.\n\n{advice}");
@@ -206,7 +204,7 @@ fn head(report: &ConversationReport) -> String {
 
 fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
     // A daemon of an earlier release does not report on the run.
-    let gateway_run = whole.run.as_ref().filter(|_| report.agent == GATEWAY_AGENT);
+    let gateway_run = whole.run.as_ref().filter(|_| RunKind::of_agent(&report.agent) == RunKind::Gateway);
     let head = gateway_run.map_or_else(|| head(report), |run| run::head(run, Some(&report.project)));
     let mut parts = vec![head, section("Given", &given(report))];
     parts.extend(whole.run.iter().flat_map(examples));

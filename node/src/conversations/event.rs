@@ -12,7 +12,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    privacy::sanitize::{OperatorText, redact_name, redact_prompt, redact_step, strip_injected},
+    privacy::{
+        run_policy::{CODING, RunKind},
+        sanitize::{OperatorText, redact_name, redact_prompt, redact_step, strip_injected},
+    },
     scope::Os,
     workspace::{project, touched},
 };
@@ -388,6 +391,10 @@ impl Event {
 }
 
 impl Origin {
+    pub fn kind(&self) -> RunKind {
+        RunKind::new(&self.agent, self.unattended, CODING)
+    }
+
     /// Includes the bank, so that steps recorded for one bank never teach another.
     pub fn run_id(&self) -> String {
         let id = digest(&[&self.agent, &self.session, self.bank.as_deref().unwrap_or_default()]);

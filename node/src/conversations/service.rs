@@ -164,7 +164,7 @@ impl Conversations {
         if let Some(operator) = event.operator.take() {
             event.has_tools = operator.has_tools();
             self.ingest.note_operator(self.bank_of(&event.origin), &operator);
-            if self.is_fleet_agent(&event.origin) {
+            if self.is_fleet(&event.origin) {
                 event.work = work_tag(&operator);
             }
         }
@@ -377,19 +377,17 @@ impl Conversations {
             missing: &session.missing,
             os: session.origin.os,
             is_hook: true,
-            is_fleet: self.is_fleet_agent(&session.origin),
+            is_fleet: self.is_fleet(&session.origin),
             work: session.work.clone(),
             ..Audience::new(bank, other_banks)
         }
     }
 
-    /// A team's bank is closed like a fleet's, but has a mailbox.
-    fn is_fleet_agent(&self, origin: &Origin) -> bool {
-        if !origin.unattended {
-            return false;
-        }
-        let bank = self.bank_of(origin);
-        self.ingest.library().is_fleet_bank(&bank) && self.mailboxes.of_bank(&bank).is_none()
+    fn is_fleet(&self, origin: &Origin) -> bool {
+        origin.kind().is_fleet(|| {
+            let bank = self.bank_of(origin);
+            self.ingest.library().bank_use(&bank).for_advice(self.mailboxes.of_bank(&bank).is_some())
+        })
     }
 
     fn chosen_bank(&self, origin: &Origin) -> Answer<Option<BankInfo>> {

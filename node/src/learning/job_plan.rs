@@ -13,10 +13,7 @@ use super::induction::{
     reflection::{Source, Transcript},
     trace,
 };
-use crate::privacy::{
-    readers::PRIVATE_TAG,
-    sanitize::{GATEWAY_AGENT, Strictness},
-};
+use crate::privacy::{readers::PRIVATE_TAG, run_policy::RunKind, sanitize::Strictness};
 
 /// The models that may read a run.
 #[derive(Debug, Default)]
@@ -173,7 +170,8 @@ fn asks(run: &RunFacts, model: &Plan, is_requested: bool) -> Vec<Ask> {
 /// Whether a planned reflection is worth its call, given the steps that no earlier one has read.
 pub(crate) fn is_worth_reflection(source: &Source, unread: &Transcript) -> bool {
     // Behind the gateway, a tool's result may have lost its error flag.
-    !unread.is_trivial(source.is_unattended) || (source.agent == GATEWAY_AGENT && unread.may_have_unmarked_failure())
+    !unread.is_trivial(source.is_unattended)
+        || (RunKind::of_agent(&source.agent) == RunKind::Gateway && unread.may_have_unmarked_failure())
 }
 
 /// What a model can expect to learn from a run.
@@ -206,5 +204,5 @@ pub(crate) fn interest(source: &Source, unread: &Transcript) -> Interest {
 /// Whether induction gets a second call to reword a lesson that has a caller's data. Otherwise the lesson waits for a
 /// person. A bank that has the rule of earlier releases pays for that call only where they did.
 pub(crate) fn rewords_callers_data(runs: &[Run], strictness: Strictness) -> bool {
-    strictness != Strictness::CustomerData || runs.iter().any(|run| run.agent == GATEWAY_AGENT)
+    strictness != Strictness::CustomerData || runs.iter().any(|run| RunKind::of_agent(&run.agent) == RunKind::Gateway)
 }

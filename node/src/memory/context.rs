@@ -20,7 +20,7 @@ use crate::{
     learning::{episodes::Episodes, ingest::Ingest},
     privacy::{
         personal,
-        run_policy::CODING,
+        run_policy::RunKind,
         sanitize::{brief, is_local_work},
     },
     recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun},
@@ -160,9 +160,11 @@ impl Contexts {
         let domain = run.map(|run| &run.domain).or(request.upcoming_run.as_ref().map(|run| &run.begin.domain));
         // MCP's `begin_run` asks explicitly, but for the lessons of the run's task.
         let is_opening = request.k.is_none() && run.is_some_and(|run| run.steps == 0);
-        let is_coding = domain.is_some_and(|domain| domain == CODING) || self.mailboxes.of_bank(&bank.id).is_some();
+        let kind = RunKind::new(run.map_or("", |run| &run.agent), false, domain.map_or("", String::as_str));
+        let bank_use =
+            || self.ingest.library().bank_use(&bank.id).for_advice(self.mailboxes.of_bank(&bank.id).is_some());
         Ok(Audience {
-            is_fleet: (is_opening || !request.explicit) && !is_coding && self.ingest.library().is_fleet_bank(&bank.id),
+            is_fleet: (is_opening || !request.explicit) && kind.is_fleet(bank_use),
             nearest: request.k.unwrap_or(recall::NEAREST_LESSONS),
             work: run.iter().flat_map(|run| recall::kind_of_work::work_tags(&run.tags)).cloned().collect(),
             gets_personal: self.gets_personal(&bank, run.is_some())?,

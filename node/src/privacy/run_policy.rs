@@ -1,4 +1,4 @@
-//! Decides a run's project and privacy. Every route and every author of lessons asks [`RunPolicy`].
+//! Decides a run's kind, project and privacy. Every route and every author asks [`RunKind`] and [`RunPolicy`].
 
 #[cfg(test)]
 mod tests;
@@ -28,6 +28,47 @@ pub(crate) enum BankUse {
     General,
 }
 
+impl BankUse {
+    /// A team's bank is closed like a fleet's, but has a mailbox. Its agents get a team's advice.
+    pub fn for_advice(self, has_mailbox: bool) -> Self {
+        if has_mailbox { Self::General } else { self }
+    }
+}
+
+/// The kind of agent behind a run. It is derived from the run's agent, tags and domain, and is not stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RunKind {
+    /// An agent without a user, seen through the gateway or its telemetry.
+    Gateway,
+    /// Another agent whose client says that it has no user.
+    Unattended,
+    /// A coding agent that works for a member of the team.
+    Coding,
+    /// Any other agent. Only its bank and its steps tell whom it serves.
+    Program,
+}
+
+impl RunKind {
+    pub fn new(agent: &str, is_unattended: bool, domain: &str) -> Self {
+        match agent {
+            GATEWAY_AGENT => Self::Gateway,
+            _ if is_unattended => Self::Unattended,
+            _ if domain == CODING => Self::Coding,
+            _ => Self::Program,
+        }
+    }
+
+    /// For a record that keeps only the agent's name.
+    pub fn of_agent(agent: &str) -> Self {
+        Self::new(agent, false, "")
+    }
+
+    /// Whether the run is a fleet's. A coding agent's events do not pay for reading the bank's policy.
+    pub fn is_fleet(self, bank: impl FnOnce() -> BankUse) -> bool {
+        self != Self::Coding && bank() == BankUse::Fleet
+    }
+}
+
 /// Where a run's lessons belong, and what they may say about it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RunPolicy {
@@ -48,13 +89,13 @@ pub(crate) struct RunPolicy {
 
 impl RunPolicy {
     pub fn of(run: &Run, bank: BankUse) -> Self {
-        let is_marked = run.agent == GATEWAY_AGENT || run.tags.has(UNATTENDED_TAG);
-        let is_coding = run.domain == CODING && !is_marked;
-        let (serves_callers, is_fleet_agent) = match bank {
-            _ if is_marked => (true, true),
+        let kind = RunKind::new(&run.agent, run.tags.has(UNATTENDED_TAG), &run.domain);
+        let is_coding = kind == RunKind::Coding;
+        let (serves_callers, is_fleet_agent) = match kind {
+            RunKind::Gateway | RunKind::Unattended => (true, true),
             _ if is_coding || run.tags.has(REASONING_TRACE) => (false, false),
-            BankUse::Fleet => (true, !mostly_calls(run, is_shell_command)),
-            BankUse::General => (is_own_work(run) && !mostly_calls(run, is_local_work), false),
+            _ if kind.is_fleet(|| bank) => (true, !mostly_calls(run, is_shell_command)),
+            _ => (is_own_work(run) && !mostly_calls(run, is_local_work), false),
         };
         let mut caller = Self::caller(serves_callers, &run.agent, &run.steps);
         // A lesson about a plain question is of no use without the question's words.
@@ -86,7 +127,7 @@ impl RunPolicy {
     /// Makes the run of an unattended conversation keep that conversation's policy.
     pub fn mark_unattended(run: &mut Run) {
         run.tags.push(SUBAGENT_TAG.into());
-        if run.agent != GATEWAY_AGENT {
+        if RunKind::of_agent(&run.agent) != RunKind::Gateway {
             run.tags.push(UNATTENDED_TAG.into());
         }
     }
@@ -94,7 +135,7 @@ impl RunPolicy {
     /// The caller of some work, from the fields that a queued reflection stores.
     pub fn caller(serves_callers: bool, agent: &str, steps: &[Step]) -> Caller {
         let has_reply = steps.iter().any(|step| step.is_message() && !step.observation.is_empty());
-        if agent == GATEWAY_AGENT || (serves_callers && has_reply) {
+        if RunKind::of_agent(agent) == RunKind::Gateway || (serves_callers && has_reply) {
             Caller::Customer
         } else if serves_callers {
             Caller::Program

@@ -39,7 +39,7 @@ const OTHER_PROJECTS: &str = "(others)";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum RunKind {
+pub(crate) enum EndedKind {
     Conversation,
     Recorded,
     /// A recorded run that another node has taken over. It counts there.
@@ -48,7 +48,7 @@ pub(crate) enum RunKind {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct EndedRun {
-    pub kind: RunKind,
+    pub kind: EndedKind,
     /// The id that `runs` lists. A conversation that begins again after its deletion has the same one.
     pub id: String,
     /// When its agent last worked.
@@ -68,7 +68,7 @@ pub(crate) struct EndedRun {
 
 impl EndedRun {
     fn counts(&self) -> Option<GradeCounts> {
-        let is_counted = self.outcome != Outcome::Unknown && self.kind != RunKind::Replaced;
+        let is_counted = self.outcome != Outcome::Unknown && self.kind != EndedKind::Replaced;
         is_counted.then_some(GradeCounts { graded: 1, passed: u64::from(self.outcome == Outcome::Success) })
     }
 }

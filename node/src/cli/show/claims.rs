@@ -7,7 +7,7 @@ use folklore_store::example;
 use crate::{
     api::{ClaimView, EvidenceView, MCP_AGENT, SHELL_AGENT},
     cli::words::{indent, with_lines},
-    privacy::sanitize::GATEWAY_AGENT,
+    privacy::run_policy::RunKind,
     recall::results::TIDY_AUTHOR,
 };
 
@@ -88,7 +88,7 @@ fn authorship(evidence: &EvidenceView) -> Option<String> {
     }
     let agent = match evidence.agent.as_str() {
         "" | MCP_AGENT | SHELL_AGENT => String::new(),
-        GATEWAY_AGENT => " through the gateway".to_owned(),
+        agent if RunKind::of_agent(agent) == RunKind::Gateway => " through the gateway".to_owned(),
         agent => format!(" of the agent {agent}"),
     };
     Some(format!("{writing} from {}{agent}.", runs(evidence)))

@@ -11,15 +11,15 @@ use crate::{
         event::{Event, Kind, Reply},
         session::Session,
     },
-    privacy::sanitize::GATEWAY_AGENT,
-    stats::ended_runs::{EndedRun, RunKind},
+    privacy::run_policy::RunKind,
+    stats::ended_runs::{EndedKind, EndedRun},
     workspace::project,
 };
 
 impl Conversations {
     pub(super) fn index_ended(&self, id: &str, session: &Session) {
         let run = EndedRun {
-            kind: RunKind::Conversation,
+            kind: EndedKind::Conversation,
             id: id.to_owned(),
             at_ms: session.touched_ms,
             bank: self.bank_of(&session.origin),
@@ -48,7 +48,7 @@ impl Conversations {
 
     /// Counts the model request that follows a hook's event. A gateway sees its requests, and reports them itself.
     pub(super) fn count_request(&self, event: &Event, reply: &Reply) {
-        if event.origin.agent == GATEWAY_AGENT || event.kind == Kind::TurnEnd {
+        if event.origin.kind() == RunKind::Gateway || event.kind == Kind::TurnEnd {
             return;
         }
         let usage = self.ingest.usage();

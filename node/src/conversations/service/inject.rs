@@ -14,7 +14,10 @@ use crate::{
         session::{Entry, Offer, Session},
     },
     learning::episodes::trial::{ToolCall, Trial},
-    privacy::sanitize::{GATEWAY_AGENT, INVITATION_START, RETRACTION_START},
+    privacy::{
+        run_policy::RunKind,
+        sanitize::{INVITATION_START, RETRACTION_START},
+    },
     recall::{Audience, Candidate, compact, examples::ExampleRequest, needs, results::TrialRun},
 };
 
@@ -258,7 +261,7 @@ impl Draft<'_> {
             situation: Situation::at_end(&session.task, &dialogue.steps),
             earlier: &session.context(event.subagent.as_deref()).examples,
             budget: usize::MAX,
-            may_repeat_task: event.origin.agent == GATEWAY_AGENT && session.steps == 0 && !event.has_tools,
+            may_repeat_task: event.origin.kind() == RunKind::Gateway && session.steps == 0 && !event.has_tools,
         });
         self.reply.notices.extend(advice.note.map(|note| format!("Folklore got {note}")));
         if let Some((text, given)) = advice.block {

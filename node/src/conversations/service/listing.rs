@@ -14,7 +14,7 @@ use crate::{
         names::{listed_name, run_name},
         session::Session,
     },
-    privacy::sanitize::GATEWAY_AGENT,
+    privacy::run_policy::RunKind,
     recall::Audience,
     workspace::project,
 };
@@ -78,7 +78,7 @@ impl Conversations {
         files.sort_by_key(|file| file.idle);
         files.truncate(RECENT_JOURNALS);
         let recent = self.list(only, |id, _| files.iter().any(|file| file.id == id))?.into_iter().map(|(_, run)| run);
-        Ok(recent.filter(|run| run.agent == GATEWAY_AGENT).max_by_key(|run| run.touched))
+        Ok(recent.filter(|run| RunKind::of_agent(&run.agent) == RunKind::Gateway).max_by_key(|run| run.touched))
     }
 
     /// All stored conversations, with where they took place.
@@ -210,7 +210,7 @@ fn shown(session: &Session) -> ShownConversation {
 
 /// The name in a conversation's `Folklore-Run` header.
 pub(crate) fn gateway_run_name(conversation: &RunSummary) -> Option<&str> {
-    run_name(&conversation.task_key).filter(|_| conversation.agent == GATEWAY_AGENT)
+    run_name(&conversation.task_key).filter(|_| RunKind::of_agent(&conversation.agent) == RunKind::Gateway)
 }
 
 /// The summary that is cached. It lacks the bank and whether the run has ended, which can change while the journal

@@ -14,7 +14,7 @@ use crate::{
         receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Receipt, ReceiptSearch},
         session::Entry,
     },
-    privacy::sanitize::GATEWAY_AGENT,
+    privacy::{run_policy::RunKind, sanitize::GATEWAY_AGENT},
 };
 
 /// After this pause, a run that has ended without an outcome takes no further conversation of its name. A gateway that
@@ -126,7 +126,7 @@ impl Conversations {
 
     /// Stores the text of a reply to a gateway, and gives the reply its id. `entries` are those of the reply.
     pub(super) fn keep_context(&self, event: &Event, reply: &mut Reply, entries: &[Entry]) {
-        if event.origin.agent != GATEWAY_AGENT {
+        if event.origin.kind() != RunKind::Gateway {
             return;
         }
         let Some(text) = &reply.context else { return };

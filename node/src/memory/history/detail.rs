@@ -15,7 +15,7 @@ use crate::{
     conversations::{Conversations, ShownConversation},
     memory::runs::{current_outcome, to_detail, to_run, to_summary},
     privacy::sanitize::redacted,
-    stats::ended_runs::RunKind,
+    stats::ended_runs::EndedKind,
     workspace::project,
 };
 
@@ -43,7 +43,7 @@ impl History {
     fn show_stored(&self, key: RunDigest, offset: usize, may_read_conversations: Answer<()>) -> Answer<RunDetail> {
         let row = self.finder.ingest.usage().ended.find(|row| row.digest == Some(key));
         let is_visible_recording = row.as_ref().is_some_and(|row| {
-            row.kind != RunKind::Conversation && self.banks.view.shows(&self.banks.store, &row.bank)
+            row.kind != EndedKind::Conversation && self.banks.view.shows(&self.banks.store, &row.bank)
         });
         if !is_visible_recording {
             // It may be an imported transcript.

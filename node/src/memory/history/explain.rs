@@ -89,8 +89,8 @@ impl History {
         let name = if is_plain_argument(&run.name) { &run.name } else { &run.summary.id };
         let detail = format!("{}. See 'folklore why {name}'", parts.join("; "));
         // Elsewhere, a model that is away is a fault only once its jobs have waited for hours.
-        let is_fleet = self.banks.home.config().gateway.is_set_up();
-        Some(Check::new(NAME, !(is_fleet && is_blocked), detail))
+        let has_gateway = self.banks.home.config().gateway.is_set_up();
+        Some(Check::new(NAME, !(has_gateway && is_blocked), detail))
     }
 
     fn unshared_warning(&self, run: &RunReport) -> Option<String> {

@@ -20,7 +20,7 @@ use crate::{
     banks::{archive, shards::Shards},
     conversations::Conversations,
     memory::runs::to_summary,
-    stats::ended_runs::{EndedRun, RunKind},
+    stats::ended_runs::{EndedKind, EndedRun},
     workspace::project,
 };
 
@@ -224,8 +224,8 @@ impl History {
         readable: Readable,
     ) -> Answer<bool> {
         let may_read = |row: &EndedRun| match row.kind {
-            RunKind::Conversation => readable.conversations,
-            RunKind::Recorded | RunKind::Replaced => readable.recorded_runs,
+            EndedKind::Conversation => readable.conversations,
+            EndedKind::Recorded | EndedKind::Replaced => readable.recorded_runs,
         };
         match run {
             Listed::Conversation(row) if may_read(row) => {

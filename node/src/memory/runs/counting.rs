@@ -9,7 +9,7 @@ use super::Runs;
 use crate::{
     api::Answer,
     recall::results::TrialRun,
-    stats::ended_runs::{EndedRun, RunKind},
+    stats::ended_runs::{EndedKind, EndedRun},
     workspace::project,
 };
 
@@ -31,7 +31,7 @@ impl Runs {
             return Ok(());
         }
         let run = EndedRun {
-            kind: if self.failover.successor(info)?.is_some() { RunKind::Replaced } else { RunKind::Recorded },
+            kind: if self.failover.successor(info)?.is_some() { EndedKind::Replaced } else { EndedKind::Recorded },
             id: info.id.to_string(),
             at_ms: ended.at_ms,
             bank: info.bank,

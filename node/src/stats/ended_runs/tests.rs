@@ -11,7 +11,7 @@ fn key(number: u64) -> RunKey {
 
 fn run(age_ms: u64, outcome: Outcome) -> EndedRun {
     EndedRun {
-        kind: RunKind::Conversation,
+        kind: EndedKind::Conversation,
         id: String::new(),
         at_ms: NOW.0 - age_ms,
         bank: BANK,
@@ -51,7 +51,7 @@ fn other_banks_old_runs_and_replaced_branches_do_not_count() {
     let index = EndedRuns::default();
     index.note(&key(1), EndedRun { bank: BankId([2; 32]), ..run(0, Success) });
     index.note(&key(2), run(30 * DAY_MS, Success));
-    index.note(&key(3), EndedRun { kind: RunKind::Replaced, ..run(0, Success) });
+    index.note(&key(3), EndedRun { kind: EndedKind::Replaced, ..run(0, Success) });
     index.note(&key(4), run(29 * DAY_MS, Failure));
     assert_eq!(passed_of_graded(&index), (0, 1));
 }
