@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 
 use super::{
+    event::{Origin, project_key},
     files::{self, FileError},
     names::{ConversationHead, NameIndex},
     session::{Entry, Session},
@@ -235,6 +236,20 @@ impl Journals {
             Some(JournalFile { id: id.into(), ended: state == ENDED, bytes: file.len(), idle: files::age(&file) })
         };
         Ok(files::list(&self.dir)?.iter().filter_map(describe).collect())
+    }
+
+    /// Reads a conversation. `None` if it has no journal.
+    pub fn read<T>(&self, id: &str, read: impl FnOnce(&Session) -> T) -> Answer<Option<T>> {
+        self.with(id, |journal| Ok(journal.exists().then(|| read(journal.session()))))
+    }
+
+    /// Whether a conversation is a visit or has made one. Always false for one that is confined to its bank.
+    pub fn has_left_its_project(&self, origin: &Origin) -> Answer<bool> {
+        if origin.confined {
+            return Ok(false);
+        }
+        let start = project_key(&origin.projects()) + &origin.session_key();
+        Ok(origin.visit.is_some() || self.has_prefix(&start)?)
     }
 }
 

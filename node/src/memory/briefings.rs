@@ -43,7 +43,7 @@ impl Briefings {
         }
         let known = teams.chain(pinned);
         let mut by_tag: BTreeMap<_, api::ProjectActivity> = known.map(|tag| (tag, Default::default())).collect();
-        for (origin, run) in conversations.all(None)?.iter().filter(|(origin, _)| !origin.project.is_empty()) {
+        for (origin, run) in conversations.listing.all(None)?.iter().filter(|(origin, _)| !origin.project.is_empty()) {
             let project = by_tag.entry(main_tag(origin)).or_default();
             project.conversations += 1;
             project.last_active = project.last_active.max(Some(run.touched));
@@ -57,7 +57,7 @@ impl Briefings {
 
     pub fn preview(&self, conversations: &Conversations, request: &api::BriefingRequest) -> Answer<api::Briefing> {
         let next = self.next_conversation(conversations, &request.project)?;
-        conversations.with_audience(next.origin, next.previous.as_deref(), |audience| {
+        conversations.listing.with_audience(next.origin, next.previous.as_deref(), |audience| {
             self.brief(&audience, &request.task, next.bank_assumed)
         })
     }
@@ -68,6 +68,7 @@ impl Briefings {
             return Ok(self.banks.default_bank().ok());
         };
         conversations
+            .listing
             .with_audience(self.next_conversation(conversations, name)?.origin, None, |audience| Ok(audience.bank))
     }
 
@@ -79,7 +80,7 @@ impl Briefings {
         request: &api::PinRequest,
     ) -> Answer<api::Briefing> {
         let next = self.next_conversation(conversations, &request.project)?;
-        conversations.with_audience(next.origin, next.previous.as_deref(), |audience| {
+        conversations.listing.with_audience(next.origin, next.previous.as_deref(), |audience| {
             let selector = self.episodes.selector(audience.clone());
             // A pin can outlast its lesson, whose prefix then no longer resolves.
             let id = match request.id.parse::<LessonId>() {
@@ -250,7 +251,7 @@ impl Briefings {
             return Err(ApiError::bad_request("the project is empty: give its name or git remote"));
         }
         let tag = project::tags(name, &[]).swap_remove(0);
-        let mut earlier = conversations.all(None)?;
+        let mut earlier = conversations.listing.all(None)?;
         earlier.retain(|(origin, _)| main_tag(origin) == tag);
         if let Some((origin, run)) = earlier.into_iter().max_by_key(|(origin, run)| (!origin.confined, run.touched)) {
             return Ok(NextConversation { origin, previous: Some(run.id), bank_assumed: false });

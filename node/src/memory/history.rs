@@ -52,7 +52,7 @@ impl History {
         for api::ListedRun { run, .. } in &mut list.runs {
             run.outcome = outcomes.get(&run.id).copied().flatten().or(run.outcome);
         }
-        list.runs.extend(conversations.runs(request.all, self.banks.view.bank)?.into_iter().map(Into::into));
+        list.runs.extend(conversations.listing.runs(request.all, self.banks.view.bank)?.into_iter().map(Into::into));
         list.runs.sort_by_key(|api::ListedRun { run, .. }| {
             (run.outcome.is_some(), run.copy_of.is_some(), Reverse(run.touched))
         });
@@ -79,7 +79,7 @@ impl History {
         if let Some(digest) = self.find_finished(&name)? {
             return may_erase.and_then(|()| self.erase_finished(name, digest));
         }
-        let mut runs = conversations.runs(true, self.banks.view.bank)?.into_iter();
+        let mut runs = conversations.listing.runs(true, self.banks.view.bank)?.into_iter();
         let run = runs.find(|run| run.name == name || run.id == name).ok_or(not_a_copy)?;
         may_erase?;
         let mut left = Vec::new();
@@ -88,7 +88,7 @@ impl History {
                 left.extend(self.erase_finished(run.name.clone(), digest)?.left);
             }
         }
-        conversations.delete_run(&run.id)?;
+        conversations.learner.delete_run(&run.id)?;
         left.extend(self.finder.ingest.usage().erase_errors(&self.banks.home, &run.task_key));
         let run = DropRunResponse { name: run.name, id: run.id, copy_of: String::new(), steps: run.steps };
         Ok(DroppedRun { run, left, ..Default::default() })

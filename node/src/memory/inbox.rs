@@ -93,7 +93,9 @@ pub(super) fn live_runs(
     is_wanted: impl Fn(&str) -> bool,
 ) -> Answer<Vec<RunSummary>> {
     let stored = banks.view.runs(&banks.store).into_iter().map(super::runs::to_summary);
-    Ok(stored.chain(conversations.with_ids(banks.view.bank, is_wanted)?.into_iter().map(|(_, run)| run)).collect())
+    Ok(stored
+        .chain(conversations.listing.list(banks.view.bank, |id, _| is_wanted(id))?.into_iter().map(|(_, run)| run))
+        .collect())
 }
 
 /// The run that an episode happened in. A hook conversation is named by its id, a recorded run by its name.

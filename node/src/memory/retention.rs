@@ -138,7 +138,7 @@ impl Retention {
         for location in expired {
             match location {
                 Location::Store(digest) => digests.push(digest),
-                Location::Journal(id) => self.conversations.delete_run(&id)?,
+                Location::Journal(id) => self.conversations.learner.delete_run(&id)?,
             }
         }
         if !digests.is_empty() {
@@ -174,7 +174,7 @@ impl Retention {
             let age = Duration::from_millis(now_ms.saturating_sub(run.ended_ms.unwrap_or(stored_ms)));
             runs.push(Candidate { location: Location::Store(run.digest), age, bytes: run.bytes });
         }
-        for file in self.conversations.ended_runs()? {
+        for file in self.conversations.listing.ended_runs()? {
             runs.push(Candidate { location: Location::Journal(file.id), age: file.idle, bytes: file.bytes });
         }
         runs.sort_by_key(|run| run.age);

@@ -1,46 +1,53 @@
 //! Tells the statistics how conversations have ended, and how much text their model requests have carried.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, sync::Arc};
 
 use folklore_protocol::Outcome;
 
-use super::Conversations;
+use super::Routing;
 use crate::{
     api::Answer,
     conversations::{
-        event::{Event, Kind, Reply},
+        event::{Event, Kind, Origin, Reply},
+        journal::Journals,
+        retention::Expiry,
         session::Session,
     },
+    learning::{episodes::trial::ToolCall, ingest::Ingest},
     privacy::run_policy::RunKind,
-    stats::ended_runs::{EndedKind, EndedRun},
+    stats::{
+        ended_runs::{EndedKind, EndedRun},
+        usage::Row,
+    },
     workspace::project,
 };
 
-impl Conversations {
+pub(crate) struct Counters {
+    pub(super) ingest: Ingest,
+    pub(super) journals: Arc<Journals>,
+    pub(super) routing: Arc<Routing>,
+}
+
+impl Counters {
     pub(super) fn index_ended(&self, id: &str, session: &Session) {
         let run = EndedRun {
             kind: EndedKind::Conversation,
             id: id.to_owned(),
             at_ms: session.touched_ms,
-            bank: self.bank_of(&session.origin),
+            bank: self.routing.bank_of(&session.origin),
             project: project::main_name(&session.projects()),
             outcome: session.outcome.unwrap_or(Outcome::Unknown),
             digest: None,
             given_examples: Vec::new(),
         };
-        self.ingest.usage().ended.note(&self.run_key(session), run);
+        self.ingest.usage().ended.note(&self.routing.run_key(session), run);
     }
 
     /// Indexes the ended conversations whose ids are not `known`.
     pub(crate) fn backfill_index(&self, known: &HashSet<&str>) -> Answer<()> {
         for (id, has_ended) in self.journals.states()? {
             if has_ended && !known.contains(id.as_str()) {
-                self.journals.with(&id, |journal| {
-                    if journal.exists() {
-                        self.index_ended(&id, journal.session());
-                    }
-                    Ok(())
-                })?;
+                self.journals.read(&id, |session| self.index_ended(&id, session))?;
             }
         }
         Ok(())
@@ -62,7 +69,47 @@ impl Conversations {
         });
         // An event with `missing` repeats one that was counted.
         if bytes > 0 && event.missing.is_empty() {
-            usage.sent_to_model(self.bank_of(&event.origin), bytes);
+            usage.sent_to_model(self.routing.bank_of(&event.origin), bytes);
         }
+    }
+
+    /// Adds the errors of a tool call to the statistics.
+    pub(super) fn count_errors(&self, origin: &Origin, call: &ToolCall<'_>) {
+        if call.analysis.error.is_none() && call.analysis.causes.is_empty() {
+            return;
+        }
+        let bank = self.routing.bank_of(origin);
+        let project = origin.projects().into_iter().next().unwrap_or_default();
+        // The calls of an unattended agent may hold its customers' data.
+        let command = (!origin.unattended).then_some(call.action);
+        self.ingest.usage().called(bank, &project, &origin.session, command, &call.analysis);
+    }
+
+    /// The write that copies a conversation's counts to where they outlast its journal.
+    pub(super) fn save_counts(&self, session: &Session, ended: bool) -> Option<impl FnOnce() -> Answer<()> + use<>> {
+        let counts = session.counts.clone()?;
+        let bank = self.routing.bank_of(&session.origin).to_string();
+        let row = Row { bank, began_ms: session.began_ms, ended, counts };
+        let usage = self.ingest.usage().clone();
+        Some(move || Ok(usage.control().map_or(Ok(()), |group| group.record(row))?))
+    }
+
+    pub(super) fn save_final_counts(&self, id: &str) -> Answer<()> {
+        let save = self.journals.with(id, |journal| Ok(self.save_counts(journal.session(), true)))?;
+        save.map_or(Ok(()), |save| save())
+    }
+
+    /// Counts a conversation for the lessons that it got or was denied, unless it has been counted at its end.
+    pub(super) fn count_results(&self, id: &str, expiry: Expiry) -> Answer<()> {
+        let found = self.journals.with(id, |journal| {
+            if !journal.exists() || (expiry == Expiry::Delete && journal.is_ended()) {
+                return Ok(None);
+            }
+            let session = journal.session();
+            self.index_ended(id, session);
+            Ok(Some((self.routing.run_key(session), session.given(), session.outcome.unwrap_or(Outcome::Unknown))))
+        })?;
+        let Some((run, given, outcome)) = found else { return Ok(()) };
+        Ok(self.ingest.count_run(&run, &given, outcome, None)?)
     }
 }

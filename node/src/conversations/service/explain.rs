@@ -6,23 +6,27 @@
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
 };
 
 use folklore_fixes::{Analysis, Cause, Dismissal, ToolKind};
 use folklore_protocol::{BankId, LessonId, Verdict};
 use folklore_store::run::{Step, one_line, shorten};
 
-use super::{Conversations, listing::gateway_run_name};
+use super::{Listing, Routing, listing::gateway_run_name, read_lesson};
 use crate::{
     api::{
         Answer, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName, OutOfScopeLesson,
         Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest,
     },
     banks::shards::is_within,
-    conversations::session::{Context, Offer, PROMPT_ACTION, Session},
+    conversations::{
+        journal::Journals,
+        session::{Context, Offer, PROMPT_ACTION, Session},
+    },
     learning::{
-        episodes::{Episode, State, Watch, trial::Trial},
-        ingest::{Relation, SourceId},
+        episodes::{Episode, Episodes, State, Watch, trial::Trial},
+        ingest::{Ingest, Relation, SourceId},
     },
     recall::{Audience, Place, Selector, redacted},
     workspace::project,
@@ -42,20 +46,27 @@ struct Occurrence<'a> {
     report: ErrorReport,
 }
 
-impl Conversations {
-    pub(crate) fn project_history(&self) -> &project::ProjectHistory {
-        self.mailboxes.history()
-    }
+pub(crate) struct Explainer {
+    pub(super) ingest: Ingest,
+    pub(super) episodes: Episodes,
+    pub(super) journals: Arc<Journals>,
+    pub(super) routing: Arc<Routing>,
+    pub(super) listing: Arc<Listing>,
+}
 
+impl Explainer {
     /// Explains the latest conversation that matches. `only` restricts them to one bank.
     pub(crate) fn why(&self, request: &WhyRequest, only: Option<BankId>) -> Answer<Option<ConversationReport>> {
         let projects = request.project.as_ref().map(|name| {
-            project::tags(name, &[]).iter().flat_map(|tag| self.project_history().synonyms(tag)).collect::<Vec<_>>()
+            project::tags(name, &[])
+                .iter()
+                .flat_map(|tag| self.routing.project_history().synonyms(tag))
+                .collect::<Vec<_>>()
         });
         let is_named = |run: &RunSummary, name: &str| {
             run.name == name || !name.is_empty() && [&run.id, &run.task_key].iter().any(|id| id.starts_with(name))
         };
-        let mut runs = self.runs(true, only)?;
+        let mut runs = self.listing.runs(true, only)?;
         runs.retain(|run| request.conversation.as_ref().is_none_or(|name| is_named(run, name)));
         // `order-1` is also the start of `order-12`.
         let has_whole_name =
@@ -90,7 +101,7 @@ impl Conversations {
             .map(|it| OutOfScopeLesson { lesson: it.lesson, scope: it.detail })
             .collect();
         let errors = occurrences.into_iter().map(|it| self.error(session, it, &episodes, &requests));
-        let withheld = self.ingest.library().ledger.withheld(&self.run_key(session));
+        let withheld = self.ingest.library().ledger.withheld(&self.routing.run_key(session));
         let linked = self.ingest.sources().lessons_of(&SourceId::conversation(&run.id)).into_iter();
         let learned = linked.filter(|it| it.relation == Relation::Wrote).map(|it| (it.bank, it.lesson)).collect();
         Ok(ConversationReport {
@@ -148,7 +159,7 @@ impl Conversations {
     /// Stopped lessons are also found by its texts. The ledger lists them as withheld only for a run in a trial, and an
     /// agent enters trials only once it has reported an outcome.
     fn set_aside(&self, session: &Session, errors: &[Occurrence<'_>], only: Option<BankId>) -> Vec<SetAsideLesson> {
-        let audience = Audience { loaded: &session.loaded, ..self.audience(session) };
+        let audience = Audience { loaded: &session.loaded, ..self.routing.audience(session) };
         let error_tags = errors.iter().filter_map(|it| it.errors.as_ref()).flat_map(|errors| errors.tags.clone());
         let tags: Vec<String> = error_tags.chain(session.projects()).collect();
         let offers = session.contexts().flat_map(|(_, context)| context.offers.values());
@@ -195,7 +206,7 @@ impl Conversations {
 
     /// The rules that the project's briefing has no room for now, and that the conversation did not get otherwise.
     fn rules_left_out(&self, session: &Session, only: Option<BankId>) -> Vec<LessonName> {
-        let audience = Audience { loaded: &session.loaded, ..self.audience(session) };
+        let audience = Audience { loaded: &session.loaded, ..self.routing.audience(session) };
         let given: BTreeSet<LessonId> = session.context(None).offers.values().map(|offer| offer.lesson).collect();
         let mut rules = self.episodes.selector(audience).rules_left_out();
         rules.retain(|rule| is_within(self.ingest.store(), only, &rule.bank) && !given.contains(&rule.lesson.id()));
@@ -218,7 +229,7 @@ impl Conversations {
     /// Adds what happened after the steps: the decision, the episode's fate and today's lessons.
     fn error(&self, session: &Session, it: Occurrence, episodes: &[Episode], asked: &[RequestReport]) -> ErrorReport {
         let Occurrence { key, step, errors, mut report } = it;
-        let selector = self.episodes.selector(self.audience(session));
+        let selector = self.episodes.selector(self.routing.audience(session));
         let working = errors.and_then(|errors| selector.working(&step.observation, &errors));
         report.lesson = working.map(|known| self.lesson_name(&known.lesson.id()));
         report.reason = session.decision(&key).unwrap_or(report.reason);
@@ -242,7 +253,7 @@ impl Conversations {
     }
 
     pub(crate) fn lesson_name(&self, id: &LessonId) -> LessonName {
-        let title = self.lesson(id).map(|lesson| one_line(&redacted(&lesson).title));
+        let title = read_lesson(&self.ingest, id).map(|lesson| one_line(&redacted(&lesson).title));
         LessonName { id: id.to_string(), title: title.unwrap_or_default() }
     }
 }

@@ -50,49 +50,48 @@ impl Conversations {
         if event.kind != Kind::SessionEnd {
             return Err(ApiError::bad_request("the event must be a session-end"));
         }
-        self.route_to_team(&mut event.origin);
+        self.routing.route_to_team(&mut event.origin);
         event.redact();
         event.urgent = false;
         let conversation = event.origin.run_id();
-        self.replay(Some(&event))?;
-        let had_outcome = self.facts(&conversation, None)?.is_graded();
-        let facts = RunFacts { is_corrected, ..self.facts(&conversation, Some(&event))? };
+        self.recorder.replay(Some(&event))?;
+        let had_outcome = self.learner.facts(&conversation, None)?.is_graded();
+        let facts = RunFacts { is_corrected, ..self.learner.facts(&conversation, Some(&event))? };
         let plan = plan_jobs(&facts, models);
         let mut corrected = None;
         match plan.reflection {
-            Some((ReflectionKind::Correction, _)) => corrected = self.take_for_correction(&conversation, &event)?,
+            Some((ReflectionKind::Correction, _)) => {
+                corrected = self.learner.take_for_correction(&conversation, &event)?
+            }
             // The end itself queues it, after the extractor has learned.
             Some((ReflectionKind::Routine, _)) if !models.is_requested => {}
-            _ => logged("queue a model job", self.queue_planned_reflection(&plan, &conversation, Some(&event), reason)),
+            _ => logged(
+                "queue a model job",
+                self.learner.queue_planned_reflection(&plan, &conversation, Some(&event), reason),
+            ),
         }
         self.handle(event)?;
-        self.journals.with(&conversation, |journal| {
-            if !journal.exists() {
-                return Ok(None);
-            }
-            let bank = self.target_bank(&journal.session().origin)?;
-            let run = to_run(&conversation, journal.session());
-            let mut dialogue = without_user(&journal.session().origin, journal.session().dialogue());
-            if self.has_left_its_project(&journal.session().origin)? {
-                dialogue.tags.push(PRIVATE_TAG.into());
-            }
-            Ok(Some(Finished {
-                bank,
-                key: self.run_key(journal.session()),
-                run,
-                dialogue,
-                corrected,
-                facts,
-                had_outcome,
-            }))
-        })
+        let finished = self.journals.read(&conversation, |session| {
+            let bank = self.routing.target_bank(&session.origin)?;
+            let run = to_run(&conversation, session);
+            let dialogue = self.dialogue(session)?;
+            Ok(Finished { bank, key: self.routing.run_key(session), run, dialogue, corrected, facts, had_outcome })
+        });
+        finished?.transpose()
+    }
+
+    /// The session's dialogue, with the tags that keep its privacy.
+    fn dialogue(&self, session: &Session) -> Answer<Run> {
+        let mut dialogue = without_user(&session.origin, session.dialogue());
+        if self.journals.has_left_its_project(&session.origin)? {
+            dialogue.tags.push(PRIVATE_TAG.into());
+        }
+        Ok(dialogue)
     }
 
     /// A conversation as [`Self::finish`] would give it now, with where it takes place. `None` if it is not stored.
     pub(crate) fn as_run(&self, id: &str) -> Answer<Option<(Origin, Run)>> {
-        self.journals.with(id, |journal| {
-            Ok(journal.exists().then(|| (journal.session().origin.clone(), to_run(id, journal.session()))))
-        })
+        self.journals.read(id, |session| (session.origin.clone(), to_run(id, session)))
     }
 }
 

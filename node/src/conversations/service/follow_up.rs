@@ -4,7 +4,7 @@
 //! occupies one thread, and the events that pile up share a sync.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, HashSet},
     path::PathBuf,
     sync::{Arc, mpsc::RecvTimeoutError},
     time::Duration,
@@ -14,16 +14,16 @@ use folklore_protocol::LessonId;
 use tokio::sync::{Mutex, mpsc};
 use tokio_util::sync::CancellationToken;
 
-use super::{Conversations, logged};
+use super::{Learner, blocking, logged};
 use crate::{
     api::Answer,
-    conversations::{files, retention::Expiry},
-    learning::episodes::Deferred,
+    conversations::{files, journal::Journals},
+    learning::episodes::{Deferred, Episodes},
     timing,
 };
 
 /// Beyond this many follow-ups, an urgent event waits for its own.
-const MAX_BACKLOG: usize = 16_384;
+pub(super) const MAX_BACKLOG: usize = 16_384;
 /// How long a reply without text for the model waits for its commits, so that the next call usually sees them.
 const COMMIT_WAIT: Duration = Duration::from_millis(250);
 
@@ -58,18 +58,16 @@ impl FollowUp {
 }
 
 pub(super) struct Backlog {
-    sender: mpsc::Sender<FollowUp>,
-    receiver: Mutex<mpsc::Receiver<FollowUp>>,
+    pub sender: mpsc::Sender<FollowUp>,
+    pub receiver: Mutex<mpsc::Receiver<FollowUp>>,
+    /// The spool's files that are recorded, and wait for their journal's sync.
+    pub replaying: parking_lot::Mutex<HashSet<PathBuf>>,
+    pub episodes: Episodes,
+    pub journals: Arc<Journals>,
+    pub learner: Arc<Learner>,
 }
 
 impl Backlog {
-    pub fn new() -> Self {
-        let (sender, receiver) = mpsc::channel(MAX_BACKLOG);
-        Self { sender, receiver: Mutex::new(receiver) }
-    }
-}
-
-impl Conversations {
     /// Makes an event durable, and passes the lessons that it completed to `announce`.
     pub(super) fn complete<T>(
         &self,
@@ -84,8 +82,8 @@ impl Conversations {
     /// Leaves `follow_up` to the background task.
     pub(super) fn postpone(&self, follow_up: FollowUp) {
         // The queue is full, or the daemon is stopping.
-        if let Err(refused) = self.backlog.sender.try_send(follow_up) {
-            logged("sync a run", self.complete(refused.into_inner(), |learned| self.announce_later(&learned)));
+        if let Err(refused) = self.sender.try_send(follow_up) {
+            logged("sync a run", self.complete(refused.into_inner(), |learned| self.episodes.announce_later(&learned)));
         }
     }
 
@@ -112,7 +110,7 @@ impl Conversations {
 
     /// Completes postponed follow-ups until `stop`, and then those that still wait.
     pub(super) async fn work_off_backlog(self: Arc<Self>, stop: &CancellationToken) {
-        let mut receiver = self.backlog.receiver.lock().await;
+        let mut receiver = self.receiver.lock().await;
         loop {
             let mut batch = Vec::new();
             if stop.run_until_cancelled(receiver.recv_many(&mut batch, MAX_BACKLOG)).await.is_none() {
@@ -125,7 +123,7 @@ impl Conversations {
                 service.complete_all(batch);
                 Ok(())
             };
-            logged("sync runs", self.clone().blocking(work).await);
+            logged("sync runs", blocking(&self, work).await);
         }
     }
 
@@ -140,7 +138,7 @@ impl Conversations {
         }
         for follow_up in batch {
             let synced = follow_up.conversation.as_ref().and_then(|id| synced.get(id)).cloned().unwrap_or(Ok(()));
-            logged("sync a run", self.conclude(follow_up, synced, |learned| self.announce_later(&learned)));
+            logged("sync a run", self.conclude(follow_up, synced, |learned| self.episodes.announce_later(&learned)));
         }
     }
 
@@ -154,28 +152,12 @@ impl Conversations {
         let result = synced.and_then(|()| match conversation.zip(learning) {
             None => announce(Vec::new()),
             Some((id, learning)) => {
-                self.journals.learning(&id, || announce(logged("learn", self.teach(&id, learning))))
+                self.journals.learning(&id, || announce(logged("learn", self.learner.teach(&id, learning))))
             }
         });
         let Some(path) = spooled else { return result };
         let result = result.and_then(|value| Ok(files::remove(&path).map(|_| value)?));
         self.replaying.lock().remove(&path);
         result
-    }
-
-    fn teach(&self, id: &str, learning: Learning) -> Answer<Vec<LessonId>> {
-        match learning {
-            // An earlier follow-up has done it.
-            Learning::Window if !self.journals.with(id, |journal| Ok(journal.session().is_window_due()))? => {
-                Ok(Vec::new())
-            }
-            Learning::Window | Learning::Turn => self.learn(id),
-            Learning::Part => {
-                let learned = self.learn(id);
-                logged("queue a reflection", self.reflect(id));
-                learned
-            }
-            Learning::End => self.expire(id, Expiry::End).map(|()| Vec::new()),
-        }
     }
 }

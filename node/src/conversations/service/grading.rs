@@ -7,7 +7,6 @@ use crate::{
     api::{Answer, ApiError},
     banks::grade_questions::{NameHash, RunQuery},
     conversations::{
-        aliases::RunAliases,
         event::Origin,
         names::{listed_name, run_name},
         session::Entry,
@@ -54,19 +53,15 @@ impl Conversations {
         ))
     }
 
-    pub(crate) fn aliases(&self) -> &RunAliases {
-        &self.aliases
-    }
-
     /// The latest conversation that matches `query`, among those whose origin and bank are visible.
     pub(crate) fn find_named(
         &self,
         query: &RunQuery,
         is_visible: impl Fn(&Origin, &BankId) -> bool,
     ) -> Answer<Option<NamedConversation>> {
-        logged("replay queued events", self.replay(None));
+        logged("replay queued events", self.recorder.replay(None));
         let select = |origin: &Origin, began_ms: u64| {
-            let bank = self.bank_of(origin);
+            let bank = self.routing.bank_of(origin);
             let is_in_project = query.project.is_none_or(|project| project == NameHash::of(&origin.project));
             (is_in_project && is_visible(origin, &bank)).then(|| NamedConversation {
                 bank,
@@ -75,7 +70,7 @@ impl Conversations {
                 unrecorded: None,
             })
         };
-        for waiting in self.traces.named(&query.name)? {
+        for waiting in self.telemetry.traces.named(&query.name)? {
             if let Some(found) = select(&waiting.origin, self.ingest.now_ms()) {
                 return Ok(Some(NamedConversation { unrecorded: Some(waiting), ..found }));
             }
@@ -91,7 +86,7 @@ impl Conversations {
     /// Records the spans that still wait, and the `verdicts`. The end of the conversation makes them durable.
     pub(crate) fn prepare_for_grade(&self, found: NamedConversation, verdicts: Verdicts) -> Answer<Gradable> {
         let origin = match found.unrecorded {
-            Some(waiting) => self.record_trace_for_grade(waiting)?,
+            Some(waiting) => self.telemetry.record_spans(waiting, false)?,
             None => found.origin,
         };
         self.journals.with(&origin.run_id(), |journal| {

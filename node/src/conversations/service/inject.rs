@@ -1,24 +1,33 @@
 //! Builds the reply to an event: the advisor's lessons, and a request or an invitation.
 
-mod checkouts;
+use folklore_fixes::tags::Tags;
+use std::sync::Arc;
 
 use folklore_protocol::{BankId, Lesson};
 use folklore_store::{example::Situation, sameness::identity};
 
-use super::{Conversations, invitation, notice};
+use super::{Routing, invitation, notice, read_lesson};
 use crate::{
     advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion, own_calls},
-    api::{Answer, TimeMs, short_id},
+    api::{TimeMs, short_id},
+    config::settings::HookSettings,
     conversations::{
-        event::{Event, Kind, Reply},
+        event::{CheckoutBelow, Event, Kind, Origin, Reply},
         session::{Entry, Offer, Session},
     },
-    learning::episodes::trial::{ToolCall, Trial},
+    learning::{
+        episodes::{
+            Episodes,
+            trial::{ToolCall, Trial},
+        },
+        ingest::Ingest,
+    },
     privacy::{
         run_policy::RunKind,
         sanitize::{INVITATION_START, RETRACTION_START},
     },
     recall::{Audience, Candidate, compact, examples::ExampleRequest, needs, results::TrialRun},
+    sharing::mailbox::Mailboxes,
 };
 
 /// A reply, and the entries that keep its parts from being repeated.
@@ -30,7 +39,15 @@ struct Draft<'a> {
     entries: Vec<Entry>,
 }
 
-impl Conversations {
+pub(super) struct Injector {
+    pub ingest: Ingest,
+    pub episodes: Episodes,
+    pub mailboxes: Arc<Mailboxes>,
+    pub settings: Arc<HookSettings>,
+    pub routing: Arc<Routing>,
+}
+
+impl Injector {
     /// The control group gets requests like any conversation, so that lessons are the only difference.
     pub(super) fn inject(&self, session: &Session, event: &Event, call: Option<&ToolCall<'_>>) -> (Reply, Vec<Entry>) {
         let mut draft = Draft { session, event, call, reply: Reply::default(), entries: Vec::new() };
@@ -42,7 +59,7 @@ impl Conversations {
             tools: &event.tools,
             loaded: &event.loaded,
             deadline: event.deadline,
-            ..self.audience(session)
+            ..self.routing.audience(session)
         };
         // A sandbox may have one prompt, which can come before its hooks start or its first fetch ends.
         let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
@@ -138,7 +155,7 @@ impl Conversations {
         let is_main = event.subagent.is_none();
         let loaded = if is_main { event.loaded.clone() } else { Vec::new() };
         draft.entries.push(Entry::Briefed { event: event.id.clone(), loaded });
-        if is_main && let Err(error) = self.chosen_bank(&session.origin) {
+        if is_main && let Err(error) = self.routing.chosen_bank(&session.origin) {
             draft.reply.notices.push(format!("Folklore keeps lessons on this machine: {error}"));
         }
     }
@@ -152,7 +169,7 @@ impl Conversations {
         let is_own = |lesson: &Lesson| !context.compacted && own_calls::has_taught(&session.steps_of(subagent), lesson);
         let search_chars = self.settings.search_tokens.saturating_mul(CHARS_PER_TOKEN);
         let mut advisor = Advisor::new(&self.episodes, &self.ingest, audience);
-        advisor.run = Some(TrialRun { key: self.run_key(session), given: &given });
+        advisor.run = Some(TrialRun { key: self.routing.run_key(session), given: &given });
         advisor.search_room = search_chars.saturating_sub(context.searched_chars());
         advisor.has_repository = !event.origin.unattended;
         advisor.is_own = &is_own;
@@ -223,7 +240,7 @@ impl Conversations {
 
     /// Whether the user has yet to be told about a held lesson. Notes that this reply tells them.
     fn is_news(&self, draft: &Draft<'_>, held: &Candidate) -> bool {
-        let announced = self.approvals.announced();
+        let announced = self.episodes.approvals().announced();
         let id = held.lesson.id();
         if announced.contains(&id) {
             return false;
@@ -235,13 +252,33 @@ impl Conversations {
         true
     }
 
-    /// Lets the held lessons of a reply that was lost or replaced be announced again.
-    pub(super) fn unannounce_held(&self, session: &Session, event: &Event) -> Answer<()> {
-        let offers = session.context(event.subagent.as_deref()).offers.values();
-        for offer in offers.filter(|offer| offer.event == event.id && offer.trial.is_none()) {
-            self.approvals.announced().remove_unsynced(&offer.lesson)?;
+    /// Gives the lessons of the checkouts that a call works in from a folder above them.
+    ///
+    /// The step is still recorded in the conversation of that folder, so nothing is learned for these projects' teams.
+    /// `advisor` begins with the audience of the conversation's own project.
+    fn answer_checkouts(&self, draft: &mut Draft<'_>, advisor: &mut Advisor<'_>, call: Option<Call<'_>>) {
+        let Draft { session, event, .. } = *draft;
+        let own_bank = advisor.audience.bank;
+        for CheckoutBelow { project, aliases, files } in event.checkouts.iter().cloned() {
+            let mut origin = Origin { project, aliases, visit: None, ..event.origin.clone() };
+            advisor.audience.bank = match self.routing.route_to_team(&mut origin) {
+                Some(_) => self.routing.chosen_bank(&origin).ok().flatten().map(|bank| bank.id),
+                None => own_bank,
+            };
+            advisor.audience.projects = origin.projects();
+            let is_briefed = self.has_lessons_of(draft, &advisor.audience.projects);
+            let briefing = if is_briefed { None } else { Some((Briefing::Project, session.task.as_str())) };
+            self.consult(draft, advisor, &Occasion { briefing, prompt: None, call, files: Some(&|| files.clone()) });
         }
-        Ok(())
+    }
+
+    /// Whether the agent's context has a lesson of the project with these tags, and so has had its briefing.
+    fn has_lessons_of(&self, draft: &Draft<'_>, projects: &[String]) -> bool {
+        let offers = draft.session.context(draft.event.subagent.as_deref()).offers.values();
+        let given = offers.filter(|offer| offer.was_injected() && !offer.compacted);
+        given
+            .filter_map(|offer| read_lesson(&self.ingest, &offer.lesson))
+            .any(|it| projects.iter().any(|tag| it.tags.has(tag)))
     }
 }
 

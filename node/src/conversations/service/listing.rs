@@ -1,19 +1,22 @@
 //! Lists and reads conversations.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::Arc};
 
 use folklore_protocol::{BankId, LessonId, Outcome};
 use folklore_store::run::{Run, one_line};
+use parking_lot::Mutex;
 
-use super::{Conversations, logged};
+use super::{Recorder, Routing, logged};
 use crate::{
     api::{Answer, RunSummary, TimeMs},
     banks::{engine::local_bank, shards::is_within},
     conversations::{
         event::Origin,
+        journal::{JournalFile, Journals},
         names::{listed_name, run_name},
         session::Session,
     },
+    learning::ingest::Ingest,
     privacy::run_policy::RunKind,
     recall::Audience,
     workspace::project,
@@ -42,7 +45,15 @@ pub(crate) struct LatestConversation {
     pub run: Run,
 }
 
-impl Conversations {
+pub(crate) struct Listing {
+    pub(super) summaries: Mutex<SummaryCache>,
+    pub(super) ingest: Ingest,
+    pub(super) journals: Arc<Journals>,
+    pub(super) routing: Arc<Routing>,
+    pub(super) recorder: Arc<Recorder>,
+}
+
+impl Listing {
     /// The latest conversation of a user in one of `projects`. `only` restricts them to one bank.
     pub(crate) fn latest_in_project(
         &self,
@@ -60,9 +71,9 @@ impl Conversations {
         };
         let conversations = self.all(only)?.into_iter().filter(|(origin, _)| is_wanted(origin));
         let Some((origin, summary)) = conversations.max_by_key(|(_, summary)| summary.touched) else { return Ok(None) };
-        let bank = self.target_bank(&origin)?;
+        let bank = self.routing.target_bank(&origin)?;
         // The local bank is created when it is first named.
-        let bank = if bank == self.local_bank() { local_bank::SELECTOR.to_owned() } else { bank.to_string() };
+        let bank = if bank == self.routing.local_bank() { local_bank::SELECTOR.to_owned() } else { bank.to_string() };
         let run = self.journals.with(&summary.id, |journal| Ok(journal.session().recent_run()))?;
         Ok(Some(LatestConversation { bank, run }))
     }
@@ -86,23 +97,9 @@ impl Conversations {
         self.list(only, |_, _| true)
     }
 
-    /// Like [`Self::all`], and reads only those whose id is wanted.
-    pub(crate) fn with_ids(
-        &self,
-        only: Option<BankId>,
-        is_wanted: impl Fn(&str) -> bool,
-    ) -> Answer<Vec<(Origin, RunSummary)>> {
-        self.list(only, |id, _| is_wanted(id))
-    }
-
-    /// Like [`Self::all`], for those that have not ended.
-    pub(crate) fn active(&self, only: Option<BankId>) -> Answer<Vec<(Origin, RunSummary)>> {
-        self.list(only, |_, has_ended| !has_ended)
-    }
-
     /// By id, whether each stored conversation has ended.
     pub(crate) fn states(&self) -> Answer<HashMap<String, bool>> {
-        logged("replay queued events", self.replay(None));
+        logged("replay queued events", self.recorder.replay(None));
         Ok(self.journals.states()?.into_iter().collect())
     }
 
@@ -118,7 +115,7 @@ impl Conversations {
         previous: Option<&str>,
         work: impl FnOnce(Audience<'_>) -> Answer<T>,
     ) -> Answer<T> {
-        self.route_to_team(&mut origin);
+        self.routing.route_to_team(&mut origin);
         let mut session = Session::new(origin, self.ingest.now_ms(), None);
         if let Some(id) = previous {
             self.journals.with(id, |journal| {
@@ -127,7 +124,7 @@ impl Conversations {
                 Ok(())
             })?;
         }
-        work(Audience { loaded: &session.loaded, ..self.audience(&session) })
+        work(Audience { loaded: &session.loaded, ..self.routing.audience(&session) })
     }
 
     /// A conversation with its recent steps. Only a well-formed id reaches the file system.
@@ -135,7 +132,7 @@ impl Conversations {
         if id.len() != ID_DIGITS || !id.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')) {
             return Ok(None);
         }
-        logged("replay queued events", self.replay(None));
+        logged("replay queued events", self.recorder.replay(None));
         self.journals.with(id, |journal| {
             if !journal.exists() {
                 return Ok(None);
@@ -147,8 +144,12 @@ impl Conversations {
     }
 
     /// `is_wanted` gets a conversation's id, and whether it has ended.
-    fn list(&self, only: Option<BankId>, is_wanted: impl Fn(&str, bool) -> bool) -> Answer<Vec<(Origin, RunSummary)>> {
-        logged("replay queued events", self.replay(None));
+    pub(crate) fn list(
+        &self,
+        only: Option<BankId>,
+        is_wanted: impl Fn(&str, bool) -> bool,
+    ) -> Answer<Vec<(Origin, RunSummary)>> {
+        logged("replay queued events", self.recorder.replay(None));
         // Held throughout, so that concurrent listings do not each read all journals.
         let mut cache = self.summaries.lock();
         let mut previous = std::mem::take(&mut *cache);
@@ -159,10 +160,7 @@ impl Conversations {
                 && let Some(bytes) = self.journals.size(&id, has_ended)
             {
                 if entry.as_ref().is_none_or(|(cached_bytes, ..)| *cached_bytes != bytes) {
-                    entry = self.journals.with(&id, |journal| {
-                        let session = journal.session();
-                        Ok(journal.exists().then(|| (bytes, session.origin.clone(), summary(session))))
-                    })?;
+                    entry = self.journals.read(&id, |session| (bytes, session.origin.clone(), summary(session)))?;
                 }
                 if let Some((_, origin, run)) = &entry
                     && let Some(run) = self.current_summary(origin, run, has_ended, only)
@@ -185,12 +183,16 @@ impl Conversations {
         has_ended: bool,
         only: Option<BankId>,
     ) -> Option<RunSummary> {
-        let bank = self.bank_of(origin);
+        let bank = self.routing.bank_of(origin);
         is_within(self.ingest.store(), only, &bank).then(|| RunSummary {
             bank: bank.to_string(),
             outcome: has_ended.then_some(run.outcome.unwrap_or(Outcome::Unknown)),
             ..run.clone()
         })
+    }
+
+    pub(crate) fn ended_runs(&self) -> Answer<Vec<JournalFile>> {
+        Ok(self.journals.files()?.into_iter().filter(|file| file.ended).collect())
     }
 }
 

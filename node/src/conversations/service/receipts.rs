@@ -1,19 +1,23 @@
 //! Saves and finds the receipts of gateways, and keeps the texts that they refer to.
 
+use std::sync::Arc;
+
 use folklore_protocol::LessonId;
 use folklore_store::{
     redact::{Classes, redact},
     run::{MAX_LINE_BYTES, elide},
 };
 
-use super::{Conversations, logged, record::append};
+use super::{Routing, logged, record::append};
 use crate::{
     api::{Answer, ApiError},
     conversations::{
         event::{Event, Kind, Origin, Reply},
-        receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Receipt, ReceiptSearch},
+        journal::Journals,
+        receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Receipt, ReceiptLog, ReceiptSearch},
         session::Entry,
     },
+    learning::{ingest::Ingest, reflections::Reflections},
     privacy::{run_policy::RunKind, sanitize::GATEWAY_AGENT},
 };
 
@@ -21,7 +25,15 @@ use crate::{
 /// restarts ends its runs sooner, and they go on.
 const MAX_PAUSE_MS: u64 = 30 * 60 * 1_000;
 
-impl Conversations {
+pub(crate) struct Receipts {
+    pub(super) log: ReceiptLog,
+    pub(super) ingest: Ingest,
+    pub(super) reflections: Reflections,
+    pub(super) journals: Arc<Journals>,
+    pub(super) routing: Arc<Routing>,
+}
+
+impl Receipts {
     /// `scope` is an event of the caller, confined as its token demands.
     pub(crate) fn save_receipt(&self, scope: &Event, keys: &[u64], mut receipt: Receipt) -> Answer<()> {
         let sent = receipt.sent_bytes.take().map(|bytes| (event_of(scope, &receipt).origin, bytes));
@@ -39,24 +51,24 @@ impl Conversations {
                 *action = elide(&redacted_action(action), MAX_CALL_BYTES);
             }
         }
-        self.receipts.save(self.scoped(scope, keys)?, receipt)?;
+        self.log.save(self.scoped(scope, keys)?, receipt)?;
         // Only now, because a gateway repeats a request that has failed.
         if let Some((mut origin, bytes)) = sent {
-            self.route_to_team(&mut origin);
-            self.ingest.usage().sent_to_model(self.bank_of(&origin), bytes);
+            self.routing.route_to_team(&mut origin);
+            self.ingest.usage().sent_to_model(self.routing.bank_of(&origin), bytes);
         }
         Ok(())
     }
 
     pub(crate) fn find_receipt(&self, scope: &Event, keys: &[u64]) -> Answer<ReceiptSearch> {
-        let found = self.receipts.find(&self.scoped(scope, keys)?)?;
+        let found = self.log.find(&self.scoped(scope, keys)?)?;
         Ok(ReceiptSearch { found, has_author: Some(self.reflections.plan().is_some()) })
     }
 
     /// Finds the open run of the first key, or else begins one with `first`. Atomic, because the conversations of one
     /// run may reach several gateways at once.
     pub(crate) fn join_run(&self, scope: &Event, keys: &[u64], first: Receipt) -> Answer<ReceiptSearch> {
-        let _joining = self.receipts.joining.lock();
+        let _joining = self.log.joining.lock();
         let search = self.find_receipt(scope, keys.get(..1).unwrap_or_default())?;
         if let Some(found) = &search.found
             && self.is_open(scope, &found.receipt)?
@@ -93,7 +105,7 @@ impl Conversations {
             _ if receipt.run == 0
                 && !receipt.is_closed
                 && self.reflections.plan().is_none()
-                && !self.keeps_examples(&event.origin) => {}
+                && !self.routing.keeps_examples(&event.origin) => {}
             ModelReply::Message { text } => event.said.push(text.clone()),
             ModelReply::Calls { text } => event.said.push(redacted_action(text)),
             ModelReply::Missing => {}
@@ -103,7 +115,7 @@ impl Conversations {
             if !journal.exists() {
                 return Ok(());
             }
-            let run = self.run_key(journal.session());
+            let run = self.routing.run_key(journal.session());
             self.ingest.library().ledger.set_unanswered(&run, reply == ModelReply::Missing)?;
             let is_graded = journal.is_ended() && journal.session().outcome.is_some();
             let Some(text) = event.said.pop().filter(|_| !is_graded) else { return Ok(()) };
@@ -114,14 +126,14 @@ impl Conversations {
 
     /// An event with the bank and the texts that its journal would have.
     fn as_recorded(&self, mut event: Event) -> Event {
-        self.route_to_team(&mut event.origin);
+        self.routing.route_to_team(&mut event.origin);
         event.redact();
         event
     }
 
     /// Removes forgotten lessons from the texts that gateways can add again, and applies retention.
     pub(crate) fn sweep_receipts(&self) -> Answer<()> {
-        Ok(self.receipts.sweep(|lesson| self.ingest.store().is_forgotten(lesson))?)
+        Ok(self.log.sweep(|lesson| self.ingest.store().is_forgotten(lesson))?)
     }
 
     /// Stores the text of a reply to a gateway, and gives the reply its id. `entries` are those of the reply.
@@ -137,7 +149,7 @@ impl Conversations {
         };
         let lessons: Vec<LessonId> = entries.iter().flat_map(offered).collect();
         let id = first_word(blake3::hash(text.as_bytes()));
-        let kept = self.receipts.keep_text(id, text, lessons).map(|()| Some(id));
+        let kept = self.log.keep_text(id, text, lessons).map(|()| Some(id));
         reply.context_id = logged("store the text for a gateway", kept.map_err(Into::into));
         // Other gateways could not repeat a text that is not stored, which might break the conversation.
         if reply.context_id.is_none() {
@@ -150,7 +162,7 @@ impl Conversations {
         if keys.len() > MAX_KEYS {
             return Err(ApiError::bad_request(format!("a call may have at most {MAX_KEYS} keys")));
         }
-        let bank = self.chosen_bank(&scope.origin)?.map(|bank| bank.id.to_string()).unwrap_or_default();
+        let bank = self.routing.chosen_bank(&scope.origin)?.map(|bank| bank.id.to_string()).unwrap_or_default();
         let is_confined = scope.origin.confined;
         Ok(keys.iter().map(|key| first_word(blake3::hash(format!("{bank} {is_confined} {key}").as_bytes()))).collect())
     }

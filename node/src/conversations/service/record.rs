@@ -1,33 +1,50 @@
-//! Records an event, and finds what to learn from it: ratings, episodes, and at the end of a turn the rules' lessons.
+//! Records an event, live or from the spool, with its ratings and episodes.
+
+use std::sync::Arc;
 
 use folklore_fixes::{Progress, corrections};
-use folklore_protocol::{BankId, LessonId, Outcome};
-use folklore_store::{
-    bank::BankInfo,
-    run::{Run, Step},
-};
+use folklore_protocol::Outcome;
+use folklore_store::run::{Run, Step};
 
 use super::{
-    Conversations,
+    Backlog, Counters, Routing,
     follow_up::{FollowUp, Learning},
-    logged,
-    reflect::PART_STEPS,
+    learner::PART_STEPS,
+    logged, read_lesson, tool_call,
 };
 use crate::{
-    api::{Answer, ApiError, Reason},
-    banks::engine::local_bank,
+    api::{Answer, Reason},
+    config::settings::HookSettings,
     conversations::{
         event::{Event, Kind, Origin},
-        journal::Journal,
+        journal::{Journal, Journals},
+        losses::Losses,
         session::{Entry, Offer, PROMPT_ACTION, Session},
+        spool::{Spool, Spooled},
     },
-    learning::episodes::{Deferred, Episodes, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
+    learning::{
+        episodes::{Deferred, Episodes, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
+        ingest::Ingest,
+        reflections::Reflections,
+    },
     privacy::run_policy::RunPolicy,
     recall::{Audience, kind_of_work::adds_work},
-    stats::usage::Row,
 };
 
-impl Conversations {
+pub(crate) struct Recorder {
+    pub(super) spool: Spool,
+    pub(super) losses: Losses,
+    pub(super) ingest: Ingest,
+    pub(super) episodes: Episodes,
+    pub(super) reflections: Reflections,
+    pub(super) journals: Arc<Journals>,
+    pub(super) settings: Arc<HookSettings>,
+    pub(super) routing: Arc<Routing>,
+    pub(super) counters: Arc<Counters>,
+    pub(super) backlog: Arc<Backlog>,
+}
+
+impl Recorder {
     /// Writes an event to its journal, without a wait for the disk. Idempotent.
     pub(super) fn record(&self, journal: &mut Journal, event: &Event, call: Option<&ToolCall<'_>>) -> Answer<FollowUp> {
         let mut follow_up = FollowUp::of(event.origin.run_id());
@@ -97,7 +114,7 @@ impl Conversations {
         }
         append(journal, event, entries)?;
         if let Some(call) = call {
-            self.count_errors(&event.origin, call);
+            self.counters.count_errors(&event.origin, call);
         }
         let (session, watch) = journal.watch(subagent);
         let learns_now = session.origin.unattended && watch.has_overcome(&progress);
@@ -136,19 +153,19 @@ impl Conversations {
             let reason = if reason == Reason::OtherRequest { bar.unwrap_or(reason) } else { reason };
             entries.push(Entry::Unasked { error: error.to_owned(), reason });
         };
-        let request = self.target_bank(&session.origin).and_then(|bank| {
+        let request = self.routing.target_bank(&session.origin).and_then(|bank| {
             let scene = Scene {
                 conversation: &conversation,
                 agent: &session.origin.agent,
                 bank,
-                audience: Audience { os: event.origin.os.or(session.origin.os), ..self.audience(session) },
+                audience: Audience { os: event.origin.os.or(session.origin.os), ..self.routing.audience(session) },
                 may_ask: bar.is_none() && !is_subagents_prompt,
                 is_control: session.is_control(),
                 deferred: Some(writes),
                 verdicts: session.context(subagent).verdicts(),
             };
             let request = self.episodes.stepped(&scene, watch, progress, &mut unasked)?;
-            match self.creation_of(bank) {
+            match self.routing.creation_of(bank) {
                 // The agent may answer at once.
                 Some(create) if request.is_some() => create()?,
                 Some(create) => writes.push(|_| create()),
@@ -160,18 +177,6 @@ impl Conversations {
             entries.push(Entry::Request { note: request.note });
         }
         entries
-    }
-
-    /// Adds the errors of a tool call to the statistics.
-    fn count_errors(&self, origin: &Origin, call: &ToolCall<'_>) {
-        if call.analysis.error.is_none() && call.analysis.causes.is_empty() {
-            return;
-        }
-        let bank = self.bank_of(origin);
-        let project = origin.projects().into_iter().next().unwrap_or_default();
-        // The calls of an unattended agent may hold its customers' data.
-        let command = (!origin.unattended).then_some(call.action);
-        self.ingest.usage().called(bank, &project, &origin.session, command, &call.analysis);
     }
 
     /// The entries for a prompt or a tool call.
@@ -215,73 +220,11 @@ impl Conversations {
             let node = self.ingest.author().to_string();
             let counts = control.and_then(|group| group.assign(&node, &origin.agent, &origin.session));
             journal.create(Session::new(origin.clone(), self.ingest.now_ms(), counts))?;
-            if let Some(save) = self.save_counts(journal.session(), false) {
+            if let Some(save) = self.counters.save_counts(journal.session(), false) {
                 writes.push(|_| save());
             }
         }
         Ok(())
-    }
-
-    /// The write that copies a conversation's counts to where they outlast its journal.
-    pub(super) fn save_counts(&self, session: &Session, ended: bool) -> Option<impl FnOnce() -> Answer<()> + use<>> {
-        let counts = session.counts.clone()?;
-        let bank = self.bank_of(&session.origin).to_string();
-        let row = Row { bank, began_ms: session.began_ms, ended, counts };
-        let usage = self.ingest.usage().clone();
-        Some(move || Ok(usage.control().map_or(Ok(()), |group| group.record(row))?))
-    }
-
-    /// The write that creates `bank`, if that is the local bank and has not been used yet.
-    pub(super) fn creation_of(&self, bank: BankId) -> Option<impl FnOnce() -> Answer<()> + use<>> {
-        let resolve = self.resolve_bank.clone();
-        let is_new = bank == self.unused_local_bank && self.ingest.catalogue().roster(&bank).is_none();
-        is_new.then_some(move || resolve(local_bank::NAME).map(drop))
-    }
-
-    /// The bank that gets a conversation's lessons.
-    pub(super) fn target_bank(&self, origin: &Origin) -> Answer<BankId> {
-        let may_write = |bank: &BankInfo| self.ingest.check_may_write(&bank.id).is_ok();
-        let chosen = self.chosen_bank(origin).ok().flatten().filter(may_write);
-        if chosen.is_none() && origin.confined {
-            return Err(ApiError::refused("the conversation is confined to a bank that this node cannot write to"));
-        }
-        Ok(chosen.map_or_else(|| self.local_bank(), |bank| bank.id))
-    }
-
-    /// Extracts lessons from the recent steps by the rules. The caller holds the conversation's lock for learning.
-    ///
-    /// After an error the steps stay unlearned, and the next turn or the idle timeout tries again.
-    pub(super) fn learn(&self, id: &str) -> Answer<Vec<LessonId>> {
-        let unlearned = self.journals.with(id, |journal| {
-            let session = journal.session();
-            Ok((session.unlearned > 0).then(|| (session.without_steps(), session.runs_by_agent())))
-        })?;
-        let Some((session, runs)) = unlearned else { return Ok(Vec::new()) };
-        let bank = self.target_bank(&session.origin)?;
-        let audience = self.audience(&session);
-        self.creation_of(bank).map_or(Ok(()), |create| create())?;
-        let is_teams = !session.origin.is_mixed() && self.mailboxes.of_project(&audience.projects).is_some();
-        let ingest = if session.origin.confined { self.ingest.without_personal() } else { self.ingest.clone() };
-        let mut ids = Vec::new();
-        for mut run in runs.into_iter().map(|run| without_user(&session.origin, run)) {
-            // Outside a team's bank, only the second tag tells a fork's lessons from the original's.
-            if !is_teams {
-                run.tags.extend(audience.projects.get(1).cloned());
-            }
-            ids.extend(ingest.learn(&bank, &session.origin.session, run)?);
-        }
-        session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&bank, &audience, rule))?;
-        if session.origin.unattended {
-            // There is no user to announce them to.
-            ids.clear();
-        }
-        let steps = session.unlearned;
-        let rules = session.new_rules.len();
-        self.journals.with(id, |journal| {
-            let is_all = journal.session().unlearned == steps;
-            Ok(journal.append(vec![if is_all { Entry::Learned } else { Entry::LearnedFirst { steps, rules } }])?)
-        })?;
-        Ok(ids)
     }
 
     /// Advances the trials of an agent's lessons, and adds their verdicts to `writes`.
@@ -289,8 +232,13 @@ impl Conversations {
         let context = session.context(event.subagent.as_deref());
         let projects = session.projects();
         let advance = |(identity, offer): (&String, &Offer)| {
-            let trial =
-                self.episodes.advance(&projects, offer.trial.as_ref()?, &self.lesson(&offer.lesson)?, n, call)?;
+            let trial = self.episodes.advance(
+                &projects,
+                offer.trial.as_ref()?,
+                &read_lesson(&self.ingest, &offer.lesson)?,
+                n,
+                call,
+            )?;
             let offer = Offer { trial: Some(trial), ..offer.clone() };
             let Offer { bank, lesson, .. } = offer;
             if let Some(verdict) = offer.verdict() {
@@ -299,6 +247,111 @@ impl Conversations {
             Some(Entry::Offer { identity: identity.clone(), offer })
         };
         context.offers.iter().filter_map(advance).collect()
+    }
+
+    /// Records the assistant's words and the instruction files that came with an event, unless they are known.
+    pub(super) fn record_context(&self, journal: &mut Journal, event: &Event) -> Answer<()> {
+        let reflects = self.reflections.plan().is_some();
+        let is_needed = reflects || (!event.said.is_empty() && self.routing.keeps_examples(&event.origin));
+        if !journal.exists() || journal.session().has_recorded(&event.id) || !is_needed {
+            return Ok(());
+        }
+        let session = journal.session();
+        let mut entries = Vec::new();
+        if reflects && !event.instructions.is_empty() && event.instructions != session.instructions {
+            entries.push(Entry::Instructions { text: event.instructions.clone() });
+        }
+        // A client reports its last message at a stop, and its transcript may have that only later.
+        for (at, text) in event.said.iter().enumerate() {
+            if !session.has_just_said(text) && !event.said[..at].contains(text) {
+                entries.push(Entry::Said { text: text.clone() });
+            }
+        }
+        Ok(journal.append(entries)?)
+    }
+
+    /// Records the spooled events: all of them, or those of the conversation that `next` continues.
+    pub(super) fn replay(&self, next: Option<&Event>) -> Answer<()> {
+        self.replay_events(next, next.is_some_and(|event| event.urgent))
+    }
+
+    /// Records all spooled events, and waits for neither their syncs nor the learning from them.
+    pub(crate) fn replay_unsynced(&self) -> Answer<()> {
+        self.replay_events(None, true)
+    }
+
+    /// If `is_urgent`, the syncs and the learning are left to the background task, where the events share their syncs.
+    fn replay_events(&self, next: Option<&Event>, is_urgent: bool) -> Answer<()> {
+        let only = next.map(|event| event.origin.run_id());
+        self.spool.for_each(next.map(|event| &event.origin), |mut spooled, path| {
+            self.routing.route_to_team(&mut spooled.event.origin);
+            let id = spooled.event.origin.run_id();
+            if only.as_ref().is_some_and(|only| *only != id) {
+                return Ok(());
+            }
+            let recorded = self.journals.with(&id, |journal| {
+                // Another thread may have recorded it meanwhile.
+                if self.backlog.replaying.lock().contains(path) || !path.exists() {
+                    return Ok(None);
+                }
+                let Event { origin, kind, .. } = &spooled.event;
+                let is_new = !journal.session().has_recorded(&spooled.event.id);
+                let mut follow_up = self.record_queued(journal, &spooled)?;
+                // A gateway sends the system prompt with a user's prompt, but never spools it.
+                if is_new && origin.unattended && matches!(kind, Kind::Prompt { .. }) {
+                    self.ingest.note_lost_prompt(self.routing.bank_of(origin));
+                }
+                follow_up.spooled = Some(path.to_owned());
+                self.backlog.replaying.lock().insert(path.to_owned());
+                Ok(Some(follow_up))
+            })?;
+            match recorded {
+                Some(follow_up) if is_urgent => self.backlog.postpone(follow_up),
+                Some(follow_up) => {
+                    self.backlog.complete(follow_up, |learned| self.episodes.announce_later(&learned))?
+                }
+                None => {}
+            }
+            Ok(())
+        })
+    }
+
+    pub(super) fn record_queued(
+        &self,
+        journal: &mut Journal,
+        Spooled { event, reply_lost }: &Spooled,
+    ) -> Answer<FollowUp> {
+        let follow_up = self.record(journal, event, tool_call(event).as_ref())?;
+        if *reply_lost && !event.unawaited && journal.exists() && event.kind != Kind::SessionEnd {
+            self.take_back_reply(journal, event)?;
+        }
+        Ok(follow_up)
+    }
+
+    /// Notes that the agent has not seen the reply to `event`, so that a later reply carries what this one had.
+    pub(super) fn take_back_reply(&self, journal: &mut Journal, event: &Event) -> Answer<()> {
+        let subagent = event.subagent.as_deref();
+        let context = journal.session().context(subagent);
+        let asks_for_briefing =
+            matches!(event.kind, Kind::Prompt { .. } | Kind::SubagentStart { .. } | Kind::Compacted);
+        let was_briefing = context.briefed_by.as_ref().map_or(asks_for_briefing, |by| *by == event.id);
+        let is_first_miss = was_briefing && !context.missed_briefing && !journal.session().is_reply_lost(&event.id);
+        self.episodes.announce_later(journal.session().announced_by(&event.id))?;
+        self.unannounce_held(journal.session(), event)?;
+        append(journal, event, vec![Entry::ReplyLost { event: event.id.clone() }])?;
+        if is_first_miss {
+            self.losses.add_missed_briefing();
+        }
+        Ok(())
+    }
+
+    /// Lets the held lessons of a reply that was lost or replaced be announced again.
+    pub(super) fn unannounce_held(&self, session: &Session, event: &Event) -> Answer<()> {
+        let offers = session.context(event.subagent.as_deref()).offers.values();
+        for offer in offers.filter(|offer| offer.event == event.id && offer.trial.is_none()) {
+            self.episodes.approvals().announced().remove_unsynced(&offer.lesson)?;
+        }
+        Ok(())
     }
 }
 

@@ -3,7 +3,10 @@
 use std::{
     collections::HashMap,
     fmt,
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -11,19 +14,21 @@ use folklore_fixes::step::StepStatus;
 use folklore_store::run::{Run, Step};
 use tokio_util::sync::CancellationToken;
 
-use super::{Conversations, logged, receipts::redacted_action, tool_call};
+use super::{Backlog, Recorder, Routing, blocking, logged, receipts::redacted_action, tool_call};
 use crate::{
     activity::Pacer,
     api::{Answer, ApiError},
     banks::grade_questions::NameHash,
     conversations::{
-        aliases::Alias,
+        aliases::{Alias, RunAliases},
         event::{Event, Kind, Origin, digest},
         files,
+        journal::Journals,
         session::{Entry, Session},
-        traces::{StoreError, WaitingTrace},
+        traces::{StoreError, WaitingTrace, WaitingTraces},
     },
     formats::otlp::Export,
+    learning::{episodes::Episodes, ingest::Ingest},
     timing,
 };
 
@@ -35,12 +40,20 @@ const SESSION_DIGITS: usize = 16;
 /// The digits of each of the two hashes in an event's id.
 const ID_DIGITS: usize = 12;
 
-impl Conversations {
-    /// The limit on a request, before and after decompression.
-    pub(crate) fn otlp_request_bytes(&self) -> usize {
-        self.settings.otlp_request_bytes as usize
-    }
+pub(crate) struct Telemetry {
+    pub(super) traces: WaitingTraces,
+    /// The traces since the start whose instrumentation recorded no messages.
+    pub(super) traces_without_content: AtomicU64,
+    pub(super) ingest: Ingest,
+    pub(super) episodes: Episodes,
+    pub(super) journals: Arc<Journals>,
+    pub(super) aliases: Arc<RunAliases>,
+    pub(super) routing: Arc<Routing>,
+    pub(super) backlog: Arc<Backlog>,
+    pub(super) recorder: Arc<Recorder>,
+}
 
+impl Telemetry {
     /// Durably stores the traces of a request, and counts in `export` the records that are refused.
     ///
     /// Every error is one on which exporters retry. What was stored before it is recognised then.
@@ -71,7 +84,7 @@ impl Conversations {
             }
             for name in self.traces.due().into_iter().take_while(|_| !stop.is_cancelled()) {
                 let settle = move |service: &Self| service.traces.settle(&name, |trace| service.record_trace(trace));
-                logged("record a trace", self.clone().blocking(settle).await);
+                logged("record a trace", blocking(&self, settle).await);
             }
         }
     }
@@ -89,20 +102,15 @@ impl Conversations {
         self.record_spans(waiting, true).map(drop)
     }
 
-    /// Records a trace now, and leaves its end to the grade. Returns the origin of its conversation.
-    pub(super) fn record_trace_for_grade(&self, waiting: WaitingTrace) -> Answer<Origin> {
-        self.record_spans(waiting, false)
-    }
-
-    /// Records what the trace's conversation lacks, and returns its origin.
-    fn record_spans(&self, waiting: WaitingTrace, may_end: bool) -> Answer<Origin> {
+    /// Records what the trace's conversation lacks, and returns its origin. A grade passes `may_end` as false.
+    pub(super) fn record_spans(&self, waiting: WaitingTrace, may_end: bool) -> Answer<Origin> {
         let names = waiting.names();
         let WaitingTrace { mut origin, trace, .. } = waiting;
         let key = trace.conversation_key().map(|key| digest(&[&origin.project, &key.to_string()]));
         let has_conversation_key = key.is_some();
         let key: String = key.as_ref().unwrap_or(&origin.session).chars().take(SESSION_DIGITS).collect();
         origin.session = format!("trace-{key}");
-        self.route_to_team(&mut origin);
+        self.routing.route_to_team(&mut origin);
         let conversation = origin.run_id();
         let run = trace.into_run();
         // A run that is graded before its last call has a result has that call as its answer.
@@ -111,7 +119,7 @@ impl Conversations {
                 if !may_end
                     && step.is_call()
                     && step.status() == StepStatus::Running
-                    && self.keeps_examples(&origin) =>
+                    && self.routing.keeps_examples(&origin) =>
             {
                 Some(redacted_action(&step.action))
             }
@@ -136,10 +144,11 @@ impl Conversations {
                 }
             }
             let call = tool_call(&event);
-            let follow_up = self.journals.with(&conversation, |journal| self.record(journal, &event, call.as_ref()))?;
+            let follow_up =
+                self.journals.with(&conversation, |journal| self.recorder.record(journal, &event, call.as_ref()))?;
             // The last event always brings learning, and with it the sync.
             if follow_up.learning.is_some() {
-                self.complete(follow_up, |_| Ok(()))?;
+                self.backlog.complete(follow_up, |_| Ok(()))?;
             } else {
                 follow_up.writes.run(&self.episodes);
             }
@@ -154,7 +163,7 @@ impl Conversations {
     /// A grade may come later, and its correction is read with the answer.
     fn record_answer(&self, conversation: &str, end: &Event) -> Answer<()> {
         self.journals.with(conversation, |journal| {
-            self.record_context(journal, end)?;
+            self.recorder.record_context(journal, end)?;
             if let Some(text) = end.said.last()
                 && journal.exists()
                 && journal.session().answer.as_ref() != Some(text)

@@ -7,8 +7,8 @@ use std::{
 
 use tokio_util::sync::CancellationToken;
 
-use super::{Conversations, logged};
-use crate::{activity::Pacer, conversations::outages, timing};
+use super::{Conversations, blocking, logged};
+use crate::{activity::Pacer, api::Answer, conversations::outages, timing};
 
 const REPLAY_INTERVAL: Duration = Duration::from_secs(1);
 /// A hook that spools has usually reached the daemon first, which is activity. This finds the events of the others,
@@ -43,8 +43,8 @@ impl Conversations {
             let is_awake = pacer.is_awake();
             let until = stop.clone();
             // All jobs share one visit to the blocking pool, because each visit wakes several threads.
-            let round = self.clone().blocking(move |service| {
-                let replayed = service.replay_unsynced();
+            let round = blocking(&self, move |service| {
+                let replayed = service.recorder.replay_unsynced();
                 Ok((replayed, service.run_due_jobs(due, is_awake, &until)))
             });
             let replayed = round.await.and_then(|(replayed, next)| {
@@ -62,14 +62,14 @@ impl Conversations {
 
     fn run_due_jobs(&self, mut due: Deadlines, is_awake: bool, stop: &CancellationToken) -> Deadlines {
         // The cause that an outage's notice names can change without activity.
-        if Instant::now() >= due.outages && (is_awake || !self.outages.is_empty()) {
-            logged("check the banks' health", self.outages.poll());
+        if Instant::now() >= due.outages && (is_awake || !self.notices.outages.is_empty()) {
+            logged("check the banks' health", self.notices.outages.poll());
             due.outages = Instant::now() + outages::POLL_INTERVAL;
         }
         if let Some(wait) = self.reflections.episode_wait()
             && due.episodes.is_some_and(|time| Instant::now() >= time)
         {
-            logged("find unanswered episodes", self.reflect_on_unanswered(wait));
+            logged("find unanswered episodes", self.learner.reflect_on_unanswered(wait));
             due.episodes = Some(Instant::now() + (wait / 2).min(MAX_EPISODE_INTERVAL));
         }
         if Instant::now() >= due.sweep {
@@ -77,5 +77,34 @@ impl Conversations {
             due.sweep = Instant::now() + self.settings.check_interval();
         }
         due
+    }
+
+    /// Completes urgent events, replays the spool, records traces, polls for outages and applies retention until `stop`.
+    pub(crate) async fn maintain(self: Arc<Self>, stop: CancellationToken) {
+        // The first event need not wait for the indexes of paths and decisions.
+        let ingest = self.ingest.clone();
+        tokio::task::spawn_blocking(move || {
+            ingest.library().index_paths();
+            ingest.library().index_decisions();
+        });
+        tokio::join!(
+            self.backlog.clone().work_off_backlog(&stop),
+            self.clone().poll(&stop),
+            self.telemetry.clone().record_traces(&stop)
+        );
+        logged("save the counts of the sample", blocking(&self, |it| it.reflections.save_sample()).await);
+        logged("save the error history", blocking(&self, |service| service.episodes.save()).await);
+    }
+
+    fn sweep(&self, stop: &CancellationToken) -> Answer<()> {
+        for (id, expiry) in self.settings.expired(self.journals.files()?).iter().take_while(|_| !stop.is_cancelled()) {
+            logged("expire a run", self.journals.learning(id, || self.learner.expire(id, *expiry)));
+        }
+        logged("apply retention to receipts", self.receipts.sweep_receipts());
+        logged("save the counts of the sample", self.reflections.save_sample());
+        logged("delete unused digests", self.reflections.sweep());
+        logged("store the lessons that a declaration releases", self.episodes.release_declared());
+        logged("delete old corrections", self.reflections.sweep_corrections());
+        self.episodes.sweep().and_then(|()| self.episodes.save())
     }
 }

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use folklore_store::run::Run;
 
-use super::Conversations;
+use super::Listing;
 use crate::{
     api::Answer,
     conversations::{
@@ -29,7 +29,7 @@ struct Trace {
     is_in_turn: bool,
 }
 
-impl Conversations {
+impl Listing {
     /// The other project that a lesson about `projects` may come from, if a running conversation has worked in one.
     ///
     /// That is so if the agent's latest step was there, or if `text` has a name that occurred only there.
@@ -38,7 +38,7 @@ impl Conversations {
             return Ok(None);
         }
         // The hook of the latest step may have given up on the daemon.
-        self.replay(None)?;
+        self.recorder.replay(None)?;
         let key = project_key(projects);
         if !self.journals.has_prefix(&key)? {
             return Ok(None);
@@ -66,20 +66,11 @@ impl Conversations {
         Ok(None)
     }
 
-    /// Whether a conversation is a visit or has made one. Always false for one that is confined to its bank.
-    pub(super) fn has_left_its_project(&self, origin: &Origin) -> Answer<bool> {
-        if origin.confined {
-            return Ok(false);
-        }
-        let start = project_key(&origin.projects()) + &origin.session_key();
-        Ok(origin.visit.is_some() || self.journals.has_prefix(&start)?)
-    }
-
     /// The conversation from which a visit was made.
     fn first_origin(&self, visit: &Origin) -> Option<Origin> {
         let (project, aliases) = visit.visit.as_ref()?.from.split_first()?;
         let mut origin = Origin { project: project.clone(), aliases: aliases.to_vec(), visit: None, ..visit.clone() };
-        self.route_to_team(&mut origin);
+        self.routing.route_to_team(&mut origin);
         Some(origin)
     }
 

@@ -74,7 +74,7 @@ fn too_large(limit: usize, signal: Signal) -> ApiError {
 }
 
 async fn store_export(s: Authorized, Call { headers, mut body, calls }: Call, signal: Signal) -> Reply {
-    let limit = s.conversations.otlp_request_bytes();
+    let limit = s.conversations.settings.otlp_request_bytes as usize;
     body.set_limit(limit);
     let encoding = encoding(&headers)?;
     let project = project(&headers)?;
@@ -92,7 +92,7 @@ async fn store_export(s: Authorized, Call { headers, mut body, calls }: Call, si
         let mut export =
             Export::decode(&body, encoding, signal).map_err(|error| ApiError::bad_request(error.to_string()))?;
         s.grades().receive_evaluations(&mut export, pass_mark)?;
-        s.conversations.receive_traces(&origin, &mut export)?;
+        s.conversations.telemetry.receive_traces(&origin, &mut export)?;
         Ok(otlp::response(&export, encoding, signal))
     };
     let response = calls.run(async move { s.blocking(move |s| Ok(store(s))).await }.boxed()).await??;

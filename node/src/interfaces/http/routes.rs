@@ -146,7 +146,7 @@ fn runs() -> Vec<Route> {
         post("/v1/hook/why", ReadConversations, "Explain a conversation or a run", |s, q| {
             s.history.why(&s.conversations, &q)
         }),
-        get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals().list())
+        get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals.list())
             .watch_reads(true),
         post("/v1/review/discard", Approve, "Delete a lesson that waits for a private word", discard),
         post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q: crate::recall::ApproveRequest| {
@@ -393,14 +393,14 @@ fn hook_end(s: &Authorized, ending: conversations::Ending) -> Answer<conversatio
 
 fn save_receipt(s: &Authorized, SaveReceipt { scope, keys, receipt }: SaveReceipt) -> Answer<Empty> {
     let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
-    s.conversations.save_receipt(&scope, &keys, receipt).map(|()| Empty {})
+    s.conversations.receipts.save_receipt(&scope, &keys, receipt).map(|()| Empty {})
 }
 
 fn find_receipt(s: &Authorized, FindReceipt { scope, keys, or_begin }: FindReceipt) -> Answer<ReceiptSearch> {
     let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
     match or_begin {
-        Some(first) => s.conversations.join_run(&scope, &keys, first),
-        None => s.conversations.find_receipt(&scope, &keys),
+        Some(first) => s.conversations.receipts.join_run(&scope, &keys, first),
+        None => s.conversations.receipts.find_receipt(&scope, &keys),
     }
 }
 
@@ -448,7 +448,7 @@ fn remove(s: &Authorized, request: api::RemoveLessonsRequest) -> Answer<api::Rem
 
 /// Returns a warning if that fails.
 fn sweep_receipts(s: &Authorized) -> Option<String> {
-    let error = s.conversations.sweep_receipts().err()?;
+    let error = s.conversations.receipts.sweep_receipts().err()?;
     Some(format!("the text may still be in a gateway's receipts: {error}"))
 }
 
@@ -542,7 +542,7 @@ fn recent_runs(s: &Authorized, request: api::RecentRunsRequest) -> Answer<api::R
 
 fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {
     s.history.backfill_index(&s.conversations)?;
-    s.stats(s.conversations.approvals(), &request, &error_sources(s))
+    s.stats(&s.conversations.approvals, &request, &error_sources(s))
 }
 
 fn count_scanned(s: &Authorized, request: api::ScannedErrors) -> Answer<Empty> {

@@ -70,8 +70,8 @@ async fn export(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
     let write = move |s: &Authorized, out: &mut dyn Write| {
         let trusted = s.banks.resolve(request.bank.as_deref())?.id;
         let banks = exported_banks(s, request.bank.as_deref())?;
-        let project = request.project_tag.as_ref().map(|tag| s.conversations.project_history().synonyms(tag));
-        Export { ingest: &s.ingest, approvals: s.conversations.approvals(), request: &request, project, banks, trusted }
+        let project = request.project_tag.as_ref().map(|tag| s.conversations.routing.project_history().synonyms(tag));
+        Export { ingest: &s.ingest, approvals: &s.conversations.approvals, request: &request, project, banks, trusted }
             .write(out)
     };
     with_incomplete(send(s, calls, NDJSON, true, write).await, incomplete)

@@ -335,6 +335,11 @@ impl Episodes {
     pub fn sweep(&self) -> Answer<()> {
         Ok(self.0.archive.sweep()?)
     }
+
+    /// Leaves new lessons to be announced by the next reply that a user reads.
+    pub fn announce_later(&self, lessons: &[LessonId]) -> Answer<()> {
+        Ok(lessons.iter().try_for_each(|id| self.unannounced().insert_unsynced(id))?)
+    }
 }
 
 /// The author of a lesson for `bank`, who is shown all that its project's agents could get.

@@ -50,7 +50,7 @@ impl Grades {
 
     fn end_recorded(&self, lease: &Lease, grade: Grade) -> Answer<InBank<EndResponse>> {
         let ended = self.memory.services().runs.grade(lease.to_string(), grade)?;
-        self.conversations.aliases().add(Alias {
+        self.conversations.aliases.add(Alias {
             name: NameHash::of(&lease.name),
             target: NameHash::of(&ended.response.digest),
             at_ms: self.memory.ingest().now_ms(),
@@ -94,7 +94,7 @@ impl Grades {
     /// Finds a finished run by its digest, or by a name that the store has forgotten.
     fn find_finished(&self, name: &NameHash, grader: Grader) -> Answer<Option<Found>> {
         let banks = self.memory.banks();
-        let aliases = self.conversations.aliases().of(name).into_iter().rev();
+        let aliases = self.conversations.aliases.of(name).into_iter().rev();
         for (NameHash(digest), began_ms) in aliases.map(|alias| (alias.target, alias.at_ms)).chain([(*name, 0)]) {
             let Some(row) = banks.store.run(&digest)? else { continue };
             let is_visible =
@@ -143,7 +143,7 @@ impl Grades {
         if let Some(digest) = &ended.run {
             // A later grade for the digest must reach the conversation, and not only its stored run.
             let at_ms = self.memory.ingest().now_ms();
-            self.conversations.aliases().add(Alias { name: NameHash::of(digest), target: id, at_ms });
+            self.conversations.aliases.add(Alias { name: NameHash::of(digest), target: id, at_ms });
         }
         let queued = ended.queued.unwrap_or(0);
         let warning = ended.warning.map(|reason| api::NoLesson { run: before.name.clone(), reason });

@@ -35,7 +35,7 @@ impl History {
             return self.show_recorded(info, request.offset);
         }
         let missing = || ApiError::not_found("no run has this id: it may have expired or been erased");
-        let (summary, shown) = conversations.get(&request.id, self.banks.view.bank)?.ok_or_else(missing)?;
+        let (summary, shown) = conversations.listing.get(&request.id, self.banks.view.bank)?.ok_or_else(missing)?;
         may_read_conversations?;
         self.show_conversation(summary, shown, request.offset)
     }

@@ -38,7 +38,7 @@ enum FleetRun {
 
 impl History {
     pub fn why(&self, conversations: &Conversations, request: &api::WhyRequest) -> Answer<api::WhyResponse> {
-        let found = conversations.why(request, self.banks.view.bank)?;
+        let found = conversations.explainer.why(request, self.banks.view.bank)?;
         let mut response = api::WhyResponse { conversation: None, run: None, latest_run: None };
         if let Some(conversation) = found {
             response.run = self.report_conversation(conversations, &conversation.id)?;
@@ -109,7 +109,7 @@ impl History {
     }
 
     fn latest_fleet_run(&self, conversations: &Conversations) -> Answer<Option<FleetRun>> {
-        let gateway = conversations.latest_of_gateway(self.banks.view.bank)?;
+        let gateway = conversations.listing.latest_of_gateway(self.banks.view.bank)?;
         let gateway_ms = gateway.as_ref().map_or(0, |run| run.touched.0);
         Ok(match self.recorded().max_by_key(|run| run.touched_ms) {
             Some(info) if info.touched_ms > gateway_ms => Some(FleetRun::Recorded(Box::new(info))),
@@ -119,7 +119,7 @@ impl History {
 
     /// `None` if the conversation has expired meanwhile.
     fn report_conversation(&self, conversations: &Conversations, id: &str) -> Answer<Option<RunReport>> {
-        let Some((summary, shown)) = conversations.get(id, self.banks.view.bank)? else { return Ok(None) };
+        let Some((summary, shown)) = conversations.listing.get(id, self.banks.view.bank)? else { return Ok(None) };
         let Some((origin, run)) = conversations.as_run(id)? else { return Ok(None) };
         let bank = self.shareable_bank(&summary);
         let bank_id = summary.bank.parse().map_err(|_| ApiError::failed("the conversation's bank has no valid id"))?;
@@ -129,7 +129,7 @@ impl History {
         let name = gateway_run_name(&summary).map_or_else(|| id.chars().take(ID_PREFIX_CHARS).collect(), String::from);
         let teach = origin.unattended.then(|| self.teach_command(bank.as_ref(), &origin.project));
         let report = self.report(conversations, summary, &[id.to_owned(), origin.session.clone()], &stored, lessons)?;
-        let given_examples = shown.given_examples.iter().map(|id| conversations.lesson_name(id)).collect();
+        let given_examples = shown.given_examples.iter().map(|id| conversations.explainer.lesson_name(id)).collect();
         Ok(Some(RunReport { name, teach, given_examples, ..report }))
     }
 
@@ -150,7 +150,7 @@ impl History {
             Some(row) => row.given_examples.to_vec(),
             None => self.runs.given_examples(&info),
         };
-        let given_examples = examples.iter().map(|id| conversations.lesson_name(id)).collect();
+        let given_examples = examples.iter().map(|id| conversations.explainer.lesson_name(id)).collect();
         let mut summary = to_summary(info.clone());
         let mut names = vec![summary.name.clone()];
         let mut stored = Vec::new();
@@ -172,7 +172,7 @@ impl History {
         let projects = tags.projects().cloned().collect();
         let audience = Audience { projects, ..Audience::new(Some(info.bank), api::OtherBanks::None) };
         let listed = given.iter().chain(&withheld).copied().collect();
-        let set_aside = conversations.stopped_for_run(audience, task, steps, listed);
+        let set_aside = conversations.explainer.stopped_for_run(audience, task, steps, listed);
         let given = self.in_banks(conversations, given, &summary.bank);
         let withheld = self.in_banks(conversations, withheld, &summary.bank);
         let report = self.report(conversations, summary, &names, &stored, BTreeSet::new())?;
@@ -215,7 +215,7 @@ impl History {
             set_aside: Vec::new(),
             learned: self.in_banks(conversations, lessons, &summary.bank),
             given_examples: Vec::new(),
-            examples: examples.map(|id| conversations.lesson_name(&id)).collect(),
+            examples: examples.map(|id| conversations.explainer.lesson_name(&id)).collect(),
             waiting_lessons: waiting.count(),
             left_out: left_out.into_iter().map(|reason| reason.explanation().to_owned()).collect(),
             teach: None,
@@ -240,7 +240,7 @@ impl History {
     ) -> Vec<LessonInBank> {
         let in_bank = |id: LessonId| {
             let bank = self.banks.of_lesson(&id, Some(preferred)).or_else(|_| self.banks.of_lesson(&id, None)).ok()?;
-            Some(LessonInBank { lesson: conversations.lesson_name(&id), bank: bank.id.to_string() })
+            Some(LessonInBank { lesson: conversations.explainer.lesson_name(&id), bank: bank.id.to_string() })
         };
         lessons.into_iter().filter_map(in_bank).collect()
     }

@@ -122,7 +122,7 @@ impl History {
     /// Makes sure that the index of ended runs has all that are stored.
     pub fn backfill_index(&self, conversations: &Conversations) -> Answer<()> {
         self.finder.ingest.usage().ended.backfill(|known| {
-            conversations.backfill_index(known)?;
+            conversations.counters.backfill_index(known)?;
             self.runs.backfill_index(known)
         })
     }
@@ -135,7 +135,7 @@ impl History {
                 runs.push((project::main_name(&info.tags), to_summary(info)));
             }
         }
-        for (origin, summary) in conversations.active(only)? {
+        for (origin, summary) in conversations.listing.list(only, |_, has_ended| !has_ended)? {
             runs.push((project::main_name(&origin.projects()), summary));
         }
         runs.sort_by_key(|(_, summary)| Reverse(summary.touched));
@@ -147,7 +147,7 @@ impl History {
         self.backfill_index(conversations)?;
         let store = &self.banks.store;
         let shards = only.map(|bank| Shards::of(store, &bank));
-        let mut journals = conversations.states()?;
+        let mut journals = conversations.listing.states()?;
         let mut recorded: HashMap<String, RunInfo> =
             self.banks.view.runs(store).into_iter().map(|info| (info.id.to_string(), info)).collect();
         let mut runs = Vec::new();
@@ -173,7 +173,7 @@ impl History {
         match run {
             Listed::Open { summary, .. } => Ok(Some(RunSummary::clone(summary))),
             Listed::Conversation(row) => {
-                let found = conversations.get(&row.id, self.banks.view.bank)?;
+                let found = conversations.listing.get(&row.id, self.banks.view.bank)?;
                 Ok(found.map(|(summary, _)| RunSummary { outcome: Some(row.outcome), ..summary }))
             }
             Listed::Stored(row, digest, info) => {
@@ -229,10 +229,10 @@ impl History {
         };
         match run {
             Listed::Conversation(row) if may_read(row) => {
-                if !words.may_be_in_json(&conversations.ended_journal(&row.id)?) {
+                if !words.may_be_in_json(&conversations.listing.ended_journal(&row.id)?) {
                     return Ok(false);
                 }
-                let Some((summary, shown)) = conversations.get(&row.id, None)? else { return Ok(false) };
+                let Some((summary, shown)) = conversations.listing.get(&row.id, None)? else { return Ok(false) };
                 Ok(words.are_in_run(&shown.run, &[&summary.task_key, shown.answer.as_deref().unwrap_or_default()]))
             }
             Listed::Stored(row, digest, _) if may_read(row) => {

@@ -58,7 +58,7 @@ impl History {
         projects.retain(|project| sightings.was_seen(&format!("{PROJECT_PREFIX}{project}"), id));
         let unrelated = ended.iter().filter(|run| !projects.contains(run.project.as_str()));
         let unrelated: HashSet<&str> = unrelated.map(|run| run.id.as_str()).collect();
-        let mut found = conversations.with_ids(None, |conversation| !unrelated.contains(conversation))?;
+        let mut found = conversations.listing.list(None, |conversation, _| !unrelated.contains(conversation))?;
         found.retain(|(origin, _)| sightings.was_seen_in(&main_tag(origin), id, &origin.session));
         Ok(found.into_iter().map(|(_, run)| run).collect())
     }

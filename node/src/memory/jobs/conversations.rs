@@ -36,7 +36,7 @@ impl Jobs {
         }
         let is_new_grade = grade.known_outcome().is_some() || grade.expected.is_some();
         let Grade { correction, expected, reason, judged_by, reward_milli, .. } = grade;
-        let answer = conversations.last_answer(&event.origin)?.or(answer);
+        let answer = conversations.receipts.last_answer(&event.origin)?.or(answer);
         event.said.extend(answer.clone());
         let mut ended = Ended::default();
         if correction.is_some() {

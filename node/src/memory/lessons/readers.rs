@@ -113,5 +113,5 @@ pub(super) fn visit_behind(
     let projects: Vec<_> = lesson.tags.projects().cloned().collect();
     let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when, &lesson.task];
     let text: Vec<_> = fields.into_iter().chain(phrases).map(String::as_str).collect();
-    conversations.visit_behind(&projects, &text.join("\n"))
+    conversations.listing.visit_behind(&projects, &text.join("\n"))
 }

@@ -52,7 +52,7 @@ impl Lessons {
             && (is_by_agent(&request.lesson) || request.episode.is_some())
         {
             // The step that supplied a password may still be in the spool, and a lesson does not name its session.
-            conversations.replay_unsynced()?;
+            conversations.recorder.replay_unsynced()?;
         }
         self.tag_request(conversations, &mut request)?;
         let stated = self.stated(&request);
@@ -159,7 +159,7 @@ impl Lessons {
         let projects: Vec<_> = lesson.tags.projects().cloned().collect();
         let only = self.banks.view.bank;
         let conversation = match conversations {
-            Some(conversations) => conversations.latest_in_project(&projects, only)?,
+            Some(conversations) => conversations.listing.latest_in_project(&projects, only)?,
             None => None,
         };
         let implied = match named.first() {

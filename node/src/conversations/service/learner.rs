@@ -1,58 +1,130 @@
-//! Hands conversations to reflection: at their end, in parts if they are long, and early after an unanswered episode.
+//! Learns from conversations by the rules, ends and deletes them, and hands them to reflection.
+//!
+//! A reflection comes at the end, in parts if the conversation is long, and early after an unanswered episode.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use folklore_protocol::{LessonId, Outcome};
 
-use super::{Conversations, logged};
+use super::{Counters, Routing, follow_up::Learning, logged, record::without_user};
 use crate::{
     advisor::own_calls,
     api::Answer,
     conversations::{
         event::Event,
-        journal::Journal,
+        journal::Journals,
+        retention::Expiry,
         session::{Entry, Session},
     },
     learning::{
+        episodes::Episodes,
         induction::reflection::{Digest, Source},
+        ingest::Ingest,
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
-        reflections::Conversation,
+        reflections::{Conversation, Reflections},
     },
     privacy::run_policy::RunPolicy,
     recall::results::TrialRun,
+    sharing::mailbox::Mailboxes,
 };
 
 /// A conversation is queued whenever it has grown by this many steps, which is half of what its journal keeps.
 pub(super) const PART_STEPS: u32 = 128;
 
-impl Conversations {
-    /// Records the assistant's words and the instruction files that came with an event, unless they are known.
-    pub(super) fn record_context(&self, journal: &mut Journal, event: &Event) -> Answer<()> {
-        let reflects = self.reflections.plan().is_some();
-        let is_needed = reflects || (!event.said.is_empty() && self.keeps_examples(&event.origin));
-        if !journal.exists() || journal.session().has_recorded(&event.id) || !is_needed {
-            return Ok(());
-        }
-        let session = journal.session();
-        let mut entries = Vec::new();
-        if reflects && !event.instructions.is_empty() && event.instructions != session.instructions {
-            entries.push(Entry::Instructions { text: event.instructions.clone() });
-        }
-        // A client reports its last message at a stop, and its transcript may have that only later.
-        for (at, text) in event.said.iter().enumerate() {
-            if !session.has_just_said(text) && !event.said[..at].contains(text) {
-                entries.push(Entry::Said { text: text.clone() });
+pub(crate) struct Learner {
+    pub(super) ingest: Ingest,
+    pub(super) episodes: Episodes,
+    pub(super) reflections: Reflections,
+    pub(super) mailboxes: Arc<Mailboxes>,
+    pub(super) journals: Arc<Journals>,
+    pub(super) routing: Arc<Routing>,
+    pub(super) counters: Arc<Counters>,
+}
+
+impl Learner {
+    pub(super) fn teach(&self, id: &str, learning: Learning) -> Answer<Vec<LessonId>> {
+        match learning {
+            // An earlier follow-up has done it.
+            Learning::Window if !self.journals.with(id, |journal| Ok(journal.session().is_window_due()))? => {
+                Ok(Vec::new())
             }
+            Learning::Window | Learning::Turn => self.learn(id),
+            Learning::Part => {
+                let learned = self.learn(id);
+                logged("queue a reflection", self.reflect_at(id, false));
+                learned
+            }
+            Learning::End => self.expire(id, Expiry::End).map(|()| Vec::new()),
         }
-        Ok(journal.append(entries)?)
     }
 
-    /// Queues the steps of an open conversation that no reflection has covered, if reflection is on.
-    pub(super) fn reflect(&self, id: &str) -> Answer<()> {
-        self.reflect_at(id, false)
+    /// Extracts lessons from the recent steps by the rules. The caller holds the conversation's lock for learning.
+    ///
+    /// After an error the steps stay unlearned, and the next turn or the idle timeout tries again.
+    pub(super) fn learn(&self, id: &str) -> Answer<Vec<LessonId>> {
+        let unlearned = self.journals.with(id, |journal| {
+            let session = journal.session();
+            Ok((session.unlearned > 0).then(|| (session.without_steps(), session.runs_by_agent())))
+        })?;
+        let Some((session, runs)) = unlearned else { return Ok(Vec::new()) };
+        let bank = self.routing.target_bank(&session.origin)?;
+        let audience = self.routing.audience(&session);
+        self.routing.creation_of(bank).map_or(Ok(()), |create| create())?;
+        let is_teams = !session.origin.is_mixed() && self.mailboxes.of_project(&audience.projects).is_some();
+        let ingest = if session.origin.confined { self.ingest.without_personal() } else { self.ingest.clone() };
+        let mut ids = Vec::new();
+        for mut run in runs.into_iter().map(|run| without_user(&session.origin, run)) {
+            // Outside a team's bank, only the second tag tells a fork's lessons from the original's.
+            if !is_teams {
+                run.tags.extend(audience.projects.get(1).cloned());
+            }
+            ids.extend(ingest.learn(&bank, &session.origin.session, run)?);
+        }
+        session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&bank, &audience, rule))?;
+        if session.origin.unattended {
+            // There is no user to announce them to.
+            ids.clear();
+        }
+        let steps = session.unlearned;
+        let rules = session.new_rules.len();
+        self.journals.with(id, |journal| {
+            let is_all = journal.session().unlearned == steps;
+            Ok(journal.append(vec![if is_all { Entry::Learned } else { Entry::LearnedFirst { steps, rules } }])?)
+        })?;
+        Ok(ids)
     }
 
-    /// Like [`Self::reflect`]. A conversation that `is_ending` may get a guess instead.
+    pub(super) fn expire(&self, id: &str, expiry: Expiry) -> Answer<()> {
+        let learned = self.learn(id).and_then(|lessons| self.episodes.announce_later(&lessons));
+        // After an error the conversation stays open, and the idle timeout tries again.
+        let learned = learned.and(self.counters.count_results(id, expiry));
+        // A conversation that expires has had its guess, or ended while its bank had no trials.
+        let learned = learned.and(self.reflect_at(id, expiry == Expiry::End));
+        match expiry {
+            Expiry::End => {
+                learned.and(self.counters.save_final_counts(id))?;
+                // A step that came during the extraction keeps it open.
+                self.journals.with(id, |journal| Ok(journal.set_ended(journal.session().unlearned == 0)?))
+            }
+            // The conversation is deleted even if learning failed, because the disk may be full.
+            Expiry::Delete => self.delete(id).and(learned),
+        }
+    }
+
+    /// Deletes a conversation without learning from it.
+    pub(crate) fn delete_run(&self, id: &str) -> Answer<()> {
+        self.journals.learning(id, || self.reflections.erase_conversation(id).and_then(|()| self.delete(id)))
+    }
+
+    fn delete(&self, id: &str) -> Answer<()> {
+        self.episodes.erase_conversation(id)?;
+        self.reflections.erase_corrections(id)?;
+        logged("count a conversation", self.counters.save_final_counts(id));
+        self.journals.with(id, |journal| Ok(journal.delete()?))?;
+        Ok(self.journals.sync_deletions()?)
+    }
+
+    /// Queues the steps that no reflection has covered. A conversation that `is_ending` may get a guess instead.
     pub(super) fn reflect_at(&self, id: &str, is_ending: bool) -> Answer<()> {
         let mut facts = self.facts(id, None)?;
         facts.is_under_trials &= is_ending;
@@ -69,9 +141,9 @@ impl Conversations {
                 outcome,
                 is_conversation: true,
                 is_under_trials: is_counted
-                    && self.ingest.library().runs_trials(&self.bank_of(&session.origin))
-                    && !self.has_left_its_project(&session.origin)?,
-                is_unanswered: self.ingest.library().ledger.is_unanswered(&self.run_key(session)),
+                    && self.ingest.library().runs_trials(&self.routing.bank_of(&session.origin))
+                    && !self.journals.has_left_its_project(&session.origin)?,
+                is_unanswered: self.ingest.library().ledger.is_unanswered(&self.routing.run_key(session)),
                 has_project: true,
                 has_steps: session.steps > 0,
                 ..RunFacts::default()
@@ -97,28 +169,23 @@ impl Conversations {
                 return Ok(None);
             }
             let session = journal.session();
-            Ok(Some((self.to_reflect_on(id, session, end)?, self.run_key(session), session.given())))
+            Ok(Some((self.to_reflect_on(id, session, end)?, self.routing.run_key(session), session.given())))
         })?;
         let Some((mut conversation, key, given)) = found else { return Ok(()) };
         if !reason.is_empty() {
             let strictness = self.ingest.library().strictness(&conversation.digest.source.bank);
             conversation.explain_outcome(reason, strictness);
         }
-        self.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
+        self.routing.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
         let given: Vec<LessonId> = given.into_iter().map(|(_, lesson)| lesson).collect();
         self.reflections.queue_planned_reflection(plan, conversation, &TrialRun { key, given: &given }).map(drop)
     }
 
     /// The whole conversation, even if it has ended. It gets no ordinary reflection after this call.
     pub(super) fn take_for_correction(&self, id: &str, end: &Event) -> Answer<Option<Conversation>> {
-        let found = self.journals.with(id, |journal| {
-            if !journal.exists() {
-                return Ok(None);
-            }
-            self.to_reflect_on(id, journal.session(), Some(end)).map(Some)
-        })?;
+        let found = self.journals.read(id, |session| self.to_reflect_on(id, session, Some(end)))?.transpose()?;
         if let Some(conversation) = &found {
-            self.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
+            self.routing.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
             self.reflections.skip(conversation)?;
             self.reflections.skip_guess(conversation)?;
         }
@@ -128,8 +195,8 @@ impl Conversations {
     fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> Answer<Conversation> {
         let reported = end.and_then(|event| event.outcome).or(session.outcome);
         // The prompts may be about any of its projects.
-        let is_private = self.has_left_its_project(&session.origin)?;
-        let bank = if is_private { self.local_bank() } else { self.target_bank(&session.origin)? };
+        let is_private = self.journals.has_left_its_project(&session.origin)?;
+        let bank = if is_private { self.routing.local_bank() } else { self.routing.target_bank(&session.origin)? };
         let policy = RunPolicy::of_conversation(session.projects(), is_private, session.origin.unattended);
         let source = Source {
             session: session.origin.session.clone(),
@@ -160,7 +227,8 @@ impl Conversations {
             let id = &episode.conversation;
             let is_due = idle.contains(id) && !self.reflections.was_hastened(&episode.id);
             if is_due && self.journals.with(id, |journal| Ok(journal.session().unlearned == 0))? {
-                let queued = self.reflect(id).and_then(|()| self.reflections.note_hastened(episode.bank, &episode.id));
+                let queued =
+                    self.reflect_at(id, false).and_then(|()| self.reflections.note_hastened(episode.bank, &episode.id));
                 logged("queue a reflection", queued);
             }
         }

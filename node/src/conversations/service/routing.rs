@@ -1,0 +1,126 @@
+//! Decides a conversation's bank, its audience and its key in the statistics.
+
+use std::sync::Arc;
+
+use folklore_protocol::BankId;
+use folklore_store::bank::BankInfo;
+
+use crate::{
+    api::{Answer, ApiError, OtherBanks},
+    banks::engine::local_bank,
+    conversations::{event::Origin, session::Session},
+    learning::ingest::Ingest,
+    recall::Audience,
+    sharing::mailbox::{Link, Mailboxes},
+    stats::run_ledger::RunKey,
+    workspace::project,
+};
+
+/// As much of a bank's id as `install` puts into a hook's command.
+const BANK_PREFIX_CHARS: usize = 16;
+
+/// Finds a bank by name or id.
+pub(super) type BankResolver = dyn Fn(&str) -> Answer<BankInfo> + Send + Sync;
+
+pub(crate) struct Routing {
+    pub(super) resolve_bank: Arc<BankResolver>,
+    /// The id that the local bank gets when it is first used.
+    pub(super) unused_local_bank: BankId,
+    pub(super) ingest: Ingest,
+    pub(super) mailboxes: Arc<Mailboxes>,
+}
+
+impl Routing {
+    /// Joining a project's team overrides the bank that the hooks were installed with. Returns the team's mailbox.
+    pub(super) fn route_to_team(&self, origin: &mut Origin) -> Option<Arc<Link>> {
+        // Tags are scanned for secrets, which every event would otherwise pay for.
+        if origin.confined || origin.is_mixed() || self.mailboxes.all().is_empty() {
+            return None;
+        }
+        let team = self.mailboxes.of_project(&origin.projects())?;
+        origin.bank = team.settings.bank.get(..BANK_PREFIX_CHARS).map(Into::into);
+        Some(team)
+    }
+
+    /// The audience for which a conversation's lessons are selected, as if it had been given none yet.
+    pub(super) fn audience<'a>(&self, session: &'a Session) -> Audience<'a> {
+        let bank = self.chosen_bank(&session.origin).ok().flatten().map(|bank| bank.id);
+        let other_banks = if session.origin.confined { OtherBanks::None } else { OtherBanks::Own };
+        Audience {
+            projects: session.projects(),
+            missing: &session.missing,
+            os: session.origin.os,
+            is_hook: true,
+            is_fleet: self.is_fleet(&session.origin),
+            work: session.work.clone(),
+            ..Audience::new(bank, other_banks)
+        }
+    }
+
+    pub(super) fn is_fleet(&self, origin: &Origin) -> bool {
+        origin.kind().is_fleet(|| {
+            let bank = self.bank_of(origin);
+            self.ingest.library().bank_use(&bank).for_advice(self.mailboxes.of_bank(&bank).is_some())
+        })
+    }
+
+    pub(super) fn chosen_bank(&self, origin: &Origin) -> Answer<Option<BankInfo>> {
+        // The first project's bank may have members who have no access to the other project.
+        if origin.is_mixed() && !origin.confined {
+            return Ok(None);
+        }
+        match origin.bank.as_deref().map(&*self.resolve_bank).transpose()? {
+            Some(bank) if bank.is_public() => Err(ApiError::refused(format!("bank '{}' is public", bank.name))),
+            bank => Ok(bank),
+        }
+    }
+
+    /// The bank under which a conversation is listed and counted.
+    pub(super) fn bank_of(&self, origin: &Origin) -> BankId {
+        self.chosen_bank(origin).ok().flatten().map_or_else(|| self.local_bank(), |bank| bank.id)
+    }
+
+    /// Whether the conversation's replies may become examples, and so must be recorded.
+    pub(super) fn keeps_examples(&self, origin: &Origin) -> bool {
+        origin.bank.is_some() && self.ingest.library().has_examples(&self.bank_of(origin))
+    }
+
+    /// The id of the local bank. The bank is not created here, since that takes a sync.
+    pub(super) fn local_bank(&self) -> BankId {
+        self.ingest
+            .store()
+            .banks()
+            .into_iter()
+            .find(local_bank::is_local)
+            .map_or(self.unused_local_bank, |bank| bank.id)
+    }
+
+    /// A session whose journal was deleted begins again as another run.
+    pub(super) fn run_key(&self, session: &Session) -> RunKey {
+        let Session { origin, began_ms, .. } = session;
+        let id = format!("{} {} {began_ms}", self.ingest.author(), origin.run_id());
+        let project = session.projects().into_iter().next().unwrap_or_default();
+        RunKey::new(&id, &self.bank_of(origin), &origin.agent, &project).in_session(&origin.session)
+    }
+
+    /// The bank that gets a conversation's lessons.
+    pub(super) fn target_bank(&self, origin: &Origin) -> Answer<BankId> {
+        let may_write = |bank: &BankInfo| self.ingest.check_may_write(&bank.id).is_ok();
+        let chosen = self.chosen_bank(origin).ok().flatten().filter(may_write);
+        if chosen.is_none() && origin.confined {
+            return Err(ApiError::refused("the conversation is confined to a bank that this node cannot write to"));
+        }
+        Ok(chosen.map_or_else(|| self.local_bank(), |bank| bank.id))
+    }
+
+    /// The write that creates `bank`, if that is the local bank and has not been used yet.
+    pub(super) fn creation_of(&self, bank: BankId) -> Option<impl FnOnce() -> Answer<()> + use<>> {
+        let resolve = self.resolve_bank.clone();
+        let is_new = bank == self.unused_local_bank && self.ingest.catalogue().roster(&bank).is_none();
+        is_new.then_some(move || resolve(local_bank::NAME).map(drop))
+    }
+
+    pub(crate) fn project_history(&self) -> &project::ProjectHistory {
+        self.mailboxes.history()
+    }
+}
