@@ -191,3 +191,13 @@ def test_a_recorded_run_also_reads_escaped_json_and_takes_no_blame_for_an_outage
         client.responses.create(model="m", input=TASK)
     assert run.result
     assert not shop.record()
+
+
+def test_the_sdk_resumes_a_gateways_run_and_its_outcome_counts_once(shop: Shop) -> None:
+    with shop.gateway() as url:
+        assert shop.ask(url, "job")
+        with shop.fleet.owner.memory.run(TASK, name="job") as run:
+            assert [step.action for step in run.steps] == ["respond: It is two."]
+            run.step("send_quote", "sent")
+            run.end("success")
+    assert shop.record().startswith("1 of 1 ")

@@ -303,3 +303,19 @@ async def test_the_installed_server_shares_nothing(daemon: Daemon, tmp_path: Pat
         assert "off for this project" in await call(client, "teach", fails=True, title="Another", content="lesson")
     assert daemon.cli("list", "--bank", "hooks-local")["total"] == daemon.cli("list")["total"] == 1
     assert [run["shared"] for run in daemon.cli("runs")["runs"]] == [False]
+
+
+@pytest.mark.parametrize("transport", [stdio, http])
+async def test_a_gateways_conversation_is_resumed(daemon: Daemon, transport: Callable[..., Client]) -> None:
+    origin = {"agent": "gateway", "session": "job.0000abcd.1", "project": "desk", "unattended": True}
+    kinds = [{"type": "prompt", "text": "Renew loan 12."}, {"type": "tool", "action": "open 12", "observation": "due"}]
+    async with httpx2.AsyncClient(headers=daemon.headers, trust_env=False) as session:
+        for n, kind in enumerate(kinds):
+            response = await session.post(f"{daemon.url}/v1/hook", json={"id": str(n), "origin": origin, "kind": kind})
+            response.raise_for_status()
+    async with transport(daemon) as client:
+        resumed = await call(client, "resume_run", run="job")
+        assert "job@2" in resumed
+        assert "open 12" in resumed
+        await call(client, "record_step", run="job@2", n=2, action="renew 12", observation="renewed")
+        await call(client, "end_run", run="job@2", outcome="success")

@@ -38,6 +38,12 @@ pub(crate) struct RunQuery {
     pub project: Option<NameHash>,
 }
 
+impl RunQuery {
+    pub fn in_any_project(name: &str) -> Self {
+        Self { name: NameHash::of(name), project: None }
+    }
+}
+
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum GradeQuestion {
     /// Answered with an [`Offer`] by each member that has the run.

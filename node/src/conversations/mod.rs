@@ -28,7 +28,7 @@ pub(crate) use event::{CheckoutBelow, Event, Kind, MAX_EVENT_BYTES, Origin, Repl
 pub(crate) use losses::{DropCause, Losses};
 pub(crate) use service::{
     Conversations,
-    finish::Finished,
+    finish::{Finished, Handover},
     grading::NamedConversation,
     listing::{ShownConversation, gateway_run_name},
 };

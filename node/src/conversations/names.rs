@@ -24,19 +24,22 @@ pub(super) fn run_name(session: &str) -> Option<&str> {
     session.rsplitn(3, '.').nth(2)
 }
 
+/// The name that an unattended agent gave its run.
+pub(super) fn given_name(origin: &Origin) -> Option<&str> {
+    if origin.unattended { run_name(&origin.session) } else { None }
+}
+
 /// `why` shows this much of the id of a conversation that has no name.
 const SHOWN_ID_CHARS: usize = 12;
 
 fn names_of(origin: &Origin) -> Vec<NameHash> {
     let id = origin.run_id();
-    let mut names = vec![NameHash::of(&id)];
+    let mut names = vec![NameHash::of(&id), NameHash::of(&listed_name(origin))];
     // A visit to another project shares its session with the conversation that the other names stand for.
     if origin.visit.is_none() {
-        names.extend([&id[..SHOWN_ID_CHARS], &listed_name(origin), &origin.session].map(NameHash::of));
+        names.extend([&id[..SHOWN_ID_CHARS], &origin.session].map(NameHash::of));
     }
-    if origin.unattended {
-        names.extend(run_name(&origin.session).map(NameHash::of));
-    }
+    names.extend(given_name(origin).map(NameHash::of));
     names
 }
 

@@ -19,11 +19,12 @@ pub(crate) use self::search::{Readable, RunSearches};
 use super::{
     jobs::Jobs,
     run_erasure::{Cause, RunErasure},
+    run_names::{self, NamedRuns},
     runs::{Runs, States, current_outcome},
 };
 use crate::{
     api::{self, Answer, DropRunResponse, DroppedRun, ErrorCode},
-    banks::service::Banks,
+    banks::{archive, grade_questions::RunQuery, service::Banks},
     conversations::Conversations,
     learning::{
         episodes::Episodes,
@@ -76,11 +77,22 @@ impl History {
             Err(error) if matches!(error.code, ErrorCode::NotFound | ErrorCode::BadRequest) => error,
             result => return result.map(|run| DroppedRun { run, ..Default::default() }),
         };
-        if let Some(digest) = self.find_finished(&name)? {
+        let named = self.resolve(conversations, &name)?;
+        if let Some(run) = named.recorded {
+            let digest = run.ended.ok_or(not_a_copy)?.digest;
             return may_erase.and_then(|()| self.erase_finished(name, digest));
         }
-        let mut runs = conversations.listing.runs(true, self.banks.view.bank)?.into_iter();
-        let run = runs.find(|run| run.name == name || run.id == name).ok_or(not_a_copy)?;
+        if let Some(digest) = self.find_digest(&name)? {
+            return may_erase.and_then(|()| self.erase_finished(name, digest));
+        }
+        let Some(conversation) = named.conversation else { return Err(not_a_copy) };
+        // A grade's digest leads to its conversation even after that finished run was erased.
+        let found = if archive::parse_digest(&name).is_some() {
+            None
+        } else {
+            conversations.listing.get(&conversation.id(), None)?
+        };
+        let (run, _) = found.ok_or(not_a_copy)?;
         may_erase?;
         let mut left = Vec::new();
         if let (Ok(bank), Some((_, recorded))) = (run.bank.parse::<BankId>(), conversations.as_run(&run.id)?) {
@@ -94,17 +106,18 @@ impl History {
         Ok(DroppedRun { run, left, ..Default::default() })
     }
 
-    /// Finds a finished run by its name, its id or a prefix of its digest. An open run of that name hides it.
-    fn find_finished(&self, text: &str) -> Answer<Option<RunDigest>> {
-        let mut named = self.banks.view.runs(&self.banks.store);
-        named.retain(|run| run.name == text || run.id.to_string() == text);
-        match &named[..] {
-            [run] => Ok(run.ended.map(|ended| ended.digest)),
-            [] if is_id(text) => match self.finder.by_id(text) {
-                Err(error) if error.code == ErrorCode::NotFound => Ok(None),
-                found => Ok(Some(found?.digest)),
-            },
-            _ => Ok(None),
+    fn resolve(&self, conversations: &Conversations, name: &str) -> Answer<NamedRuns> {
+        run_names::resolve(&self.banks, conversations, &RunQuery::in_any_project(name), |_| true)
+    }
+
+    /// Finds a finished run by a prefix of its digest.
+    fn find_digest(&self, text: &str) -> Answer<Option<RunDigest>> {
+        if !is_id(text) {
+            return Ok(None);
+        }
+        match self.finder.by_id(text) {
+            Err(error) if error.code == ErrorCode::NotFound => Ok(None),
+            found => Ok(Some(found?.digest)),
         }
     }
 

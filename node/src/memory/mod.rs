@@ -21,6 +21,7 @@ mod lessons;
 mod recall;
 pub(crate) mod retention;
 mod run_erasure;
+mod run_names;
 mod runs;
 mod services;
 mod stats;

@@ -4,6 +4,7 @@
 //! Credentials are always redacted. Anything derived from the run (the finished run, prompts, lists) is fully redacted.
 
 mod choice;
+mod continuation;
 mod convert;
 mod correction;
 mod counting;
@@ -28,6 +29,7 @@ use self::{
     lookup::{copies_named, only_one, redacted_classes},
 };
 pub(super) use self::{
+    continuation::continues,
     convert::{to_detail, to_run, to_summary},
     correction::current_outcome,
     failover::Failover,

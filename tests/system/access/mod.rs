@@ -10,7 +10,7 @@ use folklore_tests::{Node, door::Door, node::text};
 use serde_json::{Value, json};
 
 /// Creates a token from the arguments of `token create`, and returns a client that uses it.
-fn client(node: &Node, args: &str) -> Door {
+pub(crate) fn client(node: &Node, args: &str) -> Door {
     let created = node.json(["token", "create"].into_iter().chain(args.split(' ')));
     Door::new(node.door().address, &text(&created["token"]))
 }

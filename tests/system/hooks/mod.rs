@@ -23,6 +23,7 @@ mod prose;
 mod recordings;
 mod reliability;
 mod reports;
+mod resuming;
 mod retention;
 mod scope;
 mod sharing;

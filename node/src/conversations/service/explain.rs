@@ -13,7 +13,7 @@ use folklore_fixes::{Analysis, Cause, Dismissal, ToolKind};
 use folklore_protocol::{BankId, LessonId, Verdict};
 use folklore_store::run::{Step, one_line, shorten};
 
-use super::{Listing, Routing, listing::gateway_run_name, read_lesson};
+use super::{Listing, Routing, read_lesson};
 use crate::{
     api::{
         Answer, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName, OutOfScopeLesson,
@@ -55,23 +55,30 @@ pub(crate) struct Explainer {
 }
 
 impl Explainer {
-    /// Explains the latest conversation that matches. `only` restricts them to one bank.
-    pub(crate) fn why(&self, request: &WhyRequest, only: Option<BankId>) -> Answer<Option<ConversationReport>> {
+    /// Explains the conversation with the id `named`, or else the latest that matches. `only` restricts them to one bank.
+    pub(crate) fn why(
+        &self,
+        request: &WhyRequest,
+        named: Option<&str>,
+        only: Option<BankId>,
+    ) -> Answer<Option<ConversationReport>> {
         let projects = request.project.as_ref().map(|name| {
             project::tags(name, &[])
                 .iter()
                 .flat_map(|tag| self.routing.project_history().synonyms(tag))
                 .collect::<Vec<_>>()
         });
-        let is_named = |run: &RunSummary, name: &str| {
-            run.name == name || !name.is_empty() && [&run.id, &run.task_key].iter().any(|id| id.starts_with(name))
+        let is_named = |run: &RunSummary| named == Some(run.id.as_str());
+        let starts_with = |run: &RunSummary, start: &str| {
+            !start.is_empty() && [&run.id, &run.task_key].iter().any(|id| id.starts_with(start))
         };
         let mut runs = self.listing.runs(true, only)?;
-        runs.retain(|run| request.conversation.as_ref().is_none_or(|name| is_named(run, name)));
+        if let Some(name) = &request.conversation {
+            // A visit to another project has the listed name of its conversation.
+            runs.retain(|run| is_named(run) || run.name == *name || starts_with(run, name));
+        }
         // `order-1` is also the start of `order-12`.
-        let has_whole_name =
-            |run: &RunSummary| gateway_run_name(run).is_some_and(|name| request.conversation.as_deref() == Some(name));
-        runs.sort_by_key(|run| Reverse((has_whole_name(run), run.touched)));
+        runs.sort_by_key(|run| Reverse((is_named(run), run.touched)));
         for run in &runs {
             let conversation = self.journals.with(&run.id, |journal| {
                 let own = journal.session().projects();

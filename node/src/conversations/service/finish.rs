@@ -1,13 +1,15 @@
-//! Ends a conversation, and turns it into a finished run.
+//! Ends a conversation, and turns it into a finished run or hands it over to a recorded one.
 
-use folklore_protocol::{BankId, Outcome};
-use folklore_store::run::{Run, RunStatus};
+use folklore_protocol::{BankId, LessonId, Outcome};
+use folklore_store::run::{Run, RunStatus, Step};
 
 use super::{Conversations, logged, record::without_user};
 use crate::{
     api::{Answer, ApiError},
     conversations::{
         event::{Event, Kind, Origin},
+        names::given_name,
+        retention::Expiry,
         session::Session,
     },
     learning::{
@@ -33,6 +35,20 @@ pub(crate) struct Finished {
     pub facts: RunFacts,
     /// Whether it had an outcome before this end.
     pub had_outcome: bool,
+}
+
+/// What a recorded run needs to continue a conversation.
+pub(crate) struct Handover {
+    pub bank: BankId,
+    /// The name that its agent gave it.
+    pub name: Option<String>,
+    /// Its task and its recent steps.
+    pub run: Run,
+    /// The agent's last call, if no result has come.
+    pub open_call: Option<Step>,
+    /// The number of earlier steps that the journal no longer has.
+    pub dropped_steps: u32,
+    pub given: Vec<LessonId>,
 }
 
 impl Conversations {
@@ -92,6 +108,34 @@ impl Conversations {
     /// A conversation as [`Self::finish`] would give it now, with where it takes place. `None` if it is not stored.
     pub(crate) fn as_run(&self, id: &str) -> Answer<Option<(Origin, Run)>> {
         self.journals.read(id, |session| (session.origin.clone(), to_run(id, session)))
+    }
+
+    /// `None` if the conversation is not stored. Creates the local bank if the continuation is its first use.
+    pub(crate) fn handover(&self, id: &str) -> Answer<Option<Handover>> {
+        let found = self.journals.read(id, |session| -> Answer<Handover> {
+            let mut run = Run { task: session.task.clone(), ..self.dialogue(session)? };
+            if session.origin.unattended {
+                // A journal gives every conversation the domain of a coding agent.
+                run.domain.clear();
+            }
+            let open_call = run.steps.pop_if(|step| step.is_call() && session.answer.as_ref() == Some(&step.action));
+            Ok(Handover {
+                bank: self.routing.target_bank(&session.origin)?,
+                name: given_name(&session.origin).map(String::from),
+                run,
+                open_call,
+                dropped_steps: session.numbered_steps().next().map_or(0, |(n, ..)| n - 1),
+                given: session.given().into_iter().map(|(_, lesson)| lesson).collect(),
+            })
+        })?;
+        let Some(handover) = found.transpose()? else { return Ok(None) };
+        self.routing.creation_of(handover.bank).map_or(Ok(()), |create| create())?;
+        Ok(Some(handover))
+    }
+
+    /// Ends a conversation as its idle timeout would. After an error, that timeout tries again.
+    pub(crate) fn end_handed_over(&self, id: &str) {
+        logged("end a resumed conversation", self.journals.learning(id, || self.learner.expire(id, Expiry::End)));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Finds the conversation or the trace that a grade is for.
+//! Finds the conversation or the trace that a name stands for, and prepares it for a grade.
 
 use folklore_protocol::{BankId, Outcome};
 
@@ -8,7 +8,7 @@ use crate::{
     banks::grade_questions::{NameHash, RunQuery},
     conversations::{
         event::Origin,
-        names::{listed_name, run_name},
+        names::{given_name, listed_name},
         session::Entry,
         traces::WaitingTrace,
         verdicts::Verdicts,
@@ -24,6 +24,10 @@ pub(crate) struct NamedConversation {
 }
 
 impl NamedConversation {
+    pub fn id(&self) -> String {
+        self.origin.run_id()
+    }
+
     /// Whether it is a trace whose root span has not come.
     pub fn is_incomplete(&self) -> bool {
         self.unrecorded.as_ref().is_some_and(WaitingTrace::awaits_root)
@@ -79,7 +83,8 @@ impl Conversations {
         for alias in self.aliases.of(&query.name) {
             heads.extend(self.journals.named(&alias.target)?);
         }
-        heads.sort_by_key(|head| head.began_ms);
+        // A visit to another project is listed under the name of its conversation, which outranks it.
+        heads.sort_by_key(|head| (head.origin.visit.is_none(), head.began_ms));
         Ok(heads.iter().rev().find_map(|head| select(&head.origin, head.began_ms)))
     }
 
@@ -98,10 +103,7 @@ impl Conversations {
                 journal.append(vec![Entry::Evaluated { verdicts }])?;
             }
             let session = journal.session();
-            let name = match run_name(&origin.session) {
-                Some(name) if origin.unattended => name.to_owned(),
-                _ => listed_name(&origin),
-            };
+            let name = given_name(&origin).map_or_else(|| listed_name(&origin), String::from);
             let outcome = session.outcome.unwrap_or(Outcome::Unknown);
             Ok(Gradable { origin, name, steps: session.steps, outcome, has_ended, verdicts: session.verdicts.clone() })
         })

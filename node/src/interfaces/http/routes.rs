@@ -106,7 +106,9 @@ fn runs() -> Vec<Route> {
             .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run."),
         post("/v1/step", RecordRuns, "Record a step", |s, q| s.runs.step(q)).body_limit(MAX_STEP_BODY_BYTES),
         post_async("/v1/end", GradeRuns, "End or grade a run, and learn from it", |s, q| s.grades().grade(q)),
-        post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| s.runs.resume(&q)),
+        post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| {
+            s.runs.resume_listed(&s.conversations, &q, s.require(ReadConversations))
+        }),
         post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
         deletion("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
             s.history.erase(&s.conversations, q, s.require(EraseRuns))

@@ -1,7 +1,7 @@
 //! Finds a run of this node in either store of steps, and gives it its grade.
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, Outcome, RunDigest};
+use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
     run::{Run, digest_hex},
     runs::log::{Lease, RunInfo},
@@ -15,6 +15,7 @@ use crate::{
         grade_questions::{NameHash, RunQuery},
     },
     conversations::{Alias, Ending, Event, Kind, NamedConversation, Origin},
+    memory::run_names,
     privacy::readers::PRIVATE_TAG,
 };
 
@@ -61,27 +62,25 @@ impl Grades {
     /// The latest visible run that matches `query`.
     pub(super) fn find(&self, query: &RunQuery, grader: Grader) -> Answer<Option<Found>> {
         let banks = self.memory.banks();
-        let is_visible = |origin: &Origin, bank: &BankId| {
+        let is_visible = |origin: &Origin| {
             // Choosing a bank for hooks shares their lessons, but not the user's conversations.
             let is_own = grader == Grader::Caller && (origin.confined || banks.view.bank.is_none());
-            (origin.unattended || is_own) && banks.view.shows(&banks.store, bank)
+            origin.unattended || is_own
         };
-        let conversation = self.conversations.find_named(query, is_visible)?;
+        let named = run_names::resolve(banks, &self.conversations, query, is_visible)?;
         let conversation =
-            conversation.map(|it| Found { began_ms: it.began_ms, target: Target::Conversation(it.into()) });
-        let recorded = self.find_recorded(&query.name, grader)?;
+            named.conversation.map(|it| Found { began_ms: it.began_ms, target: Target::Conversation(it.into()) });
+        let recorded = match named.recorded {
+            Some(run) => self.gradable(run, grader)?,
+            None => self.find_finished(&query.name, grader)?,
+        };
         Ok(conversation.into_iter().chain(recorded).max_by_key(|found| found.began_ms))
     }
 
-    fn find_recorded(&self, name: &NameHash, grader: Grader) -> Answer<Option<Found>> {
-        let services = self.memory.services();
-        let mut runs = services.banks.view.runs(&services.banks.store).into_iter();
-        let Some(run) = runs.find(|run| run.copy_of.is_none() && !run.is_state() && is_named(run, name)) else {
-            return self.find_finished(name, grader);
-        };
+    fn gradable(&self, run: RunInfo, grader: Grader) -> Answer<Option<Found>> {
         let is_hidden = grader == Grader::Member && run.tags.has(PRIVATE_TAG);
         // After a takeover, the grade belongs to the other node's branch.
-        if is_hidden || services.runs.failover.successor(&run)?.is_some() {
+        if is_hidden || self.memory.services().runs.failover.successor(&run)?.is_some() {
             return Ok(None);
         }
         let target = match run.ended {
@@ -162,12 +161,6 @@ impl Grades {
         };
         Ok(InBank { response, bank: self.memory.banks().all().iter().find(|it| it.id == bank).map(Into::into) })
     }
-}
-
-fn is_named(run: &RunInfo, name: &NameHash) -> bool {
-    // The handle of an open run is valid only at its own node.
-    let is_handle = || run.ended.is_some() && NameHash::of(&format!("{}@{}", run.name, run.lease)) == *name;
-    NameHash::of(&run.name) == *name || NameHash::of(&run.id.to_string()) == *name || is_handle()
 }
 
 /// Lessons cite the digests of their runs, which must not give members a way into a user's own transcripts.

@@ -38,30 +38,29 @@ enum FleetRun {
 
 impl History {
     pub fn why(&self, conversations: &Conversations, request: &api::WhyRequest) -> Answer<api::WhyResponse> {
-        let found = conversations.explainer.why(request, self.banks.view.bank)?;
         let mut response = api::WhyResponse { conversation: None, run: None, latest_run: None };
+        let mut id = None;
+        if let Some(name) = &request.conversation {
+            let named = self.resolve(conversations, name)?;
+            if let Some(info) = named.recorded
+                && named.conversation.as_ref().is_none_or(|it| it.began_ms <= info.began_ms)
+            {
+                response.run = Some(self.report_recorded(conversations, info)?);
+                return Ok(response);
+            }
+            id = named.conversation.map(|it| it.id());
+        }
+        let found = conversations.explainer.why(request, id.as_deref(), self.banks.view.bank)?;
         if let Some(conversation) = found {
             response.run = self.report_conversation(conversations, &conversation.id)?;
             response.conversation = Some(conversation);
-        }
-        let Some(name) = &request.conversation else {
-            if response.conversation.is_none() {
-                response.latest_run = self.latest_fleet_run(conversations)?.map(|run| match run {
-                    FleetRun::Gateway(summary) => summary.id,
-                    FleetRun::Recorded(info) => info.id.to_string(),
-                });
-            }
-            return Ok(response);
-        };
-        // A conversation is also found by the start of its name, which another run's whole name outranks.
-        if response.run.as_ref().is_none_or(|run| run.name != *name)
-            && let Some(info) = self.recorded().find(|run| run.name == *name || run.id.to_string() == *name)
-        {
-            let run = self.report_recorded(conversations, info)?;
-            return Ok(api::WhyResponse { conversation: None, run: Some(run), latest_run: None });
-        }
-        if response.conversation.is_none() {
+        } else if request.conversation.is_some() {
             return Err(ApiError::not_found("no run or conversation has this name: 'folklore runs --all' lists them"));
+        } else {
+            response.latest_run = self.latest_fleet_run(conversations)?.map(|run| match run {
+                FleetRun::Gateway(summary) => summary.id,
+                FleetRun::Recorded(info) => info.id.to_string(),
+            });
         }
         Ok(response)
     }
