@@ -5,11 +5,8 @@
 //!
 //! The verdicts in a history are a model's opinions. They label nothing, so that `--outcomes` can.
 
-use std::{collections::HashSet, sync::LazyLock};
-
-use regex::Regex;
-
 use super::{
+    page::{Page, implicit_role},
     prelude::*,
     steps::{Status, action, element},
 };
@@ -25,9 +22,6 @@ pub(super) const FORMAT: Format = Format {
     }),
     read: Read::Run(parse),
 };
-
-/// The number before an element, with a star if the element is new. It differs between visits of a page.
-static ELEMENT_INDEX: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\*?\[[0-9]+\]<").expect("the pattern is valid"));
 
 #[derive(Deserialize)]
 struct Document {
@@ -64,8 +58,9 @@ fn request(item: &Value) -> Option<&str> {
     }
 }
 
-fn page(item: &Value) -> &str {
-    element(string(item, &["state_message"]), "browser_state").unwrap_or_default()
+fn page(item: &Value) -> Page {
+    let state = element(string(item, &["state_message"]), "browser_state").unwrap_or_default();
+    Page::read(state.lines().filter(|line| !line.starts_with("<page_")))
 }
 
 /// Adds the actions that ran. Those after an error or a change of page are skipped, and have no result.
@@ -102,7 +97,7 @@ fn named_action(item: &Value, at: usize) -> Option<String> {
     let call = list(&item["model_output"]["action"]).get(at)?.as_object()?;
     let (tool, arguments) = call.iter().find(|(_, arguments)| !arguments.is_null())?;
     let recorded = &item["state"]["interacted_element"][at];
-    let name = integer(&arguments["index"]).and_then(|index| element_name(recorded, page(item), index));
+    let name = integer(&arguments["index"]).and_then(|index| element_name(recorded, &page(item), index));
     let mut arguments = arguments.clone();
     if let (Some(name), Some(fields)) = (name, arguments.as_object_mut()) {
         fields.remove("index");
@@ -112,36 +107,15 @@ fn named_action(item: &Value, at: usize) -> Option<String> {
 }
 
 /// `None` for an element without a label, which only its index tells from others.
-fn element_name(recorded: &Value, page: &str, index: i64) -> Option<String> {
-    let (listed_tag, listed_text) = listed_element(page, index).unwrap_or_default();
+fn element_name(recorded: &Value, page: &Page, index: i64) -> Option<String> {
     let attributes = &recorded["attributes"];
-    let labels = [
-        string(recorded, &["ax_name"]),
-        string(attributes, &["aria-label"]),
-        listed_text,
-        string(attributes, &["placeholder", "title", "alt", "name"]),
-    ];
-    let label = labels.into_iter().find(|label| !label.trim().is_empty())?;
-    let tag = field(recorded, &["node_name", "tag_name"]).as_str().unwrap_or(listed_tag).to_lowercase();
-    let implicit_role = match (tag.as_str(), string(attributes, &["type"])) {
-        ("a", _) => "link",
-        ("select", _) => "combobox",
-        ("input", "submit" | "button" | "reset" | "image" | "file") => "button",
-        ("input", kind @ ("checkbox" | "radio")) => kind,
-        ("input" | "textarea", _) => "textbox",
-        (tag, _) => tag,
-    };
-    Some(format!("{} '{}'", attributes["role"].as_str().unwrap_or(implicit_role), super::brief(label)))
-}
-
-/// The tag of an element on the page, and the text that is indented below it.
-fn listed_element(page: &str, index: i64) -> Option<(&str, &str)> {
-    let (before, after) = page.split_once(&format!("[{index}]<"))?;
-    let tag = after.split([' ', '/', '>', '\n']).next()?;
-    let indent = |line: &str| line.len() - line.trim_start().len();
-    let own_indent = indent(before.rsplit('\n').next()?);
-    let text = after.lines().nth(1).filter(|line| indent(line) > own_indent && !line.ends_with("/>"));
-    Some((tag, text.unwrap_or_default().trim()))
+    let tag = string(recorded, &["node_name", "tag_name"]).to_lowercase();
+    let role = attributes["role"].as_str().unwrap_or(implicit_role(&tag, string(attributes, &["type"])));
+    let named = |label: &str| (!label.trim().is_empty()).then(|| format!("{role} '{}'", super::brief(label)));
+    let listed = || page.name_of(&index.to_string()).filter(|name| name.ends_with('\'')).map(String::from);
+    named(string(recorded, &["ax_name"]))
+        .or_else(listed)
+        .or_else(|| named(string(attributes, &["aria-label", "placeholder", "title", "alt", "name"])))
 }
 
 /// The address and the lines that are new in the next item's page.
@@ -151,13 +125,8 @@ fn page_change(item: &Value, next: &Value) -> String {
     if !url.is_empty() && item["state"]["url"] != url {
         change = format!("Now at {url}");
     }
-    let [before, after] = [item, next].map(|item| ELEMENT_INDEX.replace_all(page(item), "<"));
-    let known: HashSet<&str> = before.lines().map(str::trim).collect();
-    let is_new = |line: &&str| !line.is_empty() && !line.starts_with("<page_") && !known.contains(line);
-    let added: Vec<&str> = after.lines().map(str::trim).filter(is_new).collect();
-    if !added.is_empty() {
-        join(&mut change, "New on the page:");
-        join(&mut change, &added.join("\n"));
+    if !string(next, &["state_message"]).is_empty() {
+        join(&mut change, &page(next).change_from(Some(&page(item))));
     }
     change
 }
@@ -198,7 +167,7 @@ mod tests {
         ]);
         let steps: Vec<_> = run.steps.iter().map(|step| [&step.action, &step.observation]).collect();
         let expected = [
-            [r#"input {"element":"textbox 'Title'"}"#, "<returncode>1</returncode>\nhidden"],
+            [r#"input {"element":"textbox 'Title'"}"#, "<returncode>1</returncode>\nhidden\nThe page did not change."],
             [r#"click {"element":"link 'Go'"}"#, "New on the page:\n0 records"],
             ["respond: None.", ""],
         ];

@@ -53,6 +53,8 @@ mod openhands;
 #[doc(hidden)]
 pub mod otlp;
 pub mod outcomes;
+#[doc(hidden)]
+pub mod page;
 mod parts;
 mod paths;
 mod playbook;
