@@ -32,6 +32,7 @@ mod interfaces;
 mod learning;
 pub mod memory;
 mod privacy;
+mod prompts;
 mod recall;
 mod scope;
 mod sharing;

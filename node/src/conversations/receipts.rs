@@ -74,6 +74,9 @@ pub(crate) enum ModelReply {
     /// Tool calls, one on each line. They are the run's answer if no result follows.
     Calls {
         text: String,
+        /// What a browser agent has noted beside them.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        notes: String,
     },
     /// The provider failed, or the client gave up.
     Missing,

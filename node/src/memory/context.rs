@@ -129,8 +129,10 @@ impl Contexts {
             None if request.matches_only => vec![advisor.give(advisor.selector().for_query(query))],
             None => {
                 let task = folklore_formats::task::unescaped(query);
-                if advisor.audience.is_fleet {
-                    self.episodes.note_prompt(&task);
+                if advisor.audience.is_fleet
+                    && let Some(agent) = advisor.audience.agents().first()
+                {
+                    self.ingest.library().templates.note(agent, &task, self.ingest.now_ms());
                 }
                 let briefing = Some((Briefing::Whole, task.as_str()));
                 advisor.advise(&Occasion { briefing, prompt: Some(&task), ..Occasion::default() })

@@ -158,6 +158,6 @@ fn is_own_work(run: &Run) -> bool {
 /// Whether most calls are like those of a coding agent, which may name no domain.
 fn mostly_calls(run: &Run, is_coding_call: fn(&str) -> bool) -> bool {
     let calls = run.steps.iter().filter(|step| step.is_call());
-    let local_calls = calls.clone().filter(|step| is_coding_call(&step.action));
-    2 * local_calls.count() > calls.count()
+    let coding_calls = calls.clone().filter(|step| is_coding_call(&step.action));
+    2 * coding_calls.count() > calls.count()
 }

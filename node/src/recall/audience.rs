@@ -86,6 +86,11 @@ impl Audience<'_> {
         }
     }
 
+    /// The names under which the templates of the run's agents are known.
+    pub fn agents(&self) -> Vec<String> {
+        super::kind_of_work::agent_tags(&self.work, &self.projects)
+    }
+
     /// How much longer the caller waits.
     pub fn time_left(&self) -> Duration {
         self.deadline.map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(Instant::now()))

@@ -98,7 +98,8 @@ impl Eligibility<'_> {
             note = Some("no answer from a holder of the bank: examples may be missing".to_owned());
         }
         let rerank_within = RERANK_WITHIN.min(self.audience.time_left() / 2);
-        let query = ExampleQuery::new(&self.own, self.projects(), &situation, rerank_within);
+        let mut query = ExampleQuery::new(&self.own, self.projects(), &situation, rerank_within);
+        query.template = self.library.templates.of(&self.audience.agents(), &situation.prompt);
         let NearestExamples { examples, template, .. } = self.library.catalogue.nearest_examples(&query, &remote);
         let is_new = |it: &StoredExample| request.earlier.iter().all(|given| !given.ids.contains(&it.lesson.id()));
         let per_answer = if situation.actions.is_empty() { MAX_EXAMPLES } else { STEP_EXAMPLES_PER_ANSWER };

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeSet;
 
+use folklore_fixes::tags::Tags;
 use folklore_store::{recall::gate::Reading, run::Step};
 
 use crate::privacy::sanitize::OperatorText;
@@ -93,6 +94,12 @@ pub(crate) fn work_tag(operator: &OperatorText) -> Option<String> {
 /// The work tags among `tags`.
 pub(crate) fn work_tags(tags: &[String]) -> impl Iterator<Item = &String> {
     tags.iter().filter(|tag| Sketches::parse(tag).is_some()).take(MAX_WORK_TAGS)
+}
+
+/// What tells a fleet's agents apart: the work tags among `work`, or without any the first project among `projects`.
+pub(crate) fn agent_tags(work: &[String], projects: &[String]) -> Vec<String> {
+    let tags: Vec<String> = work_tags(work).cloned().collect();
+    if tags.is_empty() { vec![projects.projects().next().map_or(WORK_PREFIX, String::as_str).to_owned()] } else { tags }
 }
 
 /// Whether `tag` describes an agent that `tags` lack and have room for.

@@ -22,6 +22,7 @@ use crate::{
     banks::{engine::EngineHandle, handovers::Lineage},
     config::home::Home,
     privacy::{run_policy::BankUse, sanitize::Strictness},
+    prompts::Templates,
     scope::PATHS_TAG,
     stats::run_ledger::RunLedger,
 };
@@ -44,6 +45,7 @@ pub(crate) struct Library {
     pub(super) decisions: DecisionIndex,
     pub(super) pins: Pins,
     pub ledger: Arc<RunLedger>,
+    pub templates: Arc<Templates>,
     /// The setting `bank.share_results`.
     pub(super) shares_public_results: bool,
     /// Whether each lesson's text may be a warning about harm.
@@ -63,9 +65,15 @@ impl Library {
             paths: PathIndex::default(),
             pins: Pins::of_home(home.dir()),
             ledger: Arc::new(RunLedger::open(home.dir())),
+            templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),
             shares_public_results: home.config().bank.share_results,
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),
         }
+    }
+
+    /// The task in the `prompt` of a run with these tags, without its agent's fixed text.
+    pub fn task_in(&self, prompt: &str, tags: &[String]) -> String {
+        self.templates.task(&super::kind_of_work::agent_tags(tags, tags), prompt)
     }
 
     /// Whether this node is a query-only member of any bank.

@@ -235,7 +235,8 @@ impl Selector<'_> {
 
     fn ask_for_nearest(&mut self, task: &str, with_project: bool) {
         if self.library.may_lack_lessons() {
-            self.ask_holders(&self.refine(Query::new(task)), with_project, None);
+            let task = self.library.templates.task(&self.eligibility.audience.agents(), task);
+            self.ask_holders(&self.refine(Query::new(&task)), with_project, None);
         }
     }
 
@@ -247,7 +248,7 @@ impl Selector<'_> {
 
     fn without_boilerplate(&self, task: &str) -> String {
         let may_have_boilerplate = !self.eligibility.audience.is_explicit && Analysis::of_prompt(task).is_none();
-        if may_have_boilerplate { self.state.boilerplate.strip(task) } else { task.to_owned() }
+        if may_have_boilerplate { self.library.templates.without_habits(task) } else { task.to_owned() }
     }
 
     /// Gives the re-ranker at most half of the caller's remaining time, so that the first ranking can still reach it.

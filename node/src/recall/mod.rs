@@ -6,7 +6,6 @@
 
 mod approval;
 mod audience;
-mod boilerplate;
 mod briefing;
 mod closest;
 pub(crate) mod compact;

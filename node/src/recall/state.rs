@@ -2,14 +2,12 @@
 
 use std::path::Path;
 
-use super::{boilerplate::Boilerplate, lesson_use::LessonUse, ranking::Rankings, tag_cache::TagCache};
-use crate::config::private_files::FileError;
+use super::{lesson_use::LessonUse, ranking::Rankings, tag_cache::TagCache};
 
 pub(crate) struct SelectionState {
     pub tagged: TagCache,
     pub rankings: Rankings,
     pub lesson_use: LessonUse,
-    pub boilerplate: Boilerplate,
 }
 
 impl SelectionState {
@@ -19,12 +17,6 @@ impl SelectionState {
             tagged: TagCache::default(),
             rankings: Rankings::default(),
             lesson_use: LessonUse::open(dir.join("lesson-use.json")),
-            boilerplate: Boilerplate::open(dir.join("sentences.json")),
         }
-    }
-
-    pub fn save(&self) -> Result<(), FileError> {
-        self.lesson_use.save()?;
-        self.boilerplate.save()
     }
 }

@@ -51,11 +51,13 @@ pub struct ExampleQuery<'a> {
     pub key: SituationKey,
     /// How long to wait for the re-ranker.
     pub rerank_within: Duration,
+    /// The fixed text that the reader is known to send. The examples may lack it, as those of a table do.
+    pub template: Template,
 }
 
 impl<'a> ExampleQuery<'a> {
     pub fn new(banks: &'a [BankId], projects: &'a [String], situation: &'a Situation, rerank_within: Duration) -> Self {
-        Self { banks, projects, situation, key: situation.key(), rerank_within }
+        Self { banks, projects, situation, key: situation.key(), rerank_within, template: Template::default() }
     }
 }
 
@@ -226,6 +228,7 @@ pub(super) fn nearest(index: &Index, query: &ExampleQuery<'_>, remote: &RemoteHi
         let mut sample = scope.sample();
         sample.fill(remote.values().map(|(_, sent)| &sent.example.situation.prompt));
         template = sample.template_of(prompt);
+        template.add(&query.template);
     }
     let varying = Situation { prompt: template.strip(prompt), actions: query.situation.actions.clone() };
     let mut keys = scope.nominate(&varying);

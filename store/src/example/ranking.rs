@@ -23,8 +23,6 @@ const MODEL_SCALE: f32 = 2.5;
 const VOTE_WEIGHT: f32 = 0.1;
 /// A neighbour's vote falls by a factor of e with each such distance from the nearest.
 const VOTE_RANGE: f32 = 0.1;
-/// So few varying words are a name or a number, and the template has the subject.
-const MAX_VALUE_WORDS: usize = 3;
 
 struct Features {
     /// `None` in a language that the embedder does not know.
@@ -80,8 +78,7 @@ pub(crate) struct Ranking<'a> {
 impl<'a> Ranking<'a> {
     pub fn new(situation: &Situation, template: &Template, candidates: &'a [&'a Example]) -> Self {
         let mut scored = score(situation, template, candidates);
-        let is_value = || template.strip(&situation.prompt).split_whitespace().count() <= MAX_VALUE_WORDS;
-        if scored.is_empty() && !template.is_empty() && (!template.is_certain() || is_value()) {
+        if scored.is_empty() && template.may_hold_subject(&situation.prompt) {
             scored = score(situation, &Template::default(), candidates);
         }
         Self { candidates, scored }

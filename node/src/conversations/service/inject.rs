@@ -95,11 +95,17 @@ impl Injector {
                 briefing = Some((Briefing::Arrivals(arrived), if is_prompt { "" } else { task.unwrap_or_default() }));
             }
         }
+        let author = if audience.is_fleet {
+            // A program may wrap only the first prompt of each of its agents.
+            briefing.as_ref().and_then(|_| event.work.clone().or_else(|| audience.agents().pop()))
+        } else {
+            event.subagent.is_none().then(String::new)
+        };
         if !session.is_control() {
             self.advise(&mut draft, audience, briefing);
         }
-        if let (Kind::Prompt { text }, None) = (&event.kind, &event.subagent) {
-            self.episodes.note_prompt(text);
+        if let (Kind::Prompt { text }, Some(author)) = (&event.kind, author) {
+            self.ingest.library().templates.note(&author, text, self.ingest.now_ms());
         }
         if !event.read_only {
             self.ask(&mut draft);

@@ -19,6 +19,7 @@ use crate::{
     learning::ingest::Ingest,
     privacy::run_policy::RunKind,
     recall::Audience,
+    recall::Library,
     workspace::project,
 };
 
@@ -138,7 +139,12 @@ impl Listing {
                 return Ok(None);
             }
             let session = journal.session();
-            let run = self.current_summary(&session.origin, &summary(session), journal.is_ended(), only);
+            let run = self.current_summary(
+                &session.origin,
+                &summary(session, self.ingest.library()),
+                journal.is_ended(),
+                only,
+            );
             Ok(run.map(|run| (run, shown(session))))
         })
     }
@@ -160,7 +166,9 @@ impl Listing {
                 && let Some(bytes) = self.journals.size(&id, has_ended)
             {
                 if entry.as_ref().is_none_or(|(cached_bytes, ..)| *cached_bytes != bytes) {
-                    entry = self.journals.read(&id, |session| (bytes, session.origin.clone(), summary(session)))?;
+                    entry = self.journals.read(&id, |session| {
+                        (bytes, session.origin.clone(), summary(session, self.ingest.library()))
+                    })?;
                 }
                 if let Some((_, origin, run)) = &entry
                     && let Some(run) = self.current_summary(origin, run, has_ended, only)
@@ -217,12 +225,13 @@ pub(crate) fn gateway_run_name(conversation: &RunSummary) -> Option<&str> {
 
 /// The summary that is cached. It lacks the bank and whether the run has ended, which can change while the journal
 /// does not.
-fn summary(session: &Session) -> RunSummary {
+fn summary(session: &Session, library: &Library) -> RunSummary {
+    let task = library.task_in(&session.task, &[session.work.clone(), session.projects()].concat());
     let origin = &session.origin;
     RunSummary {
         name: listed_name(origin),
         lease: 0,
-        task: folklore_store::run::shorten(&one_line(&session.task), 120),
+        task: folklore_store::run::shorten(&one_line(&task), 120),
         task_key: origin.session.clone(),
         bank: String::new(),
         shared: false,

@@ -107,7 +107,7 @@ impl Receipts {
                 && self.reflections.plan().is_none()
                 && !self.routing.keeps_examples(&event.origin) => {}
             ModelReply::Message { text } => event.said.push(text.clone()),
-            ModelReply::Calls { text } => event.said.push(redacted_action(text)),
+            ModelReply::Calls { text, notes } => event.said.extend([notes.clone(), redacted_action(text)]),
             ModelReply::Missing => {}
         }
         let mut event = self.as_recorded(event);
@@ -120,7 +120,9 @@ impl Receipts {
             let is_graded = journal.is_ended() && journal.session().outcome.is_some();
             let Some(text) = event.said.pop().filter(|_| !is_graded) else { return Ok(()) };
             let is_call = matches!(reply, ModelReply::Calls { .. });
-            append(journal, &event, vec![Entry::Answer { text, is_call }])
+            let mut entries = Vec::from_iter(event.said.pop().map(|text| Entry::Said { text }));
+            entries.push(Entry::Answer { text, is_call });
+            append(journal, &event, entries)
         })
     }
 

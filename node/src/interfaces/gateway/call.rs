@@ -1,6 +1,6 @@
 //! A model request as turns of a conversation, and whether it belongs to an agent's task.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, sync::Arc};
 
 use serde_json::json;
 
@@ -13,7 +13,10 @@ use super::{
     request::{ModelRequest, with_parts},
     splice::Spot,
 };
-use crate::formats::turns::{self, Place, Reply, ToolResult, Turn};
+use crate::formats::{
+    page::Page,
+    turns::{self, Place, Reply, ToolResult, Turn},
+};
 
 /// A system prompt that teaches a model to write actions is longer. A short one may be shared with any other call.
 const MIN_AGENT_PROMPT_BYTES: usize = 200;
@@ -30,9 +33,11 @@ pub(super) struct Call<'a> {
     /// The table's id of the call's conversation, if something other than the turns has identified it.
     pub conversation: Option<u64>,
     /// The request's only prompt, if it has no history.
-    pub prompt: Option<rebuilt::Prompt>,
+    pub prompt: Option<Arc<rebuilt::Prompt>>,
     /// The failure of a call that the request leaves out. It stands at the end of the last turn.
     pub dropped: Option<ToolResult>,
+    /// Whether the program asks again for the reply to a rebuilt prompt, whose page is then no news.
+    pub is_retry: bool,
     /// The place of the only prompt, if it is a later step of a conversation. All added text goes there.
     rebuilt_at: Option<Place>,
     /// The hash of the provider's latest summary of the history, and the position of its turn.
@@ -40,7 +45,7 @@ pub(super) struct Call<'a> {
     /// Whether the first turn is that summary, in the place of a prompt.
     pub begins_with_summary: bool,
     /// Whether the request or its message thread offers tools.
-    offers_tools: bool,
+    pub offers_tools: bool,
     /// The ids of the calls whose results go to the model's program, and must stay as they are.
     program_calls: HashSet<String>,
 }
@@ -80,14 +85,14 @@ impl<'a> Call<'a> {
             // The task is in the system message, which also takes its lessons unless media follow it.
             turns.insert(0, Turn::Prompt(String::new(), request.system_place()));
         }
+        let first = earlier.marks.len();
+        let outline = Outline::new(earlier.marks, &turns, labels.run.is_some());
         let prompt = match &turns[..] {
             [Turn::Prompt(text, _)] if request.continues.is_none() && compaction.is_none() => {
-                Some(rebuilt::Prompt::new(&request.system_prompt(), text))
+                Some(Arc::new(rebuilt::Prompt::new(&request.system_text(), text, outline.marks[first])))
             }
             _ => None,
         };
-        let first = earlier.marks.len();
-        let outline = Outline::new(earlier.marks, &turns, labels.run.is_some());
         Self {
             request,
             labels,
@@ -98,6 +103,7 @@ impl<'a> Call<'a> {
             conversation: earlier.conversation,
             prompt,
             dropped: None,
+            is_retry: false,
             rebuilt_at: None,
             compaction,
             begins_with_summary,
@@ -106,11 +112,11 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Makes the request's only prompt the result of `step`, which follows the turns `marks` of `conversation`.
-    pub fn continue_step(&mut self, conversation: u64, marks: Vec<Mark>, step: &rebuilt::Step) {
-        let Some(Turn::Prompt(text, place)) = self.turns.first() else { return };
+    /// Replaces the request's turns by `reply` and its `result`, which follow the turns `marks` of `conversation`.
+    pub fn continue_step(&mut self, conversation: u64, marks: Vec<Mark>, reply: Reply, result: &str) {
+        let Some(Turn::Prompt(_, place)) = self.turns.first() else { return };
         self.rebuilt_at = Some(*place);
-        self.turns = turns::read(&[json!({"role": "tool", "content": step.result(text)})], Some(step.reply.clone()));
+        self.turns = turns::read(&[json!({"role": "tool", "content": result})], Some(reply));
         self.first = marks.len();
         self.outline = Outline::new(marks, &self.turns, self.labels.run.is_some());
         self.conversation = Some(conversation);
@@ -171,7 +177,19 @@ impl<'a> Call<'a> {
     /// Whether the request itself shows that it belongs to an agent's task.
     pub fn is_task(&self) -> bool {
         let is_labelled = self.labels.run.is_some() || self.labels.outcome.is_some();
-        self.labels.is_task.unwrap_or_else(|| is_labelled || self.offers_tools || self.has_results())
+        self.labels
+            .is_task
+            .unwrap_or_else(|| is_labelled || self.offers_tools || self.has_results() || self.ends_with_page())
+    }
+
+    /// Whether the last turn shows a page whose elements the model can act on.
+    pub fn ends_with_page(&self) -> bool {
+        match (&self.prompt, self.turns.last()) {
+            (Some(prompt), _) => prompt.has_page(),
+            (None, Some(Turn::Prompt(text, _))) => Page::find(text).is_some(),
+            (None, Some(Turn::Result(result, _))) => Page::find(&result.output).is_some(),
+            (None, _) => false,
+        }
     }
 
     /// Whether it has calls and then a prompt, but offers no tools, as a request for a summary or a grade does.
@@ -202,14 +220,13 @@ impl<'a> Call<'a> {
 }
 
 fn program_calls(request: &ModelRequest<'_>, earlier: &Earlier) -> HashSet<String> {
-    let items = request.messages.iter().flat_map(with_parts);
-    let mut ids: HashSet<String> = items.filter_map(hosted::program_call_id).map(String::from).collect();
-    if earlier.has_program_calls {
-        // Anthropic's results do not name their caller, and a receipt may not list all the calls.
-        let items = request.messages.iter().flat_map(with_parts);
-        ids.extend(
-            items.filter_map(|item| item["tool_use_id"].as_str().or(item["call_id"].as_str())).map(String::from),
-        );
+    let mut ids = HashSet::new();
+    for item in request.messages.iter().flat_map(with_parts) {
+        ids.extend(hosted::program_call_id(item).map(String::from));
+        if earlier.has_program_calls {
+            // Anthropic's results do not name their caller, and a receipt may not list all the calls.
+            ids.extend(item["tool_use_id"].as_str().or(item["call_id"].as_str()).map(String::from));
+        }
     }
     ids
 }

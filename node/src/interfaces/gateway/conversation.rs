@@ -6,6 +6,7 @@ use folklore_protocol::Outcome;
 use folklore_store::run::{MAX_STEP_TEXT_BYTES, elide};
 
 use super::{
+    browsing::Browser,
     dropped::OpenCall,
     events::{Batch, Channel, Conclusion},
     history::{History, Mark, RequestState},
@@ -43,6 +44,8 @@ pub(super) struct Conversation {
     pub stored: VecDeque<StoredResponse>,
     /// The latest step, if its request had no history.
     pub step: Option<rebuilt::Step>,
+    /// `None` until this gateway has reported one of its requests.
+    pub browser: Option<Browser>,
     /// The latest reply's action, until the next request.
     pub open_call: Option<OpenCall>,
     /// False until a call shows that the conversation is an agent's task. The daemon hears nothing before that.
@@ -88,6 +91,7 @@ impl Conversation {
             answer: None,
             stored: VecDeque::new(),
             step: None,
+            browser: None,
             open_call: None,
             is_reported,
             opening: None,
@@ -176,6 +180,7 @@ impl Conversation {
         let texts: usize = [&self.answer, &self.opening].into_iter().flatten().map(String::len).sum();
         let step = self.step.as_ref().map_or(0, rebuilt::Step::size_bytes);
         let open_call = self.open_call.as_ref().map_or(0, |it| it.action.len());
-        self.history.size_bytes() + stored + texts + step + open_call + self.model.1.len()
+        let page = self.browser.as_ref().map_or(0, Browser::size_bytes);
+        self.history.size_bytes() + stored + texts + step + page + open_call + self.model.1.len()
     }
 }

@@ -19,6 +19,7 @@ use super::{
     labels::Labels,
     rebuilt,
     receipts::Saving,
+    reply_form::{ReplyForm, first_action},
     report,
     tracker::{RECEIPT_WAIT, Tracker},
 };
@@ -48,7 +49,9 @@ pub(super) struct Exchange {
     pub has_new_text: bool,
     /// The size of the added text that the model reads. It counts once the request is answered.
     pub added_bytes: usize,
-    pub prompt: Option<rebuilt::Prompt>,
+    /// The request's only prompt, and whether that has followed an earlier step.
+    prompt: Option<Arc<rebuilt::Prompt>>,
+    is_rebuilt: bool,
     /// Whether the server generates the reply in the background.
     is_queued: bool,
     /// Whether a later request can continue the response by its id.
@@ -76,7 +79,8 @@ impl Exchange {
             additions: conversation.history.additions.clone(),
             has_new_text: false,
             added_bytes: 0,
-            prompt: None,
+            prompt: call.prompt.clone(),
+            is_rebuilt: call.is_rebuilt(),
             is_queued: false,
             may_be_stored: call.request.api != Api::Messages || call.request.is_in_message_thread,
             is_answer_sent: false,
@@ -84,7 +88,7 @@ impl Exchange {
     }
 
     /// Runs `change` unless a later request has overtaken this one.
-    fn update(&self, change: impl FnOnce(&mut Conversation)) {
+    pub fn update(&self, change: impl FnOnce(&mut Conversation)) {
         let mut table = self.tracker.table.lock();
         if let Some(conversation) = table.open.get_mut(&self.conversation)
             && conversation.latest_request == self.request
@@ -140,7 +144,7 @@ impl Exchange {
         });
         let (mut of_steps, of_answer) = batches?;
         for (id, step) in output.event_ids(&steps, &self.marks).into_iter().zip(&steps) {
-            of_steps.push(id, report::event_of_result(step, None));
+            of_steps.push(id, report::event_of_result(step));
         }
         self.tracker.recorder.deliver(of_steps);
         let answer = answer_of(&output.for_client(reply));
@@ -159,7 +163,8 @@ impl Exchange {
     pub fn answered(&mut self, whole: Reply, id: Option<&str>, output: &Output) -> Option<Saving> {
         self.tracker.receipts.count_sent(std::mem::take(&mut self.added_bytes));
         let reply = output.for_client(&whole);
-        let action = first_action(&reply);
+        let form = self.prompt.as_ref().and_then(|prompt| prompt.form_of(&reply));
+        let action = form.as_ref().map_or_else(|| first_action(&reply), |form| form.action.clone());
         let has_call = !reply.calls.is_empty();
         let is_action = has_call || !action.is_empty();
         if !is_action && let Some(prompt) = &self.agent_prompt {
@@ -190,9 +195,14 @@ impl Exchange {
         let summary = output.compaction();
         keys.extend(summary.map(|summary| Keys(&self.labels).compaction(summary)));
         let is_only_summary = summary.is_some() && !has_call && reply.text.is_empty();
-        let answer = if self.is_answer_sent || is_only_summary { None } else { Some(answer_of(&reply)) };
+        let on_page = form.and_then(|form| self.answer_on_page(form));
+        let answer = match on_page.clone() {
+            _ if self.is_answer_sent || is_only_summary => None,
+            Some(ReplyForm { notes, action }) => Some(ModelReply::Calls { text: action, notes }),
+            None => Some(answer_of(&reply)),
+        };
         let saving = self.save(keys, calls, answer);
-        let step = self.prompt.take().and_then(|prompt| prompt.answered(&whole, &action, outline.at));
+        let prompt = self.prompt.take();
         let open_call = match self.last_text {
             Some(before) if has_call => Some(OpenCall { before, action: shortened(&action) }),
             Some(before) if is_action => Some(OpenCall { before, action }),
@@ -202,9 +212,13 @@ impl Exchange {
             conversation.note_reply(&reply, outline.mark);
             if is_only_summary {
                 conversation.answer = None;
+            } else if let Some(form) = on_page {
+                // Any action may be the last, so the run ends when it is idle, as after an answer.
+                conversation.answer = Some(form.action);
             }
             conversation.history.signature = outline.signature.or(conversation.history.follows);
-            conversation.step = step;
+            let before = if self.is_rebuilt { conversation.step.take() } else { None };
+            conversation.step = prompt.and_then(|it| rebuilt::Step::new(it, &whole, outline.at, before.as_ref()));
             conversation.open_call = open_call;
             if let Some(id) = id {
                 conversation.note_stored(id, Some(whole), output.has_program_calls());
@@ -212,6 +226,12 @@ impl Exchange {
         });
         self.end_if_graded();
         Some(saving)
+    }
+
+    /// A browser agent's reply as its run's last step. `None` if it has no page or no action.
+    fn answer_on_page(&self, ReplyForm { notes, action }: ReplyForm) -> Option<ReplyForm> {
+        let page = self.prompt.as_ref()?.parts.page.as_ref()?;
+        (!action.is_empty()).then(|| ReplyForm { notes: shortened(&notes), action: shortened(&page.named(&action)) })
     }
 
     /// Notes a response that runs in the background. [`polled`] notes its reply.
@@ -341,15 +361,7 @@ fn answer_of(reply: &Reply) -> ModelReply {
         return ModelReply::Message { text: shortened(&reply.text) };
     }
     let actions: Vec<&str> = reply.calls.iter().map(|(_, action)| action.as_str()).collect();
-    ModelReply::Calls { text: shortened(&actions.join("\n")) }
-}
-
-/// The action of the reply's first call, or else the one that is written in its text. Empty if there is none.
-fn first_action(reply: &Reply) -> String {
-    match reply.calls.first() {
-        Some((_, action)) => action.clone(),
-        None => reply.written_action(),
-    }
+    ModelReply::Calls { text: shortened(&actions.join("\n")), notes: String::new() }
 }
 
 /// What the next request's results are paired with.

@@ -92,11 +92,12 @@ impl Tracker {
         if call.outline.marks.len() > MAX_TURNS {
             return Err(Unread::TooLong.into());
         }
-        let is_read_only = only_counts || labels.is_task == Some(false);
+        let mut is_read_only = only_counts || labels.is_task == Some(false);
         if !is_read_only {
             let table = self.table.lock();
             table.find_dropped(&mut call);
             table.find_rebuilt(&mut call);
+            is_read_only = table.is_side_call(&call);
         }
         call.is_followed = !is_read_only && self.is_task(&call);
         let anchor = match stored {
@@ -126,11 +127,12 @@ impl Tracker {
         let channel = if may_join { Some(self.join_run(labels, deadline).await) } else { None };
         let (mut exchange, unreported, treatment) = self.begin(&call, anchor.as_ref(), channel, is_task);
         if let Some(unreported) = unreported {
-            exchange.await_texts(report::send(self, &call, unreported, deadline), deadline).await;
+            let (awaited, browser) = report::send(self, &call, unreported, deadline);
+            exchange.update(|conversation| conversation.browser = Some(browser));
+            exchange.await_texts(awaited, deadline).await;
         }
         let additions = spots(&call, &exchange.additions);
         exchange.added_bytes = added_bytes(&call, &exchange.additions, &additions);
-        exchange.prompt = call.prompt;
         Ok(Treatment { additions, exchange: Some(exchange), is_task, ..treatment })
     }
 
@@ -258,7 +260,9 @@ impl Tracker {
             let opening = conversation.opening.take();
             let batch = conversation.channel.batch();
             let referenced = referenced_reply(call, &conversation, anchor);
-            unreported = Some(Unreported { batch, new_from, is_first, opening, is_branch, is_compacted, referenced });
+            let browser = conversation.browser.clone();
+            unreported =
+                Some(Unreported { batch, browser, new_from, is_first, opening, is_branch, is_compacted, referenced });
         } else if let Some(Turn::Prompt(text, _)) = call.turn(0) {
             conversation.opening = Some(shortened(text));
         }

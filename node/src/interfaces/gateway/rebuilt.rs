@@ -1,36 +1,70 @@
 //! Follows an agent that keeps no history, and writes one new prompt for each step, as browser agents do.
 //!
-//! Such a prompt quotes the action of the step before. What else is new in it is that action's result.
+//! Such a prompt quotes the reply of the step before. What else is new in it is the result of that reply's action.
 
-use std::collections::HashSet;
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
-use super::history::{Mark, hash};
-use crate::formats::turns::Reply;
+use super::{
+    history::{Mark, hash},
+    reply_form::{ReplyForm, first_action},
+};
+use crate::{
+    formats::turns::Reply,
+    prompts::{self, Parts},
+};
 
-/// A shorter action, or a single word, occurs in another prompt by chance.
-const MIN_ACTION_BYTES: usize = 6;
+/// A shorter text, or a single word, occurs in another prompt by chance.
+const MIN_QUOTE_BYTES: usize = 6;
+const MAX_QUOTES: usize = 8;
 const MAX_ACTION_BYTES: usize = 8 * 1024;
 
 /// The only prompt of a request.
 pub(super) struct Prompt {
+    /// The mark of its turn.
+    pub mark: Mark,
     /// The hash of the system prompt and the first line, which stay the same from step to step.
     frame: Mark,
+    pub parts: Parts,
+    goal: Option<String>,
+    /// The lines around the page.
     lines: HashSet<Mark>,
-    /// With each run of white space as one space.
+    /// The text around the page, with each run of white space as one space.
     text: String,
 }
 
-/// A prompt, and the action that answered it.
+/// A part of a reply that later prompts may repeat.
+#[derive(Clone)]
+struct Quote {
+    text: String,
+    /// How often the reply's own prompt had it already, such as in an example.
+    count: usize,
+}
+
+/// A prompt, and the reply to it.
 pub(super) struct Step {
-    frame: Mark,
-    lines: HashSet<Mark>,
-    action: String,
-    /// How often the prompt had the action already, such as in an example.
-    quotations: usize,
-    /// The reply, with the action as its call.
+    pub prompt: Arc<Prompt>,
+    /// The reply, with the action as its only call.
     pub reply: Reply,
     /// The number of turns before the reply.
     pub turns: usize,
+    /// Whether it has followed another step, so that the agent is known to keep no history.
+    pub is_later: bool,
+    quotes: Vec<Quote>,
+    /// The quotes of the latest reply that this step's prompt has repeated.
+    accepted: Vec<Quote>,
+    repeats_action: bool,
+}
+
+/// How surely a prompt follows a step, from the weakest evidence to the strongest.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Link {
+    SameRunName,
+    /// It has the goal and the earlier history, so the program has rejected the step's reply.
+    SameHistory,
+    QuotesReply,
 }
 
 fn lines(text: &str) -> impl Iterator<Item = &str> {
@@ -41,56 +75,159 @@ fn single_spaced(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
+fn without_digits(text: &str) -> String {
+    text.replace(|it: char| it.is_ascii_digit(), "")
+}
+
 impl Prompt {
-    pub fn new(system_prompt: &str, text: &str) -> Self {
+    pub fn new(system_prompt: &str, text: &str, mark: Mark) -> Self {
+        let parts = Parts::of(text);
         // Digits may be the step's number or the time.
-        let first: String = lines(text).next().unwrap_or_default().chars().filter(|it| !it.is_ascii_digit()).collect();
+        let first = without_digits(lines(&parts.rest).next().unwrap_or_default());
         Self {
+            mark,
             frame: hash("frame", [system_prompt, &first]),
-            lines: lines(text).map(|line| hash("line", [line])).collect(),
-            text: single_spaced(text),
+            goal: prompts::goal(&parts.rest),
+            lines: lines(&parts.rest).map(|line| hash("line", [line])).collect(),
+            text: single_spaced(&parts.rest),
+            parts,
         }
     }
 
-    /// `None` unless `action`, the first of `reply`, is one that the next prompt can quote.
-    pub fn answered(self, reply: &Reply, action: &str, turns: usize) -> Option<Step> {
-        if action.is_empty() || action.len() > MAX_ACTION_BYTES {
-            return None;
+    pub fn has_page(&self) -> bool {
+        self.parts.page.is_some()
+    }
+
+    /// `None` unless the reply is a browser agent's, whose first page may be blank.
+    pub fn form_of(&self, reply: &Reply) -> Option<ReplyForm> {
+        if self.has_page() {
+            return Some(ReplyForm::of(reply));
         }
-        let mut reply = reply.clone();
-        reply.calls = vec![(String::new(), action.to_owned())];
-        let action = single_spaced(action);
-        let quotations = self.text.matches(&action).count();
-        Some(Step { frame: self.frame, lines: self.lines, action, quotations, reply, turns })
+        self.goal.as_ref().and_then(|_| ReplyForm::with_listed_actions(reply))
+    }
+
+    fn quotes_any(&self, quotes: &[Quote]) -> bool {
+        quotes.iter().any(|quote| self.text.matches(&quote.text).count() > quote.count)
     }
 }
 
 impl Step {
-    /// If `next` can be the following step, the share of this step's lines that it keeps, in millionths.
-    ///
-    /// Within a named run, it need not quote the action.
-    pub fn likeness(&self, next: &Prompt, is_named: bool) -> Option<usize> {
-        if self.frame != next.frame || self.lines == next.lines {
+    /// `None` if no further step can follow. `before` is the step that led to `prompt`.
+    pub fn new(prompt: Arc<Prompt>, reply: &Reply, turns: usize, before: Option<&Self>) -> Option<Self> {
+        let mut reply = reply.clone();
+        let (action, notes) = match prompt.form_of(&reply) {
+            Some(ReplyForm { notes, action }) => {
+                reply.text.clone_from(&notes);
+                (action, notes)
+            }
+            None => (first_action(&reply), String::new()),
+        };
+        let may_be_malformed = prompt.has_page() || before.is_some();
+        if action.len() > MAX_ACTION_BYTES || (action.is_empty() && !may_be_malformed) {
             return None;
         }
-        let is_distinct = self.action.len() >= MIN_ACTION_BYTES && self.action.contains([' ', '(', '[', '{']);
-        let is_quoted = is_distinct && next.text.matches(&self.action).count() > self.quotations;
-        if !is_named && !is_quoted {
+        let is_distinct =
+            |text: &String| text.len() >= MIN_QUOTE_BYTES && (text.contains([' ', '(', '[', '{']) || !text.is_ascii());
+        let texts = [action.as_str()].into_iter().chain(lines(&notes)).map(single_spaced).filter(is_distinct);
+        let quote = |text: String| Quote { count: prompt.text.matches(&text).count(), text };
+        let quotes = texts.take(MAX_QUOTES).map(quote).collect();
+        let accepted = before.map(|it| if prompt.quotes_any(&it.quotes) { &it.quotes } else { &it.accepted });
+        Some(Self {
+            repeats_action: before.is_some_and(|before| before.action() == action),
+            accepted: accepted.cloned().unwrap_or_default(),
+            is_later: before.is_some(),
+            reply: with_action(reply, action),
+            prompt,
+            turns,
+            quotes,
+        })
+    }
+
+    pub fn action(&self) -> &str {
+        self.reply.calls.first().map_or("", |(_, action)| action)
+    }
+
+    /// If `next` can be the following step: why, and the share of this step's lines that it keeps, in millionths.
+    pub fn likeness(&self, next: &Prompt, is_named: bool) -> Option<(Link, usize)> {
+        let own = &self.prompt;
+        let is_on_page = own.has_page() || next.has_page();
+        if own.frame != next.frame || (is_on_page && !is_named && own.goal != next.goal) {
             return None;
         }
-        Some(self.lines.intersection(&next.lines).count() * 1_000_000 / self.lines.len().max(1))
+        let is_malformed_start = self.action().is_empty() && self.accepted.is_empty();
+        let link = if next.quotes_any(&self.quotes) {
+            Link::QuotesReply
+        } else if is_on_page && own.goal.is_some() && (is_malformed_start || next.quotes_any(&self.accepted)) {
+            Link::SameHistory
+        } else if is_named && (is_on_page || (own.lines != next.lines && !self.action().is_empty())) {
+            Link::SameRunName
+        } else {
+            return None;
+        };
+        Some((link, own.lines.intersection(&next.lines).count() * 1_000_000 / own.lines.len().max(1)))
     }
 
-    /// The lines of the next prompt that are new, without the quotation of the action.
-    pub fn result(&self, next: &str) -> String {
-        let is_new = |line: &&str| !self.lines.contains(&hash("line", [*line]));
-        let is_quotation = |line: &&str| single_spaced(line).ends_with(&self.action);
-        lines(next).filter(is_new).filter(|line| !is_quotation(line)).collect::<Vec<_>>().join("\n")
+    /// Whether `other` is a call that a browser agent's program makes beside its steps, such as to judge the run.
+    pub fn is_accompanied_by(&self, other: &Prompt, is_named: bool) -> bool {
+        let own = &self.prompt;
+        if !own.has_page() || own.frame == other.frame {
+            return false;
+        }
+        let has_goal = own.goal.as_ref().is_some_and(|goal| other.text.contains(&single_spaced(goal)));
+        let is_review = has_goal && self.quotes.iter().any(|quote| other.text.contains(&quote.text));
+        is_review || (is_named && !other.has_page())
     }
 
+    /// The lines around the next prompt's page that are new, without the quotation of the reply.
+    pub fn result(&self, next: &Prompt) -> String {
+        let mut new = new_lines(&self.prompt.parts.rest, &next.parts.rest);
+        // Two errors in a row have most of their lines in common.
+        let is_current = |error: &&str| self.repeats_action || lines(error).any(|line| new.contains(&line));
+        let error = if next.has_page() { prompts::errors(&next.parts.rest).find(is_current) } else { None };
+        let action = single_spaced(self.action());
+        let known: HashSet<&str> = lines(&self.reply.text).chain(error.into_iter().flat_map(lines)).collect();
+        new.retain(|line| !known.contains(line) && (action.is_empty() || !single_spaced(line).ends_with(&action)));
+        if next.has_page() {
+            new.retain(|line| !self.is_bookkeeping(line));
+        }
+        error.into_iter().chain(new).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Whether a line is a heading, a bare tag, or an element that each prompt has, such as the step's number.
+    fn is_bookkeeping(&self, line: &str) -> bool {
+        match line.split_inclusive('>').next().filter(|tag| tag.starts_with('<')) {
+            Some(tag) => tag == line || (line != without_digits(line) && self.prompt.text.contains(tag)),
+            None => line.starts_with('#'),
+        }
+    }
+
+    /// Without the page, which its conversation counts.
     pub fn size_bytes(&self) -> usize {
-        self.lines.len() * size_of::<Mark>() + 2 * self.action.len() + self.reply.text.len()
+        let prompt = &self.prompt;
+        prompt.lines.len() * size_of::<Mark>() + 2 * (prompt.text.len() + self.action().len() + self.reply.text.len())
     }
+}
+
+/// The reply with `action` as its only call.
+pub(super) fn with_action(mut reply: Reply, action: String) -> Reply {
+    reply.calls = vec![(String::new(), action)];
+    reply
+}
+
+/// The lines that `after` has more often than `before`. A history may report the same result twice.
+fn new_lines<'a>(before: &'a str, after: &'a str) -> Vec<&'a str> {
+    let mut unmatched: HashMap<&str, usize> = HashMap::new();
+    for line in lines(before) {
+        *unmatched.entry(line).or_default() += 1;
+    }
+    let mut new = Vec::new();
+    for line in lines(after) {
+        match unmatched.get_mut(line) {
+            Some(count) if *count > 0 => *count -= 1,
+            _ => new.push(line),
+        }
+    }
+    new
 }
 
 #[cfg(test)]
@@ -99,19 +236,23 @@ mod tests {
 
     use super::*;
 
-    fn step(prompt: &str, reply: &str) -> Step {
+    fn prompt(text: &str) -> Prompt {
+        Prompt::new("", text, 0)
+    }
+
+    fn step(text: &str, reply: &str) -> Step {
         let reply = Reply::of(&[json!({"role": "assistant", "content": reply})]);
-        Prompt::new("", prompt).answered(&reply, &reply.written_action(), 1).unwrap()
+        Step::new(prompt(text).into(), &reply, 1, None).unwrap()
     }
 
     #[test]
     fn the_next_step_quotes_the_action_and_keeps_the_goal() {
         let next = "# Goal\nRenew the card\nThe click was intercepted\nstep 0: click('31')";
-        let likeness = |step: &Step, text: &str| step.likeness(&Prompt::new("", text), false);
+        let likeness = |step: &Step, text: &str| step.likeness(&prompt(text), false);
         let own = step("# Goal\nRenew the card", "<action>click('31')</action>");
         let other = step("# Goal\nPay the fine", "<action>click('31')</action>");
         assert!(likeness(&own, next) > likeness(&other, next));
-        assert_eq!(own.result(next), "The click was intercepted");
+        assert_eq!(own.result(&prompt(next)), "The click was intercepted");
         assert_eq!(likeness(&own, "# Goal\nPay the fine"), None);
         assert_eq!(likeness(&own, "Grade this run.\nRenew the card\nstep 0: click('31')"), None);
         let label = step("Review:\nA fine book", "<sentiment>positive</sentiment>");

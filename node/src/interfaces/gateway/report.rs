@@ -4,9 +4,10 @@ use folklore_fixes::step::call_action;
 use tokio::time::Instant;
 
 use super::{
+    browsing::Browser,
     call::Call,
     events::{Batch, PendingText},
-    task::SystemTask,
+    reply_form::ReplyForm,
     tracker::Tracker,
 };
 use crate::{
@@ -16,6 +17,7 @@ use crate::{
         turns::{Reply, ToolResult, Turn},
     },
     privacy::sanitize::OperatorText,
+    prompts::{self, Parts, SystemTask},
 };
 
 /// The earlier turns that are recorded when a conversation is first seen in its middle. Learning reads no more.
@@ -24,6 +26,7 @@ const MAX_REPLAYED_TURNS: usize = 512;
 /// What the daemon does not know of a conversation.
 pub(super) struct Unreported {
     pub batch: Batch,
+    pub browser: Option<Browser>,
     /// The position of the first turn that is new.
     pub new_from: usize,
     /// Whether the daemon has heard nothing of the conversation.
@@ -38,14 +41,16 @@ pub(super) struct Unreported {
     pub referenced: Option<Reply>,
 }
 
-/// Sends the events. Returns the replies that may have text, each with the position of the turn that would get it.
+/// Sends the events. Returns the replies that may have text, each with the position of the turn that would get it,
+/// and the page that the agent now has before it.
 pub(super) fn send(
     tracker: &Tracker,
     call: &Call<'_>,
     unreported: Unreported,
     deadline: Instant,
-) -> Vec<(usize, PendingText)> {
-    let Unreported { mut batch, new_from, is_first, opening, is_branch, is_compacted, referenced } = unreported;
+) -> (Vec<(usize, PendingText)>, Browser) {
+    let Unreported { mut batch, browser, new_from, is_first, opening, is_branch, is_compacted, referenced } =
+        unreported;
     let fresh_from = call.outline.fresh_from();
     let end = call.outline.marks.len();
     let last = end - 1;
@@ -61,7 +66,10 @@ pub(super) fn send(
     if call.first > 0
         && let Some(text) = opening
     {
-        report(&mut batch, call.event_id(0), Kind::Prompt { text: steps::user_text(&text) }, last);
+        // A browser's first page may be blank.
+        let goal = if call.ends_with_page() { prompts::goal(&text) } else { None };
+        let text = goal.unwrap_or_else(|| steps::user_text(&text));
+        report(&mut batch, call.event_id(0), Kind::Prompt { text }, last);
     }
     let task_at = if is_first { call.task_position() } else { 0 };
     let mut system_task = None;
@@ -70,40 +78,45 @@ pub(super) fn send(
         && let Some(Turn::Prompt(prompt, _)) = call.turn(task_at)
     {
         let system = call.request.system_text();
-        system_task = tracker.templates.lock().task_in(&call.labels.caller(), &system, prompt);
+        system_task = tracker.system_messages.task_in(&call.labels.caller(), &system, prompt);
     }
-    let event_at = |at: usize| match (call.turn(at)?, &system_task) {
-        (Turn::Prompt(prompt, _), Some(SystemTask { task, .. })) if at == task_at => {
-            Some(Kind::Prompt { text: format!("{task}\n\n{prompt}").trim().to_owned() })
-        }
-        (turn, _) => event_of_turn(turn, referenced.as_ref()),
+    let from = if is_first || is_branch { call.first } else { new_from };
+    let mut reader = TurnReader {
+        call,
+        browser: browser.unwrap_or_else(|| Browser::before(call, from)),
+        referenced: referenced.as_ref(),
+        task_at,
+        system_task: system_task.as_ref(),
     };
     // The daemon takes the first prompt for the task. It comes again in its place, so that the answer follows it.
     if task_at > 0
-        && let Some(task) = event_at(task_at)
+        && let Some(task) = reader.clone().events(task_at).into_iter().next()
     {
         report(&mut batch, format!("{}-task", call.event_id(task_at)), task, task_at);
     }
-    let from = if is_first || is_branch { call.first } else { new_from };
     let recent = from.max(end.saturating_sub(MAX_REPLAYED_TURNS));
     // The first turn has the task, so it is kept however long the history is.
     for at in (from..recent).take(1).chain(recent..end) {
-        let Some(turn) = call.turn(at) else { continue };
-        let Some(kind) = event_at(at) else { continue };
-        if let Some(Turn::Reply(reply)) = at.checked_sub(1).and_then(|before| call.turn(before)) {
+        let events = reader.events(at);
+        if !events.is_empty()
+            && let Some(reply) = reader.reply_before(at)
+        {
             let reply = referenced.as_ref().filter(|_| at == fresh_from).unwrap_or(reply);
             batch.add_said(&reply.text);
         }
-        if is_branch && !is_first && at < new_from {
-            batch.push_inherited(call.event_id(at), kind);
-        } else {
-            // An earlier turn cannot change, so a briefing that comes late goes to the latest one.
-            let is_late_briefing = is_first && at == task_at && at < fresh_from && matches!(turn, Turn::Prompt(..));
-            report(&mut batch, call.event_id(at), kind, if is_late_briefing { last } else { at });
+        for (kind, suffix) in events.into_iter().zip(["", "-page"]) {
+            let id = call.event_id(at) + suffix;
+            if is_branch && !is_first && at < new_from {
+                batch.push_inherited(id, kind);
+            } else {
+                // An earlier turn cannot change, so a briefing that comes late goes to the latest one.
+                let is_late = is_first && at == task_at && at < fresh_from && matches!(kind, Kind::Prompt { .. });
+                report(&mut batch, id, kind, if is_late { last } else { at });
+            }
         }
     }
     if let Some(failure) = &call.dropped {
-        report(&mut batch, format!("{}-dropped", call.event_id(last)), event_of_result(failure, None), last);
+        report(&mut batch, format!("{}-dropped", call.event_id(last)), event_of_result(failure), last);
     }
     // Examples are for the step that the model is about to take.
     for (event, reply) in batch.events.iter_mut().rev().skip(1) {
@@ -118,29 +131,79 @@ pub(super) fn send(
         && let Some((event, _)) = batch.events.first_mut()
     {
         // A task is a caller's data, wherever it stands.
-        let instructions = system_task.map_or_else(|| call.request.system_text(), |found| found.instructions);
+        let instructions = reader.system_task.map_or_else(|| call.request.system_text(), |it| it.instructions.clone());
         event.operator = OperatorText::new(&instructions, call.request.tools.definitions());
     }
     tracker.recorder.deliver(batch);
-    awaited
+    (awaited, reader.browser)
 }
 
-fn event_of_turn(turn: &Turn, referenced: Option<&Reply>) -> Option<Kind> {
-    match turn {
-        Turn::Prompt(text, _) => {
-            let text = steps::user_text(text);
-            (!text.is_empty()).then_some(Kind::Prompt { text })
+/// Reads a call's turns as events, in their order.
+#[derive(Clone)]
+struct TurnReader<'a> {
+    call: &'a Call<'a>,
+    browser: Browser,
+    referenced: Option<&'a Reply>,
+    task_at: usize,
+    system_task: Option<&'a SystemTask>,
+}
+
+impl TurnReader<'_> {
+    fn reply_before(&self, at: usize) -> Option<&Reply> {
+        match self.call.turn(at.checked_sub(1)?)? {
+            Turn::Reply(reply) => Some(reply),
+            Turn::Prompt(..) | Turn::Result(..) => None,
         }
-        Turn::Result(result, _) => Some(event_of_result(result, referenced)),
-        Turn::Reply(_) => None,
+    }
+
+    /// One event, or none. A prompt that shows a page has a second one for the page.
+    fn events(&mut self, at: usize) -> Vec<Kind> {
+        match (self.call.turn(at), self.system_task) {
+            (Some(Turn::Prompt(prompt, _)), Some(SystemTask { task, .. })) if at == self.task_at => {
+                vec![Kind::Prompt { text: format!("{task}\n\n{prompt}").trim().to_owned() }]
+            }
+            (Some(Turn::Prompt(prompt, _)), _) => self.of_prompt(at, prompt),
+            (Some(Turn::Result(result, _)), _) => vec![self.of_result(result)],
+            _ => Vec::new(),
+        }
+    }
+
+    fn of_prompt(&mut self, at: usize, prompt: &str) -> Vec<Kind> {
+        let parts = match &self.call.prompt {
+            Some(only) if at == 0 => only.parts.clone(),
+            _ => Parts::of(prompt),
+        };
+        if parts.page.is_some()
+            && at > self.task_at
+            && let Some(form) = self.reply_before(at).map(ReplyForm::of).filter(|form| !form.action.is_empty())
+        {
+            return vec![self.browser.step(&call_action(&form.action), parts)];
+        }
+        let mut events = Vec::new();
+        let text = parts.task();
+        if !text.is_empty() {
+            events.push(Kind::Prompt { text });
+        }
+        if parts.page.is_some() {
+            events.push(self.browser.step("", Parts { rest: String::new(), ..parts }));
+        }
+        events
+    }
+
+    fn of_result(&mut self, result: &ToolResult) -> Kind {
+        let call = self.referenced.and_then(|reply| reply.calls.iter().find(|(id, _)| *id == result.call_id));
+        let action = match call {
+            Some((_, action)) if result.action.is_empty() => action,
+            _ => &result.action,
+        };
+        let parts = match &self.call.prompt {
+            Some(next) if !self.call.is_retry => Parts { page: next.parts.page.clone(), rest: result.observation() },
+            _ => Parts::of(&result.observation()),
+        };
+        self.browser.step(&call_action(action), parts)
     }
 }
 
-pub(super) fn event_of_result(result: &ToolResult, referenced: Option<&Reply>) -> Kind {
-    let call = referenced.and_then(|reply| reply.calls.iter().find(|(id, _)| *id == result.call_id));
-    let action = match call {
-        Some((_, action)) if result.action.is_empty() => action,
-        _ => &result.action,
-    };
-    Kind::Tool { action: call_action(action), observation: result.observation() }
+pub(super) fn event_of_result(result: &ToolResult) -> Kind {
+    Kind::Tool { action: call_action(&result.action), observation: result.observation() }
 }

@@ -10,8 +10,9 @@ use std::{
 use super::{
     call::{Call, Earlier},
     conversation::Conversation,
-    history::{Additions, History, Relation},
+    history::{Additions, History, Relation, RequestState},
     labels::Labels,
+    rebuilt::{Step, with_action},
 };
 use crate::{conversations::receipts::FoundReceipt, formats::turns::Turn};
 
@@ -105,20 +106,59 @@ impl Table {
         })
     }
 
+    /// The conversations that a rebuilt prompt with these labels can continue, each with its id and its latest step.
+    fn latest_steps<'a>(&'a self, labels: &'a Labels) -> impl Iterator<Item = (u64, &'a Conversation, &'a Step)> {
+        let is_waiting =
+            |it: &Conversation| !it.has_outcome && (labels.run.is_some() || it.touched.elapsed() < MAX_STEP_TIME);
+        let steps = self.continued_by(labels).filter_map(|(id, it)| Some((id, it, it.step.as_ref()?)));
+        steps.filter(move |(_, it, _)| is_waiting(it)).take(MAX_COMPARED_STEPS)
+    }
+
     /// Joins a call without history to the conversation whose next step it is, if there is one.
     pub fn find_rebuilt(&self, call: &mut Call<'_>) {
-        let Some(prompt) = &call.prompt else { return };
-        let is_named = call.labels.run.is_some();
-        let is_waiting = |it: &Conversation| {
-            it.step.is_some() && !it.has_outcome && (is_named || it.touched.elapsed() < MAX_STEP_TIME)
-        };
-        let steps = self.continued_by(call.labels).filter(|(_, it)| is_waiting(it)).take(MAX_COMPARED_STEPS);
-        let likeness = |it: &Conversation| it.step.as_ref()?.likeness(prompt, is_named);
-        let Some((_, id)) = steps.filter_map(|(id, it)| Some((likeness(it)?, id))).max() else { return };
+        let Some(prompt) = call.prompt.clone() else { return self.find_retried(call) };
+        let ranked = self.latest_steps(call.labels).filter_map(|(id, it, step)| {
+            let likeness = step.likeness(&prompt, call.labels.run.is_some())?;
+            // Parallel attempts at one task may have taken the same steps so far.
+            let is_free = it.history.state != RequestState::InFlight;
+            Some((likeness, is_free, id))
+        });
+        let Some((.., id)) = ranked.max() else { return };
         let Conversation { step: Some(step), history, .. } = &self.open[&id] else { return };
         if let Some(marks) = history.marks.get(..step.turns) {
-            call.continue_step(id, marks.to_vec(), step);
+            call.continue_step(id, marks.to_vec(), step.reply.clone(), &step.result(&prompt));
         }
+    }
+
+    /// Joins a call that repeats a step's prompt and reply, and then complains about that reply.
+    fn find_retried(&self, call: &mut Call<'_>) {
+        if call.first > 0 || call.dropped.is_some() || call.outline.replies.is_empty() {
+            return;
+        }
+        let is_retried =
+            |step: &Step| step.prompt.mark == call.outline.marks[0] && (step.is_later || step.action().is_empty());
+        let found = self.latest_steps(call.labels).find(|(.., step)| is_retried(step));
+        let Some((id, conversation, step)) = found.filter(|_| !call.ends_with_page()) else { return };
+        call.prompt = Some(step.prompt.clone());
+        call.is_retry = true;
+        // After a first step, the request has the conversation's whole history, and is placed like any other.
+        if step.is_later
+            && let Some(marks) = conversation.history.marks.get(..step.turns)
+        {
+            let complaint = call.last_text().unwrap_or_default().to_owned();
+            call.continue_step(id, marks.to_vec(), with_action(step.reply.clone(), String::new()), &complaint);
+        }
+    }
+
+    /// Whether a browser agent's program makes the call beside the agent's steps, such as to judge its run.
+    pub fn is_side_call(&self, call: &Call<'_>) -> bool {
+        let Some(prompt) = &call.prompt else { return false };
+        let Labels { run, outcome, is_task, .. } = call.labels;
+        if call.conversation.is_some() || call.offers_tools || outcome.is_some() || is_task.is_some() {
+            return false;
+        }
+        self.latest_steps(call.labels)
+            .any(|(_, it, step)| !it.is_closed && step.is_accompanied_by(prompt, run.is_some()))
     }
 
     /// Joins a call to the conversation whose latest action it has left out, if it ends with that action's error.

@@ -4,7 +4,8 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 
-use super::{history::Mark, receipts::Receipts, recorder::Recorder, table::Table, task::Templates};
+use super::{history::Mark, receipts::Receipts, recorder::Recorder, table::Table};
+use crate::prompts::SystemMessages;
 
 /// The least wait for a receipt without which the provider may refuse the request, or an outcome would be lost.
 pub(super) const RECEIPT_WAIT: Duration = Duration::from_secs(5);
@@ -15,7 +16,7 @@ pub(super) struct Tracker {
     pub table: Mutex<Table>,
     /// The system prompts of agents that write their actions. Their first call looks like any other.
     pub agent_prompts: Mutex<HashSet<Mark>>,
-    pub templates: Mutex<Templates>,
+    pub system_messages: SystemMessages,
 }
 
 impl Tracker {
@@ -25,7 +26,7 @@ impl Tracker {
             receipts,
             table: Mutex::default(),
             agent_prompts: Mutex::default(),
-            templates: Mutex::default(),
+            system_messages: SystemMessages::default(),
         }
     }
 }

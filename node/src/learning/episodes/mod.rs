@@ -143,16 +143,6 @@ impl Episodes {
         &self.0.selection.lesson_use
     }
 
-    /// Counts the sentences of a user's prompt, so that those of a template stop fetching lessons.
-    pub fn note_prompt(&self, prompt: &str) {
-        self.0.selection.boilerplate.note(prompt, self.0.ingest.now_ms());
-    }
-
-    /// The tag that tells other sites which sentences of `task` belong to a template.
-    pub fn template_tag(&self, task: &str) -> Option<String> {
-        self.0.selection.boilerplate.tag(task)
-    }
-
     pub fn history(&self) -> &ErrorHistory {
         &self.0.history
     }
@@ -327,7 +317,8 @@ impl Episodes {
 
     /// Writes the counts of errors, requests and uses.
     pub fn save(&self) -> Answer<()> {
-        self.0.selection.save()?;
+        self.0.selection.lesson_use.save()?;
+        self.0.ingest.library().templates.save()?;
         Ok(self.0.history.save()?)
     }
 

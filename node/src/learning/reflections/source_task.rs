@@ -10,6 +10,7 @@ use crate::{
         induction::reflection::{Digest, Inquiry, MASK, Note, Source, TaskWording},
     },
     privacy::sanitize::{Strictness, placeholder},
+    recall::kind_of_work::agent_tags,
 };
 
 /// A longer text would dilute its embedding.
@@ -46,7 +47,11 @@ impl Reflections {
         // The bank's policy may have changed while the model was answering.
         let task = match self.task_wording(&digest.source) {
             TaskWording::Omitted => String::new(),
-            TaskWording::Verbatim => digest.transcript.request(MAX_REQUEST_BYTES),
+            TaskWording::Verbatim => {
+                let agents = agent_tags(&digest.source.work, &digest.source.projects);
+                let templates = &self.ingest.library().templates;
+                digest.transcript.request(MAX_REQUEST_BYTES, |prompt| templates.task(&agents, prompt))
+            }
             TaskWording::General => note.task.replace(MASK, ""),
         };
         if task.is_empty() {

@@ -156,7 +156,7 @@ impl History {
         if let Some(key) = key {
             let (run, _) = archive::load(&self.banks.store, &key)?;
             // Only the archive has a finished run's task, and the outcome that a later correction gave it.
-            summary.task = brief(&redacted(&run.task));
+            summary.task = brief(&redacted(&self.finder.ingest.library().task_in(&run.task, &run.tags)));
             summary.outcome = Some(run.outcome.status.into());
             names.push(imported_conversation(&run, &digest_hex(&run.digest())));
             // The ledger has only recent runs.

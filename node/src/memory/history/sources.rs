@@ -155,7 +155,7 @@ impl History {
         let summary = RunSummary {
             name: redacted(&found.run.source),
             lease: 0,
-            task: brief(&redacted(&found.run.task)),
+            task: brief(&redacted(&self.finder.ingest.library().task_in(&found.run.task, &found.run.tags))),
             task_key: redacted(&found.run.task_key),
             bank: found.bank.id.to_string(),
             shared: !found.run.is_private(),

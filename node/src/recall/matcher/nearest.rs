@@ -1,8 +1,8 @@
 //! Selects the nearest few lessons for the task of a fleet's agent.
 //!
 //! A fleet's lessons are all alike, so the right one seldom stands out. The question is instead whether they come from
-//! the agent's [kind of work](crate::recall::kind_of_work). The re-ranker and this node's history play no part, so
-//! sites with equal records select the same lessons.
+//! the agent's [kind of work](crate::recall::kind_of_work). The re-ranker plays no part, so sites that have equal
+//! records and know the agent's template select the same lessons.
 
 use folklore_fixes::tags::{RECOVERY, Tags};
 use folklore_protocol::LessonKind;
@@ -16,7 +16,7 @@ use super::{Place, phrases::Fired, similar::STRICT_FACTOR};
 use crate::recall::{
     Candidate, Seen, Selector,
     audience::NEAREST_LESSONS,
-    boilerplate, compact,
+    compact,
     kind_of_work::Fit,
     tag_cache::CANDIDATES,
     triggers::{self, ONE_SUBJECT_TAG},
@@ -51,16 +51,13 @@ struct Nearest {
 impl Selector<'_> {
     /// Ranks the stored lessons, and those that holders have sent.
     fn nearest(&self, prompt: &str) -> Nearest {
-        let mut query = neighbor_query(prompt);
-        let mut neighbors = self.neighbors(&query);
-        let own: Vec<_> =
-            neighbors.iter().filter(|it| it.fit != Fit::Other).map(|it| it.candidate.lesson.fields()).collect();
-        let task = boilerplate::without_template(prompt, &own);
-        if task != prompt {
-            query = neighbor_query(&task);
-            neighbors = self.neighbors(&query);
-        }
-        Nearest { neighbors: self.shortlist(neighbors, &task), task, query }
+        let search = |task: String| {
+            let query = neighbor_query(&task);
+            Nearest { neighbors: self.shortlist(self.neighbors(&query), &task), task, query }
+        };
+        let template = self.library.templates.of(&self.eligibility.audience.agents(), prompt);
+        let found = search(template.strip(prompt));
+        if found.neighbors.is_empty() && template.may_hold_subject(prompt) { search(prompt.to_owned()) } else { found }
     }
 
     /// Selects the lessons for a task. Apart from the first and those with a phrase in it, they must fit `room`.

@@ -32,7 +32,7 @@ impl Selector<'_> {
             Activity::Prompt(_) if self.eligibility.audience.is_fleet => Vec::new(),
             // The matcher has stricter rules for errors.
             Activity::Prompt(prompt) if Analysis::of_prompt(prompt).is_some() => Vec::new(),
-            Activity::Prompt(prompt) => vec![self.state.boilerplate.strip(prompt)],
+            Activity::Prompt(prompt) => vec![self.library.templates.without_habits(prompt)],
             Activity::Command(command) => vec![command.clone()],
             Activity::Plan(items) => items.clone(),
         };

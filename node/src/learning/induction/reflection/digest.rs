@@ -1,6 +1,7 @@
 //! The digest of a conversation: who said what, shortened. It knows nothing of particular tools.
 
 use folklore_fixes::{ErrorSignature, failure};
+use folklore_formats::page;
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
@@ -283,9 +284,10 @@ impl Transcript {
     }
 
     /// What the user asked for before the first call, in about `limit` bytes. A first prompt may be just a greeting.
-    pub fn request(&self, limit: usize) -> String {
+    /// `task_in` takes the fixed text from a prompt.
+    pub fn request(&self, limit: usize, task_in: impl Fn(&str) -> String) -> String {
         let opening = self.texts().into_iter().take_while(|(voice, _)| *voice != Voice::Call);
-        let prompts = opening.filter(|(voice, _)| *voice == Voice::User).map(|(_, text)| text.trim());
+        let prompts = opening.filter(|(voice, _)| *voice == Voice::User).map(|(_, text)| task_in(text.trim()));
         shortened(&prompts.take(MAX_REQUEST_PROMPTS).collect::<Vec<_>>().join("\n"), limit)
     }
 
@@ -356,7 +358,7 @@ impl Transcript {
         let mut texts = vec![(Voice::User, self.task.as_str())];
         for step in &self.steps {
             texts.push((Voice::Assistant, &step.think));
-            if step.is_call() {
+            if step.is_call() || (step.action.is_empty() && page::is_described_in(&step.observation)) {
                 texts.push((Voice::Call, &step.action));
                 texts.push((Voice::Output, &step.observation));
             } else {

@@ -22,14 +22,13 @@ use crate::{
 const MAX_DRAFT_TAGS: usize = 8;
 
 impl Reflections {
-    /// Tags a fleet's lesson with its run's kind of work, the tools that it names, and its task's template.
+    /// Tags a fleet's lesson with its run's kind of work, and the tools that it names.
     pub(super) fn tag_for_fleet(&self, Digest { source, transcript }: &Digest, lesson: &mut LessonDraft) {
         if !source.serves_callers || !self.ingest.library().is_fleet_bank(&source.bank) {
             return;
         }
         let mut tags = source.work.clone();
         tags.extend(tool_tags(&lesson.content, &transcript.steps));
-        tags.extend(self.episodes.template_tag(&transcript.task));
         tags.truncate(MAX_DRAFT_TAGS.saturating_sub(lesson.tags.len()));
         lesson.tags.extend(tags);
     }

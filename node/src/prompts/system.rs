@@ -3,15 +3,15 @@
 //! Most system messages are the operator's standing instructions, which must not bring up lessons or be recorded. But
 //! some programs fill each task into theirs, and always send the same prompt.
 
-use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use folklore_formats::task::is_cue;
+use folklore_store::{example::Template, memo::Memo};
+use parking_lot::Mutex;
 
-use super::history::{Mark, hash};
-
-const MAX_TEMPLATES: usize = 4_096;
-/// A system message with more lines is not compared with others.
-const MAX_LINES: usize = 512;
+const MAX_PROGRAMS: usize = 1_024;
+/// A longer system message is not compared with others.
+const MAX_SYSTEM_BYTES: usize = 64 * 1024;
 /// A longer prompt is a task by itself.
 const MAX_PROMPT_BYTES: usize = 200;
 /// System messages that begin with this many equal letters are taken for one program's.
@@ -19,18 +19,23 @@ const OPENING_LETTERS: usize = 24;
 
 /// A system message, divided by lines.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct SystemTask {
+pub(crate) struct SystemTask {
     pub task: String,
     pub instructions: String,
 }
 
-/// For each short prompt of a program, the lines that all its system messages have had.
-#[derive(Default)]
-pub(super) struct Templates(HashMap<Mark, HashSet<Mark>>);
+/// For each short prompt of a program, the text that all its system messages have had. It is kept in memory only.
+pub(crate) struct SystemMessages(Memo<blake3::Hash, Arc<Mutex<Template>>>);
 
-impl Templates {
+impl Default for SystemMessages {
+    fn default() -> Self {
+        Self(Memo::new(MAX_PROGRAMS))
+    }
+}
+
+impl SystemMessages {
     /// Notes a conversation's first call. `None` if all of its task is in `prompt`.
-    pub fn task_in(&mut self, caller: &str, system: &str, prompt: &str) -> Option<SystemTask> {
+    pub fn task_in(&self, caller: &str, system: &str, prompt: &str) -> Option<SystemTask> {
         if system.trim().is_empty() || prompt.len() > MAX_PROMPT_BYTES {
             return None;
         }
@@ -38,25 +43,18 @@ impl Templates {
         self.varying_lines(caller, system, prompt).or_else(whole)
     }
 
-    fn varying_lines(&mut self, caller: &str, system: &str, prompt: &str) -> Option<SystemTask> {
-        if system.lines().count() > MAX_LINES {
+    fn varying_lines(&self, caller: &str, system: &str, prompt: &str) -> Option<SystemTask> {
+        if system.len() > MAX_SYSTEM_BYTES {
             return None;
         }
-        if self.0.len() >= MAX_TEMPLATES {
-            self.0.clear();
-        }
-        let mark = |line: &str| hash("line", [line]);
-        let lines: HashSet<Mark> = system.lines().map(mark).collect();
-        let opening: String = system
-            .lines()
-            .find(|line| !line.trim().is_empty())?
-            .chars()
-            .filter(|it| it.is_alphabetic())
-            .take(OPENING_LETTERS)
-            .collect();
-        let common = self.0.entry(hash("template", [caller, prompt, &opening])).or_insert_with(|| lines.clone());
-        common.retain(|line| lines.contains(line));
-        let (instructions, task): (Vec<_>, Vec<_>) = system.lines().partition(|line| common.contains(&mark(line)));
+        let first_line = system.trim_start().lines().next()?;
+        let opening: String = first_line.chars().filter(|it| it.is_alphabetic()).take(OPENING_LETTERS).collect();
+        let program = blake3::hash([caller, prompt, &opening].join("\0").as_bytes());
+        let fixed = self.0.get_or_compute(program, || Arc::new(Mutex::new(Template::whole(system))));
+        let mut fixed = fixed.lock();
+        fixed.keep_shared(system);
+        // A value keeps the label on its line, by which redaction knows it.
+        let (instructions, task): (Vec<_>, Vec<_>) = system.lines().partition(|line| fixed.varying(line).is_empty());
         (!task.is_empty()).then(|| SystemTask { task: task.join("\n"), instructions: instructions.join("\n") })
     }
 }
@@ -67,7 +65,7 @@ mod tests {
 
     #[test]
     fn the_task_is_in_the_system_message_if_the_prompt_cannot_hold_it() {
-        let mut templates = Templates::default();
+        let messages = SystemMessages::default();
         for (system, prompt, expected) in [
             ("Be brief.\nA late parcel", "Go.", Some("Be brief.\nA late parcel")),
             ("Be brief.\nA lost card", "Go.", Some("A lost card")),
@@ -78,7 +76,7 @@ mod tests {
             ("You plan.", "Refund order 1.", None),
             ("You check.", "Refund order 1.", None),
         ] {
-            let task = templates.task_in("caller", system, prompt).map(|found| found.task);
+            let task = messages.task_in("caller", system, prompt).map(|found| found.task);
             assert_eq!(task.as_deref(), expected, "{system}: {prompt}");
         }
     }

@@ -1,0 +1,40 @@
+//! Writes a browser agent's steps: each action with its element's name, and what changed on the page as its result.
+
+use std::sync::Arc;
+
+use super::call::Call;
+use crate::{
+    conversations::Kind,
+    formats::{page::Page, turns::Turn},
+    prompts::Parts,
+};
+
+/// The earlier turns that are searched for a page, when a gateway takes over a conversation.
+const MAX_SEARCHED_TURNS: usize = 8;
+
+/// The latest page that a conversation has shown.
+#[derive(Clone, Default)]
+pub(super) struct Browser(Option<Arc<Page>>);
+
+impl Browser {
+    /// The state before the turn at `end`.
+    pub fn before(call: &Call<'_>, end: usize) -> Self {
+        Self((0..end).rev().take(MAX_SEARCHED_TURNS).find_map(|at| match call.turn(at)? {
+            Turn::Result(result, _) => Some(Page::find(&result.output)?.0.into()),
+            Turn::Prompt(..) | Turn::Reply(_) => None,
+        }))
+    }
+
+    /// The step in which `action` led to `result`. The action is empty for a run's first page.
+    pub fn step(&mut self, action: &str, result: Parts) -> Kind {
+        let action = self.0.as_ref().map_or_else(|| action.to_owned(), |page| page.named(action));
+        let Some(page) = result.page else { return Kind::Tool { action, observation: result.rest } };
+        let change = page.change_from(self.0.as_deref());
+        self.0 = Some(page);
+        Kind::Tool { action, observation: format!("{}\n{change}", result.rest).trim_start().to_owned() }
+    }
+
+    pub fn size_bytes(&self) -> usize {
+        self.0.as_ref().map_or(0, |page| page.size_bytes())
+    }
+}
