@@ -52,18 +52,24 @@ def open_gateway(node: Node, model: Chat, options: Sequence[str] = ("--bank", BA
 @contextmanager
 def gateway_client(node: Node, model: Chat, options: list[str], timeout_s: float | None) -> Iterator[httpx.Client]:
     """Runs `folklore gateway` with `options` in front of `model`."""
-    with serve(model) as url:
-        command = [*node.command, "gateway", "--upstream", url, "--listen", "127.0.0.1:0", *options]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
-            try:
-                assert process.stdout
-                if not (line := process.stdout.readline()):
-                    raise SiteError(f"folklore gateway exited with {process.wait()}")
-                address = json.loads(line)["url"].removesuffix("/v1")
-                with httpx.Client(base_url=address, timeout=timeout_s, trust_env=False) as client:
-                    yield client
-            finally:
-                process.terminate()
+    with serve(model) as url, gateway_to(node, url, options, timeout_s) as client:
+        yield client
+
+
+@contextmanager
+def gateway_to(node: Node, url: str, options: list[str], timeout_s: float | None) -> Iterator[httpx.Client]:
+    """Runs `folklore gateway` with `options` in front of the model server at `url`."""
+    command = [*node.command, "gateway", "--upstream", url, "--listen", "127.0.0.1:0", *options]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            assert process.stdout
+            if not (line := process.stdout.readline()):
+                raise SiteError(f"folklore gateway exited with {process.wait()}")
+            address = json.loads(line)["url"].removesuffix("/v1")
+            with httpx.Client(base_url=address, timeout=timeout_s, trust_env=False) as client:
+                yield client
+        finally:
+            process.terminate()
 
 
 def post(client: httpx.Client, path: str, body: Json, headers: dict[str, str]) -> httpx.Response:

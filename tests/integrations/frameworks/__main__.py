@@ -53,13 +53,13 @@ def is_javascript(row: str) -> bool:
     return row.startswith("vercel")
 
 
-def install_python(venv: Path) -> None:
+def install_python(venv: Path, *requirements: str | Path) -> None:
     uv = shutil.which("uv")
     if not venv.exists():
         subprocess.run([sys.executable, "-m", "venv", venv], check=True)
     python = venv / "bin/python"
     installer = [uv, "pip", "install", "--python", str(python)] if uv else [str(python), "-m", "pip", "install"]
-    subprocess.run([*installer, "--quiet", "-r", HERE / "requirements.txt"], check=True)
+    subprocess.run([*installer, "--quiet", *requirements], check=True)
 
 
 def install_javascript(folder: Path) -> None:
@@ -110,7 +110,7 @@ def main() -> int:
     if args.isolated_in:
         return 0 if run_row(args, rows[0]) else 1
     if not all(map(is_javascript, rows)):
-        install_python(args.folder / "python")
+        install_python(args.folder / "python", "-r", HERE / "requirements.txt")
     if any(map(is_javascript, rows)):
         install_javascript(args.folder / "javascript")
     with ThreadPoolExecutor(args.jobs) as pool:

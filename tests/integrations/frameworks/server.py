@@ -1,4 +1,7 @@
-"""A loopback model server for Chat Completions, Responses and Gemini's own API, whole or streamed."""
+"""A loopback model server for Chat Completions, Responses and Gemini's own API, whole or streamed.
+
+Anthropic's Messages are only sent whole.
+"""
 
 import json
 import threading
@@ -69,6 +72,21 @@ def response_events(reply: Reply) -> Iterator[Json]:
     yield {"type": "response.completed", "response": whole}
 
 
+def anthropic_message(reply: Reply) -> Json:
+    block: Json = {"type": "text", "text": reply.text}
+    if reply.call:
+        block = {"type": "tool_use", "id": new_id("toolu"), "name": reply.call[0], "input": reply.call[1]}
+    return {
+        "id": new_id("msg"),
+        "type": "message",
+        "role": "assistant",
+        "model": "mock",
+        "content": [block],
+        "stop_reason": "tool_use" if reply.call else "end_turn",
+        "usage": {"input_tokens": USUAL_TOKENS, "output_tokens": 5},
+    }
+
+
 def encode(path: str, request: Json, reply: Reply) -> Json | list[Json]:
     """The response's body, or its events."""
     calls: list[Any] = [reply.call] if reply.call else []
@@ -76,6 +94,8 @@ def encode(path: str, request: Json, reply: Reply) -> Json | list[Json]:
         return list(chat(reply.text, calls, USUAL_TOKENS)) if request.get("stream") else chat_completion(reply)
     if path.endswith("/responses"):
         return list(response_events(reply)) if request.get("stream") else response(reply)
+    if path.endswith("/messages"):
+        return anthropic_message(reply)
     events = list(gemini(reply.text, calls, USUAL_TOKENS))
     return events if path.endswith(":streamGenerateContent") else events[0]
 

@@ -1,0 +1,1 @@
+"""Real browser agents behind the gateways of two sites."""
