@@ -77,4 +77,15 @@ CASES = {
         answer_pattern=r"\$(\d+)",
         general_task="Find the amount of an invoice.",
     ),
+    # A strong model finds its way around the other pitfalls, but no page says what these columns mean.
+    "returns": Case(
+        page="Returns",
+        first=Goal("How much was refunded for the return RMA-4111? Give one number.", "RMA-4111", "160"),
+        second=Goal("State only the sum that we paid back on return RMA-4054.", "RMA-4054", "217"),
+        correction="What was paid is under Ledger; Refund is only the claim. Search for a return without the prefix.",
+        remedy_words="without the prefix",
+        remedy=search("4054"),
+        answer_pattern=r"(\d+) USD",
+        general_task="Find how much was refunded for a return.",
+    ),
 }

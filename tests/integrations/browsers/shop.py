@@ -1,9 +1,10 @@
-"""A shop's back office on loopback. Each of its three tables has a search that misses existing rows."""
+"""A shop's back office on loopback. Each of its tables has a search that misses existing rows."""
 
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from html import escape
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
@@ -36,6 +37,7 @@ LOCAL_PRODUCTS: list[Row] = [
 ]
 REMOTE_PRODUCTS: list[Row] = [("Copper kettle", "64 units"), ("Walnut stool", "27 units")]
 INVOICES: list[Row] = [(f"INV-{7400 - n}", CUSTOMERS[n % 7], f"${100 + 3 * n}") for n in range(200)]
+RETURNS: list[Row] = [(f"RMA-{4200 - n}", CUSTOMERS[n % 7], f"${90 + 2 * n}", f"{71 + n} USD") for n in range(200)]
 
 
 def containing(rows: list[Row], query: Query) -> list[Row]:
@@ -51,8 +53,8 @@ def find_products(query: Query) -> list[Row]:
     return containing(LOCAL_PRODUCTS + REMOTE_PRODUCTS if is_everywhere else LOCAL_PRODUCTS, query)
 
 
-def find_invoices(query: Query) -> list[Row]:
-    return [row for row in INVOICES if query.get("q", "") in row[0].removeprefix("INV-")]
+def find_by_digits(rows: list[Row], query: Query) -> list[Row]:
+    return [row for row in rows if query.get("q", "") in row[0].partition("-")[2]]
 
 
 @dataclass(frozen=True)
@@ -67,7 +69,8 @@ class Table:
 TABLES = {
     "Orders": Table(("Number", "Customer", "Date", "Total"), find_orders, "Filters", ("Last 30 days", "All dates")),
     "Products": Table(("Name", "Stock"), find_products, "View options", ("Main depot", "Every depot")),
-    "Invoices": Table(("Number", "Customer", "Amount"), find_invoices),
+    "Invoices": Table(("Number", "Customer", "Amount"), partial(find_by_digits, INVOICES)),
+    "Returns": Table(("Number", "Customer", "Refund", "Ledger"), partial(find_by_digits, RETURNS)),
 }
 
 
