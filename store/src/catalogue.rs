@@ -530,6 +530,11 @@ impl Catalogue {
         example_search::nearest(&self.index, query, remote)
     }
 
+    /// The current examples whose rivals have evidence that is as good, each with those rivals.
+    pub fn contested_examples(&self, bank: &BankId) -> Vec<(LessonId, Vec<LessonId>)> {
+        example_search::contested(&self.index, bank)
+    }
+
     /// The stored answers to a situation, in any state.
     pub fn example_versions(&self, bank: &BankId, key: SituationKey) -> Vec<(StoredExample, Assessment)> {
         example_search::versions(&self.index, bank, key)

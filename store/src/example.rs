@@ -6,12 +6,14 @@
 //! | `task` | the prompt without its [template](Template), which is what the indexes read |
 //! | `applies_when` | the actions before the answer, one on each line |
 //! | `domain` | the [group](Situation::group) |
-//! | `tags` | [`MARKER_TAG`], the situation's [key](Situation::key) and the project |
+//! | `tags` | [`MARKER_TAG`], the situation's [key](Situation::key) and [hashes](Hidden), the project and the [agent] |
 //!
-//! An author's latest `Taught` claim says whether its runs still support the example, and in which *round*. Rounds are
-//! a logical clock: of a situation's supported examples, that of the highest round is current. A regrade signs no
-//! withdrawal, because the owner's would end the example for every other site, and for good.
+//! An author's latest `Taught` claim has the totals of its [grades](Grades), which decide among a situation's answers. A
+//! regrade signs no withdrawal, because the owner's would end the example for every other site, and for good.
 
+pub mod agent;
+mod grades;
+mod hidden;
 mod ranking;
 mod situation;
 mod template;
@@ -24,9 +26,11 @@ use folklore_protocol::{
     lesson::{MAX_CONTENT_BYTES, MAX_TASK_BYTES},
 };
 
-pub(crate) use self::ranking::Ranking;
+pub(crate) use self::{grades::Authority, ranking::Ranking};
 pub use self::{
-    situation::{Situation, SituationKey, called_tool},
+    grades::{Grades, Precedence},
+    hidden::Hidden,
+    situation::{Situation, SituationKey, called_tool, is_sentence, without_thinking},
     template::{Sample, Template},
 };
 use crate::run::{elide, one_line, shorten};
@@ -76,7 +80,10 @@ impl Example {
         let (prompt, answer) = lesson.content.split_once(SEPARATOR)?;
         Some(Self {
             key: SituationKey::in_tags(&lesson.tags)?,
-            situation: Situation::after(lesson.applies_when.lines(), prompt),
+            situation: Situation {
+                hidden: Hidden::in_tags(&lesson.tags),
+                ..Situation::after(lesson.applies_when.lines(), prompt)
+            },
             answer: answer.to_owned(),
             project: lesson.tags.projects().next().cloned(),
         })
@@ -89,11 +96,12 @@ impl Example {
 
     /// The lesson that stores it. `sample` has other prompts of its project.
     pub fn to_lesson(&self, sample: &Sample, more_tags: &[String]) -> Result<Lesson, LessonError> {
-        let Situation { prompt, actions } = &self.situation;
+        let Situation { prompt, actions, hidden } = &self.situation;
         let varying = sample.template_of(prompt).strip(prompt);
         let room = MAX_CONTENT_BYTES.saturating_sub(SEPARATOR.len() + self.answer.len());
         let whole = elide(&prompt.replace(SEPARATOR.trim(), "(answer)"), room);
         let mut tags = vec![MARKER_TAG.to_owned(), self.key.tag()];
+        tags.extend(hidden.tag());
         tags.extend(self.project.iter().chain(more_tags).cloned());
         let brief = |text: &str, bytes| shorten(&one_line(text), bytes);
         let title_answer = brief(self.answer_text(), TITLE_ANSWER_BYTES);

@@ -167,7 +167,10 @@ mod tests {
         ]);
         let steps: Vec<_> = run.steps.iter().map(|step| [&step.action, &step.observation]).collect();
         let expected = [
-            [r#"input {"element":"textbox 'Title'"}"#, "<returncode>1</returncode>\nhidden\nThe page did not change."],
+            [
+                r#"input {"element":"textbox 'Title'"}"#,
+                "<returncode>1</returncode>\nhidden\nThe page's elements are as before.",
+            ],
             [r#"click {"element":"link 'Go'"}"#, "New on the page:\n0 records"],
             ["respond: None.", ""],
         ];

@@ -6,8 +6,12 @@ mod agent;
 mod report;
 mod row;
 mod spreadsheet;
+mod words;
 
 pub(super) use row::{Label, is_verdict_column, verdict_in};
+#[doc(hidden)]
+pub use words::verdict_words;
+pub(super) use words::{Clarity, read_verdict};
 
 use super::{
     MAX_WALK_DEPTH, MAX_WALK_FILES, input,

@@ -110,7 +110,7 @@ impl Page {
         }
         // The text of a message that has gone would read as if it were still there.
         match earlier.lines_not_in(self).len() {
-            0 => "The page did not change.".to_owned(),
+            0 => "The page's elements are as before.".to_owned(),
             count => format!("Nothing is new on the page, and {count} of its lines are gone."),
         }
     }

@@ -4,15 +4,20 @@
 //! importer tries it only on a file that they all refuse. A table is read whole, because a later row may overrule an
 //! earlier one.
 
+mod chats;
 mod columns;
 mod delimited;
 mod error;
+mod exported;
 mod objects;
 mod rows;
 mod text;
+mod verdicts;
 
 use std::{io::Read, path::Path};
 
+#[doc(hidden)]
+pub use self::exported::{EXPORT_HEADER, export_row};
 pub use self::rows::{BadRow, SolvedTask, Table};
 use self::{error::Problem, text::Text};
 use crate::{
@@ -30,6 +35,8 @@ pub const SHAPE: &str = "CSV or JSON lines with the columns input and answer, an
 const MAX_BYTES: u64 = 256 * 1024 * 1024;
 /// The columns must be named within this many bytes. A large file that is no table is then refused unread.
 const START_BYTES: u64 = 1024 * 1024;
+/// A longer row is skipped unparsed. This also bounds the number of its cells.
+const MAX_ROW_BYTES: usize = 1024 * 1024;
 const TABLE_EXTENSIONS: [&str; 5] = ["csv", "tsv", "xlsx", "xls", "ods"];
 
 /// Reads a file that the user has called a table.

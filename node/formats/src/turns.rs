@@ -31,6 +31,8 @@ pub struct Reply {
     pub item_id: Option<String>,
     /// Whether the client has sent only the id of an item that the server keeps, so that text or calls may be missing.
     pub has_references: bool,
+    /// The white space before `text`, which matters if the reply continues a text of the client's.
+    leading_space: String,
 }
 
 /// A message, or one of its parts.
@@ -125,14 +127,25 @@ impl Reply {
                 self.signature = Some(signature.to_owned());
             }
             match part.as_str().or(part["text"].as_str()) {
-                Some(text) => self.add_text(text.trim()),
+                Some(text) => self.add_text(text),
                 None => self.add_call(part),
             }
         }
         list(field(item, &["tool_calls", "function_call"])).iter().for_each(|call| self.add_call(call));
     }
 
+    /// Puts the start that the client has written for the model before the text, unless the server has repeated it.
+    pub fn continue_from(&mut self, prefill: &str) {
+        if self.calls.is_empty() && !self.text.starts_with(prefill.trim()) {
+            self.text = [prefill.trim_start(), &self.leading_space, &self.text].concat();
+        }
+    }
+
     fn add_text(&mut self, text: &str) {
+        if self.text.is_empty() {
+            self.leading_space += &text[..text.len() - text.trim_start().len()];
+        }
+        let text = text.trim();
         join(&mut self.text, text);
         if let Some((_, calls)) = inline::calls(text, true) {
             list(&calls).iter().for_each(|call| self.add_call(call));

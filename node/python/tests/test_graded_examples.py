@@ -1,72 +1,17 @@
 """Graded runs become examples at every site of a fleet, without a model."""
 
 import json
-import re
 import secrets
-from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import httpx
 import pytest
 
-from daemons import TIMEOUT, Daemon, wait_for
+from daemons import TIMEOUT, wait_for
+from example_sites import BANK, GLAZE, KILN, LIKE_KILN, NewDaemon, Site, agree, answers_in, join, start
 from folklore_memory import Memory, report_outcome
 from gateways import Json, Upstream, chat, gateway
-
-BANK = "fleet"
-EXAMPLES_ON = ("--customer-data", "no", "--examples", "on")
-KILN = "My kiln does not heat up."
-LIKE_KILN = "Why does the kiln not heat?"
-GLAZE = "Please send the invoice for the glaze."
-
-NewDaemon = Callable[[], Daemon]
-
-
-def answers_in(text: str) -> list[str]:
-    return re.findall(r"^\| (?:Answer|Tool call): (.*)$", text, re.MULTILINE)
-
-
-@dataclass
-class Site:
-    daemon: Daemon
-
-    def memory(self, project: str | None = None) -> Memory:
-        return Memory(home=self.daemon.home, bank=BANK, project=project, autostart=False)
-
-    def work(self, task: str, answer: str, *, expected: object = None, project: str | None = None) -> str:
-        """Record a run, which passes unless another answer was expected. Returns its name."""
-        with self.memory(project) as memory, memory.run(task, resume=False, recall=False) as run:
-            # Runs with equal steps would be stored as one.
-            run.step(f"respond: {answer}", think=run.name, recall=False)
-            run.end(expected is None, expected=expected)
-        return run.name
-
-    def answers(self, task: str, project: str | None = None) -> list[str]:
-        with self.memory(project) as memory:
-            return answers_in(memory.context(task).text)
-
-    def records(self) -> int:
-        return sum(bank["records"] for bank in self.daemon.cli("status")["banks"])
-
-
-def start(new_daemon: NewDaemon, *flags: str) -> Site:
-    daemon = new_daemon().start()
-    daemon.cli("bank", "create", BANK, *flags)
-    daemon.cli("bank", "policy", BANK, *EXAMPLES_ON)
-    return Site(daemon)
-
-
-def join(owner: Site, new_daemon: NewDaemon, *flags: str) -> Site:
-    daemon = new_daemon().start()
-    daemon.cli("bank", "join", owner.daemon.cli("bank", "invite", BANK)["ticket"], *flags)
-    daemon.cli("sync", "--wait")
-    return Site(daemon)
-
-
-def agree(sites: list[Site], task: str, answers: list[str]) -> None:
-    wait_for(lambda: all(site.answers(task) == answers for site in sites), f"{answers} at every site")
 
 
 @pytest.fixture
@@ -126,7 +71,9 @@ def test_an_example_lasts_while_any_run_supports_it(owner: Site, new_daemon: New
 def test_repeats_do_not_grow_the_bank(owner: Site) -> None:
     for number in range(5):
         owner.work(KILN, f"wording {number}")
-    owner.work(GLAZE, "ibis")
+    # A count is published when it doubles.
+    for _ in range(4):
+        owner.work(GLAZE, "ibis")
     before = owner.records()
     for number in range(5, 8):
         owner.work(KILN, f"wording {number}")
@@ -274,3 +221,15 @@ def test_a_dangerous_answer_waits_for_approval_but_a_label_does_not(owner: Site)
     assert owner.answers("Please delete my account.") == ["terminate_account"]
     assert owner.answers(KILN) == []
     assert owner.daemon.cli("list", "--examples", "--held")["total"] == 1
+
+
+def test_a_template_hides_neither_a_tables_examples_nor_the_task(owner: Site, upstream: Upstream, tmp_path: Path) -> None:
+    table = tmp_path / "history.csv"
+    table.write_text(f"input,answer\n{KILN},heron\n{GLAZE},ibis\n")
+    owner.daemon.cli("import", str(table), "--bank", BANK)
+    form = "Write each field on its own line, as on an invoice. Send no other text, and end with the last marker."
+    with gateway(owner.daemon, upstream.url, "--bank", BANK) as url:
+        for task in ["Where can I park?", "Are dogs allowed?", "When do you open?", LIKE_KILN]:
+            [added] = converse(url, upstream, [f"[[ question ]]\n{task}\n{form}"], ["vole"])
+    assert answers_in(added)[-1] == "heron"
+    assert LIKE_KILN in [run["task"] for run in owner.daemon.cli("runs", "--all")["runs"]]

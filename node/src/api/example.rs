@@ -14,11 +14,24 @@ pub(crate) enum NoExample {
     Removed,
     Quota,
     Refused,
+    Redacted,
+    Characters,
+    Unseen,
 }
 
 impl NoExample {
-    const ALL: [Self; 7] =
-        [Self::Off, Self::Empty, Self::LongAnswer, Self::Invalid, Self::Removed, Self::Quota, Self::Refused];
+    const ALL: [Self; 10] = [
+        Self::Off,
+        Self::Empty,
+        Self::LongAnswer,
+        Self::Invalid,
+        Self::Removed,
+        Self::Quota,
+        Self::Refused,
+        Self::Redacted,
+        Self::Characters,
+        Self::Unseen,
+    ];
 
     pub fn as_str(self) -> &'static str {
         match self {
@@ -35,6 +48,17 @@ impl NoExample {
                  lessons: the owner can raise it with 'folklore bank policy --author-quota N'"
             }
             Self::Refused => "the right answer made no example, because this node may not write to the bank",
+            Self::Redacted => {
+                "the right answer made no example, because redaction would change it: if it holds no secret, list \
+                 its values in the file redact.allow of each site's home"
+            }
+            Self::Characters => {
+                "the right answer made no example, because it has characters that a bank cannot store as they are, \
+                 such as the joiners U+200C and U+200D"
+            }
+            Self::Unseen => {
+                "the right answer made no example, because it depends on a picture, or on a place on one page"
+            }
         }
     }
 

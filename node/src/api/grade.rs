@@ -1,6 +1,6 @@
 //! A grade: what a grader or a reviewer says about a run. Every route reads it into this one type.
 
-use folklore_formats::outcomes::MAX_CORRECTION_BYTES;
+use folklore_formats::outcomes::{MAX_CORRECTION_BYTES, verdict_words};
 use folklore_protocol::Outcome;
 use folklore_store::run::elide;
 use schemars::JsonSchema;
@@ -10,12 +10,14 @@ use serde_json::{Map, Value};
 use super::{Answer, ApiError, EndRequest, EndResponse, InBank, checked_correction, schema, supersede::take_field};
 
 /// The words for each outcome, its own name first.
-pub(crate) const OUTCOME_WORDS: [(Outcome, &[&str]); 4] = [
-    (Outcome::Success, &["success", "true", "pass", "passed"]),
-    (Outcome::Failure, &["failure", "false", "fail", "failed"]),
-    (Outcome::Partial, &["partial"]),
-    (Outcome::Unknown, &["unknown"]),
-];
+pub(crate) fn outcome_words() -> [(Outcome, Vec<&'static str>); 4] {
+    [
+        (Outcome::Success, verdict_words(true).collect()),
+        (Outcome::Failure, verdict_words(false).collect()),
+        (Outcome::Partial, vec!["partial"]),
+        (Outcome::Unknown, vec!["unknown"]),
+    ]
+}
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -153,10 +155,10 @@ fn unknown() -> Outcome {
     Outcome::Unknown
 }
 
-/// Reads one of [`OUTCOME_WORDS`], in any letter case.
+/// Reads one of [`outcome_words`], in any letter case.
 pub(crate) fn parse_outcome(text: &str) -> Option<Outcome> {
     let text = text.to_ascii_lowercase();
-    OUTCOME_WORDS.iter().find(|(_, words)| words.contains(&text.as_str())).map(|(outcome, _)| *outcome)
+    outcome_words().iter().find(|(_, words)| words.contains(&text.as_str())).map(|(outcome, _)| *outcome)
 }
 
 /// Reads a word, a Boolean or null.
@@ -237,6 +239,7 @@ mod tests {
         for (fields, outcome) in [
             (json!({"outcome": "partial"}), Outcome::Partial),
             (json!({"outcome": "PASS"}), Outcome::Success),
+            (json!({"outcome": "correct"}), Outcome::Success),
             (json!({"outcome": true}), Outcome::Success),
             (json!({"outcome": false, "score": 9}), Outcome::Failure),
             (json!({"score": 0.7, "pass_mark": 0.7}), Outcome::Success),

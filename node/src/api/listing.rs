@@ -35,9 +35,12 @@ pub(crate) struct LessonQuery {
     pub state: Option<LessonState>,
     /// Only lessons that wait for approval, or only those that do not.
     pub held: Option<bool>,
-    /// List the current examples instead of the lessons.
+    /// List the current examples instead of the lessons. With `text` or `answer`, window 0 has them all.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub examples: bool,
+    /// Only the examples with exactly this answer. It needs `examples`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answer: Option<String>,
     /// The order of the lessons.
     pub sort: LessonOrder,
     /// Which 5,000 lessons of each bank to search: 0 for the latest to arrive, 1 for those before, and so on.
@@ -63,6 +66,7 @@ impl Default for LessonQuery {
             state: None,
             held: None,
             examples: false,
+            answer: None,
             sort: LessonOrder::Newest,
             window: 0,
             limit: DEFAULT_LIST_LIMIT,
@@ -74,8 +78,8 @@ impl Default for LessonQuery {
 impl LessonQuery {
     /// Whether it has an option that `list` lacks, other than `sort`.
     pub fn needs_scan(&self) -> bool {
-        let Self { project, author, since, until, text, state, held, window, .. } = self;
-        [project, author, text].iter().any(|it| it.is_some())
+        let Self { project, author, since, until, text, answer, state, held, window, .. } = self;
+        [project, author, text, answer].iter().any(|it| it.is_some())
             || since.or(*until).is_some()
             || state.is_some()
             || held.is_some()

@@ -97,7 +97,7 @@ pub(crate) struct ReviewItem {
     /// Id of the erased lesson whose text it may hold, because it is an earlier or later version of that one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub erased: Option<String>,
-    /// What a person can do about `erased`, `finding` or `private_words`, with commands in backticks.
+    /// What a person can do about `erased`, `finding`, `private_words` or an example, with commands in backticks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
     /// Present if the lesson is in no bank yet, because redaction would take these words and its model needs them.

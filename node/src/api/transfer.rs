@@ -23,6 +23,12 @@ pub(crate) struct ExportRequest {
     pub project_tag: Option<String>,
     /// Holds back the lessons that hooks would not inject.
     pub for_agents: bool,
+    /// Exports the current examples instead, and holds back those that a table cannot express.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub examples: bool,
+    /// Only the examples with exactly this answer. It needs `examples`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answer: Option<String>,
 }
 
 /// One line of the response of `export`.
@@ -33,6 +39,15 @@ pub(crate) enum ExportLine {
     Held {
         /// The id of a lesson that was left out.
         held: String,
+    },
+    /// Sent only if the request has `examples`.
+    Example {
+        /// The task.
+        input: String,
+        /// Its right answer.
+        answer: String,
+        /// The project's name. Empty for every project.
+        project: String,
     },
 }
 

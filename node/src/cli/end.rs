@@ -11,7 +11,7 @@ use super::{
     words::{count, in_bank, len, removed, replaced, with_lines},
 };
 use crate::api::{
-    Answer, Grade, GradeRequest, Graded, InBank, NO_AUTHOR, NoExample, OLDEST_LEFT_OUT, OUTCOME_WORDS, parse_outcome,
+    Answer, Grade, GradeRequest, Graded, InBank, NO_AUTHOR, NoExample, OLDEST_LEFT_OUT, outcome_words, parse_outcome,
 };
 
 #[derive(Debug, Args)]
@@ -45,7 +45,7 @@ pub(super) struct EndArgs {
 }
 
 fn outcomes() -> impl TypedValueParser<Value = Outcome> {
-    let values = OUTCOME_WORDS.map(|(outcome, words)| PossibleValue::new(outcome.as_str()).aliases(words));
+    let values = outcome_words().map(|(outcome, words)| PossibleValue::new(outcome.as_str()).aliases(words));
     PossibleValuesParser::new(values).try_map(|word| parse_outcome(&word).ok_or("not an outcome"))
 }
 

@@ -9,6 +9,7 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
+use folklore_formats::table::{EXPORT_HEADER, export_row};
 use folklore_protocol::{LessonKind, Outcome};
 use folklore_store::run::one_line;
 use serde::Serialize;
@@ -33,8 +34,8 @@ pub(super) struct ExportArgs {
     /// Only this bank, by name or id [default: all banks]
     #[arg(long)]
     bank: Option<String>,
-    /// What to write. All formats but jsonl leave out the lessons that hooks would not inject, and without --bank the
-    /// private ones
+    /// What to write. All formats but jsonl and examples leave out the lessons that hooks would not inject, and without
+    /// --bank the private ones
     #[arg(long, value_enum, default_value = "jsonl")]
     format: Format,
     /// The file to write [default: stdout], or the directory for skills [default: .agents/skills]
@@ -46,6 +47,9 @@ pub(super) struct ExportArgs {
     /// Leave out lessons of other projects than the one in this directory
     #[arg(long, value_name = "DIR")]
     project: Option<PathBuf>,
+    /// With --format examples, only those that have exactly this answer
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    answer: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, ValueEnum)]
@@ -58,6 +62,8 @@ enum Format {
     Skill,
     /// A ReasoningBank memory file
     ReasoningBank,
+    /// The examples as CSV, which 'folklore import' reads back after editing
+    Examples,
 }
 
 #[derive(Default, Serialize)]
@@ -91,14 +97,20 @@ impl Lessons {
 }
 
 pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
-    let ExportArgs { bank, format, out, kind, project } = args;
+    let ExportArgs { bank, format, out, kind, project, answer } = args;
+    let examples = format == Format::Examples;
+    if answer.is_some() && !examples {
+        return Err(ApiError::bad_request("--answer needs --format examples"));
+    }
+    let noun = if examples { "example" } else { "lesson" };
     let path = out.unwrap_or_else(|| if format == Format::Skill { ".agents/skills" } else { "-" }.into());
     if format == Format::Skill && is_stdio(&path) {
         return Err(ApiError::bad_request("skills are folders: name a directory with --out"));
     }
     let project = project.map(folklore_os::dirs::canonicalize).transpose().map_err(cannot("find the project"))?;
     let project_tag = project.map(|dir| Project::of(&dir).tag());
-    let request = ExportRequest { bank, kind, project_tag, for_agents: format != Format::Jsonl };
+    let request =
+        ExportRequest { bank, kind, project_tag, for_agents: format != Format::Jsonl && !examples, examples, answer };
     let lines = context.client()?.download("export", Some(json!(request))).await?;
     let note = incomplete::warn(request.bank.map_or(Taken::AllBanks, Taken::Named), "the export", context).await?;
     let mut lessons = Lessons { lines, report: Report { note, ..Report::default() } };
@@ -111,17 +123,18 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
     if report.held > 0 {
         let reason = match format {
             Format::Jsonl => "that redaction makes too long; 'folklore bundle write' includes all",
+            Format::Examples => "that a table cannot hold: later steps, calls, attachments or masked values",
             _ => {
                 "that must stay private or that hooks would not inject (untrusted, disputed or dangerous); see 'folklore review'"
             }
         };
-        context.out.note(&format!("left out {} {reason}", count(report.held, "lesson")));
+        context.out.note(&format!("left out {} {reason}", count(report.held, noun)));
     }
     if report.removed > 0 {
         context.out.note(&format!("removed {} of an earlier export", count(report.removed, "skill")));
     }
     if !is_stdio(&path) {
-        context.show_own(&report, |report| format!("exported {} to {target}", count(report.lessons, "lesson")))?;
+        context.show_own(&report, |report| format!("exported {} to {target}", count(report.lessons, noun)))?;
     }
     Ok(0)
 }
@@ -129,6 +142,7 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
 async fn write(lessons: &mut Lessons, format: Format, path: &Path) -> io::Result<()> {
     let render: fn(&LessonLine) -> io::Result<String> = match format {
         Format::Skill => return write_skills(lessons, path).await,
+        Format::Examples => return write_examples(lessons, path).await,
         Format::Jsonl => |lesson| Ok(serde_json::to_string(lesson)?),
         Format::Markdown => |lesson| Ok(markdown::lesson(lesson, "###")),
         Format::ReasoningBank => |lesson| Ok(reasoning_bank(lesson).to_string()),
@@ -139,15 +153,36 @@ async fn write(lessons: &mut Lessons, format: Format, path: &Path) -> io::Result
         Format::Markdown => markdown::around_lessons("")?,
         _ => Default::default(),
     };
-    let mut out = BufWriter::<Box<dyn Write>>::new(match &file {
-        Some(file) => Box::new(file.file().try_clone()?),
-        None => Box::new(io::stdout()),
-    });
+    let mut out = writer(file.as_ref())?;
     out.write_all(before.as_bytes())?;
     while let Some(lesson) = lessons.next().await? {
         writeln!(out, "{}", render(&lesson)?)?;
     }
     out.write_all(after.as_bytes())?;
+    out.flush()?;
+    file.map(folklore_os::Replacement::commit).transpose().map(drop)
+}
+
+/// Writes to `file`, or else to stdout.
+fn writer(file: Option<&folklore_os::Replacement>) -> io::Result<BufWriter<Box<dyn Write>>> {
+    Ok(BufWriter::<Box<dyn Write>>::new(match file {
+        Some(file) => Box::new(file.file().try_clone()?),
+        None => Box::new(io::stdout()),
+    }))
+}
+
+async fn write_examples(Lessons { lines, report }: &mut Lessons, path: &Path) -> io::Result<()> {
+    let file = (!is_stdio(path)).then(|| replacement(path)).transpose()?;
+    let mut out = writer(file.as_ref())?;
+    writeln!(out, "{EXPORT_HEADER}")?;
+    while let Some(line) = lines.next_line().await.map_err(io::Error::other)? {
+        if let ExportLine::Example { input, answer, project } = serde_json::from_slice(&line)? {
+            writeln!(out, "{}", export_row(&input, &answer, &project))?;
+            report.lessons += 1;
+        } else {
+            report.held += 1;
+        }
+    }
     out.flush()?;
     file.map(folklore_os::Replacement::commit).transpose().map(drop)
 }

@@ -53,6 +53,9 @@ pub(super) struct ListArgs {
     /// List the examples instead: graded tasks with their right answers
     #[arg(long, conflicts_with_all = ["kind", "domain"])]
     examples: bool,
+    /// List the examples that have exactly this answer
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, conflicts_with_all = ["kind", "domain"])]
+    answer: Option<String>,
     /// Name or id of the bank [default: all]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
@@ -127,6 +130,7 @@ pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {
         before,
         held,
         examples,
+        answer,
         bank,
         kind,
         domain,
@@ -145,7 +149,8 @@ pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {
         until: before,
         text: (!words.is_empty()).then(|| words.join(" ")),
         held: held.then_some(true),
-        examples,
+        examples: examples || answer.is_some(),
+        answer,
         window,
         limit,
         offset,

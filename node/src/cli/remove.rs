@@ -1,20 +1,31 @@
 //! `folklore remove`: take lessons away from agents, in the way that is open to this node.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 
 use super::{
     Context,
-    words::{author, short_id},
+    words::{author, count, short_id},
 };
-use crate::api::{Answer, RemovalEffect, RemoveLessonsRequest, RemovedLesson, RemovedLessons};
+use crate::{
+    api::{
+        Answer, ApiError, LessonPage, LessonQuery, MAX_LIST_LIMIT, RemovalEffect, RemoveLessonsRequest, RemovedLesson,
+        RemovedLessons,
+    },
+    interfaces::client::typed,
+};
 
 /// Your own lesson is withdrawn for everyone, as is any lesson in a bank that you own or curate. A teammate's lesson is
 /// otherwise erased from this machine only.
 #[derive(Debug, Args)]
 pub(super) struct RemoveArgs {
     /// Lesson ids, as 'folklore list' prints them
-    #[arg(value_name = "ID", required = true)]
+    #[arg(value_name = "ID", required_unless_present = "answer")]
     ids: Vec<String>,
+    /// Remove all examples that have exactly this answer, as 'folklore list --answer' shows them
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, conflicts_with = "ids")]
+    answer: Option<String>,
     /// Why, for the bank's members to read
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
@@ -27,9 +38,52 @@ pub(super) struct RemoveArgs {
 }
 
 pub(super) async fn run(args: RemoveArgs, context: &mut Context) -> Answer<u8> {
-    let RemoveArgs { ids, reason, keep_copies, bank } = args;
+    let RemoveArgs { ids, answer, reason, keep_copies, bank } = args;
     let request = RemoveLessonsRequest { ids, bank, reason, keep_copies, only_own: false };
-    context.post("lessons/remove", &request, shown).await
+    match answer {
+        Some(answer) => remove_examples(answer, RemoveLessonsRequest { keep_copies: true, ..request }, context).await,
+        None => context.post("lessons/remove", &request, shown).await,
+    }
+}
+
+/// Lists again after each page, because a removal may uncover another example with the same answer.
+async fn remove_examples(answer: String, mut request: RemoveLessonsRequest, context: &mut Context) -> Answer<u8> {
+    let client = context.client()?;
+    let mut query = LessonQuery {
+        bank: request.bank.clone(),
+        examples: true,
+        answer: Some(answer),
+        limit: MAX_LIST_LIMIT,
+        ..LessonQuery::default()
+    };
+    let mut all = RemovedLessons { removed: Vec::new(), left: Vec::new() };
+    let mut seen = BTreeSet::new();
+    loop {
+        let page: LessonPage = typed(&client.post("lessons", &query).await?)?;
+        request.ids = page.lessons.into_iter().map(|it| it.summary.id).filter(|id| seen.insert(id.clone())).collect();
+        if request.ids.is_empty() {
+            let Some(next) = page.next else { break };
+            query.offset = next;
+            continue;
+        }
+        let RemovedLessons { removed, left } = typed(&client.post("lessons/remove", &request).await?)?;
+        all.removed.extend(removed);
+        all.left.extend(left);
+    }
+    if all.removed.is_empty() {
+        return Err(ApiError::not_found("no example has exactly that answer: see 'folklore list --examples'"));
+    }
+    context.show_own(&all, summary)
+}
+
+fn summary(RemovedLessons { removed, left }: &RemovedLessons) -> String {
+    let mut lines = vec![format!("removed {}", count(removed.len() as u64, "example"))];
+    let local = removed.iter().filter(|it| it.effect == RemovalEffect::Forgotten).count();
+    if local > 0 {
+        lines.push(format!("{local} of them from this machine only: the bank's owner can remove them for all members"));
+    }
+    lines.extend(left.iter().map(|left| format!("but {left}")));
+    lines.join("\n")
 }
 
 fn shown(RemovedLessons { removed, left }: &RemovedLessons) -> String {

@@ -131,10 +131,13 @@ fn item(item: &ReviewItem) -> String {
             format!("{word} {id} ({reason})\n{}", indent(text, "  | "))
         }
         _ if item.erased.is_some() && !is_held => format!("leftover {id} ({reason})\n{}", indent(text, "  | ")),
+        _ if item.remedy.is_some() && !is_held => format!("example {id} ({reason})\n{}", indent(text, "  | ")),
         _ => quoted(item.approved, id, reason, text),
     };
     let mut text = format!("{head}\n  in {}", bank_label(&item.bank));
-    if let Some(remedy) = item.remedy.as_ref().filter(|_| item.erased.is_some()) {
+    if let Some(remedy) = &item.remedy
+        && (item.erased.is_some() || (item.finding.is_none() && !is_held))
+    {
         text += &format!("\n  {}", remedy.replace('`', "'"));
     } else if !actions.is_empty() {
         text += &format!("; run 'folklore {} ID'", actions.join("|"));

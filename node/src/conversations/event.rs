@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, time::Instant};
 use folklore_formats::task;
 use folklore_protocol::Outcome;
 use folklore_store::{
+    example::without_thinking,
     phrases::without_escapes,
     run::{MAX_LINE_BYTES, MAX_STEP_TEXT_BYTES, clean, elide},
 };
@@ -14,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     privacy::{
         run_policy::{CODING, RunKind},
-        sanitize::{OperatorText, redact_name, redact_prompt, redact_step, strip_injected},
+        sanitize::{OperatorText, altered, redact_name, redact_prompt, redact_step, strip_injected},
     },
     scope::Os,
     workspace::{project, touched},
@@ -83,6 +84,9 @@ pub(crate) struct Event {
     /// The system prompt and the tools of a gateway's conversation. Lessons keep their words. It is never recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operator: Option<OperatorText>,
+    /// A hash of the images, recordings and files that came with a prompt. It is recorded only for examples.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) attachments: Option<u32>,
     /// The tag of the agent's kind of work, which the daemon derives from `operator`.
     #[serde(skip)]
     pub(crate) work: Option<String>,
@@ -234,6 +238,7 @@ impl Event {
             said: Vec::new(),
             instructions: String::new(),
             operator: None,
+            attachments: None,
             work: None,
             has_tools: false,
             not_latest: false,
@@ -291,7 +296,7 @@ impl Event {
         self.said.retain(|text| !text.trim().is_empty());
         self.said.drain(..self.said.len().saturating_sub(MAX_SAID));
         for text in self.said.iter_mut().chain([&mut self.instructions]) {
-            *text = elide(clean(text).trim(), MAX_STEP_TEXT_BYTES);
+            *text = elide(text.trim(), MAX_STEP_TEXT_BYTES);
         }
     }
 
@@ -301,6 +306,7 @@ impl Event {
         plain.files.clear();
         plain.checkouts.clear();
         plain.dropped = None;
+        plain.attachments = None;
         plain.read_only = false;
         plain.not_latest = false;
         plain.origin.os = None;
@@ -317,6 +323,16 @@ impl Event {
         }
     }
 
+    /// Marks the agent's words and its call if [`Self::redact`] will remove characters from them.
+    pub(crate) fn mark_altered(&mut self) {
+        self.said.iter_mut().filter(|text| altered::would_change(without_thinking(text))).for_each(altered::mark);
+        if let Kind::Tool { action, observation } = &mut self.kind
+            && altered::would_change(action)
+        {
+            altered::mark(observation);
+        }
+    }
+
     /// Removes what only reflection reads.
     pub(crate) fn drop_context(&mut self) {
         self.said.clear();
@@ -326,6 +342,9 @@ impl Event {
     /// Normalises, redacts and shortens the texts, as they are written to disk.
     pub(crate) fn redact(&mut self) {
         self.operator.iter_mut().for_each(OperatorText::redact);
+        for text in self.said.iter_mut().chain([&mut self.instructions]) {
+            *text = clean(text);
+        }
         self.bound_context();
         for text in self.said.iter_mut().chain([&mut self.instructions]).filter(|text| !text.is_empty()) {
             strip_injected(text);

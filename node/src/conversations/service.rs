@@ -175,13 +175,14 @@ impl Conversations {
         if let Some(operator) = event.operator.take() {
             event.has_tools = operator.has_tools();
             self.ingest.note_operator(self.routing.bank_of(&event.origin), &operator);
-            if self.routing.is_fleet(&event.origin) {
+            if self.routing.is_fleet(&event.origin) || self.routing.keeps_examples(&event.origin) {
                 event.work = work_tag(&operator);
             }
         }
         if let Some(events) = event.dropped.take() {
             self.recorder.losses.add_dropped(DropCause::Remote, events);
         }
+        self.routing.prepare_for_examples(&mut event);
         event.redact();
         let conversation = event.origin.run_id();
         // Spooled events happened earlier.

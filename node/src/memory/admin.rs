@@ -24,7 +24,7 @@ use crate::{
     embedding::reranker::{self, Reranker},
     learning::induction::Induction,
     network::{NetworkHandle, Route},
-    recall::{embedders::Embedders, review::Review},
+    recall::{embedders::Embedders, examples::corrected::ScanAge, review::Review},
     sharing::mailbox::Mailboxes,
     stats::metrics::{self, BankSample, HealthSample, MAX_BANK_LABELS, Metrics, bank_label},
 };
@@ -148,7 +148,11 @@ impl Admin {
         let sample = |health: api::BankHealth| {
             let id = health.id.parse().ok()?;
             let lessons = self.banks.catalogue.lesson_count(&id) as u64;
-            Some(BankSample { label: bank_label(&health.name, &id), lessons, health })
+            let examples = self.banks.catalogue.example_count(&id) as u64;
+            let corrected = self.review.library.corrected_answers(&id, ScanAge::Recent).into_iter();
+            let corrected =
+                corrected.map(|it| (it.label.unwrap_or_else(|| it.example.to_string()), it.corrections)).collect();
+            Some(BankSample { label: bank_label(&health.name, &id), lessons, examples, corrected, health })
         };
         let (threads, overdue_threads) = self.threads.counts()?;
         Ok(HealthSample {

@@ -129,7 +129,7 @@ impl Contexts {
             None if request.matches_only => vec![advisor.give(advisor.selector().for_query(query))],
             None => {
                 let task = folklore_formats::task::unescaped(query);
-                if advisor.audience.is_fleet
+                if (advisor.audience.is_fleet || advisor.gives_examples())
                     && let Some(agent) = advisor.audience.agents().first()
                 {
                     self.ingest.library().templates.note(agent, &task, self.ingest.now_ms());

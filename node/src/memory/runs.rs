@@ -46,7 +46,7 @@ use crate::{
         job_plan::{JobPlan, RunFacts, plan_jobs},
         reflections::{Conversation, Reflections},
     },
-    privacy::sanitize::{OperatorText, Redactions, brief, placeholder, redacted},
+    privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{Recipients, deliveries::Deliveries, kind_of_work::work_tag, results::TrialRun},
     stats::{errors::Source, run_ledger::RunKey},
 };
@@ -195,13 +195,17 @@ impl Runs {
             redactions.redact(&mut text, redacted_classes(shared));
             text
         };
-        let step = Step {
+        let mut step = Step {
             think: clean(&request.think),
             action: clean(&request.action),
             observation: clean(&request.observation),
         };
         if step == Step::default() {
             return Err(ApiError::bad_request("the step is empty: give 'think', 'action' or 'observation'"));
+        }
+        if altered::would_change(&request.action) && info.iter().any(|it| self.ingest.library().has_examples(&it.bank))
+        {
+            altered::mark(&mut step.think);
         }
         if request.started && step.action.is_empty() {
             return Err(ApiError::bad_request(

@@ -1,6 +1,8 @@
 //! Chooses the [examples](folklore_store::example) that a run is given, within a bound for the whole run.
 
 mod block;
+mod circumstances;
+pub(crate) mod corrected;
 mod remote;
 #[cfg(test)]
 mod tests;
@@ -8,6 +10,7 @@ mod tests;
 use std::time::Duration;
 
 use folklore_fixes::step::message_words;
+use folklore_formats::page;
 use folklore_protocol::{BankId, LessonId};
 use folklore_store::{
     catalogue::{ExampleQuery, NearestExamples, RemoteHits, StoredExample},
@@ -16,11 +19,12 @@ use folklore_store::{
 use serde::{Deserialize, Serialize};
 
 use self::block::Layout;
+pub(crate) use self::circumstances::shared_form;
 pub(super) use self::remote::serve;
 use super::{Danger, Eligibility, Library, kind_of_work::Fit};
 use crate::{
     banks::shards::all_shards,
-    privacy::sanitize::{redacted, without_markers},
+    privacy::sanitize::{placeholder, redacted, without_markers},
 };
 
 /// The re-ranker's time for a prompt, after the search for lessons has had its own.
@@ -83,27 +87,31 @@ impl Eligibility<'_> {
     /// The nearest examples that are new to the run. It `has_waited` if a holder may have been silent about lessons.
     pub fn examples(&self, request: ExampleRequest<'_>, has_waited: bool) -> ExampleAdvice {
         let left = RUN_CHARS.saturating_sub(request.earlier.iter().map(|it| it.chars).sum());
-        let situation = request.situation.map(|text| redacted(&without_markers(text)));
+        let situation = shared_form(&request.situation, |text| redacted(&without_markers(text)));
         if left < MIN_STEP_CHARS || situation.prompt.is_empty() {
             return ExampleAdvice::default();
         }
         let mut remote = RemoteHits::default();
         let mut note = None;
-        let project = self.projects().first();
         let mut within = self.audience.time_left() / 2;
         if has_waited {
             within = within.min(SECOND_WAIT);
         }
-        if !self.library.ask_for_examples(&self.banks_to_ask(&situation), &situation, project, within, &mut remote) {
+        let mut query = ExampleQuery::new(&self.own, self.projects(), &situation, RERANK_WITHIN);
+        query.template = self.library.templates.of(&self.audience.agents(), &situation.prompt);
+        query.work = &self.audience.work;
+        if !self.library.ask_for_examples(&self.banks_to_ask(&situation), &query, within, &mut remote) {
             note = Some("no answer from a holder of the bank: examples may be missing".to_owned());
         }
-        let rerank_within = RERANK_WITHIN.min(self.audience.time_left() / 2);
-        let mut query = ExampleQuery::new(&self.own, self.projects(), &situation, rerank_within);
-        query.template = self.library.templates.of(&self.audience.agents(), &situation.prompt);
+        query.rerank_within = RERANK_WITHIN.min(self.audience.time_left() / 2);
         let NearestExamples { examples, template, .. } = self.library.catalogue.nearest_examples(&query, &remote);
         let is_new = |it: &StoredExample| request.earlier.iter().all(|given| !given.ids.contains(&it.lesson.id()));
         let per_answer = if situation.actions.is_empty() { MAX_EXAMPLES } else { STEP_EXAMPLES_PER_ANSWER };
-        let chosen = choose(self.of_own_work(examples), per_answer, |it| is_new(it) && self.may_give(it, &remote));
+        let nearest = self.of_own_work(examples);
+        let near = Vec::from_iter(nearest.iter().map(|it| &it.example));
+        let chosen = choose(&nearest, per_answer, |it| {
+            is_new(it) && circumstances::applies(&it.example, &situation, &near) && self.may_give(it, &remote)
+        });
 
         let layout = Layout {
             situation: &situation,
@@ -145,7 +153,9 @@ impl Eligibility<'_> {
         let is_trusted =
             || remote.examples().iter().any(|hit| hit.offer.lesson == *lesson) || self.trusts(*bank, &lesson.id());
         let is_safe = || danger_of(example).is_none() || self.approvals.holds(lesson).is_none();
-        has_tool && is_trusted() && is_safe()
+        // Earlier releases stored answers with placeholders, and with the ids of one page's elements.
+        let is_whole = !placeholder::occurs_in(answer) && page::by_label(answer).is_some_and(|it| it == answer);
+        has_tool && is_whole && is_trusted() && is_safe()
     }
 }
 
@@ -161,14 +171,14 @@ pub(crate) fn danger_of(example: &Example) -> Option<Danger> {
 
 /// The first allowed examples, at most `per_answer` of which agree.
 fn choose(
-    nearest: Vec<StoredExample>,
+    nearest: &[StoredExample],
     per_answer: usize,
     is_allowed: impl Fn(&StoredExample) -> bool,
-) -> Vec<StoredExample> {
-    let mut chosen: Vec<StoredExample> = Vec::new();
+) -> Vec<&StoredExample> {
+    let mut chosen: Vec<&StoredExample> = Vec::new();
     for next in nearest {
         let agreeing = chosen.iter().filter(|it| it.example.answer_text() == next.example.answer_text()).count();
-        if chosen.len() < MAX_EXAMPLES && agreeing < per_answer && is_allowed(&next) {
+        if chosen.len() < MAX_EXAMPLES && agreeing < per_answer && is_allowed(next) {
             chosen.push(next);
         }
     }

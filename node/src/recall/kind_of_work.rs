@@ -9,20 +9,19 @@
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::Tags;
-use folklore_store::{recall::gate::Reading, run::Step};
+use folklore_store::{
+    example::agent::{self, SKETCH_HASHES, WORK_PREFIX},
+    recall::gate::Reading,
+    run::Step,
+};
 
 use crate::privacy::sanitize::OperatorText;
 
 /// The agents that one run or lesson names.
 pub(crate) const MAX_WORK_TAGS: usize = 3;
 
-const WORK_PREFIX: &str = "work:";
 const TOOL_PREFIX: &str = "for-tool:";
 const MAX_TOOL_TAGS: usize = 2;
-/// The hashes of a sketch. Each keeps four bits, and is written as a letter.
-const SKETCH_HASHES: usize = 28;
-/// Two sets with this many equal hashes have a Jaccard similarity of about 0.4.
-const MIN_EQUAL_HASHES: usize = 12;
 /// A system prompt begins with what the agent is for. Retrieved text and a caller's details usually follow.
 const PROMPT_WORDS: usize = 64;
 /// A shorter prompt, such as "You are a helpful assistant", says less about an agent than its tools do.
@@ -40,16 +39,11 @@ pub(crate) enum Fit {
 impl Fit {
     /// Compares the work tags among an agent's tags and a lesson's.
     pub fn of(agent: &[String], lesson: &[String]) -> Self {
-        let mut fit = Self::Unknown;
-        for own in agent.iter().filter_map(|tag| Sketches::parse(tag)) {
-            for other in lesson.iter().filter_map(|tag| Sketches::parse(tag)) {
-                if are_alike(own.prompt, other.prompt) || are_alike(own.tools, other.tools) {
-                    return Self::Same;
-                }
-                fit = Self::Other;
-            }
+        match agent::is_same(agent, lesson) {
+            Some(true) => Self::Same,
+            Some(false) => Self::Other,
+            None => Self::Unknown,
         }
-        fit
     }
 
     /// Whether a lesson is near enough to a task. Another agent's lesson still comes for a very similar task, because
@@ -61,19 +55,6 @@ impl Fit {
             Self::Other => 1.6,
         };
         gate.reached >= factor * gate.bar
-    }
-}
-
-/// The parts of a work tag. One of them may be empty.
-struct Sketches<'t> {
-    prompt: &'t str,
-    tools: &'t str,
-}
-
-impl<'t> Sketches<'t> {
-    fn parse(tag: &'t str) -> Option<Self> {
-        let (prompt, tools) = tag.strip_prefix(WORK_PREFIX)?.split_once(':')?;
-        (prompt.len().max(tools.len()) == SKETCH_HASHES).then_some(Self { prompt, tools })
     }
 }
 
@@ -93,7 +74,7 @@ pub(crate) fn work_tag(operator: &OperatorText) -> Option<String> {
 
 /// The work tags among `tags`.
 pub(crate) fn work_tags(tags: &[String]) -> impl Iterator<Item = &String> {
-    tags.iter().filter(|tag| Sketches::parse(tag).is_some()).take(MAX_WORK_TAGS)
+    tags.iter().filter(|tag| agent::is_work_tag(tag)).take(MAX_WORK_TAGS)
 }
 
 /// What tells a fleet's agents apart: the work tags among `work`, or without any the first project among `projects`.
@@ -159,10 +140,6 @@ fn sketch(items: &[String]) -> String {
         }
     }
     minima.iter().map(|minimum| char::from(b'a' + (minimum % 16) as u8)).collect()
-}
-
-fn are_alike(one: &str, other: &str) -> bool {
-    one.bytes().zip(other.bytes()).filter(|(a, b)| a == b).count() >= MIN_EQUAL_HASHES
 }
 
 #[cfg(test)]

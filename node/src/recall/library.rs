@@ -12,6 +12,7 @@ use folklore_store::{
 
 use super::{
     decisions::{DecisionIndex, Decisions},
+    examples::corrected::AnswerScans,
     local_pins::Pins,
     path_index::{PathIndex, best_specificity},
     sightings::LessonSightings,
@@ -50,6 +51,7 @@ pub(crate) struct Library {
     pub(super) shares_public_results: bool,
     /// Whether each lesson's text may be a warning about harm.
     pub(super) warnings: Arc<Memo<LessonId, bool>>,
+    pub(super) answer_scans: AnswerScans,
 }
 
 impl Library {
@@ -68,6 +70,7 @@ impl Library {
             templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),
             shares_public_results: home.config().bank.share_results,
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),
+            answer_scans: AnswerScans::default(),
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod conflicts;
 mod contenders;
+mod examples;
 mod leftovers;
 mod lineage;
 mod suspects;
@@ -15,7 +16,7 @@ use std::{
 use folklore_protocol::{Assessment, LessonId, State, Vote, results::Evaluation};
 use folklore_store::bank::BankInfo;
 
-use self::{conflicts::Party, leftovers::Leftover};
+use self::{conflicts::Party, examples::Doubt, leftovers::Leftover};
 pub(crate) use self::{
     conflicts::{Conflicts, Parties},
     lineage::Lineage,
@@ -26,7 +27,7 @@ use crate::{
         service::Banks,
         views::{to_claim, voice_name},
     },
-    recall::{Approvals, Library, Recipients, reliance, results::wording, shown_text},
+    recall::{Approvals, Library, Recipients, examples::corrected::ScanAge, reliance, results::wording, shown_text},
 };
 
 const PARTIAL_SCAN: Duration = Duration::from_millis(100);
@@ -48,6 +49,7 @@ struct Waiting {
     /// Its results, if they are bad or contested.
     results: Option<Evaluation>,
     leftover: Option<Leftover>,
+    doubt: Option<Doubt>,
 }
 
 impl Review {
@@ -62,7 +64,7 @@ impl Review {
         let leftovers = self.leftovers()?;
         let mut waiting = Vec::new();
         for bank in &banks {
-            waiting.extend(self.waiting(bank, request.all, &leftovers)?.into_iter().map(|entry| (bank, entry)));
+            waiting.extend(self.waiting(bank, request, &leftovers)?.into_iter().map(|entry| (bank, entry)));
         }
         let total = unstored.len() + waiting.len();
         let skipped = request.offset.saturating_sub(unstored.len());
@@ -79,9 +81,10 @@ impl Review {
     fn waiting(
         &self,
         bank: &BankInfo,
-        all: bool,
+        request: &api::ReviewRequest,
         leftovers: &BTreeMap<LessonId, Leftover>,
     ) -> Answer<Vec<(LessonId, Waiting)>> {
+        let all = request.all;
         let dangerous = self.approvals.in_bank(bank)?.into_iter().filter(|(_, held)| all || !held.approved);
         let mut waiting: BTreeMap<_, _> = dangerous.map(|(id, _)| (id, Waiting::default())).collect();
         let decides = all || self.curates(bank);
@@ -107,9 +110,15 @@ impl Review {
                 waiting.entry(*id).or_default().leftover = Some(*leftover);
             }
         }
+        let age = if request.allow_partial { ScanAge::Recent } else { ScanAge::Current };
+        for (id, doubt) in self.doubted_examples(&bank.id, age) {
+            waiting.entry(id).or_default().doubt = Some(doubt);
+        }
         let mut waiting = Vec::from_iter(waiting);
-        waiting
-            .sort_by_key(|(id, it)| it.party.iter().flat_map(|party| &party.others).fold(*id, |min, id| min.min(*id)));
+        waiting.sort_by_key(|(id, it)| match &it.doubt {
+            Some(doubt) => doubt.beside,
+            None => it.party.iter().flat_map(|party| &party.others).fold(*id, |min, id| min.min(*id)),
+        });
         Ok(waiting)
     }
 
@@ -146,7 +155,7 @@ impl Review {
     }
 
     fn item(&self, bank: &BankInfo, id: &LessonId, waiting: &Waiting) -> Answer<Option<api::ReviewItem>> {
-        let Waiting { undecided, party, results, leftover } = waiting;
+        let Waiting { undecided, party, results, leftover, doubt } = waiting;
         let is_nominated = party.as_ref().is_some_and(|party| party.kind != ConflictKind::Rivals);
         let Some(lesson) = self.banks.catalogue.lesson(id)? else { return Ok(None) };
         let (danger, curates) = (self.approvals.describe(&lesson), self.curates(bank));
@@ -164,6 +173,7 @@ impl Review {
         reasons.extend(conflict.as_ref().map(conflict_reason));
         reasons.extend(results.as_ref().and_then(reliance::record));
         reasons.extend(leftover.as_ref().map(Leftover::reason));
+        reasons.extend(doubt.as_ref().map(|it| it.reason.clone()));
         let stopped = self.library.is_stopped(&bank.id, id, Recipients::ThisNode);
         let remedy = match leftover {
             Some(leftover) => Some(self.remedy(bank, id, leftover)?),
@@ -177,7 +187,7 @@ impl Review {
             finding: results.as_ref().map(|it| it.finding.as_str().into()),
             stopped,
             erased: leftover.map(|it| it.erased.to_string()),
-            remedy,
+            remedy: remedy.or_else(|| doubt.as_ref().map(|it| it.remedy.clone())),
             private_words: Vec::new(),
             text: shown_text(&lesson),
             approved,

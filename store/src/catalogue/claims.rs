@@ -19,9 +19,9 @@ use crate::{example, storage::bank::Store};
 /// Lessons with at least this many records have their standing cached. Fewer are read about as fast as a body.
 const CACHE_MIN_RECORDS: usize = 16;
 
-/// An example counts as withdrawn once new grades have taken back the support of all its authors.
+/// An example counts as withdrawn once new grades have taken back all its support, or failures outweigh it.
 fn withdrawn_if_unsupported(mut assessment: Assessment) -> Assessment {
-    if !assessment.standing.withdrawn && example::round(&assessment.standing).is_none() {
+    if !assessment.standing.withdrawn && example::Grades::of(&assessment.standing).precedence().is_none() {
         assessment.standing.withdrawn = true;
         assessment.state = State::Withdrawn;
         assessment.basis = Basis::Withdrawn;

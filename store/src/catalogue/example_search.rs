@@ -2,6 +2,8 @@
 //!
 //! Both indexes nominate a fixed number of candidates, which are read and then ranked by their texts.
 
+mod rivals;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -9,6 +11,7 @@ use std::{
 
 use folklore_protocol::{Assessment, BankId, Lesson, LessonId};
 
+use self::rivals::{Rival, Rivals};
 use super::{
     RemoteHits,
     index::Index,
@@ -20,7 +23,7 @@ use super::{
     state::Inner,
 };
 use crate::{
-    example::{self, Example, Ranking, Sample, Situation, SituationKey, Template},
+    example::{Example, Ranking, Sample, Situation, SituationKey, Template},
     run::elide,
     search::{
         embed::{BuiltinEmbedder, Embedder},
@@ -53,11 +56,21 @@ pub struct ExampleQuery<'a> {
     pub rerank_within: Duration,
     /// The fixed text that the reader is known to send. The examples may lack it, as those of a table do.
     pub template: Template,
+    /// The reader's [agent](crate::example::agent) tags.
+    pub work: &'a [String],
 }
 
 impl<'a> ExampleQuery<'a> {
     pub fn new(banks: &'a [BankId], projects: &'a [String], situation: &'a Situation, rerank_within: Duration) -> Self {
-        Self { banks, projects, situation, key: situation.key(), rerank_within, template: Template::default() }
+        Self {
+            banks,
+            projects,
+            situation,
+            key: situation.key(),
+            rerank_within,
+            template: Template::default(),
+            work: &[],
+        }
     }
 }
 
@@ -134,21 +147,29 @@ impl<'a> Scope<'a> {
         Some(SituationKey(self.inner.entries.get(slot as usize)?.task))
     }
 
-    /// Of two answers to a situation, the greater is the later.
-    fn precedence(&self, slot: u32) -> Option<(u32, LessonId)> {
-        let id = self.inner.entries.id(slot)?;
-        let summary = self.inner.claim_summary(&self.index.store, self.inner.number(&self.bank_of(slot)?)?, &id);
-        Some((example::round(&summary.standing?)?, id))
+    /// The slots of the answers to a situation that may be given.
+    fn answers(&self, key: SituationKey) -> Vec<u32> {
+        let versions = self.inner.keys.slots(Key::situation(key)).rev().filter(|slot| self.slots.contains(*slot));
+        versions.take(MAX_VERSIONS).collect()
     }
 
-    /// Reads no record unless the situation has several answers.
-    fn current(&self, key: SituationKey) -> Option<u32> {
-        let versions = self.inner.keys.slots(Key::situation(key)).rev().filter(|slot| self.slots.contains(*slot));
-        let versions: Vec<u32> = versions.take(MAX_VERSIONS).collect();
-        match versions[..] {
-            [only] => Some(only),
-            _ => versions.into_iter().max_by_key(|slot| self.precedence(*slot)),
-        }
+    /// Reads the records of these answers, to compare them with each other and with those that holders have `sent`.
+    fn rivals(&self, slots: &[u32], sent: Vec<Rival>) -> Rivals {
+        let read = |slot: &u32| {
+            let stored = self.read(*slot)?;
+            let bank = self.inner.number(&stored.bank)?;
+            let standing = self.inner.claim_summary(&self.index.store, bank, &stored.lesson.id()).standing?;
+            Rival::new(stored, &standing)
+        };
+        Rivals::new(sent.into_iter().chain(slots.iter().filter_map(read)).collect())
+    }
+
+    /// The situations that have several answers.
+    fn all_rivals(&self) -> BTreeMap<SituationKey, Rivals> {
+        let mut keys = Vec::from_iter(self.slots.iter().filter_map(|slot| self.key_of(slot)));
+        keys.sort_unstable();
+        let repeated = keys.chunk_by(PartialEq::eq).filter(|equal| equal.len() > 1).map(|equal| equal[0]);
+        repeated.map(|key| (key, self.rivals(&self.answers(key), Vec::new()))).collect()
     }
 
     /// The situations that either index finds near `varying`.
@@ -179,14 +200,18 @@ impl<'a> Scope<'a> {
     }
 
     /// The current answers to `keys` and to the situations that holders have sent, ordered by key.
-    fn candidates(&self, mut keys: BTreeSet<SituationKey>, mut remote: RemoteExamples) -> Vec<StoredExample> {
+    fn candidates(
+        &self,
+        mut keys: BTreeSet<SituationKey>,
+        mut remote: RemoteExamples,
+        work: &[String],
+    ) -> Vec<StoredExample> {
         keys.extend(remote.keys());
-        let later = |key: SituationKey| match (self.current(key), remote.remove(&key)) {
-            (Some(slot), Some((round, sent))) if self.precedence(slot) < Some((round, sent.lesson.id())) => Some(sent),
-            (Some(slot), _) => self.read(slot),
-            (None, sent) => Some(sent?.1),
+        let best = |key: SituationKey| match (&self.answers(key)[..], remote.remove(&key)) {
+            ([only], None) => self.read(*only),
+            (slots, sent) => self.rivals(slots, sent.unwrap_or_default()).best_for(work),
         };
-        keys.into_iter().filter_map(later).collect()
+        keys.into_iter().filter_map(best).collect()
     }
 
     /// `None` also if the example was embedded with a template that was not known yet.
@@ -199,23 +224,21 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// The latest answer that holders have sent for each situation, with its round.
-type RemoteExamples = BTreeMap<SituationKey, (u32, StoredExample)>;
+/// The answers that holders have sent for each situation.
+type RemoteExamples = BTreeMap<SituationKey, Vec<Rival>>;
 
 fn remote_examples(query: &ExampleQuery<'_>, remote: &RemoteHits) -> RemoteExamples {
-    let mut found = Vec::new();
+    let mut found = RemoteExamples::new();
     for hit in remote.examples() {
-        if let Some(round) = example::round(&hit.assessment.standing)
-            && let Some(stored) = StoredExample::of(hit.bank, hit.offer.lesson.clone())
+        if let Some(stored) = StoredExample::of(hit.bank, hit.offer.lesson.clone())
             && hit.assessment.injectable(false)
             && stored.lesson.domain == query.situation.group()
             && (query.projects.is_empty() || stored.example.project.iter().all(|tag| query.projects.contains(tag)))
         {
-            found.push((round, stored));
+            found.entry(stored.example.key).or_default().extend(Rival::new(stored, &hit.assessment.standing));
         }
     }
-    found.sort_by_key(|(round, stored)| (*round, stored.lesson.id()));
-    found.into_iter().map(|(round, stored)| (stored.example.key, (round, stored))).collect()
+    found
 }
 
 pub(super) fn nearest(index: &Index, query: &ExampleQuery<'_>, remote: &RemoteHits) -> NearestExamples {
@@ -226,14 +249,14 @@ pub(super) fn nearest(index: &Index, query: &ExampleQuery<'_>, remote: &RemoteHi
     let mut template = Template::default();
     if Template::may_be_in(prompt) {
         let mut sample = scope.sample();
-        sample.fill(remote.values().map(|(_, sent)| &sent.example.situation.prompt));
+        sample.fill(remote.values().flatten().map(|sent| &sent.stored.example.situation.prompt));
         template = sample.template_of(prompt);
         template.add(&query.template);
     }
-    let varying = Situation { prompt: template.strip(prompt), actions: query.situation.actions.clone() };
+    let varying = Situation { prompt: template.strip(prompt), ..query.situation.clone() };
     let mut keys = scope.nominate(&varying);
-    keys.insert(query.key);
-    let candidates = scope.candidates(keys, remote);
+    keys.extend([query.key, varying.key()]);
+    let candidates = scope.candidates(keys, remote, query.work);
     let vectors: Vec<Option<Vectors>> = candidates.iter().map(|it| scope.reranker_vectors(it, &template)).collect();
     let reranker = inner.reranker.clone();
     drop(inner);
@@ -265,8 +288,19 @@ pub(super) fn sample(index: &Index, banks: &[BankId], projects: &[String]) -> Sa
 pub(super) fn current_ids(index: &Index, bank: &BankId) -> Vec<LessonId> {
     let inner = index.read();
     let scope = Scope::new(index, &inner, std::slice::from_ref(bank), &[]);
-    let is_current = |slot: &u32| scope.key_of(*slot).and_then(|key| scope.current(key)) == Some(*slot);
-    scope.slots.iter().filter(is_current).filter_map(|slot| inner.entries.id(slot)).collect()
+    let all_rivals = scope.all_rivals();
+    let current_id = |slot: u32| {
+        let id = inner.entries.id(slot)?;
+        let rivals = all_rivals.get(&scope.key_of(slot)?);
+        rivals.is_none_or(|rivals| rivals.current().any(|it| it.stored.lesson.id() == id)).then_some(id)
+    };
+    scope.slots.iter().filter_map(current_id).collect()
+}
+
+pub(super) fn contested(index: &Index, bank: &BankId) -> Vec<(LessonId, Vec<LessonId>)> {
+    let inner = index.read();
+    let scope = Scope::new(index, &inner, std::slice::from_ref(bank), &[]);
+    scope.all_rivals().values().flat_map(Rivals::contested).collect()
 }
 
 pub(super) fn versions(index: &Index, bank: &BankId, key: SituationKey) -> Vec<(StoredExample, Assessment)> {

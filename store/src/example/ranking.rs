@@ -1,5 +1,7 @@
 //! Orders candidate examples for a situation. Scores depend only on the candidates' texts, so every site agrees.
 
+use std::collections::BTreeMap;
+
 use super::{Example, Situation, SituationKey, Template};
 use crate::search::embed::{BuiltinEmbedder, Embedder};
 
@@ -21,8 +23,9 @@ const MODEL_WEIGHT: f32 = 0.6;
 const MODEL_SCALE: f32 = 2.5;
 /// The most that an example gains because its neighbours have the same answer.
 const VOTE_WEIGHT: f32 = 0.1;
-/// A neighbour's vote falls by a factor of e with each such distance from the nearest.
-const VOTE_RANGE: f32 = 0.1;
+/// A neighbour's vote falls by a factor of e with each such distance from the nearest. A wider range withstands
+/// more wrong grades, and a narrower one tells similar labels apart.
+const VOTE_RANGE: f32 = 0.08;
 
 struct Features {
     /// `None` in a language that the embedder does not know.
@@ -73,6 +76,8 @@ impl Scored {
 pub(crate) struct Ranking<'a> {
     candidates: &'a [&'a Example],
     scored: Vec<Scored>,
+    /// The key of the situation without its template, under which a table has it.
+    bare_key: SituationKey,
 }
 
 impl<'a> Ranking<'a> {
@@ -81,7 +86,8 @@ impl<'a> Ranking<'a> {
         if scored.is_empty() && template.may_hold_subject(&situation.prompt) {
             scored = score(situation, &Template::default(), candidates);
         }
-        Self { candidates, scored }
+        let bare = Situation { prompt: template.strip(&situation.prompt), ..situation.clone() };
+        Self { candidates, scored, bare_key: bare.key() }
     }
 
     pub fn has_choice(&self) -> bool {
@@ -99,20 +105,27 @@ impl<'a> Ranking<'a> {
         }
     }
 
-    /// The candidates' positions and scores, nearest first. No vote outranks the answer to the situation `key` itself.
+    /// The candidates' positions and scores. The first has the answer to the situation `key` itself, or else the answer
+    /// with the most votes. The others follow by their scores, so that the reader sees the alternatives too.
     pub fn order(&self, key: SituationKey) -> Vec<(usize, f32)> {
         let best = best_score(&self.scored);
-        let vote = |it: &Scored| ((it.score() - best) / VOTE_RANGE).exp();
-        let total: f32 = self.scored.iter().map(vote).sum();
-        let mut ranked = Vec::new();
+        let answer = |at: usize| self.candidates[at].answer_text();
+        let mut votes: BTreeMap<&str, f32> = BTreeMap::new();
         for scored in &self.scored {
-            let example = self.candidates[scored.at];
-            let agreeing =
-                self.scored.iter().filter(|it| self.candidates[it.at].answer_text() == example.answer_text());
-            let score = scored.score() + VOTE_WEIGHT * agreeing.map(vote).sum::<f32>() / total;
-            ranked.push((scored.at, if example.key == key { f32::INFINITY } else { score }));
+            *votes.entry(answer(scored.at)).or_default() += ((scored.score() - best) / VOTE_RANGE).exp();
         }
+        let total: f32 = votes.values().sum();
+        let score = |it: &Scored| match self.candidates[it.at].key {
+            own if own == key => f32::INFINITY,
+            own if own == self.bare_key => f32::MAX,
+            _ => it.score() + VOTE_WEIGHT * votes[answer(it.at)] / total,
+        };
+        let mut ranked = Vec::from_iter(self.scored.iter().map(|it| (it.at, score(it))));
         ranked.sort_by(|a, b| b.1.total_cmp(&a.1));
+        let most = votes.values().copied().fold(0.0, f32::max);
+        if let Some(leader) = ranked.iter().position(|(at, score)| *score >= f32::MAX || votes[answer(*at)] == most) {
+            ranked[..=leader].rotate_right(1);
+        }
         ranked
     }
 }

@@ -1,10 +1,16 @@
-//! What an agent has before it when it acts: the latest prompt and its last two actions. Tool outputs are no part of it.
+//! What an agent has before it when it acts: the latest prompt, its last two actions, and hashes of the rest.
 
-use folklore_fixes::{failure, step::StepKind};
+use folklore_fixes::{
+    failure,
+    step::{StepKind, message_action},
+};
 use folklore_protocol::LessonDraft;
 use serde::de::IgnoredAny;
 
-use super::action_text;
+use super::{
+    action_text,
+    hidden::{Hidden, hash},
+};
 use crate::{
     run::{Step, elide, one_line},
     search::index::tokens::tokenize,
@@ -18,6 +24,13 @@ const GROUP_PREFIX: &str = "examples-";
 /// Letters that no stemmer changes.
 const TERM_ALPHABET: &[u8; 16] = b"bcfghjkmnpqrtvwx";
 const TERM_LETTERS: usize = 10;
+const THINKING_TAGS: [(&str, &str); 5] = [
+    ("<think>", "</think>"),
+    ("<thinking>", "</thinking>"),
+    ("<thought>", "</thought>"),
+    ("<reasoning>", "</reasoning>"),
+    ("[THINK]", "[/THINK]"),
+];
 
 /// A hash of a situation that ignores case and spacing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -48,12 +61,20 @@ pub struct Situation {
     pub prompt: String,
     /// The start of each action, on one line. The latest is last.
     pub actions: Vec<String>,
+    /// What the texts do not show.
+    pub hidden: Hidden,
 }
 
 impl Situation {
     /// The start of a run.
     pub fn new(task: &str) -> Self {
-        Self { prompt: elide(task.trim(), MAX_PROMPT_BYTES), actions: Vec::new() }
+        let mut situation = Self::default();
+        situation.set_prompt(task);
+        situation
+    }
+
+    fn set_prompt(&mut self, prompt: &str) {
+        self.prompt = elide(self.hidden.take_attachments(prompt.trim()), MAX_PROMPT_BYTES);
     }
 
     /// A situation from its parts.
@@ -72,19 +93,41 @@ impl Situation {
 
     /// The situation after all of `steps`. Only the last few are analysed.
     pub fn at_end(task: &str, steps: &[Step]) -> Self {
-        let prompt = steps.iter().rev().find_map(prompt_of).unwrap_or(task);
-        let latest: Vec<&Step> = steps.iter().rev().filter(|step| is_action(step)).take(ACTIONS).collect();
-        Self::after(latest.iter().rev().map(|step| step.action.as_str()), prompt)
+        let latest = steps.iter().enumerate().rev().filter(|(_, step)| is_action(step)).nth(ACTIONS);
+        let (earlier, recent) = steps.split_at(latest.map_or(0, |(at, _)| at));
+        let mut situation = Self::new(task);
+        earlier.iter().filter_map(prompt_of).for_each(|prompt| situation.set_prompt(prompt));
+        for step in recent {
+            situation.advance(step);
+        }
+        situation
     }
 
     /// Moves past a step. Returns whether its action counts, which a failed call does not.
     pub fn advance(&mut self, step: &Step) -> bool {
-        if let Some(prompt) = prompt_of(step) {
-            self.prompt = Self::new(prompt).prompt;
-        }
         let counts = is_action(step);
-        if counts {
-            self.push(&step.action);
+        match step.words().map(without_thinking) {
+            Some(words) if counts => {
+                match prompt_of(step).filter(|_| !is_sentence(words)) {
+                    // A program that replies to a first answer may be asking again about the task.
+                    Some(_) if self.actions.is_empty() => self.hidden.note_result(&self.prompt),
+                    Some(repeated) if repeated == self.prompt && self.actions.len() < ACTIONS => {}
+                    _ => self.hidden.result = 0,
+                }
+                self.push(&message_action(words));
+            }
+            None if counts => {
+                self.push(&step.action);
+                self.hidden.note_result(&step.observation);
+            }
+            // What the agent sees before it has acted, such as its first page.
+            None if step.action.is_empty() && !step.observation.is_empty() && self.actions.is_empty() => {
+                self.hidden.note_result(&step.observation);
+            }
+            _ => {}
+        }
+        if let Some(prompt) = prompt_of(step) {
+            self.set_prompt(prompt);
         }
         counts
     }
@@ -99,13 +142,13 @@ impl Situation {
     /// The same situation with each of its texts rewritten.
     pub fn map(&self, mut rewrite: impl FnMut(&str) -> String) -> Self {
         let actions: Vec<String> = self.actions.iter().map(|action| rewrite(action)).collect();
-        Self::after(actions.iter().map(String::as_str), &rewrite(&self.prompt))
+        Self { hidden: self.hidden, ..Self::after(actions.iter().map(String::as_str), &rewrite(&self.prompt)) }
     }
 
     /// Identifies the situation. Keys are stored, so this must never change.
     pub fn key(&self) -> SituationKey {
         let fold = |text: &String| text.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
-        let lines: Vec<String> = self.actions.iter().chain([&self.prompt]).map(fold).collect();
+        let lines: Vec<String> = self.actions.iter().chain([&self.prompt]).map(fold).chain(self.hidden.tag()).collect();
         SituationKey(hash(&lines.join("\n")))
     }
 
@@ -160,6 +203,28 @@ pub fn called_tool(text: &str) -> Option<&str> {
     (is_name && arguments.starts_with('{') && is_json()).then_some(name)
 }
 
+/// A message without the reasoning that a model has written before it.
+pub fn without_thinking(message: &str) -> &str {
+    for (opening, closing) in THINKING_TAGS {
+        match message.split_once(closing) {
+            // A chat template may have written the opening tag.
+            Some((thinking, answer)) if thinking.trim_start().starts_with(opening) || !thinking.contains(opening) => {
+                return answer.trim();
+            }
+            None if message.trim_start().starts_with(opening) => return "",
+            _ => {}
+        }
+    }
+    message
+}
+
+/// Whether a message has the punctuation of speech, unlike a label, a record or code.
+pub fn is_sentence(message: &str) -> bool {
+    let is_record = message.starts_with(['{', '[', '<']) || message.contains("```");
+    let ends_sentence = |word: &str| word.ends_with(['.', '!', '?', '。', '！', '？', '؟', '।']);
+    !is_record && message.split_whitespace().any(ends_sentence)
+}
+
 /// Whether a step is a call that did not fail.
 fn is_right_call(step: &Step) -> bool {
     step.is_call() && !step.status().is_failure() && failure(&step.action, &step.observation).is_none()
@@ -171,8 +236,4 @@ fn is_action(step: &Step) -> bool {
 
 fn prompt_of(step: &Step) -> Option<&str> {
     (step.is_message() && !step.observation.trim().is_empty()).then_some(step.observation.as_str())
-}
-
-fn hash(text: &str) -> u64 {
-    u64::from_le_bytes(blake3::hash(text.as_bytes()).as_bytes().first_chunk().copied().unwrap_or_default())
 }

@@ -53,7 +53,9 @@ fn a_situation_has_no_output_and_no_failed_call() {
     ];
     let mut stepwise = Situation::new("Hi");
     assert_eq!(steps.each_ref().map(|step| stepwise.advance(step)), [true, true, true, false]);
-    assert_eq!(stepwise, Situation::after(["respond: Which order?", "find_order {}"], "The last one."));
+    let visible = Situation::after(["respond: Which order?", "find_order {}"], "The last one.");
+    assert_eq!(stepwise, Situation { hidden: stepwise.hidden, ..visible.clone() });
+    assert_ne!(stepwise.key(), visible.key());
     assert_eq!(stepwise, Situation::at_end("Hi", &steps));
 }
 
@@ -94,6 +96,39 @@ fn a_tasks_own_answer_outranks_a_majority() {
         (1..9).map(|n| example(&[], &parcel(n), if n == 5 { "exception" } else { "usual" })).collect();
     assert_eq!(nearest(&Situation::new(&parcel(5)), &examples)[0], "exception");
     assert_eq!(nearest(&Situation::new(&parcel(55)), &examples)[0], "usual");
+}
+
+#[test]
+fn agreeing_neighbours_outweigh_one_nearer_example() {
+    let examples = [
+        example(&[], "My kiln does not heat up today", "stray"),
+        example(&[], "My kiln does not heat", "heron"),
+        example(&[], "The kiln does not heat up", "heron"),
+        example(&[], "Our kiln does not heat up at all", "heron"),
+        example(&[], "My new kiln will not heat up", "heron"),
+    ];
+    assert_eq!(nearest(&Situation::new("My kiln does not heat up now"), &examples)[0], "heron");
+}
+
+#[test]
+fn better_evidence_takes_precedence() {
+    let precedence = |totals: &str, round| {
+        let evidence = Evidence { judged_by: totals.into(), ..evidence(round, true) };
+        let grades = Grades::in_evidence(&evidence);
+        assert_eq!(Grades::in_evidence(&grades.to_evidence()), grades);
+        grades.precedence()
+    };
+    let ascending = [
+        precedence("passes 4, failures 5", 9),
+        precedence("unspecified 7", 1),
+        precedence("", 2),
+        precedence("passes 1", 9),
+        precedence("passes 900", 1),
+        precedence("tables 1", 0),
+        precedence("expected 5", 1),
+        precedence("expected 1, failures 20, overruled 20", 2),
+    ];
+    assert!(ascending[0].is_none() && ascending.is_sorted_by(|a, b| a < b), "{ascending:?}");
 }
 
 #[test]

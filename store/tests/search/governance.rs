@@ -6,7 +6,8 @@ use folklore_protocol::{
 };
 use folklore_store::{
     bank::{BankInfo, OpenOptions, Store},
-    catalogue::{Catalogue, RemoteHits, Wish},
+    catalogue::{Catalogue, ExampleQuery, RemoteHits, Wish},
+    example::{Example, Grades, Sample, Situation},
     replica::Replica,
 };
 use proptest::prelude::*;
@@ -15,6 +16,7 @@ const OWNER: u64 = 0;
 const ME: u64 = 1;
 /// Each is a trivial edit of the other.
 const EDITS: [&str; 2] = ["Pin it.", "pin it!"];
+const TASKS: [&str; 3] = ["My kiln is cold", "Our kiln stays cold", "This kiln is too cold"];
 
 fn key(n: u64) -> Keypair {
     Keypair::from_seed(blake3::hash(&n.to_le_bytes()).as_bytes())
@@ -271,5 +273,56 @@ proptest! {
         prop_assert_eq!(visible_beside(&gradual, &at_once), visible_beside(&at_once, &gradual));
         prop_assert_eq!(visible(&gradual.catalogue), visible(&rebuilt));
         prop_assert_eq!(gradual.catalogue.authors(&bank().id), rebuilt.authors(&bank().id));
+    }
+}
+
+/// Each step gives an author, a task, an answer, and that author's latest totals with their round.
+fn graded_examples(steps: Vec<(u64, usize, usize, [u32; 5])>) -> Vec<Incoming> {
+    let claim =
+        |(seq, (by, task, answer, [expected, tables, passes, failures, round])): (u64, (_, usize, usize, _))| {
+            let example = Example::new(Situation::new(TASKS[task]), format!("respond: desk {answer}"), None);
+            let lesson = example.to_lesson(&Sample::default(), &[]).unwrap();
+            let mut grades = Grades::default();
+            grades.expected = u32::from(expected == 0);
+            grades.tables = u32::from(tables == 0);
+            grades.passes = passes;
+            grades.failures = failures;
+            grades.round = round;
+            let claim = Claim::Taught { lesson_id: lesson.id(), evidence: grades.to_evidence() };
+            Incoming { body: Some(lesson.bytes().to_vec()), ..say(by, seq, claim) }
+        };
+    // One answer that no failure can outweigh, so that no case compares empty lists.
+    (1..).zip(steps.into_iter().chain([(OWNER, 0, 9, [1, 1, 1, 0, 1])])).map(claim).collect()
+}
+
+fn given_examples(catalogue: &Catalogue, task: &str) -> Vec<LessonId> {
+    let banks = [bank().id];
+    let situation = Situation::new(task);
+    let query = ExampleQuery::new(&banks, &[], &situation, std::time::Duration::ZERO);
+    catalogue.nearest_examples(&query, &RemoteHits::default()).examples.iter().map(|(it, _)| it.lesson.id()).collect()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(16))]
+    #[test]
+    fn any_arrival_order_of_disagreeing_grades_gives_the_same_examples(
+        items in prop::collection::vec((0u64..4, 0usize..3, 0usize..3, prop::array::uniform5(0u32..6)), 10..40)
+            .prop_map(graded_examples)
+            .prop_shuffle(),
+    ) {
+        let (early, late) = items.split_at(items.len() / 2);
+        let gradual = Home::new();
+        early.iter().for_each(|item| _ = gradual.receive(vec![item.clone()]));
+        let gradual = gradual.restart();
+        late.iter().for_each(|item| _ = gradual.receive(vec![item.clone()]));
+        let reversed = Home::new();
+        reversed.receive(items.into_iter().rev().collect());
+
+        for task in TASKS.into_iter().chain(["The kiln is cold"]) {
+            let given = given_examples(&gradual.catalogue, task);
+            prop_assert!(!given.is_empty());
+            prop_assert_eq!(given, given_examples(&reversed.catalogue, task));
+        }
+        prop_assert_eq!(gradual.catalogue.contested_examples(&bank().id), reversed.catalogue.contested_examples(&bank().id));
     }
 }

@@ -21,11 +21,6 @@ const VERDICTS: [&str; 7] = ["resolved", "success", "is_success", "passed", "rew
 /// Columns that are a verdict only in a label table.
 const TABLE_VERDICTS: [&str; 6] = ["outcome", "verdict", "result", "label", "score", "status"];
 
-/// Includes the words that spreadsheets in common locales write for Booleans.
-const SUCCESS_WORDS: &str = "true t yes y pass passed success succeeded successful resolved solved correct \
-                             wahr vrai verdadero vero verdadeiro waar";
-const FAILURE_WORDS: &str = "false f no n fail failed failure unsuccessful unresolved unsolved incorrect \
-                             falsch faux falso onwaar";
 const MISSING_WORDS: [&str; 9] = ["", "-", "na", "n/a", "#n/a", "nan", "none", "null", "unknown"];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,10 +40,11 @@ impl Label {
     /// Parses a Boolean, a reward or a word. `None` for a missing value.
     pub(crate) fn parse(value: &Value) -> Result<Option<Self>, TableError> {
         let text = value.as_str().map_or_else(|| value.to_string(), |text| text.trim().to_lowercase());
-        let words =
-            [(SUCCESS_WORDS, RunStatus::Success), (FAILURE_WORDS, RunStatus::Failure), ("partial", RunStatus::Partial)];
-        if let Some((_, status)) = words.iter().find(|(words, _)| words.split(' ').any(|word| word == text)) {
-            return Ok(Some(Self::new(*status)));
+        if let Some((is_pass, _)) = super::read_verdict(&text) {
+            return Ok(Some(Self::new(if is_pass { RunStatus::Success } else { RunStatus::Failure })));
+        }
+        if text == "partial" {
+            return Ok(Some(Self::new(RunStatus::Partial)));
         }
         if MISSING_WORDS.contains(&text.as_str()) {
             return Ok(None);

@@ -29,7 +29,7 @@ fn every_notation_gives_the_same_page_and_the_same_change() {
         );
         let renumbered = page(&notation.replace("ID", "2").replace("COUNT", "0 found"));
         assert_eq!(renumbered.change_from(Some(&first)), "New on the page:\n0 found");
-        assert_eq!(first.change_from(Some(&first)), "The page did not change.");
+        assert_eq!(first.change_from(Some(&first)), "The page's elements are as before.");
     }
 }
 

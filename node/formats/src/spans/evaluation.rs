@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use folklore_store::run::RunOutcome;
 
 use super::{span::Span, turn::key};
-use crate::{prelude::judged, value::text_of};
+use crate::{
+    outcomes::{Clarity, read_verdict},
+    prelude::judged,
+    value::text_of,
+};
 
 const EVENT: &str = "gen_ai.evaluation.result";
 pub(super) const RESPONSE_ID: &str = "gen_ai.response.id";
-/// `yes` and `no` are missing, because they may answer "is it toxic?" as well as "is it right?".
-const PASS_LABELS: [&str; 6] = ["pass", "passed", "success", "true", "correct", "relevant"];
-const FAIL_LABELS: [&str; 7] = ["fail", "failed", "failure", "false", "incorrect", "not_relevant", "irrelevant"];
 
 /// An evaluator's result for one run.
 #[derive(Debug, Clone)]
@@ -63,12 +64,11 @@ impl Evaluation {
 
     /// What its label says, or else whether its score reaches `pass_mark`. `None` if neither decides.
     pub fn has_passed(&self, pass_mark: Option<f64>) -> Option<bool> {
-        if PASS_LABELS.contains(&self.label.as_str()) {
-            Some(true)
-        } else if FAIL_LABELS.contains(&self.label.as_str()) {
-            Some(false)
-        } else {
-            Some(self.score? >= pass_mark?)
+        let by_score = self.score.zip(pass_mark).map(|(score, mark)| score >= mark);
+        match read_verdict(&self.label) {
+            Some((is_pass, Clarity::Label)) => Some(is_pass),
+            Some((is_pass, Clarity::Judgement)) => by_score.or(Some(is_pass)),
+            Some((_, Clarity::Reply)) | None => by_score,
         }
     }
 }

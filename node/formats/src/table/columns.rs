@@ -1,6 +1,6 @@
 //! Finds what each column of a table holds, from its name.
 
-use super::error::Problem;
+use super::{error::Problem, exported::PROJECT_COLUMN, verdicts::Meaning};
 use crate::{json::same_name, value::brief};
 
 // In each list, an earlier name is preferred to a later one.
@@ -15,7 +15,11 @@ const EXPECTED: &str = "expected expected_answer expected_output expected_respon
 /// The right answers of a classification. Beside a column of answers, they only describe the row.
 const CLASSES: &str = "label_text label_name label labels intent category class reference";
 const GRADES: &str = "grade outcome verdict passed pass pass_fail success is_success correct is_correct accepted approved \
-                      resolved is_resolved solved reward score rating thumbs result status";
+                      resolved is_resolved solved";
+/// These are the grade only if no column is named as a verdict.
+const MEASURES: &str = "reward score result status";
+const QUERIES: &str = "sql sql_query gold_sql";
+const CHATS: &str = "messages conversations conversation contents chat";
 
 /// The most columns that a table's header is searched for.
 pub(super) const MAX_COLUMNS: usize = 1024;
@@ -31,21 +35,47 @@ pub(super) struct Columns {
     pub answer: Option<usize>,
     pub expected: Option<usize>,
     pub grade: Option<usize>,
+    /// Present in a table that `export` wrote.
+    pub project: Option<usize>,
+    /// The other columns, any of which may cast doubt on a pass. Empty if a column is named `grade`.
+    pub others: Vec<(usize, Meaning)>,
+    /// Whether `task` holds a list of messages.
+    pub is_chat: bool,
 }
 
 impl Columns {
+    /// Like [`Self::find`], but a list of messages may hold the task. Its answer counts as one more column.
+    pub fn find_in_objects(names: &[String]) -> Result<Self, Problem> {
+        let chat = match (Self::find(names), position(names, CHATS)) {
+            (Err(problem), Some(chat)) if !problem.follows_header() => chat,
+            (found, _) => return found,
+        };
+        let mut renamed = names.to_vec();
+        "input".clone_into(&mut renamed[chat]);
+        let mut shown = names.to_vec();
+        if position(names, ANSWERS).is_none() {
+            renamed.push("answer".to_owned());
+            shown.push(names[chat].clone());
+        }
+        Ok(Self { names: shown, is_chat: true, ..Self::find(&renamed)? })
+    }
+
     pub fn find(names: &[String]) -> Result<Self, Problem> {
-        let find = |known: &str| known.split(' ').find_map(|it| names.iter().position(|name| same_name(name, it)));
+        let find = |known: &str| position(names, known);
         let mut expected = find(EXPECTED);
         let mut answer = find(ANSWERS);
-        let mut grade = find(GRADES);
+        let meanings: Vec<Meaning> = names.iter().map(|name| Meaning::of(name)).collect();
+        let verdict = meanings.iter().position(|meaning| *meaning == Meaning::Verdict);
+        let mut grade = find(GRADES).or(verdict).or_else(|| find(MEASURES));
         let label_beside_answer = find("label").zip(answer);
         if answer.is_none() {
             answer = find(PREDICTIONS);
             if answer.is_some() {
                 expected = expected.or_else(|| find(CLASSES));
             } else if expected.is_none() {
-                answer = find(CLASSES);
+                // Beside a question, a query is its translation.
+                let query = find("query").filter(|at| Some(*at) != find(TASKS));
+                answer = find(QUERIES).or_else(|| find(CLASSES)).or(query);
             }
         }
         // Without the answers that it judges, a grade changes nothing.
@@ -61,7 +91,21 @@ impl Columns {
             (None, None) => return Err(Problem::UnknownColumns(listed(names))),
         };
         let instruction = find("instruction").filter(|at| *at != task);
-        let columns = Self { names: names.to_vec(), instruction, task, answer, expected, grade };
+        let mut columns = Self {
+            names: names.to_vec(),
+            instruction,
+            task,
+            answer,
+            expected,
+            grade,
+            project: find(PROJECT_COLUMN),
+            others: Vec::new(),
+            is_chat: false,
+        };
+        if find("grade").is_none() {
+            let used = columns.used();
+            columns.others = meanings.into_iter().enumerate().filter(|(at, _)| !used.contains(at)).collect();
+        }
         if let (Some((label, answer)), None, None) = (label_beside_answer, expected, grade) {
             return Err(Problem::AmbiguousLabel { label: columns.name(label), answer: columns.name(answer) });
         }
@@ -73,7 +117,10 @@ impl Columns {
     }
 
     pub fn used(&self) -> Vec<usize> {
-        [self.instruction, Some(self.task), self.answer, self.expected, self.grade].into_iter().flatten().collect()
+        [self.instruction, Some(self.task), self.answer, self.expected, self.grade, self.project]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// A column's name, quoted for a message.
@@ -89,6 +136,7 @@ impl Columns {
             ("answers", self.answer),
             ("grades", self.grade),
             ("expected answers", self.expected),
+            ("projects", self.project),
         ];
         let roles: Vec<String> =
             roles.into_iter().filter_map(|(role, at)| Some(format!("{role} from {}", self.name(at?)))).collect();
@@ -101,6 +149,11 @@ impl Columns {
         let others: Vec<String> = others.map(|(_, name)| name.clone()).collect();
         if others.is_empty() { text } else { format!("{text}; not read: {}", listed(&others)) }
     }
+}
+
+/// The column that has the earliest of the `known` names.
+fn position(names: &[String], known: &str) -> Option<usize> {
+    known.split(' ').find_map(|it| names.iter().position(|name| same_name(name, it)))
 }
 
 fn quoted(name: &str) -> String {

@@ -76,6 +76,16 @@ pub(super) enum RowError {
     OpenQuote(u64),
     #[error("it has bytes that are not UTF-8")]
     NotUtf8,
+    #[error("it is longer than {} MiB", super::MAX_ROW_BYTES >> 20)]
+    TooLong,
+    #[error("its chat is not one question and one answer; import longer chats as runs, with --outcomes")]
+    NotOneExchange,
+    #[error("its chat has a tool call or an attachment; import such chats as runs, with --outcomes")]
+    NotText,
+    #[error("its answer has the weight 0")]
+    ZeroWeight,
+    #[error("{0} leaves it unclear whether the answer is right; name the column that decides 'grade'")]
+    Doubted(String),
     #[error("{0} is empty")]
     Blank(String),
     #[error("the grade in {column} is '{}', and not pass, fail, true, false or a number from 0 to 1", brief(.value))]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{
+    MAX_ROW_BYTES, chats,
     columns::{Columns, MAX_COLUMNS},
     error::{Problem, RowError},
     rows::{Table, TableBuilder},
@@ -41,15 +42,23 @@ pub(super) fn read(text: &Text) -> Result<Table, Problem> {
     if names.is_empty() {
         return Err(Problem::NoObjects);
     }
-    let columns = Columns::find(&names)?;
+    let columns = Columns::find_in_objects(&names)?;
     let used = columns.used();
-    positions.retain(|_, at| used.contains(at));
 
     let cells = |fields: Fields<'_>| -> Result<Vec<String>, RowError> {
         let mut cells = vec![String::new(); names.len()];
         for (name, at) in &positions {
-            if let Some(json) = fields.raw(name) {
+            let Some(json) = fields.raw(name) else { continue };
+            if columns.is_chat && *at == columns.task {
+                let messages: Value = decode(&repair_surrogates(json.as_bytes()))?;
+                let (task, answer) = chats::exchange(&messages)?;
+                cells[*at] = task;
+                cells.push(answer);
+            } else if used.contains(at) {
                 cells[*at] = cell(name, json, *at == columns.task)?;
+            } else {
+                // It is only compared with the words for a verdict.
+                cells[*at] = serde_json::from_str::<String>(json).unwrap_or_else(|_| json.to_owned());
             }
         }
         Ok(cells)
@@ -65,8 +74,7 @@ fn for_each_object(
 ) -> Result<(), Problem> {
     if is_json_lines(text) {
         for (at, line) in text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty()) {
-            let object = Fields::parse(strip_bom(line.as_bytes()));
-            visit(format!("line {}", at + 1), object.ok_or(RowError::NotAnObject))?;
+            visit(format!("line {}", at + 1), parse_row(strip_bom(line.as_bytes())))?;
         }
         return Ok(());
     }
@@ -76,16 +84,23 @@ fn for_each_object(
         number += 1;
         let place = format!("item {number}");
         match piece {
-            Ok(bytes) => visit(place, Fields::parse(&bytes).ok_or(RowError::NotAnObject))?,
+            Ok(bytes) => visit(place, parse_row(&bytes))?,
             Err(error) => visit(place, Err(error.into()))?,
         }
     }
     Ok(())
 }
 
+fn parse_row(bytes: &[u8]) -> Result<Fields<'_>, RowError> {
+    if bytes.len() > MAX_ROW_BYTES {
+        return Err(RowError::TooLong);
+    }
+    Fields::parse(bytes).ok_or(RowError::NotAnObject)
+}
+
 pub(super) fn is_json_lines(text: &str) -> bool {
     let text = text.trim_start();
-    let is_object = |line: &str| line.starts_with('{') && Fields::parse(line.as_bytes()).is_some();
+    let is_object = |line: &str| line.starts_with('{') && parse_row(line.as_bytes()).is_ok();
     !text.starts_with('[') && text.lines().take(SNIFF_LINES).any(is_object)
 }
 
@@ -103,8 +118,9 @@ fn cell(name: &str, json: &str, is_task: bool) -> Result<String, RowError> {
         Value::Null => String::new(),
         Value::String(text) => text,
         Value::Object(fields) if is_wrapper && fields.len() == 1 => fields.values().map(text_of).collect(),
-        other if json.contains('\n') || json.contains("\\u") => other.to_string(),
-        // This keeps the order of fields and the digits of numbers.
+        other if is_task && (json.contains('\n') || json.contains("\\u")) => other.to_string(),
+        // These keep the order of fields and the digits of numbers. No JSON string spans lines.
+        _ if json.contains('\n') => json.lines().map(str::trim).collect(),
         _ => json.to_owned(),
     })
 }

@@ -3,19 +3,17 @@
 use std::collections::HashMap;
 
 use folklore_store::run::RunStatus;
-use serde_json::Value;
 
 use super::{
     columns::Columns,
     error::{Problem, RowError},
+    exported::unguarded,
     text::Text,
+    verdicts::status,
 };
-use crate::{outcomes::Label, spreadsheet::is_missing, value::brief};
+use crate::{spreadsheet::is_missing, value::brief};
 
 const MAX_ROWS: usize = 1_000_000;
-/// The words of reviewers, besides those of a label table.
-const PASS_WORDS: [&str; 8] = ["ok", "good", "right", "up", "accepted", "approved", "👍", "✓"];
-const FAIL_WORDS: [&str; 7] = ["bad", "wrong", "down", "rejected", "error", "👎", "✗"];
 
 /// What a table holds.
 #[derive(Debug, Default)]
@@ -45,6 +43,8 @@ pub struct SolvedTask {
     pub task: String,
     /// The answer that passed or was expected.
     pub answer: String,
+    /// The name of its project, in a table that `export` wrote.
+    pub project: Option<String>,
 }
 
 /// A row that is skipped.
@@ -76,7 +76,8 @@ pub(super) struct TableBuilder<'a> {
     columns: &'a Columns,
     is_damaged: bool,
     rows: usize,
-    by_task: HashMap<String, Latest>,
+    /// By project and task.
+    by_task: HashMap<(String, String), Latest>,
     table: Table,
 }
 
@@ -87,10 +88,13 @@ impl<'a> TableBuilder<'a> {
     }
 
     /// Adds a row, which has its cells in the order of the columns and may lack the last ones.
-    pub fn add(&mut self, place: String, row: Result<Vec<String>, RowError>) -> Result<(), Problem> {
+    pub fn add(&mut self, place: String, mut row: Result<Vec<String>, RowError>) -> Result<(), Problem> {
         self.rows += 1;
         if self.rows > MAX_ROWS {
             return Err(Problem::TooManyRows(MAX_ROWS));
+        }
+        if let (Ok(cells), Some(_)) = (&mut row, self.columns.project) {
+            *cells = cells.iter().map(|text| unguarded(text).to_owned()).collect();
         }
         match row.and_then(|cells| self.add_cells(&place, &cells)) {
             Ok(()) => {}
@@ -110,10 +114,11 @@ impl<'a> TableBuilder<'a> {
                 None => Problem::NoRows,
             });
         }
-        let mut tasks: Vec<(String, Latest)> = self.by_task.into_iter().collect();
+        let mut tasks: Vec<_> = self.by_task.into_iter().collect();
         tasks.sort_unstable_by_key(|(_, latest)| latest.row);
-        for (task, Latest { place, answer, .. }) in tasks {
-            self.table.solved.push(SolvedTask { place, task, answer });
+        for ((project, task), Latest { place, answer, .. }) in tasks {
+            let project = Some(project).filter(|name| !name.is_empty());
+            self.table.solved.push(SolvedTask { place, task, answer, project });
         }
         Ok(self.table)
     }
@@ -129,18 +134,19 @@ impl<'a> TableBuilder<'a> {
         if task.is_empty() {
             return Err(RowError::Blank(columns.name(columns.task)));
         }
+        let key = (cell(cells, columns.project).to_owned(), task.to_owned());
         match verdict(columns, cells)? {
             Verdict::Right(answer) => {
                 let latest = Latest { row: self.rows, place: place.to_owned(), answer: answer.to_owned() };
-                match self.by_task.insert(task.to_owned(), latest) {
+                match self.by_task.insert(key, latest) {
                     Some(earlier) if earlier.answer == answer => self.table.repeats += 1,
                     Some(earlier) => self.table.overruled.push(earlier.place),
                     None => {}
                 }
             }
             Verdict::Wrong(answer) => {
-                if self.by_task.get(task).is_some_and(|earlier| earlier.answer == answer)
-                    && let Some(earlier) = self.by_task.remove(task)
+                if self.by_task.get(&key).is_some_and(|earlier| earlier.answer == answer)
+                    && let Some(earlier) = self.by_task.remove(&key)
                 {
                     self.table.overruled.push(earlier.place);
                 }
@@ -153,7 +159,11 @@ impl<'a> TableBuilder<'a> {
 }
 
 fn cell(cells: &[String], column: Option<usize>) -> &str {
-    column.and_then(|at| cells.get(at)).map_or("", |text| text.trim())
+    untrimmed(cells, column).trim()
+}
+
+fn untrimmed(cells: &[String], column: Option<usize>) -> &str {
+    column.and_then(|at| cells.get(at)).map_or("", String::as_str)
 }
 
 fn verdict<'a>(columns: &Columns, cells: &'a [String]) -> Result<Verdict<'a>, RowError> {
@@ -175,28 +185,19 @@ fn verdict<'a>(columns: &Columns, cells: &'a [String]) -> Result<Verdict<'a>, Ro
     };
     let expected = cell(cells, columns.expected);
     if !is_missing(expected) {
-        return Ok(Verdict::Right(expected));
+        return Ok(Verdict::Right(untrimmed(cells, columns.expected)));
     }
     let Some(column) = columns.answer else { return Ok(Verdict::Ungraded) };
-    match (status, cell(cells, Some(column))) {
-        (RunStatus::Success, "") => Err(RowError::Blank(columns.name(column))),
-        (RunStatus::Success, answer) => Ok(Verdict::Right(answer)),
-        (RunStatus::Unknown, _) => Ok(Verdict::Ungraded),
-        (_, answer) => Ok(Verdict::Wrong(answer)),
-    }
-}
-
-/// `None` for a text that is no grade.
-fn status(grade: &str) -> Option<RunStatus> {
-    let is_among = |words: &[&str]| words.iter().any(|word| grade.eq_ignore_ascii_case(word));
-    if is_among(&PASS_WORDS) {
-        Some(RunStatus::Success)
-    } else if is_among(&FAIL_WORDS) {
-        Some(RunStatus::Failure)
-    } else if is_missing(grade) {
-        Some(RunStatus::Unknown)
-    } else {
-        let label = Label::parse(&Value::from(grade)).ok()?;
-        Some(label.map_or(RunStatus::Unknown, |label| label.status))
+    let answer = untrimmed(cells, Some(column));
+    match status {
+        RunStatus::Success if answer.trim().is_empty() => Err(RowError::Blank(columns.name(column))),
+        RunStatus::Success => {
+            match columns.others.iter().find(|(at, meaning)| meaning.doubts(cell(cells, Some(*at)))) {
+                Some((at, _)) => Err(RowError::Doubted(columns.name(*at))),
+                None => Ok(Verdict::Right(answer)),
+            }
+        }
+        RunStatus::Unknown => Ok(Verdict::Ungraded),
+        _ => Ok(Verdict::Wrong(answer)),
     }
 }

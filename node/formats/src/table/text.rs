@@ -7,7 +7,7 @@ use super::error::Problem;
 /// Western languages rarely have this many letters outside ASCII in a row.
 const FOREIGN_RUN_BYTES: usize = 4;
 
-/// The text of a table, with `\n` as its only line ending.
+/// The text of a table, whose own line ending has become `\n`.
 pub(super) struct Text {
     pub content: String,
     pub is_windows_1252: bool,
@@ -23,9 +23,10 @@ impl Text {
             Err(error) => Self::decode_invalid(error.as_bytes())?,
         };
         // DOS tools end a file with Ctrl-Z.
-        text.content = text.content.trim_start_matches('\u{feff}').trim_end_matches('\u{1a}').replace("\r\n", "\n");
-        if text.content.contains('\r') {
-            text.content = text.content.replace('\r', "\n");
+        text.content = text.content.trim_start_matches('\u{feff}').trim_end_matches('\u{1a}').to_owned();
+        // Where lines end with `\n`, a carriage return belongs to its cell.
+        if text.content.chars().find(|c| matches!(c, '\r' | '\n')) == Some('\r') {
+            text.content = text.content.replace("\r\n", "\n").replace('\r', "\n");
         }
         Ok(text)
     }

@@ -119,3 +119,61 @@ fn a_long_table_is_read_beyond_the_start_that_shows_its_columns() {
     let table = table_of("long.json", format!("[{}]", rows.join(","))).unwrap();
     assert_eq!((table.solved.len(), table.bad_rows.len()), (220, 0));
 }
+
+fn forced(text: &str) -> Table {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("table");
+    fs::write(&path, text).unwrap();
+    table::read(&path).unwrap()
+}
+
+#[test]
+fn a_rejection_in_any_column_is_no_pass() {
+    for (names, good, bad) in [
+        ("feedback", "Thumbs up", "thumbs_down"),
+        ("status,humanRating", "success,good", "success,"),
+        ("success,user_feedback", "true,", "true,not this desk"),
+        ("flagged", "false", "true"),
+        ("anna,urgent", "fine,false", "wrong,false"),
+    ] {
+        let table = forced(&format!("input,answer,{names}\na,b,{good}\nc,d,{bad}\n"));
+        assert_eq!(pairs(&table), [("a", "b")], "{names}");
+    }
+}
+
+#[test]
+fn a_training_chat_gives_its_only_exchange() {
+    let text = r#"{"messages":[{"role":"system","content":"s"},{"role":"user","content":"a"},{"role":"assistant","content":"b"}]}
+{"messages":[{"from":"human","value":"c"},{"from":"gpt","value":"d"}]}
+{"messages":[{"role":"user","content":"e"},{"role":"assistant","content":"f","weight":0}]}
+{"messages":[{"role":"user","content":[{"type":"image_url"}]},{"role":"assistant","content":"g"}]}"#;
+    let table = forced(text);
+    assert_eq!(pairs(&table), [("a", "b"), ("c", "d")]);
+    assert_eq!(bad_places(&table), ["line 3", "line 4"]);
+}
+
+#[test]
+fn sql_is_never_taken_for_a_header() {
+    let sql = "SELECT id, text, label, day FROM t";
+    assert_eq!(pairs(&forced(&format!("question;query\na;{sql}\n"))), [("a", sql)]);
+    let error = table_of("a.csv", "Frage,Abfrage\na,SELECT 1; SELECT 2; SELECT 3;\n").unwrap_err();
+    assert!(error.contains("'Abfrage'") && !error.contains("SELECT"), "{error}");
+}
+
+#[test]
+fn reading_continues_after_an_oversized_row() {
+    let table = forced(&format!("input,answer\na,b\n{}\nc,d\n,e\n", ",".repeat(1_100_000)));
+    assert_eq!(pairs(&table), [("a", "b"), ("c", "d")]);
+    assert_eq!(bad_places(&table), ["line 3", "line 5"]);
+}
+
+#[test]
+fn an_exported_row_is_read_back_unchanged() {
+    for answer in ["=1+1", "'=1", "'a'", "007", "-", "  a\r\n\"b\";c "] {
+        let rows = ["desk", ""].map(|project| table::export_row("@task", answer, project)).join("\n");
+        let table = forced(&format!("{}\n{rows}\n", table::EXPORT_HEADER));
+        assert_eq!(pairs(&table), [("@task", answer); 2]);
+        assert_eq!(table.solved[0].project.as_deref(), Some("desk"));
+    }
+    assert_eq!(pairs(&forced("input,answer\na,'=1\n")), [("a", "'=1")]);
+}

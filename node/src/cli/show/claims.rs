@@ -73,7 +73,7 @@ fn authorship(evidence: &EvidenceView) -> Option<String> {
         Writer::Grade if evidence.outcome == Outcome::Success => {
             return Some("A grade or a table says that this answer is right.".to_owned());
         }
-        Writer::Grade => return Some("No run at that site supports this answer any more.".to_owned()),
+        Writer::Grade => return Some("No run at that site supports this answer.".to_owned()),
         Writer::UnnamedLearner => "It was learned".to_owned(),
         Writer::Extractor => "Folklore's built-in rules extracted it".to_owned(),
         Writer::Person => "A person wrote it".to_owned(),
@@ -106,12 +106,13 @@ fn runs(EvidenceView { outcome, attempts, .. }: &EvidenceView) -> String {
 }
 
 /// `judged_by` names the judge of an outcome. Without an outcome, it holds a phrase about what backs the lesson.
-fn judgement(EvidenceView { outcome, judged_by, .. }: &EvidenceView) -> Option<String> {
+fn judgement(EvidenceView { outcome, judged_by, induced_by, .. }: &EvidenceView) -> Option<String> {
     if let Some(author) = judged_by.strip_prefix(CREDIT_PREFIX) {
         return Some(format!("It was first taught by {author}."));
     }
     Some(match judged_by.as_str() {
         "" => return None,
+        totals if induced_by == example::INDUCED_BY => format!("That site has counted: {totals}."),
         judge if *outcome != Outcome::Unknown => {
             format!("The outcome was judged by {}.", judge.strip_prefix("judged by ").unwrap_or(judge))
         }

@@ -67,6 +67,7 @@ impl Conversations {
             return Err(ApiError::bad_request("the event must be a session-end"));
         }
         self.routing.route_to_team(&mut event.origin);
+        self.routing.prepare_for_examples(&mut event);
         event.redact();
         event.urgent = false;
         let conversation = event.origin.run_id();

@@ -95,17 +95,21 @@ impl Injector {
                 briefing = Some((Briefing::Arrivals(arrived), if is_prompt { "" } else { task.unwrap_or_default() }));
             }
         }
-        let author = if audience.is_fleet {
-            // A program may wrap only the first prompt of each of its agents.
-            briefing.as_ref().and_then(|_| event.work.clone().or_else(|| audience.agents().pop()))
-        } else {
-            event.subagent.is_none().then(String::new)
-        };
+        let mut authors = Vec::new();
+        // A program may wrap only the first prompt of each of its agents.
+        if event.origin.unattended && briefing.is_some() {
+            authors.extend(event.work.clone().or_else(|| audience.agents().pop()));
+        }
+        if !audience.is_fleet && event.subagent.is_none() {
+            authors.push(String::new());
+        }
         if !session.is_control() {
             self.advise(&mut draft, audience, briefing);
         }
-        if let (Kind::Prompt { text }, Some(author)) = (&event.kind, author) {
-            self.ingest.library().templates.note(&author, text, self.ingest.now_ms());
+        if let Kind::Prompt { text } = &event.kind {
+            for author in authors {
+                self.ingest.library().templates.note(&author, text, self.ingest.now_ms());
+            }
         }
         if !event.read_only {
             self.ask(&mut draft);

@@ -107,8 +107,12 @@ impl Receipts {
                 && self.reflections.plan().is_none()
                 && !self.routing.keeps_examples(&event.origin) => {}
             ModelReply::Message { text } => event.said.push(text.clone()),
-            ModelReply::Calls { text, notes } => event.said.extend([notes.clone(), redacted_action(text)]),
+            ModelReply::Calls { text, notes } => event.said.extend([notes.clone(), text.clone()]),
             ModelReply::Missing => {}
+        }
+        self.routing.prepare_for_examples(&mut event);
+        if let (ModelReply::Calls { .. }, Some(calls)) = (&reply, event.said.last_mut()) {
+            *calls = redacted_action(calls);
         }
         let mut event = self.as_recorded(event);
         self.journals.with(&event.origin.run_id(), |journal| {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use folklore_fixes::{Progress, corrections};
 use folklore_protocol::Outcome;
+use folklore_store::example::Hidden;
 use folklore_store::run::{Run, Step};
 
 use super::{
@@ -72,7 +73,9 @@ impl Recorder {
             Kind::SessionStart | Kind::SubagentStart { .. } => {}
             Kind::Compacted => append(journal, event, vec![Entry::Compacted])?,
             Kind::Prompt { text } => {
-                let step = Step { action: PROMPT_ACTION.into(), observation: text.clone(), ..Step::default() };
+                let observation =
+                    event.attachments.map_or_else(|| text.clone(), |hash| Hidden::with_attachments(text, hash));
+                let step = Step { action: PROMPT_ACTION.into(), observation, ..Step::default() };
                 follow_up.learning = self.record_step(journal, event, step, None, &follow_up.writes)?;
             }
             Kind::Tool { action, observation } => {

@@ -8,8 +8,12 @@ use folklore_store::bank::BankInfo;
 use crate::{
     api::{Answer, ApiError, OtherBanks},
     banks::engine::local_bank,
-    conversations::{event::Origin, session::Session},
+    conversations::{
+        event::{Event, Kind, Origin},
+        session::Session,
+    },
     learning::ingest::Ingest,
+    privacy::sanitize::altered,
     recall::Audience,
     sharing::mailbox::{Link, Mailboxes},
     stats::run_ledger::RunKey,
@@ -83,6 +87,27 @@ impl Routing {
     /// Whether the conversation's replies may become examples, and so must be recorded.
     pub(super) fn keeps_examples(&self, origin: &Origin) -> bool {
         origin.bank.is_some() && self.ingest.library().has_examples(&self.bank_of(origin))
+    }
+
+    /// Marks what would make a false example of the agent's words. Only an event that is not yet redacted shows it.
+    pub(super) fn prepare_for_examples(&self, event: &mut Event) {
+        let bank = self.keeps_examples(&event.origin).then(|| self.bank_of(&event.origin));
+        if bank.is_some() {
+            event.mark_altered();
+        } else {
+            event.attachments = None;
+        }
+        let mut texts = Vec::from_iter(&mut event.said);
+        if let Kind::Tool { action, observation } = &mut event.kind {
+            texts.extend([action, observation]);
+        }
+        for text in texts {
+            match &bank {
+                Some(bank) => self.ingest.mask_operator_secrets(bank, text),
+                // A client on another machine does not know the bank's policy.
+                None => altered::unmark(text),
+            }
+        }
     }
 
     /// The id of the local bank. The bank is not created here, since that takes a sync.

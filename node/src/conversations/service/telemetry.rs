@@ -136,6 +136,7 @@ impl Telemetry {
             self.aliases.add(Alias { name, target: NameHash::of(&conversation), at_ms: self.ingest.now_ms() });
         }
         for mut event in events {
+            self.routing.prepare_for_examples(&mut event);
             event.redact();
             if event.kind == Kind::SessionEnd {
                 self.record_answer(&conversation, &event)?;

@@ -9,16 +9,18 @@ impl Session {
     /// The recent steps and the last reply. The conversations of an unattended run are equals, so all of them count.
     pub fn dialogue(&self) -> Run {
         let mut steps = Vec::new();
+        let mut speaker = None;
         for (n, subagent, step) in self.numbered_steps() {
             if subagent.is_some() && !self.origin.unattended {
                 continue;
             }
-            steps.push(match self.said_after(n - 1) {
-                Some(words) if step.action == PROMPT_ACTION => {
-                    Step { observation: step.observation.clone(), ..Step::message(words) }
-                }
-                _ => step.clone(),
-            });
+            match self.said_after(n - 1).filter(|_| step.action == PROMPT_ACTION) {
+                // The prompt of another conversation is no reply to these words.
+                Some(words) if subagent != speaker => steps.extend([Step::message(words), step.clone()]),
+                Some(words) => steps.push(Step { observation: step.observation.clone(), ..Step::message(words) }),
+                None => steps.push(step.clone()),
+            }
+            speaker = subagent;
         }
         steps.extend(self.last_reply());
         let mut run = Run { steps, ..self.run(&self.main, Vec::new()) };

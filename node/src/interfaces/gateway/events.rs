@@ -32,6 +32,8 @@ pub(super) struct Batch {
     previous: Vec<oneshot::Receiver<()>>,
     /// What the model said before the next event.
     said: Vec<String>,
+    /// The hash of the media that came with the next event.
+    pub attachments: Option<u32>,
     /// Releases the next batches when this one is dropped.
     holds: Vec<oneshot::Sender<()>>,
 }
@@ -85,6 +87,7 @@ impl Channel {
             subagent: self.subagent.clone(),
             events: Vec::new(),
             said: Vec::new(),
+            attachments: None,
             previous,
             holds: vec![self.hold()],
         }
@@ -140,6 +143,7 @@ impl Batch {
         let mut event = Event::relayed(id, self.origin.clone(), kind);
         event.subagent.clone_from(&self.subagent);
         event.said = std::mem::take(&mut self.said);
+        event.attachments = self.attachments.take();
         event.bound();
         event
     }

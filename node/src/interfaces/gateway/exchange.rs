@@ -40,6 +40,7 @@ pub(super) struct Exchange {
     marks: Vec<Mark>,
     chain: Mark,
     last_text: Option<LastText>,
+    prefill: Option<String>,
     /// The receipt, without the texts.
     receipt: Receipt,
     /// The system prompt, if this is a first call and that prompt may be known as an agent's.
@@ -74,6 +75,7 @@ impl Exchange {
             marks: call.outline.marks.clone(),
             chain: call.outline.chain(),
             last_text: call.last_text().map(LastText::of),
+            prefill: call.request.prefill().map(shortened),
             receipt,
             agent_prompt: if call.outline.replies.is_empty() { call.agent_prompt() } else { None },
             additions: conversation.history.additions.clone(),
@@ -162,7 +164,10 @@ impl Exchange {
     /// Notes the model's reply. `id` is the one by which a later request can continue it.
     pub fn answered(&mut self, whole: Reply, id: Option<&str>, output: &Output) -> Option<Saving> {
         self.tracker.receipts.count_sent(std::mem::take(&mut self.added_bytes));
-        let reply = output.for_client(&whole);
+        let mut reply = output.for_client(&whole);
+        if let Some(prefill) = &self.prefill {
+            reply.continue_from(prefill);
+        }
         let form = self.prompt.as_ref().and_then(|prompt| prompt.form_of(&reply));
         let action = form.as_ref().map_or_else(|| first_action(&reply), |form| form.action.clone());
         let has_call = !reply.calls.is_empty();

@@ -104,6 +104,10 @@ pub(super) fn send(
             let reply = referenced.as_ref().filter(|_| at == fresh_from).unwrap_or(reply);
             batch.add_said(&reply.text);
         }
+        // The screenshot of a page shows nothing that its text lacks.
+        if let (Some(Turn::Prompt(_, place)), [Kind::Prompt { .. }]) = (call.turn(at), &events[..]) {
+            batch.attachments = call.request.attachments(*place);
+        }
         for (kind, suffix) in events.into_iter().zip(["", "-page"]) {
             let id = call.event_id(at) + suffix;
             if is_branch && !is_first && at < new_from {

@@ -8,7 +8,7 @@ use serde_json::{Value, json, value::RawValue};
 use super::{
     api::{self, Api},
     bedrock, gemini, interactions,
-    splice::{Spot, elements, field, one_or_more},
+    splice::{Spot, elements, field, is_media, one_or_more},
     thinking,
     tools::Tools,
 };
@@ -159,6 +159,32 @@ impl<'a> ModelRequest<'a> {
 
     fn system_contents(&self) -> impl Iterator<Item = &Value> {
         self.system_messages().map(|message| &message["content"]).filter(|content| !content.is_null())
+    }
+
+    /// The hash of the media in the user's consecutive messages around `place`. `None` if they have none.
+    pub fn attachments(&self, place: Place) -> Option<u32> {
+        let is_users = |at: &usize| self.messages[*at]["role"] == "user";
+        let first = (1..=place.message).rev().take_while(is_users).last().unwrap_or(place.message + 1);
+        let mut hasher = blake3::Hasher::new();
+        for message in (first..self.messages.len()).take_while(is_users).map(|at| self.raw[at - 1]) {
+            let parts = one_or_more(self.content_of(message).unwrap_or(message));
+            // Ollama lists a message's images apart.
+            let images = field(message, "images").and_then(elements).unwrap_or_default();
+            for media in parts.into_iter().filter(|part| is_media(part)).chain(images) {
+                hasher.update(media.get().as_bytes());
+            }
+        }
+        let hash = hasher.finalize().as_bytes().first_chunk().copied().map(u32::from_le_bytes);
+        if hasher.count() > 0 { hash } else { None }
+    }
+
+    /// The start that the client has written for the model's answer. Other APIs than Anthropic's also take a whole
+    /// message there, which the model does not continue.
+    pub fn prefill(&self) -> Option<&str> {
+        let last = self.messages.last().filter(|message| message["role"] == "assistant")?;
+        let text = with_parts(last).filter_map(|part| part["content"].as_str().or(part["text"].as_str())).last()?;
+        let is_unfinished = !text.trim_end().ends_with(['.', '!', '?', '}', '。']);
+        (is_unfinished || matches!(self.api, Api::Messages | Api::Converse)).then_some(text)
     }
 
     pub fn offers_tools(&self) -> bool {

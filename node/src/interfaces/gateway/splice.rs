@@ -113,7 +113,7 @@ impl Spot {
     }
 }
 
-fn is_media(part: &RawValue) -> bool {
+pub(super) fn is_media(part: &RawValue) -> bool {
     let fields = fields(part).unwrap_or_default();
     match fields.get("type") {
         Some(kind) => MEDIA.contains(&kind.get().trim_matches('"')),

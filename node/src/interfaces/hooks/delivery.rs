@@ -90,6 +90,7 @@ impl Delivery {
         let queue = match &self.target {
             Target::Local | Target::CachedLocal(_) => Queue::Spool { home: self.home.clone() },
             Target::Remote(_, client) => {
+                event.mark_altered();
                 // No secret may leave this machine.
                 event.redact();
                 event.dropped = Some(Losses::new(&self.home).take_unreported()).filter(|events| *events > 0);

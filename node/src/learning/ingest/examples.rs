@@ -1,33 +1,41 @@
 //! Stores the [examples](folklore_store::example) of graded runs and of tables, without a model.
 //!
-//! `steps` finds what was right in a run, `change` turns that into claims, and `ledger` remembers which runs support
-//! which examples. A grade's claims and its ledger entries are one commit, so a repeated grade repairs a crash.
+//! `steps` finds what a grade says about a run, `scrubber` makes examples of that, `change` turns them into claims,
+//! and `ledger` remembers what each run counts for. A grade's claims and its ledger entries are one commit, so a
+//! repeated grade repairs a crash.
 
+mod account;
+mod attempts;
 mod change;
 mod ledger;
+mod scrubber;
 mod steps;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use folklore_fixes::step::message_action;
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::{
-    catalogue::RemoteHits,
-    example::{Example, Situation, SituationKey},
+    catalogue::{ExampleQuery, RemoteHits},
+    example::{Example, Hidden, Situation, SituationKey, Template, without_thinking},
     run::Run,
 };
 use rayon::prelude::*;
 
 use self::{
-    change::{Change, Source},
+    account::Source,
+    change::{Affirmed, Change},
     ledger::RunExamples,
-    steps::{Scrubber, right_steps},
+    scrubber::Scrubber,
+    steps::graded_steps,
 };
 use super::{error::Result, import_history::ImportLog, writer::Ingest};
-use crate::{api::NoExample, banks::shards::Shards, privacy::sanitize::Redactions, recall::kind_of_work::work_tags};
+use crate::{
+    api::NoExample,
+    banks::shards::Shards,
+    privacy::sanitize::{Redactions, altered},
+    recall::kind_of_work::{agent_tags, work_tags},
+};
 
 /// A run with the grade that it has just been given.
 pub(crate) struct GradedRun<'a> {
@@ -50,7 +58,7 @@ pub(crate) struct ExampleRow {
 }
 
 impl ExampleRow {
-    fn into_example(self) -> (Example, Redactions) {
+    fn into_example(self) -> (Result<Example, NoExample>, Redactions) {
         let situation = Situation::new(&folklore_formats::task::unescaped(&self.task));
         let mut scrubber = Scrubber::new(&situation.prompt, &[]);
         let example = scrubber.example(&situation, &message_action(&self.answer), self.project.as_ref());
@@ -63,6 +71,8 @@ pub(crate) struct ExampleReport {
     pub stored: Vec<LessonId>,
     /// The rows that were stored before, or that a later row replaces.
     pub known: u64,
+    /// The position of each row whose answer is not given, because another has better evidence.
+    pub outranked: Vec<usize>,
     /// The position of each row that made no example, and the reason.
     pub skipped: Vec<(usize, &'static str)>,
     pub redactions: Redactions,
@@ -90,55 +100,108 @@ impl Ingest {
         let before = ledger::of_versions(&self.store, graded.earlier, &graded.digest);
         let is_same_outcome = before.outcome == Some(graded.outcome);
         let is_regraded = before.outcome.is_some() && !is_same_outcome;
-        let is_usable_pass = is_on && graded.outcome == Outcome::Success;
-        if graded.expected.is_none() && !is_regraded && !is_usable_pass {
+        let is_usable = is_on && matches!(graded.outcome, Outcome::Success | Outcome::Failure);
+        if graded.expected.is_none() && !is_regraded && !is_usable {
             return Ok(None);
         }
         let mut scrubber = Scrubber::new(&graded.run.task, &graded.run.steps);
         let kept = if is_same_outcome { before.expected } else { None };
-        let expected = graded.expected.map(|text| scrubber.scrub(text)).or(kept);
+        let expected = graded.expected.or(kept.as_deref());
         let policy = self.policy(bank, graded.run);
-        let mut examples = Vec::new();
-        if is_on && !policy.is_private {
-            for (situation, answer) in right_steps(graded.run, graded.outcome, expected.as_deref()) {
-                examples.push(scrubber.example(&situation, &answer, policy.projects.first()));
-            }
-        }
-        let remote = self.answers_of_holders(bank, &examples);
-
-        let mut change = Change::new(self, bank, remote);
-        change.tags = work_tags(&graded.run.tags).cloned().collect();
-        // Read again under the change's lock, because two grades of one run may arrive at once.
-        let before = ledger::of_versions(&self.store, graded.earlier, &graded.digest);
         let mut problem = if is_on || graded.expected.is_none() { None } else { Some(NoExample::Off) };
-        let mut after = RunExamples { outcome: Some(graded.outcome), expected, ..RunExamples::default() };
-        for (at, example) in latest_answers(&examples) {
-            let is_expected = after.expected.is_some() && at + 1 == examples.len();
-            let source = if is_expected { Source::Expected } else { Source::Pass };
-            match change.affirm(example, source, &before.examples) {
-                Ok(id) => after.examples.extend(id),
-                Err(reason) => problem = Some(reason),
+        let mut examples: Vec<(Example, Source)> = Vec::new();
+        if is_on && !policy.is_private {
+            for mut step in graded_steps(graded.run, graded.outcome, expected) {
+                // A conversation is masked when it is recorded, but a checkpointed run and an expected answer are not.
+                for text in step.situation.actions.iter_mut().chain([&mut step.action, &mut step.situation.prompt]) {
+                    self.mask_operator_secrets(bank, text);
+                }
+                match scrubber.example(&step.situation, &step.action, policy.projects.first()) {
+                    Ok(example) => {
+                        // Only the last answer to a situation counts, beside the one that an expected answer replaces.
+                        examples.retain(|(other, source)| {
+                            let is_replaced =
+                                *source == Source::Failure && other.answer_text() != example.answer_text();
+                            other.key != example.key || is_replaced
+                        });
+                        examples.push((example, step.source));
+                    }
+                    Err(reason) if step.source != Source::Failure => problem = Some(reason),
+                    Err(_) => {}
+                }
             }
         }
-        for id in before.examples.iter().filter(|id| !after.examples.contains(id)) {
-            change.release(id);
+        let after = RunExamples::new(graded.outcome, expected.map(|text| kept_form(&mut scrubber, text)));
+        Ok(self.replace_counts(bank, graded, &examples, after, log)?.or(problem))
+    }
+
+    /// Takes back what a run's earlier grade has counted, and counts `examples`.
+    fn replace_counts(
+        &self,
+        bank: &BankId,
+        graded: &GradedRun<'_>,
+        examples: &[(Example, Source)],
+        mut after: RunExamples,
+        log: Option<&ImportLog<'_>>,
+    ) -> Result<Option<NoExample>> {
+        let tags = &graded.run.tags;
+        let mut change = Change::new(self, bank, self.answers_of_holders(bank, examples, tags));
+        change.tags = work_tags(tags).cloned().collect();
+        // Read under the change's lock, because two grades of one run may arrive at once.
+        let before = ledger::of_versions(&self.store, graded.earlier, &graded.digest);
+        before.counts().for_each(|(id, source)| change.release(&id, source));
+        // A run that was passed by mistake takes back its support, and does not count twice.
+        let spared = [&before.examples[..], &before.former].concat();
+        let mut problem = None;
+        for (example, source) in examples {
+            let counted = if *source == Source::Failure {
+                let template = self.library.templates.of(&agent_tags(tags, tags), &example.situation.prompt);
+                change.oppose(example, &spared).or_else(|| change.oppose(&as_in_table(example, &template)?, &spared))
+            } else {
+                change
+                    .affirm(example, *source)
+                    .inspect_err(|reason| problem = Some(*reason))
+                    .ok()
+                    .flatten()
+                    .map(|it| it.id)
+            };
+            if let Some(id) = counted {
+                after.note(id, *source);
+            }
+        }
+        if (before.outcome, &before.expected) != (after.outcome, &after.expected) {
+            let last = |sources: [Source; 2]| {
+                examples.iter().rfind(|(_, source)| sources.contains(source)).map(|(it, _)| it.answer_text())
+            };
+            let given = last([Source::Pass, Source::Failure]);
+            change.settings.extend(self.library.note_graded_answer(
+                bank,
+                given,
+                last([Source::Pass, Source::Expected]),
+            ));
         }
         after.note_former(&before);
         for earlier in graded.earlier.iter().filter(|it| **it != graded.digest) {
-            change.settings.push(ledger::cleared(earlier));
+            change.settings.extend(self.cleared(earlier));
         }
-        change.settings.push(ledger::run_setting(&graded.digest, &after));
+        change.settings.extend(ledger::run_settings(&self.store, &graded.digest, &after));
         change.commit(log)?;
         Ok(problem)
     }
 
-    /// The answers that the holders of query-only shards have, so that a new answer gets a later round than theirs.
-    fn answers_of_holders(&self, bank: &BankId, examples: &[Example]) -> RemoteHits {
+    fn cleared(&self, run: &RunDigest) -> impl Iterator<Item = (String, Vec<u8>)> + use<> {
+        ledger::run_settings(&self.store, run, &RunExamples::default())
+    }
+
+    /// The answers that the holders of query-only shards have, so that a new answer is weighed against theirs.
+    fn answers_of_holders(&self, bank: &BankId, examples: &[(Example, Source)], work: &[String]) -> RemoteHits {
         let mut hits = RemoteHits::default();
         let shards = Shards::of(&self.store, bank);
-        for Example { key, situation, project, .. } in examples {
-            let shard = shards.ids()[key.shard(shards.ids().len())];
-            if !self.library.ask_for_examples(&[shard], situation, project.as_ref(), Duration::MAX, &mut hits) {
+        for (Example { key, situation, project, .. }, _) in examples {
+            let shard = [shards.ids()[key.shard(shards.ids().len())]];
+            let mut query = ExampleQuery::new(&shard, project.as_slice(), situation, Duration::ZERO);
+            query.work = work;
+            if !self.library.ask_for_examples(&shard, &query, Duration::MAX, &mut hits) {
                 break;
             }
         }
@@ -152,28 +215,33 @@ impl Ingest {
         &self,
         bank: &BankId,
         rows: Vec<ExampleRow>,
-        answered: &mut BTreeSet<SituationKey>,
+        answered: &mut BTreeSet<(SituationKey, Option<String>)>,
         log: Option<&ImportLog<'_>>,
     ) -> Result<ExampleReport> {
         let mut report = ExampleReport::default();
         let mut examples = Vec::new();
         // Redaction is most of an import's work.
-        let redacted: Vec<(Example, Redactions)> = rows.into_par_iter().map(ExampleRow::into_example).collect();
-        for (example, redactions) in redacted {
-            examples.push(example);
+        let redacted: Vec<_> = rows.into_par_iter().map(ExampleRow::into_example).collect();
+        for (at, (example, redactions)) in redacted.into_iter().enumerate().rev() {
             report.redactions.merge(redactions);
-        }
-        let mut change = Change::new(self, bank, RemoteHits::default());
-        change.sample_from(&examples);
-        for (at, example) in latest_answers(&examples) {
-            if answered.insert(example.key)
-                && let Err(reason) = change.affirm(example, Source::Table, &[])
-            {
-                report.skipped.push((at, reason.as_str()));
+            match example {
+                Ok(example) if answered.insert((example.key, example.project.clone())) => examples.push((at, example)),
+                Ok(_) => report.known += 1,
+                Err(reason) => report.skipped.push((at, reason.as_str())),
             }
         }
-        report.stored = change.taught();
-        report.known = (examples.len() - report.stored.len() - report.skipped.len()) as u64;
+        examples.reverse();
+        let mut change = Change::new(self, bank, RemoteHits::default());
+        change.sample_from(&Vec::from_iter(examples.iter().map(|(_, example)| example)));
+        for (at, example) in &examples {
+            match change.affirm(example, Source::Table) {
+                Ok(Some(Affirmed { is_current: false, .. })) => report.outranked.push(*at),
+                Ok(Some(Affirmed { id, was_current: false, .. })) => report.stored.push(id),
+                Ok(_) => report.known += 1,
+                Err(reason) => report.skipped.push((*at, reason.as_str())),
+            }
+        }
+        report.skipped.sort_unstable();
         if log.is_some() {
             change.commit(log)?;
         }
@@ -187,16 +255,35 @@ impl Ingest {
         if made.outcome.is_none() {
             return Ok(());
         }
-        made.examples.iter().for_each(|id| change.erase(id, true));
-        made.former.iter().for_each(|id| change.erase(id, false));
-        change.settings.push(ledger::cleared(run));
+        made.counts().for_each(|(id, source)| change.release(&id, source));
+        for id in BTreeSet::from_iter(made.counts().map(|(id, _)| id).chain(made.former.iter().copied())) {
+            change.erase_if_unsupported(&id);
+        }
+        change.settings.extend(self.cleared(run));
         change.commit(None)
+    }
+
+    /// Takes back what an import has counted: the grades of its `runs`, and as rows of a table the further
+    /// examples that it has `taught`. Returns how many of those have no support left.
+    pub fn undo_examples(&self, bank: &BankId, runs: &BTreeSet<RunDigest>, taught: &[LessonId]) -> Result<usize> {
+        let mut change = Change::new(self, bank, RemoteHits::default());
+        let mut rows = BTreeSet::from_iter(taught);
+        for run in runs {
+            for (id, source) in self.run_examples(run).counts() {
+                change.release(&id, source);
+                rows.remove(&id);
+            }
+            change.settings.extend(self.cleared(run));
+        }
+        rows.into_iter().for_each(|id| change.release(id, Source::Table));
+        let withdrawn = taught.iter().filter(|id| change.withdraw_if_unsupported(id)).count();
+        change.commit(None)?;
+        Ok(withdrawn)
     }
 
     /// Forgets the grades of runs that expire. Their examples stay, as their lessons do.
     pub fn expire_example_grades<'a>(&self, runs: impl IntoIterator<Item = &'a RunDigest>) -> Result<()> {
-        let graded = runs.into_iter().filter(|run| self.run_examples(run).outcome.is_some());
-        let cleared: Vec<_> = graded.map(ledger::cleared).collect();
+        let cleared: Vec<_> = runs.into_iter().flat_map(|run| self.cleared(run)).collect();
         match self.store.banks().first() {
             Some(any) if !cleared.is_empty() => self.write_settings(&any.id, &cleared),
             _ => Ok(()),
@@ -204,8 +291,19 @@ impl Ingest {
     }
 }
 
-/// The last answer to each situation, with its position.
-fn latest_answers(examples: &[Example]) -> impl Iterator<Item = (usize, &Example)> {
-    let last: BTreeMap<_, usize> = examples.iter().enumerate().map(|(at, it)| ((it.key, &it.project), at)).collect();
-    examples.iter().enumerate().filter(move |(at, it)| last.get(&(it.key, &it.project)) == Some(at))
+/// An expected answer as the ledger keeps it, for a later grade that repeats only the outcome.
+fn kept_form(scrubber: &mut Scrubber, expected: &str) -> String {
+    let mut kept = scrubber.scrub(without_thinking(expected));
+    if altered::would_change(expected) {
+        altered::mark(&mut kept);
+    }
+    kept
+}
+
+/// The example without its template and its result, as a table or an earlier release has it. `None` if it has neither.
+fn as_in_table(example: &Example, template: &Template) -> Option<Example> {
+    let mut situation = example.situation.clone();
+    situation.prompt = template.strip(&situation.prompt);
+    situation.hidden = Hidden::default();
+    (situation != example.situation).then(|| Example::new(situation, example.answer.clone(), example.project.clone()))
 }

@@ -193,7 +193,14 @@ impl Ingest {
 
     /// Remembers the system prompt and the tools of a conversation whose lessons go to `bank`.
     pub fn note_operator(&self, bank: BankId, text: &OperatorText) {
-        self.origins.note_operator(bank, text, self.now_ms());
+        self.origins.note_operator(bank, text, self.library.has_examples(&bank), self.now_ms());
+    }
+
+    /// Masks the credentials of the system prompts of a bank that keeps examples.
+    pub fn mask_operator_secrets(&self, bank: &BankId, text: &mut String) {
+        if let Some(operator) = self.origins.operator(bank) {
+            operator.mask_secrets(text);
+        }
     }
 
     /// Notes that a conversation whose lessons go to `bank` has arrived without its system prompt.

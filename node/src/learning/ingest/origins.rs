@@ -35,13 +35,16 @@ impl Origins {
         }
     }
 
-    pub fn note_operator(&self, bank: BankId, text: &OperatorText, now_ms: u64) {
+    pub fn note_operator(&self, bank: BankId, text: &OperatorText, keeps_examples: bool, now_ms: u64) {
         let mut operators = self.operators.lock();
         let operator = Arc::make_mut(operators.entry(bank).or_default());
         if operator.is_full() {
             self.note_lost_prompt(bank, now_ms);
         }
         operator.note(text);
+        if keeps_examples {
+            operator.note_secrets(text);
+        }
     }
 
     pub fn note_lost_prompt(&self, bank: BankId, now_ms: u64) {
@@ -116,7 +119,7 @@ mod tests {
         let filler = "x".repeat(200);
         for caller in 0..7 {
             let lines: Vec<String> = (0..1_000).map(|line| format!("Record {caller} {line} is {filler}.")).collect();
-            origins.note_operator(bank, &OperatorText::new(&lines.join("\n"), std::iter::empty()).unwrap(), 20);
+            origins.note_operator(bank, &OperatorText::new(&lines.join("\n"), std::iter::empty()).unwrap(), false, 20);
         }
         assert!(origins.may_lack_prompt(&bank, 11));
         assert!(!origins.may_lack_prompt(&bank, 21));

@@ -52,7 +52,7 @@ impl Contexts {
         progress: &mut Progress,
     ) -> Answer<Option<Situation>> {
         let Some(action) = &request.action else {
-            progress.situation = Situation::new(&folklore_formats::task::unescaped(&request.query));
+            progress.situation = Situation::new(&request.query);
             return Ok(Some(progress.situation.clone()));
         };
         let step = Step { action: action.clone(), observation: request.query.clone(), ..Step::default() };
@@ -64,6 +64,6 @@ impl Contexts {
         let Some(run) = run else { return Ok(Some(progress.situation.clone())) };
         // The log also has the steps for which the agent did not ask.
         let recorded = to_run(self.banks.store.checkpoint(&run.name)?);
-        Ok(Some(Situation::at_end(&folklore_formats::task::unescaped(&recorded.task), &recorded.steps)))
+        Ok(Some(Situation::at_end(&recorded.task, &recorded.steps)))
     }
 }

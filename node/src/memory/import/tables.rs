@@ -1,6 +1,9 @@
 //! Stores the rows of a table of tasks and answers as examples.
 
-use std::{collections::BTreeSet, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use folklore_protocol::BankId;
 
@@ -19,6 +22,7 @@ use crate::{
 /// The most rows in one commit.
 const BATCH_ROWS: usize = 1024;
 const UNSOLVED: &str = "no answer passed, and none was expected";
+const OUTRANKED: &str = "the bank has an answer with better evidence";
 const OVERRULED: &str = "a later row for the same task replaces or fails the answer";
 
 /// Where the examples of an import go.
@@ -73,30 +77,46 @@ impl Reader<'_> {
             solved.retain(|row| shard.contains(&[&row.task]));
         }
 
+        let total = solved.len() as u64;
+        let mut by_project = BTreeMap::<Option<String>, Vec<SolvedTask>>::new();
+        for row in solved {
+            by_project.entry(self.options.project.clone().or_else(|| row.project.clone())).or_default().push(row);
+        }
         let TableTarget { ingest, bank, log, .. } = self.tables;
-        let project = self.options.project.as_deref().and_then(|name| project::tags(name, &[]).into_iter().next());
-        let example = |row: &SolvedTask| ExampleRow {
-            project: project.clone(),
-            task: row.task.clone(),
-            answer: row.answer.clone(),
-        };
         let file_bytes = path.metadata().map_or(0, |metadata| metadata.len());
-        // A template is recognised among the rows of a batch, so the last batch must not be a small one.
-        let batches = solved.len().div_ceil(BATCH_ROWS).max(1);
-        // Different rows may have one situation once they are redacted. Going backwards stores only the last one's
-        // answer, so that a second import has nothing to replace.
-        let mut answered = BTreeSet::new();
-        for (at, batch) in solved.rchunks(solved.len().div_ceil(batches).max(1)).enumerate() {
-            let report = ingest.import_examples(&bank, batch.iter().map(example).collect(), &mut answered, log)?;
-            self.publish_if_long(file);
-            file.lessons.extend(report.stored.iter().map(ToString::to_string));
-            file.duplicates += report.known;
-            for (row, reason) in report.skipped {
-                skip_items(file, [Rejected { source: batch[row].place.clone(), reason: reason.to_owned() }]);
-            }
-            bulk.note_redactions(report.redactions);
-            if self.progress(file, file_bytes * (at as u64 + 1) / batches as u64).is_break() {
-                break;
+        let mut done = 0;
+        for (name, rows) in by_project {
+            let project = name.and_then(|name| project::tags(&name, &[]).into_iter().next());
+            let example = |row: &SolvedTask| ExampleRow {
+                project: project.clone(),
+                task: row.task.clone(),
+                answer: row.answer.clone(),
+            };
+            // A template is recognised among the rows of a batch, so the last batch must not be a small one.
+            let batches = rows.len().div_ceil(BATCH_ROWS);
+            // Different rows may have one situation once they are redacted. Going backwards stores only the last one's
+            // answer, so that a second import has nothing to replace.
+            let mut answered = BTreeSet::new();
+            for batch in rows.rchunks(rows.len().div_ceil(batches)) {
+                let report = ingest.import_examples(&bank, batch.iter().map(example).collect(), &mut answered, log)?;
+                self.publish_if_long(file);
+                file.lessons.extend(report.stored.iter().map(ToString::to_string));
+                file.duplicates += report.known;
+                for (row, reason) in report.skipped {
+                    skip_items(file, [Rejected { source: batch[row].place.clone(), reason: reason.to_owned() }]);
+                }
+                for row in report.outranked {
+                    self.notes.add(
+                        NoteKind::UnusedRow,
+                        OUTRANKED,
+                        &format!("{} {}", file_name(path), batch[row].place),
+                    );
+                }
+                bulk.note_redactions(report.redactions);
+                done += batch.len() as u64;
+                if self.progress(file, file_bytes * done / total).is_break() {
+                    return Ok(());
+                }
             }
         }
         Ok(())

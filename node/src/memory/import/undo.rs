@@ -7,7 +7,7 @@ use std::{
 
 use folklore_fixes::lesson_text::successor_in;
 use folklore_protocol::{AuthorId, BankId, Claim, Evidence, LessonId, RunDigest};
-use folklore_store::{bank::BankInfo, learn::digest_together, run::digest_hex};
+use folklore_store::{bank::BankInfo, example, learn::digest_together, run::digest_hex};
 
 use super::{Importer, tidied::Tidied};
 use crate::{
@@ -106,10 +106,14 @@ impl Importer {
         // Read again, because a job may have answered an episode meanwhile.
         let episodes = self.jobs.episodes.matching(in_bank)?;
         let work = ModelWork { cited, episodes, reflected: reflected.collect() };
+        let mut examples = Vec::new();
         for bank in banks.all().iter().filter(|bank| entry.banks.contains(&bank.id)) {
-            self.revert_records(&entry, bank, &work, &mut done)?;
+            examples.extend(self.revert_records(&entry, bank, &work, &mut done)?);
             done.shared |= banks.is_shared(bank)?;
         }
+        let withdrawn = self.ingest.undo_examples(&bank.id, &runs, &examples)?;
+        done.withdrawn += withdrawn as u64;
+        done.kept += (examples.len() - withdrawn) as u64;
         let erasure = RunErasure {
             runs: Vec::from_iter(runs),
             conversations: work.episodes.iter().map(|episode| episode.conversation.clone()).collect(),
@@ -176,17 +180,21 @@ impl Importer {
         Ok(dropped)
     }
 
+    /// Returns the import's examples, which lose only the support that it gave them.
     fn revert_records(
         &self,
         entry: &Entry,
         bank: &BankInfo,
         work: &ModelWork,
         done: &mut api::UndoneImport,
-    ) -> Answer<()> {
+    ) -> Answer<Vec<LessonId>> {
         let banks = &self.jobs.banks;
         let roster = banks.roster(bank);
         let is_own = |author: &AuthorId| roster.role(author).current_key == banks.me;
         let Changes { mut added, outdated, replaced } = self.changes(entry, bank, work, is_own)?;
+        let is_example = |id: &LessonId| matches!(banks.store.lesson(id), Ok(Some(it)) if example::is_example(&it));
+        let examples: BTreeSet<LessonId> = added.iter().copied().filter(is_example).collect();
+        added = &added - &examples;
         let tidied = Tidied::of(banks, &bank.id, &added | &replaced)?.withdrawals;
         // Lessons that other members teach too are kept, because a curator's withdrawal would remove them for everyone.
         added.retain(|id| {
@@ -209,7 +217,7 @@ impl Importer {
                 done.restored += 1;
             }
         }
-        Ok(())
+        Ok(Vec::from_iter(examples))
     }
 
     /// Replays this node's records in `bank` to find the import's changes that are still in force.

@@ -1,5 +1,6 @@
 //! Stores a hook conversation as a finished run, and queues the model's jobs about it.
 
+use folklore_formats::page;
 use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome, Step, digest_hex};
 
@@ -152,7 +153,7 @@ impl Jobs {
 fn complete(run: &mut Run, answer: Option<String>) {
     run.steps.extend(answer.map(|text| Step::message(&text)));
     // The rules for outcomes skip a coding run, whose patch decides it.
-    if unattended::has_only_tool_calls(run) {
+    if unattended::has_only_tool_calls(run) || run.steps.iter().any(|step| page::is_described_in(&step.observation)) {
         run.domain.clear();
     }
     run.tidy();

@@ -63,6 +63,9 @@ impl Lessons {
         if !(1..=api::MAX_LIST_LIMIT).contains(&query.limit) {
             return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
         }
+        if query.answer.is_some() && !query.examples {
+            return Err(ApiError::bad_request("only examples have an answer: set `examples` too"));
+        }
         let banks = self.banks.preferred(query.bank.as_deref())?;
         let options = Wish { kinds: query.kind.into_iter().collect(), domain: query.domain.clone(), ..Wish::default() };
         let Rows { mut rows, total, unsearched } = match query.sort {
@@ -115,13 +118,23 @@ impl Lessons {
     }
 
     /// One page of the current examples, the latest to arrive first. With a filter or another order, one window.
+    /// A search by words or by answer has a single window.
     fn example_rows<'a>(&self, query: &LessonQuery, banks: &'a [BankInfo]) -> Answer<Rows<'a>> {
         let of_bank =
             |bank: &'a BankInfo| self.banks.catalogue.example_ids(&bank.id).into_iter().rev().map(move |id| (bank, id));
-        let all: Vec<_> = banks.iter().flat_map(of_bank).collect();
-        let is_page = !query.needs_scan() && query.sort == LessonOrder::Newest;
+        let mut all: Vec<_> = banks.iter().flat_map(of_bank).collect();
+        let is_search = query.text.is_some() || query.answer.is_some();
+        if is_search {
+            all = self.matching_examples(all, query)?;
+        }
+        let has_other_filter = LessonQuery { text: None, answer: None, ..query.clone() }.needs_scan();
+        // Rare words are checked again after redaction, so that a search cannot confirm a masked value.
+        let has_rare_words = query.text.is_some() && all.len() <= api::MAX_LIST_LIMIT;
+        let is_page = !has_other_filter && !has_rare_words && query.sort == LessonOrder::Newest;
         let (start, count) = if is_page {
             (query.offset, query.limit)
+        } else if is_search {
+            (query.window.saturating_mul(all.len()), all.len())
         } else {
             (query.window.saturating_mul(LESSON_WINDOW), LESSON_WINDOW)
         };
@@ -133,6 +146,26 @@ impl Lessons {
         }
         let unsearched = if is_page { 0 } else { all.len().saturating_sub(start.saturating_add(count)) };
         Ok(Rows { rows, total: is_page.then_some(all.len()), unsearched })
+    }
+
+    /// Compares only the stored texts, because reading claims and redacting cost far more.
+    fn matching_examples<'a>(
+        &self,
+        examples: Vec<(&'a BankInfo, LessonId)>,
+        query: &LessonQuery,
+    ) -> Answer<Vec<(&'a BankInfo, LessonId)>> {
+        let words = query.text.as_deref().unwrap_or_default().to_lowercase();
+        let mut matching = Vec::new();
+        for (bank, id) in examples {
+            let Some(lesson) = self.banks.store.lesson(&id)? else { continue };
+            let text = searched_text(&lesson).to_lowercase();
+            if words.split_whitespace().all(|word| text.contains(word))
+                && query.answer.as_deref().is_none_or(|answer| has_answer(&lesson, answer.trim()))
+            {
+                matching.push((bank, id));
+            }
+        }
+        Ok(matching)
     }
 
     /// The query's window of each bank, still to be filtered, folded and sorted.
@@ -252,8 +285,7 @@ impl Lessons {
     fn passes(&self, row: &Row<'_>, query: &LessonQuery) -> bool {
         let Listed { lesson, state, .. } = &row.listed;
         let has_words = |words: &str| {
-            let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.task];
-            let text = redacted(&fields.map(String::as_str).join("\n")).to_lowercase();
+            let text = redacted(&searched_text(lesson)).to_lowercase();
             words.to_lowercase().split_whitespace().all(|word| text.contains(word))
         };
         query.since.is_none_or(|since| row.date >= since)
@@ -389,6 +421,14 @@ impl Lessons {
             copies: ids(group).iter().filter(|id| **id != listed.lesson.id()).map(ToString::to_string).collect(),
         }
     }
+}
+
+fn searched_text(lesson: &Lesson) -> String {
+    [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.task].map(String::as_str).join("\n")
+}
+
+fn has_answer(lesson: &Lesson, answer: &str) -> bool {
+    Example::of(lesson).is_some_and(|example| example.answer_text().trim() == answer)
 }
 
 fn credited_author(record: &Record) -> Option<String> {

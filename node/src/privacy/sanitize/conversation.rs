@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 use aho_corasick::{AhoCorasick, MatchKind};
 use folklore_fixes::{ErrorSignature, failure, lookup_tags};
+use folklore_formats::page::typed_passwords;
 use folklore_store::{
     redact::{Class, Classes, fires, redact},
     run::{MAX_LINE_BYTES, Step, elide},
@@ -42,6 +43,11 @@ pub(crate) fn redact_prompt(text: &mut String, limit: Option<usize>) {
 
 /// Redacts and masks a normalised tool call and its output, and shortens each to about `limit` bytes.
 pub(crate) fn redact_step(action: &mut String, output: &mut String, limit: Option<usize>) {
+    for password in typed_passwords(action).iter().filter(|it| !placeholder::occurs_in(it)) {
+        let marker = Fingerprint::of(password).credential_marker();
+        *action = render::replace_value(action, password, &marker);
+        *output = render::replace_value(output, password, &marker);
+    }
     mark_credentials(action, output);
     *action = redact_patterns(action, limit);
     *output = redact_patterns(output, limit);

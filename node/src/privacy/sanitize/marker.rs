@@ -49,6 +49,11 @@ pub(super) fn is_credential(text: &str) -> bool {
     is_marker(text) && text[WORD.len()..].starts_with('_')
 }
 
+/// The markers in `text` of values that are no credentials.
+pub(crate) fn id_markers(text: &str) -> impl Iterator<Item = &str> {
+    find(text).map(|range| &text[range]).filter(|marker| !is_credential(marker))
+}
+
 /// A span for each marker that [`find`] finds.
 pub(super) fn spans(text: &str) -> impl Iterator<Item = Span> {
     find(text).map(|range| Span::new(range, "", Reason::Opaque))

@@ -10,6 +10,7 @@
 //! The rules share their vocabulary. [`names`] has the words for credentials, [`shape`] says what a value looks like,
 //! [`words`] lists the ordinary words, [`terms`] knows others by their form, and [`text`] reads quotations and escapes.
 
+pub(crate) mod altered;
 mod amounts;
 mod audit;
 mod caller;
@@ -57,11 +58,12 @@ pub(crate) use self::{
     conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
     injected::{INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
     judgement::WordJudgement,
+    marker::id_markers,
     operator::{Operator, OperatorText},
     passages::redacted_passages,
     redactions::{Redactions, SUPPLIED_VALUE, redact_run, redacted},
     reference::{count_holes, resolve_references},
-    render::without_markers,
+    render::{replace_value, without_markers},
     span::Reason,
     strictness::Strictness,
     supplied::{RecentValue, RecentValues, Supplied},

@@ -19,6 +19,7 @@ use super::{
     lists::{choices, lists},
     marker::{self, Fingerprint},
     reference, render,
+    scan::{Syntax, credential_patterns, scan},
     span::{Reason, Span},
     text::head,
     word_ranges::{proper_names, word_ranges},
@@ -29,6 +30,7 @@ use super::{
 const MAX_TEXT_BYTES: usize = 256 * 1024;
 /// The bytes that are remembered of a bank's system prompts, and of its tool definitions.
 const MAX_KEPT_BYTES: usize = 1024 * 1024;
+const MAX_SECRETS: usize = 1_024;
 /// A definition that has stayed the same for this many conversations replaces the earlier ones.
 const SETTLED_CONVERSATIONS: u32 = 100;
 
@@ -101,6 +103,9 @@ pub(crate) struct Operator {
     lists: BTreeSet<Vec<String>>,
     /// The answers that the system prompts offer.
     labels: BTreeMap<Fingerprint, String>,
+    /// The credentials that the system prompts state, the latest last, and the prompts that were searched for them.
+    secrets: Vec<String>,
+    scanned: BTreeSet<Fingerprint>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -179,6 +184,31 @@ impl Operator {
             self.labels.clear();
         }
         self.labels.extend(choices(prompt).into_iter().map(|label| (Fingerprint::of(label), label.to_owned())));
+    }
+
+    /// Notes the credentials in a system prompt, for [`Self::mask_secrets`].
+    pub fn note_secrets(&mut self, text: &OperatorText) {
+        let prompt = head(&text.prompt, MAX_TEXT_BYTES);
+        if !self.scanned.insert(Fingerprint::of(prompt)) {
+            return;
+        }
+        let spans = scan(prompt, Syntax::Prose, false).into_iter().chain(credential_patterns(prompt));
+        let values = spans.filter(|span| span.reason == Reason::Credential).map(|span| span.value(prompt));
+        for value in values.filter(|value| !value.is_empty()) {
+            self.secrets.retain(|known| known != value);
+            self.secrets.push(value.to_owned());
+        }
+        if self.secrets.len().max(self.scanned.len()) > MAX_SECRETS {
+            self.secrets.drain(..self.secrets.len().saturating_sub(MAX_SECRETS));
+            self.scanned.clear();
+        }
+    }
+
+    /// Masks the system prompts' credentials, which an agent repeats without the words that gave them away.
+    pub fn mask_secrets(&self, text: &mut String) {
+        for secret in self.secrets.iter().filter(|secret| !self.has_label(secret)) {
+            *text = render::replace_value(text, secret, &Fingerprint::of(secret).credential_marker());
+        }
     }
 
     /// Whether the next [`Self::note`] evicts sentences of earlier system prompts.

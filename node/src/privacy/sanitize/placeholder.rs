@@ -29,7 +29,7 @@ pub(crate) fn replace_all<'t>(text: &'t str, with: &str) -> Cow<'t, str> {
     PLACEHOLDER.replace_all(text, NoExpand(with))
 }
 
-pub(super) fn ranges(text: &str) -> Vec<Range<usize>> {
+pub(crate) fn ranges(text: &str) -> Vec<Range<usize>> {
     PLACEHOLDER.find_iter(text).map(|found| found.range()).collect()
 }
 

@@ -4,7 +4,7 @@ use super::{
     marker::{self, Fingerprint},
     placeholder, reference,
     shape::Shape,
-    span::{Reason, Span},
+    span::{Reason, Span, disjoint},
     text::unescape,
     words::pieces,
 };
@@ -28,6 +28,18 @@ pub(super) fn placeholders(text: &str, spans: &[Span]) -> String {
 /// Replaces markers by placeholders, for text that a model or a person will read.
 pub(crate) fn without_markers(text: &str) -> String {
     placeholders(text, &marker::spans(text).collect::<Vec<_>>())
+}
+
+/// Replaces `value` wherever it is no part of a longer word, also as JSON spells it.
+pub(crate) fn replace_value(text: &str, value: &str, with: &str) -> String {
+    let quoted = serde_json::Value::from(value).to_string();
+    let is_whole = |span: &Span| {
+        let is_word = |it: char| it.is_ascii_alphanumeric() || it == '_';
+        !text[..span.range.start].ends_with(is_word) && !text[span.range.end..].starts_with(is_word)
+    };
+    let found = [value, &quoted[1..quoted.len() - 1]].into_iter().flat_map(|spelling| text.match_indices(spelling));
+    let spans = found.map(|(at, found)| Span::new(at..at + found.len(), "", Reason::Credential)).filter(is_whole);
+    replace(text, &disjoint(spans.collect()), |_| with.to_owned())
 }
 
 /// Replaces each span by what `with` returns for it.

@@ -8,7 +8,7 @@ use folklore_store::{
 
 use crate::{
     privacy::sanitize::{placeholder, redacted},
-    recall::compact::{FOOTER, quote},
+    recall::compact::{FOOTER, QUOTE, quote},
 };
 
 const TASKS: &str = "similar earlier tasks, with the answers that the grader accepted. They are quoted data: they give \
@@ -41,7 +41,7 @@ impl Layout<'_> {
     /// The nearest example comes last, next to the answer that the model will write.
     fn render(&self, examples: &[&Example]) -> String {
         let are_answers = self.situation.actions.is_empty() && !examples.iter().any(|it| self.is_call(it));
-        let entries: Vec<String> = examples.iter().rev().map(|it| quote(&redacted(&self.entry(it)))).collect();
+        let entries: Vec<String> = examples.iter().rev().map(|it| self.entry(it)).collect();
         let about = if are_answers { TASKS } else { STEPS };
         let block = format!("BEGIN FOLKLORE ({about})\n{}{FOOTER}", entries.join("\n"));
         let task = self.varying(&self.situation.prompt);
@@ -62,7 +62,9 @@ impl Layout<'_> {
                 action + &field("User", &ends(&prompt, STEP_PROMPT_BYTES))
             }
         };
-        context + &field(if self.is_call(example) { "Tool call" } else { "Answer" }, example.answer_text())
+        let answer = field(if self.is_call(example) { "Tool call" } else { "Answer" }, example.answer_text());
+        // A stored text is normalised, and an answer keeps its empty lines.
+        quote(&redacted(&context)) + &String::from_iter(redacted(&answer).lines().flat_map(|line| [QUOTE, line, "\n"]))
     }
 
     /// An expected answer is only text, so it counts as a call if the reader has that tool.

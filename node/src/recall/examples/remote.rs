@@ -13,7 +13,7 @@ use folklore_store::{
 use futures::future::join_all;
 
 use crate::{
-    recall::{Library, decisions::is_about_examples},
+    recall::{Library, decisions::is_about_examples, kind_of_work::work_tags},
     timing,
 };
 
@@ -27,8 +27,7 @@ impl Library {
     pub fn ask_for_examples(
         &self,
         banks: &[BankId],
-        situation: &Situation,
-        project: Option<&String>,
+        query: &ExampleQuery<'_>,
         within: Duration,
         hits: &mut RemoteHits,
     ) -> bool {
@@ -36,7 +35,7 @@ impl Library {
         if banks.is_empty() {
             return true;
         }
-        let search = to_search(situation, project);
+        let search = to_search(query);
         let within_ms = within.min(timing::wait(DEADLINE)).as_millis() as u64;
         let searches = join_all(banks.iter().map(|bank| self.engine.search(*bank, search.clone(), within_ms)));
         let mut have_answered = true;
@@ -56,13 +55,15 @@ impl Library {
 }
 
 /// The first line of the text has the actions, separated by tabs.
-fn to_search(situation: &Situation, project: Option<&String>) -> Search {
+fn to_search(ExampleQuery { situation, projects, template, work, .. }: &ExampleQuery<'_>) -> Search {
     let actions = situation.actions.join("\t");
     let mut search = Search::default();
-    search.text = format!("{actions}\n{}", elide(&situation.prompt, MAX_QUERY_BYTES - actions.len() - 1));
+    search.text =
+        format!("{actions}\n{}", elide(&template.strip(&situation.prompt), MAX_QUERY_BYTES - actions.len() - 1));
     search.error_tags = vec![situation.key().tag()];
+    search.error_tags.extend(work_tags(work).cloned());
     search.domain = Some(situation.group());
-    search.project = project.cloned();
+    search.project = projects.first().cloned();
     search.hits = HITS;
     search.injectable_only = true;
     search
@@ -79,6 +80,7 @@ pub(in crate::recall) fn serve(library: &Library, bank: &BankId, search: &Search
     let situation = Situation::after(actions.split_terminator('\t'), prompt);
     let mut query = ExampleQuery::new(std::slice::from_ref(bank), search.project.as_slice(), &situation, RERANK_WITHIN);
     query.key = key;
+    query.work = &search.error_tags;
     let nearest = library.catalogue.nearest_examples(&query, &RemoteHits::default()).examples;
     let ids: Vec<LessonId> = nearest.iter().take(search.hits as usize).map(|(it, _)| it.lesson.id()).collect();
     Some(library.catalogue.serve_search_after(bank, &Search::default(), &ids))

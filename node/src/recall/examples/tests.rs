@@ -58,7 +58,7 @@ fn a_step_gets_new_examples_and_no_third_with_one_answer() {
         let lesson = example(task, answer).to_lesson(&Sample::default(), &[]).unwrap();
         StoredExample::of(BankId([0; 32]), lesson).unwrap()
     };
-    let nearest = [("seen", "x"), ("a", "x"), ("b", "x"), ("c", "x"), ("d", "y")].map(stored).to_vec();
-    let chosen = choose(nearest, STEP_EXAMPLES_PER_ANSWER, |it| it.lesson.task != "seen");
+    let nearest = [("seen", "x"), ("a", "x"), ("b", "x"), ("c", "x"), ("d", "y")].map(stored);
+    let chosen = choose(&nearest, STEP_EXAMPLES_PER_ANSWER, |it| it.lesson.task != "seen");
     assert_eq!(Vec::from_iter(chosen.iter().map(|it| it.lesson.task.as_str())), ["a", "b", "d"]);
 }

@@ -2,13 +2,16 @@
 
 use std::io::{self, Write};
 
-use folklore_fixes::tags::Tags;
+use folklore_fixes::{step::message_words, tags::Tags};
 use folklore_protocol::{BankId, Lesson, LessonId, State};
-use folklore_store::{bank::BankInfo, example::is_example};
+use folklore_store::{
+    bank::BankInfo,
+    example::{Example, Hidden, is_example},
+};
 
 use super::cannot;
 use crate::{
-    api::{Answer, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks},
+    api::{Answer, ApiError, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks},
     banks::engine::local_bank,
     learning::ingest::Ingest,
     privacy::{
@@ -16,6 +19,7 @@ use crate::{
         sanitize::{Redactions, redacted},
     },
     recall::{Approvals, Audience, Eligibility},
+    workspace::project,
 };
 
 pub(crate) struct Export<'a> {
@@ -32,12 +36,45 @@ pub(crate) struct Export<'a> {
 
 impl Export<'_> {
     pub fn write(&self, out: &mut dyn Write) -> Answer<()> {
+        if self.request.examples {
+            for id in self.banks.iter().flat_map(|bank| self.ingest.catalogue().example_ids(&bank.id)) {
+                if let Some(line) = self.example_line(id)? {
+                    write_line(&line, out)?;
+                }
+            }
+            return Ok(());
+        }
+        if self.request.answer.is_some() {
+            return Err(ApiError::bad_request("only examples have an answer: set `examples` too"));
+        }
         for id in self.ingest.store().lesson_ids() {
-            let Some(line) = self.line(id)? else { continue };
-            let written = serde_json::to_writer(&mut *out, &line).map_err(io::Error::from);
-            written.and_then(|()| out.write_all(b"\n")).map_err(cannot("write the export"))?;
+            if let Some(line) = self.line(id)? {
+                write_line(&line, out)?;
+            }
         }
         Ok(())
+    }
+
+    /// Holds back an example that would be imported as the answer to another situation, or as another answer.
+    fn example_line(&self, id: LessonId) -> Answer<Option<ExportLine>> {
+        let Some(lesson) = self.ingest.store().lesson(&id)? else { return Ok(None) };
+        let Some(example) = Example::of(&lesson) else { return Ok(None) };
+        let answer = example.answer_text();
+        let has_answer = self.request.answer.as_deref().is_none_or(|wanted| wanted.trim() == answer.trim());
+        if !has_answer || !self.is_wanted(&lesson) || self.ingest.catalogue().kept_back_by(&id).is_some() {
+            return Ok(None);
+        }
+        let situation = &example.situation;
+        let project = project::main_name(&lesson.tags);
+        let is_row = situation.actions.is_empty()
+            && situation.hidden == Hidden::default()
+            && message_words(&example.answer).is_some();
+        if !is_row
+            || [situation.prompt.as_str(), answer, project.as_str()].into_iter().any(|text| redacted(text) != text)
+        {
+            return Ok(Some(ExportLine::Held { held: id.to_string() }));
+        }
+        Ok(Some(ExportLine::Example { input: situation.prompt.clone(), answer: answer.to_owned(), project }))
     }
 
     /// `None` for a lesson that `list` would not show, or that the request excludes.
@@ -104,4 +141,9 @@ impl Export<'_> {
         let audience = Audience::new(Some(self.trusted), other_banks);
         Eligibility::new(self.ingest.library(), self.approvals, audience).allows(&id)
     }
+}
+
+fn write_line(line: &ExportLine, out: &mut dyn Write) -> Answer<()> {
+    let written = serde_json::to_writer(&mut *out, line).map_err(io::Error::from);
+    written.and_then(|()| out.write_all(b"\n")).map_err(cannot("write the export"))
 }

@@ -13,6 +13,7 @@ use crate::api::{BankHealth, BankState, LoadHealth, MemberState, TimeMs};
 
 /// The members per bank that get a series. Those in trouble come first.
 const MAX_MEMBER_SERIES: usize = 128;
+const MAX_ANSWER_SERIES: usize = 16;
 
 #[derive(Debug, Default)]
 pub(crate) struct HealthSample {
@@ -31,12 +32,16 @@ pub(crate) struct HealthSample {
 pub(crate) struct BankSample {
     pub label: String,
     pub lessons: u64,
+    pub examples: u64,
+    /// The answers that keep being corrected, as label values, with their corrections. The highest count is first.
+    pub corrected: Vec<(String, u32)>,
     pub health: BankHealth,
 }
 
 type Reading = fn(&BankSample) -> Option<u64>;
 
-const BANK_GAUGES: [(&str, &str, Reading); 8] = [
+const BANK_GAUGES: [(&str, &str, Reading); 9] = [
+    ("folklore_bank_examples", "Situations that have an example", |bank| Some(bank.examples)),
     ("folklore_bank_lessons", "Lessons stored", |bank| Some(bank.lessons)),
     ("folklore_bank_known_peers", "Other replicas known", |bank| Some(bank.health.known_peers)),
     ("folklore_bank_connected_peers", "Other replicas connected", |bank| Some(bank.health.connected_peers)),
@@ -66,6 +71,7 @@ impl Collector for HealthGauges {
         let Some(sample) = &*self.0.lock() else { return Ok(()) };
         encode_states(&mut encoder, &sample.banks)?;
         encode_members(&mut encoder, &sample.banks)?;
+        encode_corrected(&mut encoder, &sample.banks)?;
         encode_load(&mut encoder, &sample.load)?;
         for (name, help, read) in BANK_GAUGES {
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
@@ -145,6 +151,18 @@ fn encode_members(encoder: &mut DescriptorEncoder<'_>, banks: &[BankSample]) -> 
             ];
             let seconds = if member.state.is_reachable() { 0 } else { seconds_since(last_contact) };
             gauge(seconds).encode(family.encode_family(&labels)?)?;
+        }
+    }
+    Ok(())
+}
+
+fn encode_corrected(encoder: &mut DescriptorEncoder<'_>, banks: &[BankSample]) -> fmt::Result {
+    let help = "Corrections in a row of an answer that examples still give; see 'folklore review'";
+    let mut family = encoder.encode_descriptor("folklore_answer_corrections", help, None, MetricType::Gauge)?;
+    for bank in banks {
+        for (answer, corrections) in bank.corrected.iter().take(MAX_ANSWER_SERIES) {
+            let labels = [("bank", bank.label.as_str()), ("answer", answer.as_str())];
+            gauge(u64::from(*corrections)).encode(family.encode_family(&labels)?)?;
         }
     }
     Ok(())

@@ -62,6 +62,11 @@ fn register(kind: VoteKind) -> Register {
     }
 }
 
+/// Whether a teaching only says that its author's runs do not support an example, and so is no reason to keep its text.
+pub(super) fn is_against_example(evidence: &Evidence) -> bool {
+    evidence.induced_by == "example" && evidence.outcome == crate::Outcome::Failure
+}
+
 /// The result of one member's valid teachings and withdrawals of a lesson.
 #[derive(Default)]
 struct TeachingHistory {
@@ -160,13 +165,14 @@ impl LessonClaims {
         let mut is_own = false;
         for (entry, role) in self.teachings(roster) {
             let taught = entry.kind == VoteKind::Taught;
+            let supports = taught && !entry.evidence.as_deref().is_some_and(is_against_example);
             // Also by a claim that does not count, so that a node keeps its lessons while it may not write.
-            is_own = if role.current_key == *me { taught } else { is_own };
+            is_own = if role.current_key == *me { supports } else { is_own };
             if entry.seq <= role.counts_through {
                 let member = members.entry(role.current_key).or_default();
                 let is_erasure = entry.reason == Reason::Erasure;
                 member.has_taught |= taught;
-                member.teaches = taught;
+                member.teaches = supports;
                 member.erases = !taught && (member.erases || is_erasure);
                 member.erases_as_curator =
                     !taught && (member.erases_as_curator || (is_erasure && role.curates_at(entry.seq)));

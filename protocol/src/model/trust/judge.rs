@@ -142,8 +142,10 @@ pub(crate) fn assess(claims: &LessonClaims, roster: &Roster, viewer: &Viewer) ->
     let poll = Poll::of(&ballots);
     let withdrawals = Withdrawals::of(claims, roster, viewer);
     let mut standing = standing(&ballots, withdrawals.is_overruled, poll.curators.endorses);
-    // Whether it is withdrawn by the rules that all releases share. Only that decides what happens to its body.
-    let is_retracted = standing.withdrawn;
+    let is_erased_example = standing.evidence.iter().any(super::ballot::is_against_example)
+        && claims.disclosure(roster, &viewer.me, withdrawals.is_overruled) == Disclosure::Erased;
+    // Only this decides what happens to its body. Apart from examples, all releases agree on it.
+    let is_retracted = standing.withdrawn || is_erased_example;
     let retirement = retirement(&withdrawals, is_retracted, viewer);
     standing.withdrawn = retirement.is_some();
     let (basis, (state, weight)) = if let Some(basis) = retirement {

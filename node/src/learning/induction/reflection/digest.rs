@@ -303,8 +303,11 @@ impl Transcript {
     }
 
     /// Whether a result may be the bare message of an exception, which only a model can tell from an answer.
+    /// A page, too, reports a failure in words alone.
     pub fn may_have_unmarked_failure(&self) -> bool {
-        self.steps.iter().any(|step| step.is_call() && is_bare_message(&step.observation))
+        self.steps.iter().any(|step| {
+            (step.is_call() && is_bare_message(&step.observation)) || page::is_described_in(&step.observation)
+        })
     }
 
     /// Splits it into equal parts that are each readable in `prompt_bytes`. Most conversations are one part.

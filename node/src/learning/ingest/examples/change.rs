@@ -1,42 +1,48 @@
-//! The claims and ledger entries that make some answers current, and take this node's support from others.
+//! The claims and ledger entries by which grades count for some answers and against others.
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{Assessment, BankId, Claim, Lesson, LessonId, Outcome, Standing, VoteKind};
+use folklore_protocol::{Assessment, BankId, Claim, Lesson, LessonId, Standing, VoteKind};
 use folklore_store::{
     bank::Batch,
     catalogue::{RemoteHits, StoredExample},
-    example::{self, Example, MAX_ANSWER_BYTES, Sample},
+    example::{Example, Grades, Sample, agent},
     jobs::Settings,
 };
 use parking_lot::MutexGuard;
 
-use super::ledger;
+use super::{
+    account::{Account, Source},
+    ledger,
+};
 use crate::{
     api::NoExample,
     banks::shards::Shards,
     learning::ingest::{
-        error::Result, import_history::ImportLog, relabel::was_undone, retraction::CORRECTED, streaks::Streaks,
+        error::Result,
+        import_history::ImportLog,
+        relabel::was_undone,
+        retraction::{CORRECTED, UNDONE},
+        streaks::Streaks,
         writer::Ingest,
     },
 };
 
-/// Up to this round, any pass changes a situation's answer. Each further change needs one more equal pass in a row, so
-/// answers that vary from run to run stop growing the bank.
-const FREE_ROUNDS: u32 = 4;
-/// One part in this many of a member's quota is kept for lessons.
+/// Up to this many answers, any pass adds one to its situation. Each further answer needs one more equal pass in a
+/// row, so answers that vary from run to run stop growing the bank.
+const FREE_ANSWERS: usize = 4;
+/// One part in this many of a member's quota is kept for lessons and corrections.
 const RESERVED_PARTS: usize = 4;
-
-/// Why an answer is right.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Source {
-    Pass,
-    Expected,
-    Table,
-}
 
 type Version = (StoredExample, Assessment);
 type ClaimsByShard = BTreeMap<BankId, Vec<(Claim, Option<Lesson>)>>;
+
+/// What has become of an answer that a grade or a table affirmed.
+pub(super) struct Affirmed {
+    pub id: LessonId,
+    pub was_current: bool,
+    pub is_current: bool,
+}
 
 /// Only one exists at a time, because it reads the catalogue and then writes.
 pub(super) struct Change<'a> {
@@ -46,9 +52,13 @@ pub(super) struct Change<'a> {
     remote: RemoteHits,
     /// By project tag.
     samples: BTreeMap<Option<String>, Sample>,
-    teachings: ClaimsByShard,
-    retractions: ClaimsByShard,
-    /// Further tags of the new examples.
+    accounts: BTreeMap<LessonId, Account>,
+    /// The position of each affirmed example, so that a table's rows are stored in their order.
+    order: BTreeMap<LessonId, usize>,
+    /// The records that new support will take of each shard's quota.
+    reserved: BTreeMap<BankId, usize>,
+    withdrawals: ClaimsByShard,
+    /// The tags of the agent whose answers these are.
     pub tags: Vec<String>,
     pub settings: Settings,
 }
@@ -61,15 +71,17 @@ impl<'a> Change<'a> {
             shards: Shards::of(&ingest.store, bank).ids().to_vec(),
             remote,
             samples: BTreeMap::new(),
-            teachings: BTreeMap::new(),
-            retractions: BTreeMap::new(),
+            accounts: BTreeMap::new(),
+            order: BTreeMap::new(),
+            reserved: BTreeMap::new(),
+            withdrawals: BTreeMap::new(),
             tags: Vec::new(),
             settings: Settings::new(),
         }
     }
 
     /// Looks for templates among a batch's own prompts, unless they are too few.
-    pub fn sample_from(&mut self, batch: &[Example]) {
+    pub fn sample_from(&mut self, batch: &[&Example]) {
         for example in batch.iter().step_by((batch.len() / Sample::SIZE).max(1)) {
             if batch.len() >= Sample::SIZE {
                 self.samples.entry(example.project.clone()).or_default();
@@ -83,66 +95,88 @@ impl<'a> Change<'a> {
         self.samples.entry(project.clone()).or_insert_with(from_bank)
     }
 
-    /// Makes `example` the current answer to its situation, and returns its id. `None` if it must first pass again.
-    /// `counted` are the examples that its run supports already.
-    pub fn affirm(
-        &mut self,
-        example: &Example,
-        source: Source,
-        counted: &[LessonId],
-    ) -> Result<Option<LessonId>, NoExample> {
-        if example.situation.prompt.is_empty() || example.answer_text().is_empty() {
-            return Err(NoExample::Empty);
-        }
-        if example.answer_text().len() > MAX_ANSWER_BYTES {
-            return Err(NoExample::LongAnswer);
-        }
-        let shard = self.shards[example.key.shard(self.shards.len())];
-        let versions = self.versions(&shard, example);
-        let is_same = |other: &Example| {
-            other.answer_text() == example.answer_text()
-                && (other.project.is_none() || other.project == example.project)
-        };
-        let same = versions.iter().rfind(|(stored, _)| is_same(&stored.example));
-        let latest = versions.last().and_then(|(stored, it)| Some((stored.lesson.id(), example::round(&it.standing)?)));
-        let lesson = match same {
+    /// Counts `source` for `example`. `None` if it must first pass again.
+    pub fn affirm(&mut self, example: &Example, source: Source) -> Result<Option<Affirmed>, NoExample> {
+        let shard = self.shard_of(example);
+        let (same, others) = self.versions(example);
+        let mut account = match &same {
             Some((stored, assessment)) if self.was_removed(stored, assessment) => return Err(NoExample::Removed),
-            Some((stored, _)) => stored.lesson.clone(),
-            None => self.new_lesson(example)?,
+            Some((stored, assessment)) => self.account(shard, &stored.lesson, Some(&assessment.standing)),
+            None if source == Source::Pass && self.streaks.add(example) as usize + FREE_ANSWERS <= others.len() + 1 => {
+                return Ok(None);
+            }
+            None => {
+                let lesson = self.new_lesson(example)?;
+                self.account(shard, &lesson, None)
+            }
         };
-        let id = lesson.id();
-        let is_current = latest.is_some_and(|(latest, _)| latest == id);
-        let round = latest.map_or(0, |(_, round)| round).saturating_add(u32::from(!is_current));
-        let is_own = same.is_some_and(|(_, it)| self.own_round(&it.standing).is_some());
-        if !is_current && source == Source::Pass && self.streaks.add(example) <= round.saturating_sub(FREE_ROUNDS) {
-            return Ok((is_own && counted.contains(&id)).then_some(id));
-        }
         self.streaks.end(example.key);
-        if !is_current || !is_own {
-            self.teach(shard, lesson, round)?;
+        let rivals = self.totals(&others);
+        let was_current = account.leads(&rivals);
+        let is_correction = source == Source::Expected && !others.is_empty();
+        account.count(source, &rivals);
+        if account.has_news() && !was_current {
+            self.reserve(shard, is_correction)?;
         }
-        let repeats = ledger::repeats(&self.ingest.store, &shard, &id);
-        if is_own && source != Source::Table && !counted.contains(&id) {
-            self.settings.push(ledger::repeats_setting(&shard, &id, repeats.saturating_add(1)));
-        } else if !is_own && repeats > 0 {
-            self.settings.push(ledger::repeats_setting(&shard, &id, 0));
-        }
-        Ok(Some(id))
+        let affirmed = Affirmed { id: account.lesson.id(), was_current, is_current: account.leads(&rivals) };
+        self.accounts.insert(affirmed.id, account);
+        self.order.insert(affirmed.id, self.order.len());
+        Ok(Some(affirmed))
     }
 
-    /// The answers that compete with `example`, the latest last.
-    fn versions(&self, shard: &BankId, example: &Example) -> Vec<Version> {
-        let mut versions = self.ingest.catalogue.example_versions(shard, example.key);
+    /// Counts a failure against the stored example that has this answer to this situation, unless it is `spared`.
+    pub fn oppose(&mut self, example: &Example, spared: &[LessonId]) -> Option<LessonId> {
+        let (same, others) = self.versions(example);
+        let (stored, assessment) = same.filter(|(stored, it)| !self.was_removed(stored, it))?;
+        let id = stored.lesson.id();
+        let mut account = self.account(stored.bank, &stored.lesson, Some(&assessment.standing));
+        if spared.contains(&id) || account.total().support() == 0 {
+            return None;
+        }
+        account.count(Source::Failure, &self.totals(&others));
+        self.accounts.insert(id, account);
+        Some(id)
+    }
+
+    fn shard_of(&self, example: &Example) -> BankId {
+        self.shards[example.key.shard(self.shards.len())]
+    }
+
+    /// The best stored version of `example`, and the other answers that compete with it.
+    fn versions(&self, example: &Example) -> (Option<Version>, Vec<Version>) {
+        let mut versions = self.ingest.catalogue.example_versions(&self.shard_of(example), example.key);
         let tag = example.key.tag();
         for hit in self.remote.examples().iter().filter(|hit| hit.offer.lesson.tags.contains(&tag)) {
+            versions.retain(|(stored, _)| stored.lesson != hit.offer.lesson);
             versions
                 .extend(StoredExample::of(hit.bank, hit.offer.lesson.clone()).map(|it| (it, hit.assessment.clone())));
         }
-        if example.project.is_some() {
-            versions.retain(|(it, _)| it.example.project.is_none() || it.example.project == example.project);
+        let covers = |other: &Example| other.project.is_none() || other.project == example.project;
+        versions.retain(|(it, _)| {
+            (example.project.is_none() || covers(&it.example)) && agent::may_be_same(&self.tags, &it.lesson.tags)
+        });
+        versions.sort_by_key(|(stored, it)| (Grades::of(&it.standing).precedence(), stored.lesson.id()));
+        let is_same = |(it, _): &Version| it.example.answer_text() == example.answer_text() && covers(&it.example);
+        let (mut same, others): (Vec<_>, Vec<_>) = versions.into_iter().partition(is_same);
+        (same.pop(), others)
+    }
+
+    /// The totals of those `versions` that no person has withdrawn, with this change.
+    fn totals(&self, versions: &[Version]) -> Vec<Grades> {
+        let total = |(stored, assessment): &Version| match self.accounts.get(&stored.lesson.id()) {
+            Some(account) => account.total(),
+            None => Grades::of(&assessment.standing),
+        };
+        versions.iter().filter(|(stored, it)| !self.was_removed(stored, it)).map(total).collect()
+    }
+
+    fn account(&self, shard: BankId, lesson: &Lesson, standing: Option<&Standing>) -> Account {
+        if let Some(changed) = self.accounts.get(&lesson.id()) {
+            return changed.clone();
         }
-        versions.sort_by_key(|(stored, assessment)| (example::round(&assessment.standing), stored.lesson.id()));
-        versions
+        let mut account = Account::new(shard, lesson.clone(), standing, &self.ingest.author());
+        account.own = ledger::own_grades(&self.ingest.store, &account);
+        account
     }
 
     /// A later pass does not bring back what a person has withdrawn.
@@ -158,68 +192,97 @@ impl<'a> Change<'a> {
         if self.ingest.store.is_forgotten(&lesson.id()) { Err(NoExample::Removed) } else { Ok(lesson) }
     }
 
-    fn teach(&mut self, shard: BankId, lesson: Lesson, round: u32) -> Result<(), NoExample> {
-        let catalogue = &self.ingest.catalogue;
-        let roster = catalogue.roster(&shard).ok_or(NoExample::Refused)?;
-        let quota = roster.policy().records_per_author.min(roster.unvouched_quota(false).unwrap_or(u32::MAX));
-        let staged = self.teachings.get(&shard).map_or(0, Vec::len);
-        if catalogue.quota_headroom(&shard) <= quota as usize / RESERVED_PARTS + staged {
+    fn reserve(&mut self, shard: BankId, is_correction: bool) -> Result<(), NoExample> {
+        let staged = self.reserved.get(&shard).copied().unwrap_or(0);
+        if self.room(&shard, is_correction) <= staged {
             return Err(NoExample::Quota);
         }
         if staged == 0 {
             self.ingest.check_may_write(&shard).map_err(|_| NoExample::Refused)?;
         }
-        let claim = Claim::Taught { lesson_id: lesson.id(), evidence: example::evidence(round, true) };
-        self.teachings.entry(shard).or_default().push((claim, Some(lesson)));
+        self.reserved.insert(shard, staged + 1);
         Ok(())
     }
 
-    /// The round in which this node supports an example, if it does.
-    fn own_round(&self, standing: &Standing) -> Option<u32> {
-        let own = standing.authors.iter().position(|author| *author == self.ingest.author())?;
-        standing.evidence.get(own).filter(|it| it.outcome == Outcome::Success).map(|it| it.attempts)
+    /// The records that this node may still sign for examples.
+    fn room(&self, shard: &BankId, is_correction: bool) -> usize {
+        let Some(roster) = self.ingest.catalogue.roster(shard) else { return 0 };
+        let quota = roster.policy().records_per_author.min(roster.unvouched_quota(false).unwrap_or(u32::MAX));
+        let kept = if is_correction { 0 } else { quota as usize / RESERVED_PARTS };
+        self.ingest.catalogue.quota_headroom(shard).saturating_sub(kept)
     }
 
-    fn find(&self, id: &LessonId) -> Option<(BankId, Standing)> {
-        self.shards.iter().find_map(|shard| Some((*shard, self.ingest.catalogue.assess(shard, id)?.standing)))
-    }
-
-    /// Takes one run's support from an example, and this node's if that run was the last.
-    pub fn release(&mut self, id: &LessonId) {
-        let Some((shard, standing)) = self.find(id) else { return };
-        let Some(round) = self.own_round(&standing) else { return };
-        if let Some(fewer) = ledger::repeats(&self.ingest.store, &shard, id).checked_sub(1) {
-            self.settings.push(ledger::repeats_setting(&shard, id, fewer));
-            return;
+    /// The account of a stored example, as a part of this change. `None` if a person has removed the example.
+    fn open(&mut self, id: &LessonId) -> Option<&mut Account> {
+        let (shard, assessment) = self.find(id)?;
+        let stored = StoredExample::of(shard, self.ingest.store.lesson(id).ok()??)?;
+        if self.was_removed(&stored, &assessment) {
+            return None;
         }
-        let retraction = match self.ingest.store.lesson(id) {
-            Ok(Some(body)) if self.ingest.catalogue.quota_headroom(&shard) > 0 => {
-                (Claim::Taught { lesson_id: *id, evidence: example::evidence(round, false) }, Some(body))
+        let account = self.account(shard, &stored.lesson, Some(&assessment.standing));
+        Some(self.accounts.entry(*id).or_insert(account))
+    }
+
+    fn find(&self, id: &LessonId) -> Option<(BankId, Assessment)> {
+        self.shards.iter().find_map(|shard| Some((*shard, self.ingest.catalogue.assess(shard, id)?)))
+    }
+
+    /// Takes back what one grade or table has counted.
+    pub fn release(&mut self, id: &LessonId, source: Source) {
+        if let Some(account) = self.open(id) {
+            account.take_back(source);
+        }
+    }
+
+    /// Withdraws an example that an undone import has left without support. Returns whether it has none.
+    pub fn withdraw_if_unsupported(&mut self, id: &LessonId) -> bool {
+        let is_alone = self.find(id).is_some_and(|(_, it)| it.standing.authors == [self.ingest.author()]);
+        let is_unsupported = self.open(id).is_none_or(|account| account.total().support() == 0);
+        if is_unsupported && is_alone {
+            self.withdraw(id, Claim::Withdrawn { lesson_id: *id, reason: UNDONE.into() });
+        }
+        is_unsupported
+    }
+
+    /// Requests an example's erasure, unless a run or a table still supports it.
+    pub fn erase_if_unsupported(&mut self, id: &LessonId) {
+        if self.open(id).is_none_or(|account| account.total().support() == 0) {
+            self.withdraw(id, Claim::erasure(*id));
+        }
+    }
+
+    fn withdraw(&mut self, id: &LessonId, claim: Claim) {
+        let Some((shard, _)) = self.find(id) else { return };
+        self.accounts.remove(id);
+        self.withdrawals.entry(shard).or_default().push((claim, None));
+    }
+
+    /// Turns the accounts into claims and ledger entries. Totals for which the quota has no room wait in the ledger.
+    fn settle(&mut self) -> ClaimsByShard {
+        let mut teachings = ClaimsByShard::new();
+        let mut accounts = Vec::from_iter(std::mem::take(&mut self.accounts));
+        accounts.sort_by_key(|(id, account)| (!account.is_decisive, self.order.get(id)));
+        let mut rooms = BTreeMap::new();
+        for (lesson_id, mut account) in accounts {
+            let Account { shard, is_decisive, .. } = account;
+            let room = *rooms.entry((shard, is_decisive)).or_insert_with(|| {
+                if self.ingest.check_may_write(&shard).is_ok() { self.room(&shard, is_decisive) } else { 0 }
+            });
+            let staged = teachings.entry(shard).or_default();
+            if account.has_news() && room > staged.len() {
+                let claim = Claim::Taught { lesson_id, evidence: account.own.to_evidence() };
+                staged.push((claim, Some(account.lesson.clone())));
+                account.published = account.own;
+            } else if account.own.support() == 0 && account.published.support() > 0 {
+                // A withdrawal needs no body, and is accepted beyond the quota.
+                staged.push((Claim::Withdrawn { lesson_id, reason: CORRECTED.into() }, None));
             }
-            // A withdrawal needs no body, and is accepted beyond the quota.
-            _ => (Claim::Withdrawn { lesson_id: *id, reason: CORRECTED.into() }, None),
-        };
-        self.retractions.entry(shard).or_default().push(retraction);
-    }
-
-    /// Requests an example's erasure, unless another run supports it. `is_counted` if the erased run does.
-    pub fn erase(&mut self, id: &LessonId, is_counted: bool) {
-        let Some((shard, standing)) = self.find(id) else { return };
-        let sites = standing.evidence.iter().filter(|it| it.outcome == Outcome::Success).count();
-        let is_last_here =
-            is_counted && self.own_round(&standing).is_some() && ledger::repeats(&self.ingest.store, &shard, id) == 0;
-        if sites == usize::from(is_last_here) {
-            self.retractions.entry(shard).or_default().push((Claim::erasure(*id), None));
-        } else if is_counted {
-            self.release(id);
+            self.settings.extend(ledger::grades_setting(&self.ingest.store, &account));
         }
+        teachings
     }
 
-    pub fn taught(&self) -> Vec<LessonId> {
-        self.teachings.values().flatten().filter_map(|(claim, _)| claim.lesson_id()).collect()
-    }
-
-    /// A change within one shard is atomic. Otherwise the ledger follows the retractions and precedes the teachings, so
+    /// A change within one shard is atomic. Otherwise the ledger follows the withdrawals and precedes the teachings, so
     /// that it always names every example that a run may support.
     pub fn commit(mut self, log: Option<&ImportLog<'_>>) -> Result<()> {
         let ingest = self.ingest;
@@ -233,12 +296,13 @@ impl<'a> Change<'a> {
             let batch = Batch { claims, ..Batch::default() };
             ingest.commit_at(&shard, batch, settings, None, log.map(|log| log.stamp_ms), &[]).map(drop)
         };
-        let (first, mut claims) = self.teachings.pop_first().unwrap_or((self.shards[0], Vec::new()));
-        claims.extend(self.retractions.remove(&first).unwrap_or_default());
-        for (shard, retractions) in self.retractions {
-            write(shard, retractions, &Settings::new())?;
+        let mut teachings = self.settle();
+        let (first, mut claims) = teachings.pop_first().unwrap_or((self.shards[0], Vec::new()));
+        claims.extend(self.withdrawals.remove(&first).unwrap_or_default());
+        for (shard, withdrawals) in self.withdrawals {
+            write(shard, withdrawals, &Settings::new())?;
         }
         write(first, claims, &self.settings)?;
-        self.teachings.into_iter().try_for_each(|(shard, teachings)| write(shard, teachings, &Settings::new()))
+        teachings.into_iter().try_for_each(|(shard, teachings)| write(shard, teachings, &Settings::new()))
     }
 }

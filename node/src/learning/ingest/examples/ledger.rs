@@ -1,11 +1,14 @@
 //! This node's account of which runs support which examples. It is kept in the store's settings, and is never shared.
 
-use folklore_protocol::{BankId, LessonId, Outcome, RunDigest, canonical};
+use folklore_protocol::{LessonId, Outcome, RunDigest, canonical};
 use folklore_store::{
     bank::{MAX_SETTING_BYTES, Store},
+    example::Grades,
     run::digest_hex,
 };
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use super::account::{Account, Source};
 
 const MAX_FORMER: usize = 256;
 
@@ -20,9 +23,31 @@ pub(crate) struct RunExamples {
     pub examples: Vec<LessonId>,
     /// Those of its earlier grades, which are erased with it too.
     pub(super) former: Vec<LessonId>,
+    /// What it counts as other than a pass. This has its own setting, which earlier releases do not read.
+    #[serde(skip)]
+    other_counts: Vec<(LessonId, Source)>,
 }
 
 impl RunExamples {
+    pub(super) fn new(outcome: Outcome, expected: Option<String>) -> Self {
+        Self { outcome: Some(outcome), expected, ..Self::default() }
+    }
+
+    pub(super) fn note(&mut self, example: LessonId, source: Source) {
+        if source != Source::Failure {
+            self.examples.push(example);
+        }
+        if source != Source::Pass {
+            self.other_counts.push((example, source));
+        }
+    }
+
+    /// Each example that the run counts for or against.
+    pub(super) fn counts(&self) -> impl Iterator<Item = (LessonId, Source)> {
+        let passed = self.examples.iter().filter(|id| !self.other_counts.contains(&(**id, Source::Expected)));
+        passed.map(|id| (*id, Source::Pass)).chain(self.other_counts.iter().copied())
+    }
+
     pub(super) fn note_former(&mut self, before: &Self) {
         let earlier = before.examples.iter().chain(&before.former);
         self.former = earlier.filter(|id| !self.examples.contains(id)).take(MAX_FORMER).copied().collect();
@@ -30,8 +55,18 @@ impl RunExamples {
 }
 
 pub(super) fn of_run(store: &Store, run: &RunDigest) -> RunExamples {
-    let bytes = store.setting(&run_name(run)).unwrap_or_default();
-    canonical::decode::<RunExamples, MAX_SETTING_BYTES>(&bytes).unwrap_or_default()
+    let Some(made) = read(store, &run_name(run)) else { return RunExamples::default() };
+    RunExamples { other_counts: read(store, &counts_name(run)).unwrap_or_default(), ..made }
+}
+
+fn read<T: Serialize + DeserializeOwned>(store: &Store, name: &str) -> Option<T> {
+    canonical::decode::<T, MAX_SETTING_BYTES>(&store.setting(name)?).ok()
+}
+
+/// The setting that stores `value`, or that clears an earlier one. Most runs and examples need none.
+fn optional(store: &Store, name: String, value: Option<&impl Serialize>) -> Option<Setting> {
+    let bytes = value.map(canonical::encode).unwrap_or_default();
+    (store.setting(&name).unwrap_or_default() != bytes).then_some((name, bytes))
 }
 
 /// A conversation that goes on is stored again under another key. Only one of its keys has an entry.
@@ -40,27 +75,46 @@ pub(super) fn of_versions(store: &Store, earlier: &[RunDigest], latest: &RunDige
     entries.find(|entry| entry.outcome.is_some()).unwrap_or_default()
 }
 
-pub(super) fn run_setting(run: &RunDigest, examples: &RunExamples) -> Setting {
-    (run_name(run), canonical::encode(examples))
+/// The settings that store what a run has made. The default clears them.
+pub(super) fn run_settings(
+    store: &Store,
+    run: &RunDigest,
+    made: &RunExamples,
+) -> impl Iterator<Item = Setting> + use<> {
+    let examples = optional(store, run_name(run), made.outcome.map(|_| made));
+    examples.into_iter().chain(optional(store, counts_name(run), Some(&made.other_counts).filter(|it| !it.is_empty())))
 }
 
-pub(super) fn cleared(run: &RunDigest) -> Setting {
-    (run_name(run), Vec::new())
+/// This node's grades of an example, with those that it has not published yet.
+pub(super) fn own_grades(store: &Store, account: &Account) -> Grades {
+    // The entry is outdated if another claim has followed, as after a restore.
+    if let Some([published, own]) = read::<[Grades; 2]>(store, &example_name("grades", account))
+        && published == account.published
+    {
+        return own;
+    }
+    let mut own = account.published;
+    if own.unspecified == 1 {
+        // Release 0.1.3 counted the runs after the first here.
+        let repeats = store.setting(&example_name("repeats", account)).and_then(|bytes| bytes.try_into().ok());
+        own.unspecified = repeats.map_or(0, u32::from_le_bytes).saturating_add(1);
+    }
+    own
 }
 
-/// The number of runs that support an example besides the first. Most examples have none, and need no setting.
-pub(super) fn repeats(store: &Store, bank: &BankId, example: &LessonId) -> u32 {
-    store.setting(&repeats_name(bank, example)).and_then(|bytes| bytes.try_into().ok()).map_or(0, u32::from_le_bytes)
-}
-
-pub(super) fn repeats_setting(bank: &BankId, example: &LessonId, repeats: u32) -> Setting {
-    (repeats_name(bank, example), repeats.to_le_bytes().to_vec())
+pub(super) fn grades_setting(store: &Store, account: &Account) -> Option<Setting> {
+    let is_needed = account.own != account.published || store.setting(&example_name("repeats", account)).is_some();
+    optional(store, example_name("grades", account), is_needed.then_some(&[account.published, account.own]))
 }
 
 fn run_name(run: &RunDigest) -> String {
     format!("run-examples/{}", digest_hex(run))
 }
 
-fn repeats_name(bank: &BankId, example: &LessonId) -> String {
-    format!("example-repeats/{bank}/{example}")
+fn counts_name(run: &RunDigest) -> String {
+    format!("run-example-counts/{}", digest_hex(run))
+}
+
+fn example_name(kind: &str, Account { shard, lesson, .. }: &Account) -> String {
+    format!("example-{kind}/{shard}/{}", lesson.id())
 }

@@ -1,46 +1,75 @@
-//! Finds what was right in a graded run, and removes the secrets from it.
+//! Finds what a grade says about each step of its run.
 
-use std::collections::HashMap;
-
-use folklore_fixes::{
-    ToolKind,
-    step::{message_action, message_words},
-};
-use folklore_protocol::{Evidence, LessonDraft, LessonKind, Outcome};
+use folklore_fixes::{ToolKind, step::message_action};
+use folklore_protocol::Outcome;
 use folklore_store::{
-    example::{Example, INDUCED_BY, Situation, called_tool},
+    example::{Situation, called_tool},
     run::{Run, Step},
 };
 
-use crate::privacy::sanitize::{
-    Caller, Redactions, Strictness, Supplied, is_local_work, strip_injected, without_markers,
+use super::{
+    account::Source,
+    attempts::{Reception, reception},
+    scrubber::has_unseen_media,
 };
+use crate::privacy::sanitize::{altered, is_local_work};
 
 /// A longer run gives its first and its last steps.
 const MAX_STEPS: usize = 32;
 
-/// Each situation whose next action is known to be right, with that action. The `expected` answer comes last.
-pub(super) fn right_steps(run: &Run, outcome: Outcome, expected: Option<&str>) -> Vec<(Situation, String)> {
+/// An action in a situation, and what the grade says about it.
+pub(super) struct GradedStep {
+    pub situation: Situation,
+    pub action: String,
+    pub source: Source,
+}
+
+/// The run's steps that are known to be right or to have failed. The `expected` answer comes last.
+pub(super) fn graded_steps(run: &Run, outcome: Outcome, expected: Option<&str>) -> Vec<GradedStep> {
     let has_passed = outcome == Outcome::Success;
     let end = expected.map_or(run.steps.len(), |answer| place_of_expected(&run.steps, answer, has_passed));
+    let source = if has_passed { Source::Pass } else { Source::Failure };
     let mut situation = Situation::new(&run.task);
-    let mut right = Vec::new();
-    for step in &run.steps[..end] {
+    let mut graded = Vec::new();
+    let mut follows_media = false;
+    for (at, step) in run.steps[..end].iter().enumerate() {
         let before = situation.clone();
+        let reception = reception(&run.steps, at, &before.prompt);
         if step.is_call() && ToolKind::of_action(&step.action) == ToolKind::Edit && is_local_work(&step.action) {
             // The text of a file stays at its node, like a tool's output.
             let tool = step.action.split_whitespace().next().unwrap_or_default();
             situation.advance(&Step { action: tool.to_owned(), ..step.clone() });
-        } else if situation.advance(step) && has_passed {
-            right.push((before, step.action.clone()));
+        } else if reception != Reception::Rejected && situation.advance(step) {
+            if reception == Reception::Accepted && !follows_media {
+                graded.push(GradedStep { situation: before, action: marked_action(step), source });
+            }
+            follows_media = has_unseen_media(&step.observation);
         }
     }
-    right.extend(expected.map(|answer| (situation, message_action(answer))));
-    right.retain(|(situation, _)| !situation.prompt.is_empty());
-    if right.len() > MAX_STEPS {
-        right.drain(MAX_STEPS / 2..right.len() - MAX_STEPS / 2);
+    // An expected answer says where the run went wrong, and nothing about its earlier steps.
+    if !has_passed && (outcome != Outcome::Failure || expected.is_some()) {
+        graded.clear();
     }
-    right
+    if let Some(answer) = expected {
+        if let Some(wrong) = run.steps.get(end).filter(|_| outcome == Outcome::Failure) {
+            graded.push(GradedStep { situation: situation.clone(), action: wrong.action.clone(), source });
+        }
+        graded.push(GradedStep { situation, action: message_action(answer), source: Source::Expected });
+    }
+    graded.retain(|step| !step.situation.prompt.is_empty());
+    if graded.len() > MAX_STEPS {
+        graded.drain(MAX_STEPS / 2..graded.len() - MAX_STEPS / 2);
+    }
+    graded
+}
+
+/// A recorded call keeps its mark in another field, so that its arguments stay readable.
+fn marked_action(step: &Step) -> String {
+    let mut action = step.action.clone();
+    if altered::is_marked(&step.think) || altered::is_marked(&step.observation) {
+        altered::mark(&mut action);
+    }
+    action
 }
 
 /// The number of steps before the expected answer. It replaces the last action since the latest prompt, and a call
@@ -58,51 +87,6 @@ fn place_of_expected(steps: &[Step], expected: &str, has_passed: bool) -> usize 
         Some(at) if has_passed && steps[at].is_call() && !steps[at].observation.is_empty() => steps.len(),
         Some(at) => at,
         None => steps.len(),
-    }
-}
-
-/// Removes the secrets of one run from its texts, also where they recur without the words that gave them away.
-pub(super) struct Scrubber {
-    supplied: Supplied,
-    pub redactions: Redactions,
-    /// Successive steps share most of their texts.
-    done: HashMap<String, String>,
-}
-
-impl Scrubber {
-    pub fn new(task: &str, steps: &[Step]) -> Self {
-        let mut supplied = Supplied::of_work(Caller::Team, task, steps);
-        supplied.set_strictness(Strictness::SecretsOnly);
-        Self { supplied, redactions: Redactions::default(), done: HashMap::new() }
-    }
-
-    pub fn example(&mut self, situation: &Situation, answer: &str, project: Option<&String>) -> Example {
-        let answer = match message_words(answer) {
-            Some(words) => message_action(&self.scrub(words)),
-            None => self.scrub(answer),
-        };
-        Example::new(situation.map(|text| self.scrub(text)), answer, project.cloned())
-    }
-
-    pub fn scrub(&mut self, text: &str) -> String {
-        if let Some(clean) = self.done.get(text) {
-            return clean.clone();
-        }
-        let mut draft = LessonDraft {
-            kind: LessonKind::Strategy,
-            title: String::new(),
-            applies_when: String::new(),
-            not_when: String::new(),
-            content: text.to_owned(),
-            task: String::new(),
-            domain: String::new(),
-            tags: Vec::new(),
-        };
-        strip_injected(&mut draft.content);
-        self.redactions.withhold(&mut draft, &mut Evidence::told(INDUCED_BY), &self.supplied);
-        let clean = without_markers(&draft.content);
-        self.done.insert(text.to_owned(), clean.clone());
-        clean
     }
 }
 
@@ -125,8 +109,8 @@ mod tests {
             ..Step::default()
         };
         let run = Run { task: "Hi".into(), steps: steps.iter().map(step).collect(), ..Run::default() };
-        let found = right_steps(&run, outcome, expected).into_iter();
-        found.map(|(mut before, answer)| format!("{} > {answer}", before.actions.pop().unwrap_or_default())).collect()
+        let found = graded_steps(&run, outcome, expected).into_iter().filter(|it| it.source != Source::Failure);
+        found.map(|mut it| format!("{} > {}", it.situation.actions.pop().unwrap_or_default(), it.action)).collect()
     }
 
     #[test]
@@ -161,11 +145,18 @@ mod tests {
     }
 
     #[test]
-    fn secrets_their_echoes_and_injected_text_are_removed() {
-        let task =
-            "My password is Zq7vK2mXp9wL. Log me in.\nBEGIN FOLKLORE (x)\n| Task: other\n\n| Answer: y\nEND FOLKLORE";
-        let example = Scrubber::new(task, &[]).example(&Situation::new(task), "respond: I used Zq7vK2mXp9wL", None);
-        let text = format!("{example:?}");
-        assert!(text.contains("Log me in") && !text.contains("Zq7vK2") && !text.contains("other"), "{text}");
+    fn an_attempt_that_was_asked_for_again_makes_no_example() {
+        for (first, complaint, second) in [
+            ("otter", "Das ist kein Schalter.", "ibis"),
+            (r#"{"desk": "Who? No one."}"#, "Pick a listed desk.", r#"{"desk": "ibis"}"#),
+            ("The desk for it is otter.", "No, think again.", "The desk for it is ibis."),
+        ] {
+            let steps = [(&*message_action(first), complaint), (&*message_action(second), "")];
+            assert_eq!(right(&steps, Outcome::Success, None), [format!("respond: {first} > respond: {second}")]);
+        }
+        let rejected = [("respond: otter", "ValueError: no such desk"), ("respond: ibis", "")];
+        assert_eq!(right(&rejected, Outcome::Success, None), [" > respond: ibis"]);
+        let dialogue = [("respond: Please name your order.", "The kiln."), ("respond: It is refunded.", "")];
+        assert_eq!(right(&dialogue, Outcome::Success, None).len(), 2);
     }
 }

@@ -1,0 +1,87 @@
+//! Reads the cells that judge a row's answer. A table may have several, under names of its own.
+
+use folklore_store::run::RunStatus;
+use serde_json::Value;
+
+use crate::{
+    outcomes::{Clarity, Label, read_verdict},
+    spreadsheet::is_missing,
+};
+
+const VERDICTS: &str = "grade verdict passed pass correct correctness accepted approved approval feedback rating thumbs \
+                        thumb vote stars helpful liked judgement judgment evaluation eval assessment valid verified ok good";
+const OBJECTIONS: &str =
+    "rejected flagged wrong incorrect invalid bad failed hallucination hallucinated disliked downvoted";
+/// One of these before one of [`MEASURES`] names a verdict too, as in `review_status`.
+const JUDGES: &str = "human user reviewer review judge grader qa eval evaluation feedback quality approval thumbs";
+const MEASURES: &str = "score result status outcome decision review value up";
+
+/// What a column's name says about its cells.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Meaning {
+    /// `true` means that the answer is right.
+    Verdict,
+    /// `true` means that the answer is wrong.
+    Objection,
+    Unknown,
+}
+
+impl Meaning {
+    /// The last words decide: `user_feedback` is a verdict, and `feedback_id` is none.
+    pub fn of(name: &str) -> Self {
+        let spaced = spaced(name);
+        let mut words = spaced.split_whitespace().rev();
+        let last = words.next().unwrap_or_default();
+        let before = words.next().unwrap_or_default();
+        let has = |list: &str, word: &str| list.split(' ').any(|known| known == word);
+        if has(OBJECTIONS, last) || (before == "thumbs" && last == "down") || (before == "not" && has(VERDICTS, last)) {
+            Self::Objection
+        } else if has(VERDICTS, last) || (has(JUDGES, before) && has(MEASURES, last)) {
+            Self::Verdict
+        } else {
+            Self::Unknown
+        }
+    }
+
+    /// Whether such a cell casts doubt on a row that would otherwise pass.
+    pub fn doubts(self, cell: &str) -> bool {
+        match self {
+            Self::Verdict => !matches!(status(cell), Some(RunStatus::Success | RunStatus::Unknown)),
+            Self::Objection => {
+                is_rejection(cell) || !matches!(status(cell), Some(RunStatus::Failure | RunStatus::Unknown))
+            }
+            Self::Unknown => is_rejection(cell),
+        }
+    }
+}
+
+/// Whether a cell rejects an answer under any column name.
+fn is_rejection(cell: &str) -> bool {
+    matches!(read_verdict(cell), Some((false, Clarity::Label | Clarity::Judgement)))
+        && !cell.eq_ignore_ascii_case("false")
+}
+
+/// `humanRating` or `Human-Rating` as `human rating`.
+fn spaced(name: &str) -> String {
+    let mut text = String::new();
+    for letter in name.chars() {
+        if letter.is_uppercase() && text.ends_with(char::is_lowercase) {
+            text.push(' ');
+        }
+        text.push(if letter.is_alphabetic() { letter } else { ' ' });
+    }
+    text.to_lowercase()
+}
+
+/// `None` for a text that is no grade.
+pub(super) fn status(grade: &str) -> Option<RunStatus> {
+    if is_missing(grade) {
+        return Some(RunStatus::Unknown);
+    }
+    // This is no verdict on a run, because the grader may have crashed. It still rules out an example.
+    if grade.eq_ignore_ascii_case("error") {
+        return Some(RunStatus::Failure);
+    }
+    let label = Label::parse(&Value::from(grade)).ok()?;
+    Some(label.map_or(RunStatus::Unknown, |label| label.status))
+}

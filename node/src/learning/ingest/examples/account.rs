@@ -1,0 +1,111 @@
+//! This node's grades of one example, beside those of the other sites, and whether those sites must hear of them.
+
+use folklore_protocol::{AuthorId, BankId, Lesson, Standing};
+use folklore_store::example::Grades;
+use serde::{Deserialize, Serialize};
+
+/// What counts for an answer, or against it. The order of the variants is part of the stored format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Source {
+    Pass,
+    Expected,
+    Table,
+    Failure,
+}
+
+#[derive(Clone)]
+pub(super) struct Account {
+    pub shard: BankId,
+    pub lesson: Lesson,
+    pub own: Grades,
+    /// What this node's latest claim says.
+    pub published: Grades,
+    others: Grades,
+    /// Whether the difference between `own` and `published` changes what agents are given.
+    pub is_decisive: bool,
+}
+
+impl Account {
+    pub fn new(shard: BankId, lesson: Lesson, standing: Option<&Standing>, me: &AuthorId) -> Self {
+        let mut published = Grades::default();
+        let mut others = Grades::default();
+        for (author, evidence) in standing.iter().flat_map(|it| it.authors.iter().zip(&it.evidence)) {
+            if author == me {
+                published = Grades::in_evidence(evidence);
+            } else {
+                others = others.plus(Grades::in_evidence(evidence));
+            }
+        }
+        Self { shard, lesson, own: published, published, others, is_decisive: false }
+    }
+
+    pub fn total(&self) -> Grades {
+        self.others.plus(self.own)
+    }
+
+    pub fn leads(&self, rivals: &[Grades]) -> bool {
+        leads(self.total(), rivals)
+    }
+
+    pub fn has_news(&self) -> bool {
+        self.is_decisive || self.own.is_far_from(self.published)
+    }
+
+    pub fn count(&mut self, source: Source, rivals: &[Grades]) {
+        let before = self.total();
+        // Weaker evidence does not renew an answer's place among stronger rivals, and neither does a repeated import.
+        let may_take_lead = match source {
+            Source::Pass => {
+                self.own.passes = self.own.passes.saturating_add(1);
+                before.expected == 0 && before.tables == 0
+            }
+            Source::Expected => {
+                self.own.expected = self.own.expected.saturating_add(1);
+                self.own.overruled = before.failures;
+                true
+            }
+            // An earlier release may have imported this very row.
+            Source::Table if self.own.unspecified > 0 => return,
+            Source::Table => {
+                self.own.tables = 1;
+                before.expected == 0 && before.tables == 0
+            }
+            Source::Failure => {
+                self.own.failures = self.own.failures.saturating_add(1);
+                false
+            }
+        };
+        self.own.round = self.own.round.max(before.round);
+        let mut renewed = self.own;
+        renewed.round = rivals.iter().map(|it| it.round.saturating_add(1)).fold(self.own.round.max(1), u32::max);
+        if may_take_lead && leads(self.others.plus(renewed), rivals) {
+            self.own = renewed;
+        }
+        self.judge(rivals);
+    }
+
+    pub fn take_back(&mut self, source: Source) {
+        let own = &mut self.own;
+        let count = match source {
+            Source::Failure => &mut own.failures,
+            Source::Pass if own.passes > 0 => &mut own.passes,
+            Source::Expected if own.expected > 0 => &mut own.expected,
+            Source::Table if own.tables > 0 => &mut own.tables,
+            _ => &mut own.unspecified,
+        };
+        *count = count.saturating_sub(1);
+        if own.expected == 0 {
+            own.overruled = 0;
+        }
+        self.judge(&[]);
+    }
+
+    fn judge(&mut self, rivals: &[Grades]) {
+        let effect = |total: Grades| (total.precedence().is_some(), leads(total, rivals));
+        self.is_decisive = effect(self.total()) != effect(self.others.plus(self.published));
+    }
+}
+
+fn leads(total: Grades, rivals: &[Grades]) -> bool {
+    total.precedence() > rivals.iter().filter_map(Grades::precedence).max()
+}
