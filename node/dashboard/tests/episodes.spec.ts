@@ -21,5 +21,5 @@ test("an episode without a lesson is answered or dismissed, and the lesson links
   await ui.getByRole("link", { name: "Regenerate the tariff table" }).click();
   await expect(card(ui, "Evidence and history")).toContainText("Sourceperson");
   await card(ui, "Learned from").getByRole("link", { name: "Publish the tariff offer" }).click();
-  await expect(heading(ui)).toHaveText("Conversation");
+  await expect(heading(ui)).toHaveText("Publish the tariff offer");
 });

@@ -15,13 +15,15 @@ import { RunLessons } from "./RunLessons";
 import { RunNavigation } from "./RunNavigation";
 import { StepItem } from "./StepItem";
 
+const MAX_TITLE_CHARS = 160;
+
 export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
   const { banks } = useNode();
   const [offset, setOffset] = useState(0);
   const query = useQuery("runs/show", { id, offset });
   return (
     <Page
-      title={query.data?.run.name.startsWith("hook:") ? "Conversation" : "Run"}
+      title={query.data ? titleOf(query.data) : "Run"}
       lead={query.data && <RunFacts run={query.data.run} project={query.data.project} />}
       actions={<RunNavigation id={id} filters={filters} />}
     >
@@ -51,6 +53,12 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
       </Loaded>
     </Page>
   );
+}
+
+/** A task that fits a heading, or else the kind of run. */
+function titleOf({ run: { task, name } }: RunDetail): string {
+  if (task && task.length <= MAX_TITLE_CHARS && !task.includes("\n")) return task;
+  return name.startsWith("hook:") ? "Conversation" : "Run";
 }
 
 function Grade({ detail: { run, grade, gradable } }: { detail: RunDetail }) {
