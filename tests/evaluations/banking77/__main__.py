@@ -11,8 +11,8 @@ from ..agent_benchmark.command import positive
 from ..agent_benchmark.model import Model
 from . import chart, report
 from .data import DataError, DataSet, load
-from .experiment import Experiment
-from .fleet import SITES
+from .experiment import SEARCH_ARMS, Arm, Experiment
+from .fleet import SITES, Setup
 from .prompts import grammar
 from .server import default_model, llama_server
 from .stream import Point
@@ -25,6 +25,12 @@ def make_parser() -> argparse.ArgumentParser:
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--gguf", type=Path, help="a model for llama-server, in place of Granite 4.0 350M")
     source.add_argument("--url", help="the base URL of an OpenAI-compatible server")
+    source.add_argument(
+        "--search-only",
+        nargs="*",
+        choices=[arm.name.lower() for arm in SEARCH_ARMS],
+        help="check the examples of these arms, or of all, without a model",
+    )
     parser.add_argument("--model", help="the model's name at --url")
     parser.add_argument("--threads", type=positive, help="llama-server's threads")
     for option, default, meaning in [
@@ -36,6 +42,10 @@ def make_parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--daemons", type=int, choices=range(2, SITES + 1), default=SITES, help="with fewer than 10, sites share them"
     )
+    parser.add_argument("--no-peer-rerank", action="store_true", help="turn the re-ranker off at the untested daemons")
+    parser.add_argument(
+        "--skip-tasks", type=int, default=1_000, metavar="N", help="leave out the first test tasks [%(default)s]"
+    )
     parser.add_argument("--data", type=Path, help="a folder with train.csv and test.csv [downloaded to --output]")
     parser.add_argument("--output", type=Path, default=Path("target/banking77"), help="[%(default)s]")
     return parser
@@ -46,7 +56,7 @@ def plan(runs: list[int], tasks: list[int], search_tasks: list[int], data: DataS
         if len(counts) not in (1, len(runs)):
             raise ValueError(f"{option} needs one number, or one for each of --runs")
         if max(counts) > len(data.test):
-            raise ValueError(f"{option} is above the {len(data.test)} test tasks")
+            raise ValueError(f"{option} is above the {len(data.test)} test tasks that --skip-tasks leaves")
         return counts * len(runs) if len(counts) == 1 else counts
 
     if runs != sorted(set(runs)) or runs[0] < SITES or runs[-1] > len(data.training):
@@ -75,13 +85,19 @@ def main() -> None:
         parser.error("--url and --model need each other")
     output = arguments.output
     try:
-        data = load(arguments.data or output)
+        data = load(arguments.data or output).skip_tests(arguments.skip_tasks)
         points = plan(arguments.runs, arguments.tasks, arguments.search_tasks, data)
     except (DataError, ValueError) as error:
         parser.error(str(error))
     output.mkdir(parents=True, exist_ok=True)
+    setup = Setup(arguments.program, arguments.daemons, rerank_at_peers=not arguments.no_peer_rerank)
+    experiment = Experiment(data, points, setup, output)
+    if arguments.search_only is not None:
+        arms = [Arm[name.upper()] for name in arguments.search_only]
+        print(report.render(experiment.search(arms or SEARCH_ARMS)))
+        return
     with open_model(arguments, data.labels) as model:
-        results = Experiment(data, points, model, arguments.program, arguments.daemons, output).run()
+        results = experiment.run(model)
     tables = report.render(results)
     (output / "results.md").write_text(tables, encoding="utf-8")
     (output / "banking77.svg").write_text(chart.draw(results), encoding="utf-8")

@@ -30,8 +30,8 @@ def draw(results: list[Result]) -> str:
     style = 'font-family="sans-serif" font-size="14" fill="#24292f"'
     shapes = [f'<svg xmlns="http://www.w3.org/2000/svg" {size} {style}>', f'<rect {size} fill="white"/>']
     shapes += _axes(results)
-    for position, arm in enumerate(reversed(Arm)):
-        shapes += _curve(results, arm, ARM_SPACING * (position - len(Arm) // 2))
+    for position, arm in enumerate(reversed(STROKES)):
+        shapes += _curve(results, arm, ARM_SPACING * (position - len(STROKES) // 2))
     shapes += _legend(results[-1])
     return "\n".join([*shapes, "</svg>\n"])
 
@@ -75,10 +75,10 @@ def _curve(results: list[Result], arm: Arm, offset: int) -> list[str]:
 
 def _legend(last: Result) -> list[str]:
     """Names each curve beside its end, or as near below it as there is room."""
-    shares = {arm: proportion(last.solved[arm]).mean for arm in Arm}
+    shares = {arm: proportion(last.solved[arm]).mean for arm in STROKES}
     shapes = []
     y = 0
-    for arm in sorted(Arm, key=lambda arm: -shares[arm]):
+    for arm in sorted(STROKES, key=lambda arm: -shares[arm]):
         y = max(_y(shares[arm]), y + LINE_HEIGHT)
         shapes.append(f'<path d="M{RIGHT + 6} {y}h18" {STROKES[arm]}/>')
         weight = "bold" if arm is Arm.FLEET else "normal"

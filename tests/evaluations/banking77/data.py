@@ -31,6 +31,20 @@ class DataSet:
     def labels(self) -> list[str]:
         return sorted({task.label for task in self.training})
 
+    def skip_tests(self, count: int) -> "DataSet":
+        if not 0 <= count < len(self.test):
+            raise ValueError(f"--skip-tasks must be at least 0, and below the {len(self.test)} test tasks")
+        return DataSet(self.training, self.test[count:])
+
+    def with_random_grader(self, sites: int) -> list[Task]:
+        """The training tasks as graded by `sites` in turn, of which the last names a random label as the right one."""
+        generator = random.Random(1)
+        labels = self.labels
+        graded = list(self.training)
+        for number in range(sites - 1, len(graded), sites):
+            graded[number] = Task(graded[number].text, generator.choice(labels))
+        return graded
+
 
 def words(text: str) -> tuple[str, ...]:
     return tuple(re.findall(r"\w+", text.lower()))

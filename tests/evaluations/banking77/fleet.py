@@ -5,28 +5,39 @@ import time
 import uuid
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 
 from ..agent_benchmark.sites import BANK, TIMEOUT_S, Node, SiteError, await_equal_banks
 from ..transfer.chat import Json, text_of
 from ..transfer.gateway import Gateway, open_gateway
+from .cpu import cpu_seconds
 from .data import Task
 from .prompts import is_right, messages, nearest_answer
 
 SITES = 10
 
 
+@dataclass(frozen=True)
+class Setup:
+    program: str
+    daemons: int
+    sites: int = SITES
+    rerank_at_peers: bool = True
+
+
 class Fleet:
     """The first site has a daemon of its own, and gets the test tasks. The other sites share the other daemons."""
 
-    def __init__(self, nodes: list[Node], gateways: list[Gateway], labels: list[str]) -> None:
+    def __init__(self, nodes: list[Node], gateways: list[Gateway], sites: int, labels: list[str]) -> None:
         self._nodes = nodes
         self._gateways = gateways
+        self._sites = sites
         self._labels = labels
 
     def train(self, number: int, task: Task) -> None:
         """Runs a task at the site whose turn it is, and grades it."""
-        gateway = self._gateway_of(number % SITES)
+        gateway = self._gateway_of(number % self._sites)
         run = uuid.uuid4().hex
         answer = text_of(gateway.chat(run, {"messages": messages(self._labels, task.text)}))
         if is_right(task, answer):
@@ -64,6 +75,9 @@ class Fleet:
         """The first site's counters, which are empty while it has no re-ranker."""
         return self._nodes[0].memory.request("status").get("reranking") or {}
 
+    def cpu_seconds(self) -> dict[str, float]:
+        return cpu_seconds(self._nodes[0])
+
     def _gateway_of(self, site: int) -> Gateway:
         first, *others = self._gateways
         if site == 0 or not others:
@@ -72,9 +86,9 @@ class Fleet:
 
 
 @contextmanager
-def open_fleet(program: str, folder: Path, daemons: int, labels: list[str]) -> Iterator[Fleet]:
+def open_fleet(setup: Setup, folder: Path, labels: list[str]) -> Iterator[Fleet]:
     """Creates the homes in `folder`, or starts them again."""
-    nodes = [Node(program, folder / f"home-{number}") for number in range(daemons)]
+    nodes = [Node(setup.program, folder / f"home-{number}") for number in range(min(setup.daemons, setup.sites))]
     first, *others = nodes
     init = ("fleet", "init", "--name", BANK, "--customer-data", "no", "--examples", "on")
     with ExitStack() as running:
@@ -83,14 +97,23 @@ def open_fleet(program: str, folder: Path, daemons: int, labels: list[str]) -> I
             running.enter_context(node.memory)
         first.cli(*init)
         for other in others:
+            if not setup.rerank_at_peers:
+                _turn_off_reranker(other.home)
             other.cli("fleet", "join", first.cli(*init)["ticket"])
         gateways = [running.enter_context(open_gateway(node, copy_nearest)) for node in nodes]
-        yield Fleet(nodes, gateways, labels)
+        yield Fleet(nodes, gateways, setup.sites, labels)
 
 
 def copy_nearest(request: Json) -> Json:
-    """Stands in for the model. Each failure gets its expected answer, so the examples do not depend on the agent."""
+    """Stands in for the model. Each failure gets its expected answer, so any agent leaves the same labels."""
     return {"role": "assistant", "content": nearest_answer(text_of(request["messages"][-1]))}
+
+
+def _turn_off_reranker(home: Path) -> None:
+    settings = home / "folklore.toml"
+    if not settings.exists():
+        home.mkdir(mode=0o700, exist_ok=True)
+        settings.write_text("[recall]\nrerank = false\n", encoding="utf-8")
 
 
 def _is_embedded(reranking: Json) -> bool:

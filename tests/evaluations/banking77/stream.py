@@ -8,7 +8,7 @@ from pathlib import Path
 from ..agent_benchmark.sites import SiteError
 from ..transfer.driver import write_whole
 from .data import DataSet, Task
-from .fleet import Fleet, open_fleet
+from .fleet import Fleet, Setup, open_fleet
 
 logger = logging.getLogger(__package__)
 
@@ -31,6 +31,8 @@ class Snapshot:
     examples: int
     blocks: list[str]
     reranked: int = 0
+    cpu_seconds: dict[str, float] = field(default_factory=dict)
+    """What each of the tested site's processes used for all test tasks."""
 
 
 @dataclass
@@ -49,7 +51,7 @@ class Progress:
         write_whole(path, json.dumps(asdict(self)))
 
 
-def stream(program: str, folder: Path, daemons: int, data: DataSet, points: list[Point]) -> list[Snapshot]:
+def stream(setup: Setup, folder: Path, data: DataSet, points: list[Point]) -> list[Snapshot]:
     """One snapshot for each point. A resumed stream repeats some runs, which adds no examples."""
     path = folder / "progress.json"
     progress = Progress.load(path)
@@ -57,7 +59,7 @@ def stream(program: str, folder: Path, daemons: int, data: DataSet, points: list
     if not remaining:
         return progress.snapshots
     folder.mkdir(parents=True, exist_ok=True)
-    with open_fleet(program, folder, daemons, data.labels) as fleet:
+    with open_fleet(setup, folder, data.labels) as fleet:
         for point in remaining:
             while progress.runs < point.runs:
                 fleet.train(progress.runs, data.training[progress.runs])
@@ -76,10 +78,12 @@ def _take_snapshot(fleet: Fleet, tasks: list[Task]) -> Snapshot:
     if not examples:
         raise SiteError("the graded runs made no examples")
     reranked_before = _reranked_queries(fleet)
+    cpu_before = fleet.cpu_seconds()
     blocks = [fleet.block_for(task) for task in tasks]
+    cpu_used = {process: seconds - cpu_before[process] for process, seconds in fleet.cpu_seconds().items()}
     if fleet.examples() != examples:
         raise SiteError("the bank changed while it served the test tasks")
-    return Snapshot(examples, blocks, _reranked_queries(fleet) - reranked_before)
+    return Snapshot(examples, blocks, _reranked_queries(fleet) - reranked_before, cpu_used)
 
 
 def _reranked_queries(fleet: Fleet) -> int:

@@ -1,5 +1,6 @@
 import json
 import os
+import sys
 import threading
 from functools import partial
 from http.server import HTTPServer, SimpleHTTPRequestHandler
@@ -15,7 +16,7 @@ from .__main__ import plan
 from .bm25 import Bm25Index
 from .data import DataError, DataSet, Task, load
 from .experiment import Arm, Experiment
-from .fleet import copy_nearest
+from .fleet import Setup, copy_nearest
 from .stream import Point
 
 KILN = Task("My kiln does not heat up.", "desk_heron")
@@ -46,9 +47,10 @@ def test_the_fleet_solves_what_other_sites_saw_and_a_second_run_asks_no_model(
     client = httpx.Client(base_url="http://127.0.0.1", transport=httpx.MockTransport(complete))
     model = Model(client, "scripted", tmp_path / "answers", {})
     points = plan([10, 20], [3], [3], DATA)
-    experiment = Experiment(DATA, points, model, os.environ["FOLKLORE_PROGRAM"], 2, tmp_path)
+    setup = Setup(os.environ["FOLKLORE_PROGRAM"], daemons=2, rerank_at_peers=False)
+    experiment = Experiment(DATA, points, setup, tmp_path)
 
-    early, late = results = experiment.run()
+    early, late = results = experiment.run(model)
 
     assert early.solved[Arm.FLEET] == [True, True, False]
     assert late.solved == {
@@ -62,8 +64,18 @@ def test_the_fleet_solves_what_other_sites_saw_and_a_second_run_asks_no_model(
     assert "| connected fleet | 67 (21 to 94) | 100 (44 to 100) |" in report.render(results)
     assert "33 % one site alone" in ElementTree.fromstring(chart.draw(results)).itertext()
 
+    assert late.searches[Arm.NOISY].nearest_right[0], "the random grader never saw the kiln"
+    if sys.platform == "linux":
+        assert "daemon" in late.searches[Arm.FLEET].snapshot.cpu_seconds
+    without_reranker = [path for path in tmp_path.rglob("folklore.toml") if "\nrerank = false" in path.read_text()]
+    assert {path.parent.name for path in without_reranker} == {"home-1"}
+
+    searched = experiment.search([Arm.NOISY])
+    assert searched[-1].searches == {Arm.NOISY: late.searches[Arm.NOISY]}
+    assert "Tasks solved" not in report.render(searched)
+
     requests.clear()
-    assert experiment.run() == results
+    assert experiment.run(model) == results
     assert not requests
 
 
@@ -83,6 +95,23 @@ def test_downloaded_test_tasks_that_repeat_a_training_task_are_left_out(tmp_path
 
 def test_bm25_prefers_rare_words_and_puts_the_nearest_last() -> None:
     assert Bm25Index([KILN, GLAZE, WHEEL]).nearest("the kiln", 2) == [GLAZE, KILN]
+
+
+def test_only_the_last_of_four_sites_grades_at_random_and_always_alike() -> None:
+    data = DataSet([Task(f"task {number}", f"desk_{number}") for number in range(100)], test=[])
+    graded = data.with_random_grader(4)
+    changed = [number for number, task in enumerate(graded) if task != data.training[number]]
+    assert len(changed) > 20, "a random label is seldom the right one"
+    assert {number % 4 for number in changed} == {3}
+    assert graded == data.with_random_grader(4)
+
+
+def test_skipping_must_leave_a_test_task() -> None:
+    assert DATA.skip_tests(0) == DATA
+    assert DATA.skip_tests(2).test == DATA.test[2:]
+    for count in (-1, 3):
+        with pytest.raises(ValueError, match="--skip-tasks"):
+            DATA.skip_tests(count)
 
 
 def test_a_plan_must_fit_the_data() -> None:
