@@ -48,8 +48,9 @@ impl Page {
         }
         let lines: Vec<&str> = text.split_inclusive('\n').collect();
         let nodes: Vec<Node<'_>> = lines.iter().map(|line| Node::parse(line)).collect();
-        let first = nodes.iter().position(Node::proves_page)?;
-        let last = nodes.iter().rposition(Node::proves_page)?;
+        let elements = main_elements(&nodes)?;
+        let first = *elements.first()?;
+        let last = *elements.last()?;
         let start = first - nodes[..first].iter().rev().take_while(|node| node.is_in_tree()).count();
         let end = last + nodes[last..].iter().take_while(|node| node.is_in_tree()).count();
         let offset = |line: usize| lines[..line].iter().map(|line| line.len()).sum();
@@ -130,6 +131,20 @@ impl Page {
 /// Whether an observation has a page's text, which is no person's message even if no action led to it.
 pub fn is_described_in(observation: &str) -> bool {
     observation.lines().any(|line| line == FIRST_HEADING || line == CHANGE_HEADING)
+}
+
+/// The positions of the page's elements. Other sections of a prompt may quote some elements, or an earlier page.
+fn main_elements(nodes: &[Node<'_>]) -> Option<Vec<usize>> {
+    let mut sections = vec![Vec::new()];
+    for (at, node) in nodes.iter().enumerate() {
+        if node.ends_section() {
+            sections.push(Vec::new());
+        } else if node.proves_page() {
+            sections.last_mut()?.push(at);
+        }
+    }
+    let most = sections.iter().map(Vec::len).max()?;
+    sections.into_iter().rfind(|elements| 2 * elements.len() >= most)
 }
 
 fn listed(heading: &str, lines: &[&Line]) -> String {

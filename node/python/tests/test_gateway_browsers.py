@@ -122,7 +122,7 @@ def test_a_judge_is_no_part_of_the_run(url: str, upstream: Upstream, daemon: Dae
     agent = Agent(url, upstream, "json", headers=headers)
     for content in ["Welcome", "High water"]:
         agent.click(content, "Fuel")
-        for shown in [f"Was this done? {GOAL}", agent.prompt(content)]:
+        for shown in [f"Was this done? {GOAL}", f"Rate: {GOAL}\n[4] <button> 'Go'", agent.prompt(content)]:
             agent.call("You judge runs.", [shown], '{"verdict": true}')
     [run] = runs(daemon)
     assert len(run["steps"]) == 2

@@ -122,6 +122,12 @@ impl<'a> Node<'a> {
         self.role == ROOT || has_reference || (!self.id.is_empty() && CONTROLS.contains(&self.role))
     }
 
+    /// Whether it is a heading or a closing tag of the prompt around a page.
+    pub fn ends_section(&self) -> bool {
+        let is_heading = self.label.trim_start_matches('#').starts_with(' ');
+        !self.is_in_tree() && (is_heading || self.label.starts_with("</"))
+    }
+
     pub fn is_in_tree(&self) -> bool {
         self.notation != Notation::Plain || self.indent > 0
     }

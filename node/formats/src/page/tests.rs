@@ -20,7 +20,7 @@ fn page(text: &str) -> Page {
 fn every_notation_gives_the_same_page_and_the_same_change() {
     for notation in NOTATIONS {
         let tree = notation.replace("ID", "1").replace("COUNT", "9 found");
-        let prompt = format!("# Page\n{tree}# Steps\n");
+        let prompt = format!("# Found\n[11] <button> \"Go\"\n# Page\n{tree}# Steps\n[12] link 'Back'");
         let (first, place) = Page::find(&prompt).unwrap();
         assert_eq!(prompt[place], tree);
         assert_eq!(

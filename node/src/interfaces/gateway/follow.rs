@@ -93,13 +93,16 @@ impl Tracker {
             return Err(Unread::TooLong.into());
         }
         let mut is_read_only = only_counts || labels.is_task == Some(false);
+        let mut is_side_call = false;
         if !is_read_only {
             let table = self.table.lock();
             table.find_dropped(&mut call);
             table.find_rebuilt(&mut call);
-            is_read_only = table.is_side_call(&call);
+            is_side_call = table.is_side_call(&call) && !self.is_known_agent(&call);
         }
-        call.is_followed = !is_read_only && self.is_task(&call);
+        // Without a name, it may also be the first step of another agent with the same goal.
+        is_read_only |= is_side_call && labels.run.is_some();
+        call.is_followed = !is_read_only && !is_side_call && self.is_task(&call);
         let anchor = match stored {
             Some(found) => Some(Anchor { found, reply: 0 }),
             None => self.anchor(&call, call.is_followed || is_read_only).await?,
@@ -134,6 +137,10 @@ impl Tracker {
         let additions = spots(&call, &exchange.additions);
         exchange.added_bytes = added_bytes(&call, &exchange.additions, &additions);
         Ok(Treatment { additions, exchange: Some(exchange), is_task, ..treatment })
+    }
+
+    fn is_known_agent(&self, call: &Call<'_>) -> bool {
+        call.agent_prompt().is_some_and(|prompt| self.agent_prompts.lock().contains(&prompt))
     }
 
     fn is_task(&self, call: &Call<'_>) -> bool {
@@ -264,7 +271,7 @@ impl Tracker {
             unreported =
                 Some(Unreported { batch, browser, new_from, is_first, opening, is_branch, is_compacted, referenced });
         } else if let Some(Turn::Prompt(text, _)) = call.turn(0) {
-            conversation.opening = Some(shortened(text));
+            conversation.opening = Some(shortened(call.prompt.as_ref().map_or(text, |prompt| &prompt.parts.rest)));
         }
         let exchange = Exchange::new(self.clone(), id, &conversation, call);
         table.insert(id, conversation);

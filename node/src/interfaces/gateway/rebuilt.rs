@@ -25,14 +25,20 @@ const MAX_ACTION_BYTES: usize = 8 * 1024;
 pub(super) struct Prompt {
     /// The mark of its turn.
     pub mark: Mark,
-    /// The hash of the system prompt and the first line, which stay the same from step to step.
-    frame: Mark,
+    /// The hashes of the system prompt and of the first line, which stay the same from step to step.
+    frame: Frame,
     pub parts: Parts,
     goal: Option<String>,
     /// The lines around the page.
     lines: HashSet<Mark>,
     /// The text around the page, with each run of white space as one space.
     text: String,
+}
+
+#[derive(PartialEq, Eq)]
+struct Frame {
+    system_prompt: Mark,
+    first_line: Mark,
 }
 
 /// A part of a reply that later prompts may repeat.
@@ -86,7 +92,7 @@ impl Prompt {
         let first = without_digits(lines(&parts.rest).next().unwrap_or_default());
         Self {
             mark,
-            frame: hash("frame", [system_prompt, &first]),
+            frame: Frame { system_prompt: hash("system", [system_prompt]), first_line: hash("line", [first.as_str()]) },
             goal: prompts::goal(&parts.rest),
             lines: lines(&parts.rest).map(|line| hash("line", [line])).collect(),
             text: single_spaced(&parts.rest),
@@ -170,12 +176,13 @@ impl Step {
     /// Whether `other` is a call that a browser agent's program makes beside its steps, such as to judge the run.
     pub fn is_accompanied_by(&self, other: &Prompt, is_named: bool) -> bool {
         let own = &self.prompt;
-        if !own.has_page() || own.frame == other.frame {
+        if !own.has_page() || own.frame == other.frame || (self.action().is_empty() && !self.is_later) {
             return false;
         }
         let has_goal = own.goal.as_ref().is_some_and(|goal| other.text.contains(&single_spaced(goal)));
-        let is_review = has_goal && self.quotes.iter().any(|quote| other.text.contains(&quote.text));
-        is_review || (is_named && !other.has_page())
+        let is_other_prompt = own.frame.first_line != other.frame.first_line
+            || self.quotes.iter().any(|it| other.text.contains(&it.text));
+        (has_goal && is_other_prompt) || (is_named && !other.has_page())
     }
 
     /// The lines around the next prompt's page that are new, without the quotation of the reply.
