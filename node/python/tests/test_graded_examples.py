@@ -231,5 +231,8 @@ def test_a_template_hides_neither_a_tables_examples_nor_the_task(owner: Site, up
     with gateway(owner.daemon, upstream.url, "--bank", BANK) as url:
         for task in ["Where can I park?", "Are dogs allowed?", "When do you open?", LIKE_KILN]:
             [added] = converse(url, upstream, [f"[[ question ]]\n{task}\n{form}"], ["vole"])
+        for _ in range(2):
+            [after_a_pass] = converse(url, upstream, [f"[[ question ]]\n{GLAZE}\n{form}"], ["otter"])
     assert answers_in(added)[-1] == "heron"
+    assert answers_in(after_a_pass)[-1] == "ibis"
     assert LIKE_KILN in [run["task"] for run in owner.daemon.cli("runs", "--all")["runs"]]

@@ -199,17 +199,29 @@ impl<'a> Scope<'a> {
         hits.into_iter().take(count).map(|(key, _)| key).collect()
     }
 
-    /// The current answers to `keys` and to the situations that holders have sent, ordered by key.
+    /// The current answers to `keys` and to the situations that holders have sent, ordered by key. A table has the
+    /// query's situation under `bare_key`, without its template.
     fn candidates(
         &self,
         mut keys: BTreeSet<SituationKey>,
         mut remote: RemoteExamples,
-        work: &[String],
+        query: &ExampleQuery<'_>,
+        bare_key: SituationKey,
     ) -> Vec<StoredExample> {
         keys.extend(remote.keys());
-        let best = |key: SituationKey| match (&self.answers(key)[..], remote.remove(&key)) {
-            ([only], None) => self.read(*only),
-            (slots, sent) => self.rivals(slots, sent.unwrap_or_default()).best_for(work),
+        keys.remove(&bare_key);
+        keys.insert(query.key);
+        let best = |key: SituationKey| {
+            let mut slots = self.answers(key);
+            let mut sent = remote.remove(&key).unwrap_or_default();
+            if key == query.key && key != bare_key {
+                slots.extend(self.answers(bare_key));
+                sent.extend(remote.remove(&bare_key).unwrap_or_default());
+            }
+            match slots[..] {
+                [only] if sent.is_empty() => self.read(only),
+                _ => self.rivals(&slots, sent).best_for(query.work),
+            }
         };
         keys.into_iter().filter_map(best).collect()
     }
@@ -254,9 +266,10 @@ pub(super) fn nearest(index: &Index, query: &ExampleQuery<'_>, remote: &RemoteHi
         template.add(&query.template);
     }
     let varying = Situation { prompt: template.strip(prompt), ..query.situation.clone() };
-    let mut keys = scope.nominate(&varying);
-    keys.extend([query.key, varying.key()]);
-    let candidates = scope.candidates(keys, remote, query.work);
+    // A template that only the examples suggest may be a sentence that matters.
+    let bare = Situation { prompt: query.template.strip(prompt), ..query.situation.clone() };
+    let bare_key = if bare.prompt == *prompt { query.key } else { bare.key() };
+    let candidates = scope.candidates(scope.nominate(&varying), remote, query, bare_key);
     let vectors: Vec<Option<Vectors>> = candidates.iter().map(|it| scope.reranker_vectors(it, &template)).collect();
     let reranker = inner.reranker.clone();
     drop(inner);
@@ -276,7 +289,8 @@ pub(super) fn nearest(index: &Index, query: &ExampleQuery<'_>, remote: &RemoteHi
             Err(error) => reranker.fall_back(&request, error),
         }
     }
-    let examples = ranking.order(query.key).into_iter().map(|(at, score)| (candidates[at].clone(), score)).collect();
+    let own_key = if examples.iter().any(|it| it.key == bare_key) { bare_key } else { query.key };
+    let examples = ranking.order(own_key).into_iter().map(|(at, score)| (candidates[at].clone(), score)).collect();
     NearestExamples { examples, template }
 }
 

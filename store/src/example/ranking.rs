@@ -76,8 +76,6 @@ impl Scored {
 pub(crate) struct Ranking<'a> {
     candidates: &'a [&'a Example],
     scored: Vec<Scored>,
-    /// The key of the situation without its template, under which a table has it.
-    bare_key: SituationKey,
 }
 
 impl<'a> Ranking<'a> {
@@ -86,8 +84,7 @@ impl<'a> Ranking<'a> {
         if scored.is_empty() && template.may_hold_subject(&situation.prompt) {
             scored = score(situation, &Template::default(), candidates);
         }
-        let bare = Situation { prompt: template.strip(&situation.prompt), ..situation.clone() };
-        Self { candidates, scored, bare_key: bare.key() }
+        Self { candidates, scored }
     }
 
     pub fn has_choice(&self) -> bool {
@@ -115,15 +112,14 @@ impl<'a> Ranking<'a> {
             *votes.entry(answer(scored.at)).or_default() += ((scored.score() - best) / VOTE_RANGE).exp();
         }
         let total: f32 = votes.values().sum();
-        let score = |it: &Scored| match self.candidates[it.at].key {
-            own if own == key => f32::INFINITY,
-            own if own == self.bare_key => f32::MAX,
-            _ => it.score() + VOTE_WEIGHT * votes[answer(it.at)] / total,
+        let score = |it: &Scored| {
+            let agreement = VOTE_WEIGHT * votes[answer(it.at)] / total;
+            if self.candidates[it.at].key == key { f32::INFINITY } else { it.score() + agreement }
         };
         let mut ranked = Vec::from_iter(self.scored.iter().map(|it| (it.at, score(it))));
         ranked.sort_by(|a, b| b.1.total_cmp(&a.1));
         let most = votes.values().copied().fold(0.0, f32::max);
-        if let Some(leader) = ranked.iter().position(|(at, score)| *score >= f32::MAX || votes[answer(*at)] == most) {
+        if let Some(leader) = ranked.iter().position(|(at, score)| score.is_infinite() || votes[answer(*at)] == most) {
             ranked[..=leader].rotate_right(1);
         }
         ranked

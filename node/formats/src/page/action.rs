@@ -51,7 +51,8 @@ pub fn by_label(action: &str) -> Option<String> {
 
 fn call_by_label(call: &str) -> Option<String> {
     if let Some((tool, mut fields)) = structured(call) {
-        if fields.get(NAME_FIELD).and_then(Value::as_str).is_some_and(|name| name.contains(' ')) {
+        let name = fields.get(NAME_FIELD).and_then(Value::as_str).unwrap_or_default();
+        if name.contains(' ') && (is_pointer_tool(tool) || name.ends_with('\'')) {
             fields.retain(|field, _| field == NAME_FIELD || !is_id_field(field));
             return Some(call_text(tool, &fields.into()));
         }

@@ -2,9 +2,13 @@
 
 use folklore_fixes::step::StepKind;
 use folklore_formats::{page, task};
-use folklore_store::example::{Example, Hidden, Situation, called_tool};
+use folklore_store::example::{Example, Hidden, Situation};
+use serde_json::Value;
 
-use crate::privacy::sanitize::{id_markers, placeholder};
+use crate::{
+    privacy::sanitize::{id_markers, placeholder},
+    workspace::tool_call,
+};
 
 /// A situation as it is stored and searched for. `redact` removes the secrets and the markers from a text.
 pub(crate) fn shared_form(raw: &Situation, mut redact: impl FnMut(&str) -> String) -> Situation {
@@ -34,7 +38,8 @@ fn holds_for_result(example: &Example, reader: &Situation, near: &[&Example]) ->
     if result(example) == reader.hidden.result {
         return true;
     }
-    let is_same_step = |other: &Example| step_of(other) == step_of(example);
+    let step = step_of(example);
+    let is_same_step = |other: &Example| step_of(other) == step;
     let nearest_with_result = near.iter().find(|other| result(other) != 0 && result(other) == reader.hidden.result);
     if nearest_with_result.is_some_and(|other| !is_same_step(other)) {
         return false;
@@ -57,9 +62,14 @@ fn holds_for_masked_values(example: &Example, reader: &Situation, near: &[&Examp
     is_confirmed && twins.iter().all(|twin| twin.answer_text() == example.answer_text())
 }
 
-/// The tool of a call, whose arguments may come from the result, or else the whole answer.
+/// The tool of a call whose arguments all stand in its situation. Any other answer may have values of the result, such
+/// as another customer's total, and must agree as a whole.
 fn step_of(example: &Example) -> &str {
-    called_tool(example.answer_text()).unwrap_or(example.answer_text())
+    let answer = example.answer_text();
+    let Some((tool, arguments)) = tool_call::parse(answer) else { return answer };
+    let visible = [example.situation.actions.concat().as_str(), &example.situation.prompt].concat().to_lowercase();
+    let is_visible = |value: &Value| visible.contains(value.to_string().to_lowercase().trim_matches('"'));
+    if arguments.values().all(is_visible) { tool } else { answer }
 }
 
 /// Whether the reader's prompt has all the text of the example's, around its placeholders.
