@@ -44,7 +44,12 @@ impl Templates {
     /// A prompt that is sent again counts once, so a repeated task stays a task.
     pub fn note(&self, agent: &str, prompt: &str, now_ms: u64) {
         let own = prompt_key(prompt);
-        let keys = Vec::from_iter(outer_clauses(prompt).into_iter().chain([EVERY_PROMPT]).map(|it| key(agent, it)));
+        let mut clauses = outer_clauses(prompt);
+        if clauses.len() == 1 {
+            // The only clause is the task.
+            clauses.clear();
+        }
+        let keys = Vec::from_iter(clauses.into_iter().chain([EVERY_PROMPT]).map(|it| key(agent, it)));
         self.0.update(|known| {
             if known.len() >= MAX_CLAUSES {
                 evict(known);

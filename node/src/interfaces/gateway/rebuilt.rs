@@ -28,6 +28,7 @@ pub(super) struct Prompt {
     /// The hashes of the system prompt and of the first line, which stay the same from step to step.
     frame: Frame,
     pub parts: Parts,
+    /// The first line of its goal. The rest of that section may be a history that grows.
     goal: Option<String>,
     /// The lines around the page.
     lines: HashSet<Mark>,
@@ -93,7 +94,7 @@ impl Prompt {
         Self {
             mark,
             frame: Frame { system_prompt: hash("system", [system_prompt]), first_line: hash("line", [first.as_str()]) },
-            goal: prompts::goal(&parts.rest),
+            goal: prompts::goal(&parts.rest).and_then(|goal| lines(&goal).next().map(single_spaced)),
             lines: lines(&parts.rest).map(|line| hash("line", [line])).collect(),
             text: single_spaced(&parts.rest),
             parts,
@@ -179,7 +180,7 @@ impl Step {
         if !own.has_page() || own.frame == other.frame || (self.action().is_empty() && !self.is_later) {
             return false;
         }
-        let has_goal = own.goal.as_ref().is_some_and(|goal| other.text.contains(&single_spaced(goal)));
+        let has_goal = own.goal.as_ref().is_some_and(|goal| other.text.contains(goal));
         let is_other_prompt = own.frame.first_line != other.frame.first_line
             || self.quotes.iter().any(|it| other.text.contains(&it.text));
         (has_goal && is_other_prompt) || (is_named && !other.has_page())

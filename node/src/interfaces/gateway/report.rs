@@ -78,6 +78,7 @@ pub(super) fn send(
         && let Some(Turn::Prompt(prompt, _)) = call.turn(task_at)
     {
         let system = call.request.system_text();
+        let prompt = call.prompt.as_ref().map_or(prompt, |only| &only.parts.rest);
         system_task = tracker.system_messages.task_in(&call.labels.caller(), &system, prompt);
     }
     let from = if is_first || is_branch { call.first } else { new_from };
@@ -162,12 +163,9 @@ impl TurnReader<'_> {
 
     /// One event, or none. A prompt that shows a page has a second one for the page.
     fn events(&mut self, at: usize) -> Vec<Kind> {
-        match (self.call.turn(at), self.system_task) {
-            (Some(Turn::Prompt(prompt, _)), Some(SystemTask { task, .. })) if at == self.task_at => {
-                vec![Kind::Prompt { text: format!("{task}\n\n{prompt}").trim().to_owned() }]
-            }
-            (Some(Turn::Prompt(prompt, _)), _) => self.of_prompt(at, prompt),
-            (Some(Turn::Result(result, _)), _) => vec![self.of_result(result)],
+        match self.call.turn(at) {
+            Some(Turn::Prompt(prompt, _)) => self.of_prompt(at, prompt),
+            Some(Turn::Result(result, _)) => vec![self.of_result(result)],
             _ => Vec::new(),
         }
     }
@@ -184,7 +182,12 @@ impl TurnReader<'_> {
             return vec![self.browser.step(&call_action(&form.action), parts)];
         }
         let mut events = Vec::new();
-        let text = parts.task();
+        let text = match self.system_task {
+            Some(SystemTask { task, .. }) if at == self.task_at => {
+                format!("{task}\n\n{}", parts.rest).trim().to_owned()
+            }
+            _ => parts.task(),
+        };
         if !text.is_empty() {
             events.push(Kind::Prompt { text });
         }
