@@ -19,8 +19,8 @@ use crate::{
 
 /// The newest lessons of a bank that are read.
 const MAX_LESSONS: usize = 50_000;
-/// Writers wait while a page is read.
-const PAGE: usize = 1_000;
+/// Writers wait while a page is read, and its records must fit into the catalogue's cache.
+const PAGE: usize = 500;
 
 pub(super) struct Pass<'a> {
     pub banks: &'a Banks,
@@ -47,11 +47,18 @@ impl Pass<'_> {
 
     /// The lessons that the pass may show and change, with their states. Each bank's oldest come first.
     pub fn lessons(&self, warnings: &mut Vec<String>) -> Answer<Vec<(Candidate, State)>> {
+        self.map_lessons(warnings, |candidate, state| (candidate, state))
+    }
+
+    /// Calls `map` while a lesson's records are in the catalogue's cache. In a large bank, a later loop over all lessons
+    /// would read each record from the database again.
+    pub fn map_lessons<T>(&self, warnings: &mut Vec<String>, map: impl Fn(Candidate, State) -> T) -> Answer<Vec<T>> {
         let projects = self.projects();
         let mut lessons = Vec::new();
         let mut held = 0;
         let mut hidden = 0;
         for bank in self.writable_banks(warnings)? {
+            let first = lessons.len();
             for listed in self.read(&bank, warnings) {
                 if !concerns(&listed, &projects) || !self.trusts(&bank, &listed) {
                     continue;
@@ -62,9 +69,10 @@ impl Pass<'_> {
                 } else if self.is_hidden_by_correction(&bank.id, &lesson.id()) {
                     hidden += 1;
                 } else {
-                    lessons.push((Candidate { lesson, bank: bank.id, standing }, state));
+                    lessons.push(map(Candidate { lesson, bank: bank.id, standing }, state));
                 }
             }
+            lessons[first..].reverse();
         }
         if held > 0 {
             warnings.push(format!("lessons that are held for a person are left out ({held}): see 'folklore review'"));
@@ -103,7 +111,8 @@ impl Pass<'_> {
         Ok(banks)
     }
 
-    fn read(&self, bank: &BankInfo, warnings: &mut Vec<String>) -> Vec<Listed> {
+    /// A bank's lessons, the newest first. Each page is read when it is reached.
+    fn read(&self, bank: &BankInfo, warnings: &mut Vec<String>) -> impl Iterator<Item = Listed> {
         let catalogue = &self.banks.catalogue;
         let options = Wish { bank: Some(bank.id), ..Wish::default() };
         let (_, total) = catalogue.newest(&options, 0, 0);
@@ -111,9 +120,7 @@ impl Pass<'_> {
             warnings.push(format!("only {} lessons of bank '{}' are read here", total.min(MAX_LESSONS), bank.name));
         }
         let offsets = (0..total.min(MAX_LESSONS)).step_by(PAGE);
-        let mut lessons: Vec<_> = offsets.flat_map(|offset| catalogue.newest(&options, offset, PAGE).0).collect();
-        lessons.reverse();
-        lessons
+        offsets.flat_map(move |offset| catalogue.newest(&options, offset, PAGE).0)
     }
 
     /// This node signs a successor, so it must not pass on what its agents would never have been given.

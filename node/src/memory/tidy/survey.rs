@@ -16,7 +16,7 @@ use super::{
     similar::Similarity,
 };
 use crate::{
-    api::{Answer, ReportCounts, TidyBacklog, short_id},
+    api::{Answer, TidyBacklog, short_id},
     privacy::{personal::is_personal, readers::PRIVATE_TAG},
     recall::{Candidate, scope_anchors, triggers},
     scope::Scope,
@@ -98,12 +98,14 @@ pub(super) struct Entry {
     pub lacking: Vec<Lack>,
     /// It names something that is yet to reach the checkout, whose code therefore cannot show whether it holds.
     is_ahead: bool,
+    taught_ms: Option<u64>,
     helped_reports: u32,
     wrong_reports: u32,
 }
 
 impl Entry {
-    fn new(pass: &Pass<'_>, candidate: Candidate, state: State, reports: ReportCounts) -> Self {
+    fn new(pass: &Pass<'_>, candidate: Candidate, state: State) -> Self {
+        let reports = pass.ingest.library().report_counts(&candidate);
         let Candidate { lesson, bank, standing } = candidate;
         Self {
             scope: Scope::of(&lesson),
@@ -113,6 +115,7 @@ impl Entry {
             neighbours: Vec::new(),
             lacking: Vec::new(),
             is_ahead: false,
+            taught_ms: pass.banks.catalogue.teaching(&lesson.id(), Some(&bank)).map(|it| it.fields().at_ms),
             helped_reports: reports.helped,
             wrong_reports: reports.wrong.saturating_add(standing.hurt + standing.disputed),
             lesson,
@@ -159,8 +162,8 @@ impl Entry {
         if self.wrong_reports > judgement.wrong_reports {
             doubts.push(Concern::ReportedWrong);
         }
-        if let Some(teaching) = pass.banks.catalogue.teaching(&id, Some(&self.bank)) {
-            let checked_ms = judgement.at_ms.unwrap_or(teaching.fields().at_ms);
+        if let Some(taught_ms) = self.taught_ms {
+            let checked_ms = judgement.at_ms.unwrap_or(taught_ms);
             let days = pass.ingest.now_ms().saturating_sub(checked_ms) / DAY_MS;
             if days >= OLD_DAYS && !self.is_ahead && self.lesson.tags.has_project() {
                 doubts.push(Concern::Old { days });
@@ -171,9 +174,7 @@ impl Entry {
 
     /// Whether the checkout is expected to get what it lacks. An old branch may never be merged.
     fn awaits(&self, lack: &Lack, pass: &Pass<'_>) -> bool {
-        let teaching = pass.banks.catalogue.teaching(&self.lesson.id(), Some(&self.bank));
-        let is_new =
-            teaching.is_some_and(|it| pass.ingest.now_ms().saturating_sub(it.fields().at_ms) < NEW_DAYS * DAY_MS);
+        let is_new = self.taught_ms.is_some_and(|ms| pass.ingest.now_ms().saturating_sub(ms) < NEW_DAYS * DAY_MS);
         match lack.cause {
             Cause::Behind(_) => true,
             Cause::OnBranch(_) => is_new,
@@ -202,11 +203,10 @@ pub(super) struct Survey {
 impl Survey {
     pub fn of(pass: &Pass<'_>) -> Answer<Self> {
         let mut survey = Self::default();
-        for (candidate, state) in pass.lessons(&mut survey.warnings)? {
-            if survey.entry(&candidate.lesson.id()).is_none() {
-                survey.positions.insert(candidate.lesson.id(), survey.entries.len());
-                let reports = pass.ingest.library().report_counts(&candidate);
-                survey.entries.push(Entry::new(pass, candidate, state, reports));
+        for entry in pass.map_lessons(&mut survey.warnings, |candidate, state| Entry::new(pass, candidate, state))? {
+            if survey.entry(&entry.lesson.id()).is_none() {
+                survey.positions.insert(entry.lesson.id(), survey.entries.len());
+                survey.entries.push(entry);
             }
         }
         survey.find_lacking(pass);
