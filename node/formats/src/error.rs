@@ -193,6 +193,10 @@ pub(crate) enum ArchiveError {
 pub(crate) enum TableError {
     #[error("its correction has {bytes} bytes, the limit is {limit}")]
     LongCorrection { bytes: usize, limit: usize },
+    #[error("its expected answer has {bytes} bytes, the limit is {limit}")]
+    LongExpected { bytes: usize, limit: usize },
+    #[error("a row has more than {0} cells")]
+    WideRow(usize),
     #[error("it is empty")]
     Empty,
     #[error("it is a workbook, an archive or other binary data; save it as CSV")]

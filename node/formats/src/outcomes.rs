@@ -206,11 +206,24 @@ impl Outcomes {
         self.find(&self.labels, run)?.expected.as_deref()
     }
 
+    /// The one of [`Self::task_keys`] that names a run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn key_of(&self, run: &Run) -> Option<&str> {
+        self.entry(&self.labels, run).map(|(key, _)| key.as_str())
+    }
+
     fn find<'a, T>(&self, rows: &'a BTreeMap<String, BTreeMap<String, T>>, run: &Run) -> Option<&'a T> {
-        let find = |id: &str| rows.get(id).or_else(|| rows.get(self.folded.get(&id.to_lowercase())?.as_ref()?));
+        agent::row_for(self.entry(rows, run)?.1, &run.agent)
+    }
+
+    fn entry<'a, T>(&self, rows: &'a BTreeMap<String, T>, run: &Run) -> Option<(&'a String, &'a T)> {
+        let find = |id: &str| {
+            rows.get_key_value(id).or_else(|| rows.get_key_value(self.folded.get(&id.to_lowercase())?.as_ref()?))
+        };
         // A session's verdict says nothing about the tasks that it gave to subagents.
         let session = if run.source.contains(session::SIDECHAIN) { None } else { session::session_id(run) };
-        agent::row_for(session.and_then(find).or_else(|| find(&run.task_key))?, &run.agent)
+        session.and_then(find).or_else(|| find(&run.task_key))
     }
 
     fn add_file(&mut self, rows: Result<Vec<Row>, TableError>, file: &str) -> Result<(), OutcomesError> {

@@ -10,7 +10,7 @@ mod undo;
 
 use std::{
     cell::Cell,
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     ops::ControlFlow,
     path::{Path, PathBuf},
@@ -52,6 +52,8 @@ const PROGRESS_BYTES: u64 = 1024 * 1024;
 const EVENT_LESSONS: usize = 500_000;
 /// Bytes of file names that the journal keeps of an import.
 const MAX_INPUT_BYTES: usize = 80;
+/// The unused ids of a label table that the report names.
+const NAMED_LABELS: usize = 3;
 const RULES_KEPT_LOCAL: &str = "they are rules from prompts, and are in bank hooks-local, which is never shared; \
                                 'folklore teach' shares one that is the project's";
 
@@ -150,11 +152,13 @@ impl Importer {
             },
             readers,
             withheld: None,
+            unused_labels: outcomes.iter().flat_map(Outcomes::task_keys).map(String::from).collect(),
             total_bytes: 0,
             done_bytes: 0,
             response: api::ImportResponse { bound, ..Default::default() },
         };
         reader.read_paths(&request.paths, &mut bulk)?;
+        reader.note_unused_labels();
         reader.note_files.withdraw_outdated(&mut reader.notes)?;
 
         let mut together = ImportedFile { path: "(runs of one task together)".into(), ..ImportedFile::default() };
@@ -280,6 +284,8 @@ struct Reader<'a> {
     readers: Readers,
     /// The import into the local bank of what `readers` may not see.
     withheld: Option<Bulk<'a>>,
+    /// The ids in the label table that no run has had so far.
+    unused_labels: BTreeSet<String>,
 }
 
 impl Reader<'_> {
@@ -445,6 +451,9 @@ impl Reader<'_> {
     /// Counts and returns whether the request's label table labelled a run.
     fn count_label(&mut self, run: &Run) -> bool {
         let Some(table) = self.read.outcomes.map(Outcomes::file) else { return false };
+        if let Some(key) = self.read.outcomes.and_then(|outcomes| outcomes.key_of(run)) {
+            self.unused_labels.remove(key);
+        }
         let labels = self.response.labels.get_or_insert(api::Labels { table: table.into(), ..Default::default() });
         let labelled = run.outcome.judged_by.as_deref() == Some(table);
         if labelled {
@@ -457,6 +466,18 @@ impl Reader<'_> {
                 .get_or_insert_with(|| api::Unlabelled { task: show(&run.task_key), agent: show(&run.agent) });
         }
         labelled
+    }
+
+    /// Reports the grades that have found no run. An import of one shard sees only a part of the runs.
+    fn note_unused_labels(&mut self) {
+        if self.options.shard.is_some() {
+            return;
+        }
+        for (at, id) in self.unused_labels.iter().enumerate() {
+            // A note names only its first few occurrences, and a table may have a million rows.
+            let name = if at < NAMED_LABELS { brief(&redacted(id)) } else { String::new() };
+            self.notes.add(api::NoteKind::UnusedRow, "no imported run has the id, so the grade was not stored", &name);
+        }
     }
 
     /// Commits everything read so far.

@@ -101,6 +101,11 @@ impl Row {
         {
             return Err(TableError::LongCorrection { bytes: text.len(), limit: MAX_CORRECTION_BYTES }.at(&id));
         }
+        if let Some(text) = &expected
+            && text.len() > MAX_CORRECTION_BYTES
+        {
+            return Err(TableError::LongExpected { bytes: text.len(), limit: MAX_CORRECTION_BYTES }.at(&id));
+        }
         let agent = text(&["model", "agent"]).unwrap_or_default();
         let label = label.or_else(|| correction.is_some().then(|| Label::new(RunStatus::Unknown)));
         Ok(label.map(|label| Self { id, agent, label: Label { reason, correction, expected, ..label } }))
