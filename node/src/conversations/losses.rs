@@ -35,10 +35,12 @@ pub(crate) enum DropCause {
     Refused,
     /// A client on another machine has reported the drop.
     Remote,
+    /// A grade did not reach its run, and its sender could not be told.
+    Grade,
 }
 
 impl DropCause {
-    pub const ALL: [Self; 5] = [Self::Deadline, Self::Queue, Self::Gateway, Self::Refused, Self::Remote];
+    pub const ALL: [Self; 6] = [Self::Deadline, Self::Queue, Self::Gateway, Self::Refused, Self::Remote, Self::Grade];
 
     /// Its name in JSON, in the metrics and on disk.
     pub fn name(self) -> &'static str {
@@ -48,6 +50,7 @@ impl DropCause {
             Self::Gateway => "gateway",
             Self::Refused => "refused",
             Self::Remote => "remote",
+            Self::Grade => "grade",
         }
     }
 

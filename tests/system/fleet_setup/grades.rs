@@ -154,3 +154,30 @@ fn only_a_banks_writers_grade_its_runs_and_none_grades_a_users_conversation() {
         assert_eq!(grade(&Door::new(node.http().address, &token), "job", false).0, 404);
     }
 }
+
+#[test]
+fn a_grade_for_an_expired_run_is_refused_and_a_plain_end_is_not() {
+    let node = site("a", None);
+    let agents = agent_model();
+    let gateway = Gateway::with_flags(&node, &agents, &[]);
+    gateway.play("late", TASK, &[]);
+    gateway.post("/folklore/end", "Folklore-Run: late", &json!({}));
+    until("the run to expire", PATIENCE, || {
+        node.json(["runs", "retention", "--max-size", "1B"]);
+        (node.http().post("runs", &json!({"all": true})).1["runs"] == json!([])).then_some(())
+    });
+    gateway.post("/folklore/end", "Folklore-Run: late", &json!({}));
+    for body in [json!({"outcome": "success"}), json!({"expected": "2"}), json!({"correction": CORRECTION})] {
+        assert_has(&gateway.try_post("/folklore/end", "Folklore-Run: late", &body), &["HTTP/1.1 404", "has expired"]);
+    }
+    assert_eq!(grade(node.http(), "late", true).0, 404);
+}
+
+#[test]
+fn an_outcome_whose_sender_cannot_be_told_of_its_loss_fails_doctor() {
+    let node = site("a", None);
+    let origin = json!({"agent": "gateway", "session": "unrecorded", "project": "desk"});
+    let event = json!({"id": "end", "origin": origin, "kind": {"type": "session-end"}, "outcome": "success"});
+    assert_eq!(node.http().post("hook/end", &json!({"event": event})).0, 404);
+    assert_has(&typed(&node, &["doctor"]).code(1).stdout, &["1 dropped", "never recorded"]);
+}

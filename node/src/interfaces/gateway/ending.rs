@@ -19,7 +19,7 @@ use super::{
     tracker::{RECEIPT_WAIT, Tracker},
 };
 use crate::{
-    api::Grade,
+    api::{Answer, Grade},
     conversations::{
         Ended,
         receipts::{FoundReceipt, Receipt},
@@ -39,7 +39,7 @@ impl Tracker {
         &self,
         labels: &Labels,
         grade: &Grade,
-    ) -> Result<Vec<oneshot::Receiver<Option<Ended>>>, NoAnswer> {
+    ) -> Result<Vec<oneshot::Receiver<Option<Answer<Ended>>>>, NoAnswer> {
         let latest = self.receipts.find(vec![Keys(labels).run()], Instant::now() + RECEIPT_WAIT).await;
         let latest = latest.map(|found| found.map(|found| found.receipt));
         let runs = self.runs_to_end(labels, latest.as_ref().ok().and_then(Option::as_ref));
@@ -82,7 +82,7 @@ impl Tracker {
         run: &Receipt,
         outcome: Option<Outcome>,
         grade: Option<&Grade>,
-    ) -> Option<oneshot::Receiver<Option<Ended>>> {
+    ) -> Option<oneshot::Receiver<Option<Answer<Ended>>>> {
         let mut conversations: Vec<_> = table.open.values_mut().filter(|it| it.is_in_run_of(run)).collect();
         for conversation in &mut conversations {
             conversation.is_closed = true;

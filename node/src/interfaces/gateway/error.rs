@@ -28,7 +28,7 @@ pub(super) enum GatewayError {
     NoRun,
     #[error("{0}")]
     Grade(#[from] ApiError),
-    #[error("no request had the run '{0}', here or at any site that could be asked")]
+    #[error("no request had the run '{0}', here or at any site that could be asked, or the run has expired")]
     UnknownRun(String),
     #[error("the daemon has not stored the end of the run: see the gateway's log, and try again")]
     NotRecorded,

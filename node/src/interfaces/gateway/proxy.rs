@@ -366,7 +366,12 @@ impl Gateway {
         }
         let ended = futures::future::join_all(endings).await;
         let stored: Option<Vec<_>> = ended.into_iter().map(|reply| reply.ok().flatten()).collect();
-        let stored = stored.ok_or(GatewayError::NotRecorded)?;
+        let replies = stored.ok_or(GatewayError::NotRecorded)?;
+        // The grade is about the latest run of the name. Earlier ones may have expired.
+        if let Some(Err(error)) = replies.last() {
+            return Err(error.clone().into());
+        }
+        let stored: Vec<_> = replies.into_iter().flatten().collect();
         Ok(Some(EndReply {
             run: run.to_owned(),
             conversations: stored.len(),

@@ -23,7 +23,7 @@ use super::{
     settings::Settings,
 };
 use crate::{
-    api::TimeMs,
+    api::{Answer, TimeMs},
     conversations::{Ended, Ending, Event, Judge, Kind, receipts::Scope},
     interfaces::hooks::{Context, Relay},
 };
@@ -156,7 +156,7 @@ impl Recorder {
         mut batch: Batch,
         Conclusion { outcome, answer, grade, model }: Conclusion,
         has_moved_on: impl Future<Output = bool> + Send + 'static,
-    ) -> oneshot::Receiver<Option<Ended>> {
+    ) -> oneshot::Receiver<Option<Answer<Ended>>> {
         let judge =
             self.settings.induce_url.clone().zip(model).map(|(url, (provider, model))| Judge { provider, url, model });
         let mut event = Event::relayed("end".into(), batch.origin.clone(), Kind::SessionEnd);

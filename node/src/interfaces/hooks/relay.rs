@@ -132,8 +132,8 @@ impl Relay {
         self.delivery.drops().add(DropCause::Gateway, events);
     }
 
-    /// `None` if the daemon has not stored the end.
-    pub async fn end(&self, mut ending: Ending) -> Option<Ended> {
+    /// `None` if the daemon has not stored the end, and an error if it lacks the graded run, so that no retry helps.
+    pub async fn end(&self, mut ending: Ending) -> Option<Answer<Ended>> {
         let began = Instant::now();
         let has_expected = ending.grade.as_ref().is_some_and(|grade| grade.expected.is_some());
         loop {
@@ -143,7 +143,7 @@ impl Relay {
                         if has_expected && ending.grade.is_none() && ended.warning.is_none() {
                             ended.warning = Some("the right answer was not kept: upgrade the daemon".into());
                         }
-                        return Some(ended);
+                        return Some(Ok(ended));
                     }
                     Err(error) => error,
                 };
@@ -160,7 +160,7 @@ impl Relay {
                 let error = self.delivery.handle_error(&client, error);
                 if is_final && error.code != ErrorCode::Unavailable {
                     tracing::warn!("cannot end a run: {error}");
-                    return None;
+                    return (error.code == ErrorCode::NotFound).then_some(Err(error));
                 }
             }
             if began.elapsed() > END_PATIENCE {

@@ -117,6 +117,9 @@ fn explain(cause: DropCause) -> String {
             "because they exceeded a limit or a remote daemon refused them: check the hooks' token and bank".into()
         }
         DropCause::Remote => "by hooks or gateways on other machines: run 'folklore doctor' there".into(),
+        DropCause::Grade => "because they were grades whose runs were never recorded, had expired or could not be \
+            reached: see the logs of the daemon and the gateway, and hooks.keep_seconds"
+            .into(),
     }
 }
 

@@ -25,7 +25,7 @@ use crate::{
     api::{self, Answer, ApiError, ErrorCode, Grade, TimeMs},
     banks::grade_questions::{NameHash, RunQuery},
     config::private_files::{self as files, FileError, HOOKS_DIR},
-    conversations::{Verdict, Verdicts, digest},
+    conversations::{DropCause, Losses, Verdict, Verdicts, digest},
     integrity,
     privacy::sanitize::{brief, redacted},
     timing,
@@ -178,7 +178,12 @@ impl Grades {
             if let Some(delay) = retry_delay(error.code, queued.age()) {
                 return Ok(Some(delay));
             }
-            tracing::warn!(%error, "dropping an evaluation");
+            tracing::warn!(%error, trace = queued.run, "dropping an evaluation");
+            self.blocking(|this| {
+                Losses::new(this.memory.banks().home.dir()).add_dropped(DropCause::Grade, 1);
+                Ok(())
+            })
+            .await?;
         }
         self.blocking(move |_| Ok(files::remove(&path)?)).await?;
         Ok(None)
@@ -231,7 +236,7 @@ fn to_submission(run: &str, evaluations: &[(Evaluation, bool)]) -> Submission {
         let criterion = digest(&[run, &evaluation.name]);
         verdicts.add(Verdict { criterion, at_ns: evaluation.time_ns, has_passed: *has_passed });
         if !has_passed && !evaluation.expected.trim().is_empty() {
-            expected = Some(elide(&redacted(&clean(&evaluation.expected)), MAX_CORRECTION_BYTES));
+            expected = Some(stored_text(&evaluation.expected));
         }
         if !has_passed && !evaluation.explanation.trim().is_empty() {
             explanations.push(evaluation.explanation.as_str());
@@ -239,9 +244,16 @@ fn to_submission(run: &str, evaluations: &[(Evaluation, bool)]) -> Submission {
     }
     let mut grade = Grade { expected, ..verdicts.outcome().into() };
     if !explanations.is_empty() {
-        grade.correction = Some(elide(&redacted(&clean(&explanations.join("\n\n"))), MAX_CORRECTION_BYTES));
+        grade.correction = Some(stored_text(&explanations.join("\n\n")));
     }
     Submission { grade, verdicts }
+}
+
+/// Redacts and shortens a grader's text. The first cut bounds the work, and leaves a margin so that redaction sees the
+/// whole of a secret that the second cut divides.
+fn stored_text(text: &str) -> String {
+    let bounded = elide(text, 4 * MAX_CORRECTION_BYTES);
+    elide(&redacted(&clean(&bounded)), MAX_CORRECTION_BYTES)
 }
 
 /// `None` if the evaluation is given up.

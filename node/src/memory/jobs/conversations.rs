@@ -6,9 +6,9 @@ use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome, Step, digest_hex
 
 use super::Jobs;
 use crate::{
-    api::{Answer, Grade, ModelRequest, NO_AUTHOR},
+    api::{Answer, ApiError, Grade, ModelRequest, NO_AUTHOR},
     banks::archive,
-    conversations::{Conversations, Ended, Ending, Finished, Judge},
+    conversations::{Conversations, DropCause, Ended, Ending, Finished, Judge, Losses},
     learning::{
         ingest::{Backend, GradedRun, unattended},
         job_plan::{Models, RunFacts, plan_jobs},
@@ -20,11 +20,15 @@ use crate::{
 /// Thousands of runs may share a first prompt, and only a judge stores a conversation that has no outcome yet.
 const RECENT_ATTEMPTS: usize = 32;
 const EXPIRED: &str = "the correction was not kept, because its conversation is deleted: see hooks.keep_seconds";
+const NO_RUN: &str = "the grade was not stored, because its run was never recorded or has expired: see 'folklore \
+    doctor' and hooks.keep_seconds";
 
 impl Jobs {
     /// Without a judge, a labelled run goes to the configured model, or else to the rules for outcomes. Its fixes were
     /// learned and counted while it ran.
     pub fn end_conversation(&self, conversations: &Conversations, mut ending: Ending) -> Answer<Ended> {
+        // A bare outcome comes from the header of a model call, whose sender never sees this reply.
+        let is_sender_waiting = ending.grade.is_some() || ending.correction.is_some();
         let mut grade = ending.take_grade()?;
         let Ending { mut event, answer, judge, .. } = ending;
         let models = match judge {
@@ -46,7 +50,10 @@ impl Jobs {
         }
         let finished =
             conversations.finish(event, &models, correction.is_some(), reason.as_deref().unwrap_or_default())?;
-        let Some(finished) = finished else { return Ok(ended) };
+        let Some(finished) = finished else {
+            let has_grade = is_new_grade || correction.is_some();
+            return if has_grade { Err(self.refuse_grade(is_sender_waiting)) } else { Ok(ended) };
+        };
         let Finished { bank, key, mut run, dialogue, corrected, facts, had_outcome } = finished;
         let is_stored =
             facts.is_graded() || expected.is_some() || (models.is_requested && facts.has_steps && corrected.is_none());
@@ -89,6 +96,14 @@ impl Jobs {
         }
         ended.warning = ended.warning.or(example_warning);
         Ok(ended)
+    }
+
+    /// The error for a grade without a run. `doctor` reports the grades whose senders cannot be told.
+    fn refuse_grade(&self, is_sender_waiting: bool) -> ApiError {
+        if !is_sender_waiting {
+            Losses::new(self.banks.home.dir()).add_dropped(DropCause::Grade, 1);
+        }
+        ApiError::not_found(NO_RUN)
     }
 
     /// Stores a conversation's run with its jobs, unless it is stored and has no new grade.
