@@ -230,3 +230,26 @@ tests:
             exp_annotations:
               summary: "Shard corpus@2/4 has too few copies. 'folklore doctor' on a holder says how to add one."
       - { alertname: FolkloreShardTooFewCopies, eval_time: 20m, exp_alerts: [] }
+
+  - interval: 1m
+    input_series:
+      - { series: 'folklore_bank_quota_used_percent{instance="a", bank="fleet"}', values: 59+0x4 60+0x9 6+0x5 }
+      - { series: 'folklore_disk_free_bytes{instance="a"}', values: 4000000000+0x4 3000000000+0x9 4000000000+0x5 }
+      - { series: 'folklore_store_bytes{instance="a"}', values: 1000000000+0x20 }
+    alert_rule_test:
+      - { alertname: FolkloreQuotaLow, eval_time: 9m, exp_alerts: [] }
+      - alertname: FolkloreQuotaLow
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, bank: fleet }
+            exp_annotations:
+              summary: "a is using up its quota in bank fleet. The owner can raise it: 'folklore doctor' there says how."
+      - { alertname: FolkloreQuotaLow, eval_time: 15m, exp_alerts: [] }
+      - { alertname: FolkloreDiskLow, eval_time: 9m, exp_alerts: [] }
+      - alertname: FolkloreDiskLow
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: "a is short of disk space. Enlarge the disk, or keep fewer runs with 'folklore runs retention'."
+      - { alertname: FolkloreDiskLow, eval_time: 15m, exp_alerts: [] }

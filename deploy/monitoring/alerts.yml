@@ -113,3 +113,19 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} briefs its agents too late. Run 'folklore doctor' there."
+
+      # New examples stop at 75 %, and lessons and corrections at 100 %.
+      - alert: FolkloreQuotaLow
+        expr: folklore_bank_quota_used_percent >= 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is using up its quota in bank {{ $labels.bank }}. The owner can raise it: 'folklore doctor' there says how."
+
+      # Erasing runs writes a new copy of the database, which must still fit.
+      - alert: FolkloreDiskLow
+        expr: (folklore_disk_free_bytes > 0) < 2 * folklore_store_bytes + 2 ^ 30
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is short of disk space. Enlarge the disk, or keep fewer runs with 'folklore runs retention'."

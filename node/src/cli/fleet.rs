@@ -34,6 +34,8 @@ use crate::{
 const DEFAULT_NAME: &str = "fleet";
 /// Each `fleet init` issues a ticket, so those that nobody needed must not stay valid.
 const TICKET_DAYS: u64 = 7;
+/// A new fleet's quota. Three quarters of it hold a year of 10,000 runs a day, each with the most examples, 32.
+const AUTHOR_QUOTA: u32 = 200_000_000;
 /// How long `fleet join` waits for the first sync.
 const SYNC_WAIT: Duration = Duration::from_secs(10);
 /// A member locks every newcomer out until it has checked the invitation, and sends no verdict.
@@ -125,6 +127,7 @@ async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
     site::apply(&mut args.site, is_new, context).await?;
     let client = context.client()?;
     let configured = if args.name.is_none() { gateway::configured_bank(context).await? } else { None };
+    let mut author_quota = None;
     let bank = match configured {
         Some(resolved) => resolved.bank.bank,
         None => {
@@ -133,11 +136,12 @@ async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
             // An existing bank keeps the rule that its owner and its members rely on.
             if existing.iter().all(|known| known.id != bank) {
                 args.customer_data.get_or_insert(CustomerDataRule::Identifiers);
+                author_quota = Some(AUTHOR_QUOTA);
             }
             bank
         }
     };
-    close(&client, &bank, &args, context).await?;
+    close(&client, &bank, &args, author_quota, context).await?;
     let request = InviteRequest {
         bank: Some(bank.clone()),
         max_uses: Some(NonZeroU32::MIN),
@@ -165,13 +169,20 @@ async fn create_bank(client: &Client, name: &str) -> Answer<String> {
 }
 
 /// Admits only invited nodes from now on, and applies the owner's choices.
-async fn close(client: &Client, bank: &str, args: &InitArgs, context: &mut Context) -> Answer<()> {
+async fn close(
+    client: &Client,
+    bank: &str,
+    args: &InitArgs,
+    author_quota: Option<u32>,
+    context: &mut Context,
+) -> Answer<()> {
     let had_members = client.resolve_bank(Some(bank.to_owned())).await?.shared;
     let update = PolicyUpdate {
         bank: Some(bank.to_owned()),
         closed: Some(true),
         trials: args.trials,
         examples: args.examples,
+        author_quota,
         ..CustomerDataRule::update(args.customer_data)
     };
     let change: BankChange = typed(&client.post("bank/policy/set", &update).await?)?;

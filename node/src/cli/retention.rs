@@ -53,6 +53,22 @@ fn quantity(text: &str, units: &[(&str, u64)]) -> Result<NonZeroU64, String> {
     })
 }
 
+fn age(seconds: NonZeroU64) -> Option<String> {
+    let (unit, factor) = TIME_UNITS.iter().find(|(_, factor)| seconds.get().is_multiple_of(*factor))?;
+    Some(format!("{}{unit}", seconds.get() / factor))
+}
+
+/// How long runs are kept, and how to change that.
+pub(super) fn summary(policy: RetentionPolicy) -> String {
+    let limits = match (policy.keep_seconds.and_then(age), policy.max_bytes.map(|max| bytes(max.get()))) {
+        (None, None) => return "kept for good: limit them with 'folklore runs retention --max-age 30d'".into(),
+        (Some(age), None) => format!("for {age}"),
+        (None, Some(size)) => format!("up to {size}"),
+        (Some(age), Some(size)) => format!("for {age}, up to {size}"),
+    };
+    format!("kept {limits}: change that with 'folklore runs retention'")
+}
+
 pub(super) async fn run(args: RetentionArgs, context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
     let mut answer = client.post("runs/retention", &RetentionRequest::default()).await?;
@@ -66,10 +82,6 @@ pub(super) async fn run(args: RetentionArgs, context: &mut Context) -> Answer<u8
         let request = RetentionRequest { set: Some(new), dry_run: args.dry_run };
         answer = client.post_long("runs/retention", &request, ERASE_TIMEOUT).await?;
     }
-    let age = |seconds: NonZeroU64| {
-        let (unit, factor) = TIME_UNITS.iter().find(|(_, factor)| seconds.get().is_multiple_of(*factor))?;
-        Some(format!("{}{unit}", seconds.get() / factor))
-    };
     context.show(&answer, |report: &RetentionReport| {
         fields(&[
             ("max age", &report.policy.keep_seconds.and_then(age).unwrap_or("none".into())),

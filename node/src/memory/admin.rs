@@ -1,6 +1,7 @@
 //! The admin service: status, metrics and health checks. It only reads.
 
 pub(crate) mod advice;
+mod capacity;
 mod doctor;
 mod fleet;
 mod health;
@@ -152,7 +153,15 @@ impl Admin {
             let corrected = self.review.library.corrected_answers(&id, ScanAge::Recent).into_iter();
             let corrected =
                 corrected.map(|it| (it.label.unwrap_or_else(|| it.example.to_string()), it.corrections)).collect();
-            Some(BankSample { label: bank_label(&health.name, &id), lessons, examples, corrected, health })
+            let quota_percent = self.quota(&id).map_or(0, |quota| quota.used_percent());
+            Some(BankSample {
+                label: bank_label(&health.name, &id),
+                lessons,
+                examples,
+                quota_percent,
+                corrected,
+                health,
+            })
         };
         let (threads, overdue_threads) = self.threads.counts()?;
         Ok(HealthSample {
@@ -163,6 +172,7 @@ impl Admin {
             load: self.load(),
             writable: self.write_failure().is_none(),
             damaged_files: self.damaged_files() as u64,
+            free_bytes: self.free_bytes(),
             store_bytes: self.banks.store.upkeep().file_bytes,
         })
     }

@@ -1,4 +1,4 @@
-//! Erases finished runs and ended hook conversations by age and total size. Off until the user sets a limit.
+//! Erases finished runs and ended hook conversations by age and total size. Off until a limit is set.
 
 use std::{
     sync::Arc,
@@ -26,6 +26,8 @@ const TIMELINE: &str = "run-timeline";
 /// How soon a changed policy affects the time of the next sweep.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SWEEP_SECONDS: u64 = 60;
+/// A busy site has expired runs at every sweep, and each erasure rewrites the database. From this age on, it is hourly.
+const LONG_KEEP_SECONDS: u64 = 30 * 24 * 3600;
 const MAX_SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
 /// Erasing compacts the database, so a sweep is followed by a pause this many times as long.
 const PAUSE_FACTOR: u32 = 20;
@@ -111,9 +113,11 @@ impl Retention {
 
     fn interval(&self, is_first: bool) -> Duration {
         let policy = self.policy();
+        let keeps_long = policy.keep_seconds.is_some_and(|keep| keep.get() >= LONG_KEEP_SECONDS);
         match (policy == RetentionPolicy::default(), is_first) {
             (true, false) => MAX_SWEEP_INTERVAL,
             (false, true) => Duration::ZERO,
+            _ if keeps_long && policy.max_bytes.is_none() => MAX_SWEEP_INTERVAL,
             _ => Duration::from_secs(policy.keep_seconds.map_or(SWEEP_SECONDS, |keep| keep.get().min(SWEEP_SECONDS))),
         }
     }

@@ -1,5 +1,6 @@
 //! `folklore fleet`, the gateway that it sets up, and what `why` and `doctor` tell such a user.
 
+mod capacity;
 mod explaining;
 mod grades;
 mod overview;

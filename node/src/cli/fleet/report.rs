@@ -4,9 +4,12 @@ use serde::Serialize;
 
 use super::{TICKET_DAYS, options::join_options};
 use crate::{
-    api::{Answer, BankInfo, BankLabel, BankPolicy, BankRequest, Status},
+    api::{
+        Answer, BankInfo, BankLabel, BankPolicy, BankRequest, RetentionPolicy, RetentionReport, RetentionRequest,
+        Status,
+    },
     cli::{
-        Context, bank, gateway,
+        Context, bank, gateway, retention,
         up::home_config,
         words::{fields, indent, short_hash, whole_bank},
     },
@@ -39,6 +42,7 @@ pub(super) struct Report {
     /// What lessons keep of corrections, in words.
     #[serde(skip)]
     corrections: &'static str,
+    retention: RetentionPolicy,
     base_url: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     ticket: Option<String>,
@@ -57,6 +61,7 @@ impl Report {
         if let Some(BankLabel { bank, .. }) = &bank {
             policy = Some(typed(&client.post("bank/policy", &BankRequest { bank: Some(bank.clone()) }).await?)?);
         }
+        let runs: RetentionReport = typed(&client.post("runs/retention", &RetentionRequest::default()).await?)?;
         let held = status.banks.iter().find(|it| bank.as_ref().is_some_and(|label| label.bank == it.id));
         let base_url = format!("http://{}/v1", config.gateway.address());
         let join_options = join_options(&config);
@@ -75,6 +80,7 @@ impl Report {
             examples: policy.as_ref().map(|it| it.examples),
             examples_text: policy.as_ref().map_or("", bank::examples_text),
             corrections: policy.as_ref().map_or("", bank::corrections_text),
+            retention: runs.policy,
             base_url,
             ticket: None,
             join_options,
@@ -116,6 +122,7 @@ impl Report {
             ("customer data", self.customer_data_text),
             ("corrections", self.corrections),
             ("examples", self.examples_text),
+            ("runs", &retention::summary(self.retention)),
             ("base URL", &self.base_url),
         ])
     }

@@ -1,10 +1,10 @@
 //! Saves a site's settings, and has its daemon run with them.
 
-use std::path::Path;
+use std::{num::NonZeroU64, path::Path};
 
 use super::{model_check, options::SiteArgs};
 use crate::{
-    api::{Answer, ApiError, NamedBankRequest},
+    api::{Answer, ApiError, NamedBankRequest, RetentionPolicy, RetentionReport, RetentionRequest},
     cli::{
         Context,
         background::{ensure_running, probe},
@@ -14,8 +14,11 @@ use crate::{
         words::short_hash,
     },
     config::{Change, Config, TomlEdit, home::Home},
-    interfaces::client::detach,
+    interfaces::client::{detach, typed},
 };
+
+/// How long a home that `fleet init` or `fleet join` creates keeps finished runs.
+const KEEP_DAYS: u64 = 30;
 
 /// Returns once the daemon answers. If it cannot start with the new settings, the old ones are put back.
 /// A site `is_new` at its first `init` or `join`.
@@ -36,7 +39,8 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
     let needs_restart = TomlEdit::prepare(&dir, &for_daemon)?.changes_values();
     changes.extend(for_daemon.iter().cloned());
     let edit = TomlEdit::prepare(&dir, &changes)?;
-    if download_notice::lacks_home(context) {
+    let lacks_home = download_notice::lacks_home(context);
+    if lacks_home {
         download_notice::for_new_home(context);
     }
     Home::create_for_user(&dir, &config.bank.name)?;
@@ -60,10 +64,24 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
         }
         Some(_) => {}
     }
+    if is_new && lacks_home {
+        limit_runs(context).await?;
+    }
     for warning in warnings(&dir, &changes).await? {
         context.out.note(&format!("folklore: warning: {warning}"));
     }
     Ok(())
+}
+
+/// Bounds the disk of a new home. A folder that had runs or limits all the same is left as it is.
+async fn limit_runs(context: &Context) -> Answer<()> {
+    let client = context.client()?;
+    let found: RetentionReport = typed(&client.post("runs/retention", &RetentionRequest::default()).await?)?;
+    if found.kept > 0 || found.policy != RetentionPolicy::default() {
+        return Ok(());
+    }
+    let policy = RetentionPolicy { keep_seconds: NonZeroU64::new(KEEP_DAYS * 24 * 3600), max_bytes: None };
+    client.post("runs/retention", &RetentionRequest { set: Some(policy), dry_run: false }).await.map(drop)
 }
 
 /// Whether a fleet's runs are about to get a model for the first time. A site that has had one keeps its behaviour.

@@ -22,6 +22,7 @@ pub(crate) struct HealthSample {
     pub load: LoadHealth,
     pub writable: bool,
     pub damaged_files: u64,
+    pub free_bytes: u64,
     pub store_bytes: u64,
     pub threads: u64,
     /// Those with too few copies, unless they were written a moment ago.
@@ -33,6 +34,7 @@ pub(crate) struct BankSample {
     pub label: String,
     pub lessons: u64,
     pub examples: u64,
+    pub quota_percent: u64,
     /// The answers that keep being corrected, as label values, with their corrections. The highest count is first.
     pub corrected: Vec<(String, u32)>,
     pub health: BankHealth,
@@ -40,7 +42,8 @@ pub(crate) struct BankSample {
 
 type Reading = fn(&BankSample) -> Option<u64>;
 
-const BANK_GAUGES: [(&str, &str, Reading); 9] = [
+const BANK_GAUGES: [(&str, &str, Reading); 10] = [
+    ("folklore_bank_quota_used_percent", "Used part of this node's quota, or 0", |bank| Some(bank.quota_percent)),
     ("folklore_bank_examples", "Situations that have an example", |bank| Some(bank.examples)),
     ("folklore_bank_lessons", "Lessons stored", |bank| Some(bank.lessons)),
     ("folklore_bank_known_peers", "Other replicas known", |bank| Some(bank.health.known_peers)),
@@ -84,6 +87,7 @@ impl Collector for HealthGauges {
             ("folklore_store_writable", "Whether every store accepts writes", sample.writable.into()),
             ("folklore_damaged_files", "Files that are known to be damaged", sample.damaged_files),
             ("folklore_store_bytes", "Size of the database file", sample.store_bytes),
+            ("folklore_disk_free_bytes", "Free space on the home's disk, or 0 if unknown", sample.free_bytes),
             ("folklore_threads", "Threads stored", sample.threads),
             ("folklore_threads_too_few_copies", "Shared threads that no connected member has", sample.overdue_threads),
         ] {
