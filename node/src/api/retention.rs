@@ -12,12 +12,53 @@ use super::DropRunResponse;
 pub(crate) struct DroppedRun {
     #[serde(flatten)]
     pub run: DropRunResponse,
-    /// Lessons that were learned from this run alone. They are kept, and may quote it.
+    /// Lessons that were learned from this run. They are kept, and may quote it.
     #[serde(default)]
     pub lessons: Vec<String>,
     /// Warnings about places on disk that may still hold the run's text.
     #[serde(default)]
     pub left: Vec<String>,
+}
+
+/// Request body of `runs/erase`. It needs `runs` or `words`.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct ErasureRequest {
+    /// Names or ids of finished runs and conversations. If one is unknown, nothing is erased.
+    pub runs: Vec<String>,
+    /// Selects everything that has these words in this order, in any case. Needs an admin token for the whole node.
+    pub words: Option<String>,
+    /// Also erases the lessons that were learned from the runs. Needs an admin token for the whole node.
+    pub lessons: bool,
+    /// Only reports what is found.
+    pub dry_run: bool,
+    /// Accepts words that are short or select much.
+    pub confirmed: bool,
+}
+
+/// Response of `runs/erase`.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ErasureReport {
+    pub dry_run: bool,
+    /// What held the text on this node before the request.
+    pub found: Vec<TextHolder>,
+    /// The lessons that were learned from the runs, and are kept.
+    pub lessons: Vec<String>,
+    /// What this node keeps, and why.
+    pub left: Vec<String>,
+    /// What may remain beyond this node, and why.
+    pub elsewhere: Vec<String>,
+}
+
+/// Something that holds a text which is to be erased.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct TextHolder {
+    /// `run`, `conversation`, `example`, `lesson`, `receipts`, `model job`, `corrections`, `waiting lesson` or `file`.
+    pub kind: String,
+    /// An id, or a path within the home.
+    pub id: String,
+    /// The start of its task or title, if it has one.
+    pub title: String,
 }
 
 /// Limits on finished runs. An absent limit does not apply.

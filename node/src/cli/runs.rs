@@ -1,13 +1,15 @@
 //! `folklore runs`: list and erase runs.
 
+mod erasure;
+
 use clap::{Args, Subcommand};
 
 use super::{
     Context,
-    retention::{self, ERASE_TIMEOUT, RetentionArgs},
-    words::{count, short_node, table},
+    retention::{self, RetentionArgs},
+    words::{short_node, table},
 };
-use crate::api::{Answer, DropRunRequest, DroppedRun, ListedRun, ListedRuns, RunsRequest, Successor};
+use crate::api::{Answer, ListedRun, ListedRuns, RunsRequest, Successor};
 
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -21,37 +23,18 @@ pub(super) struct RunsArgs {
 
 #[derive(Debug, Subcommand)]
 enum RunsCommand {
-    /// Erase a finished run, a hook conversation or the local copy of another node's run; lessons stay
-    Drop {
-        /// The run's name, or its id as 'end', 'attempts' or 'runs --json' shows it
-        #[arg(value_name = "RUN")]
-        run: String,
-    },
+    /// Erase finished runs, conversations, the local copy of another node's run, or all that has some words
+    Drop(erasure::DropArgs),
     /// Show or set limits on the age and total size of finished runs
     Retention(RetentionArgs),
 }
 
 pub(super) async fn run(args: RunsArgs, context: &mut Context) -> Answer<u8> {
     match args.command {
-        Some(RunsCommand::Drop { run }) => {
-            let answer = context.client()?.post_long("runs/drop", &DropRunRequest { run }, ERASE_TIMEOUT).await?;
-            context.show(&answer, dropped)
-        }
+        Some(RunsCommand::Drop(args)) => erasure::run(args, context).await,
         Some(RunsCommand::Retention(args)) => retention::run(args, context).await,
         None => context.post("runs", &RunsRequest { all: args.all }, list).await,
     }
-}
-
-fn dropped(DroppedRun { run, lessons, left }: &DroppedRun) -> String {
-    let steps = count(u64::from(run.steps), "step");
-    if !run.copy_of.is_empty() {
-        return format!("the copy of {} at {} is dropped, with {steps}", run.name, short_node(&run.copy_of));
-    }
-    let mut lines = vec![format!("erased run {} with {steps}", run.name)];
-    lines.extend(left.iter().map(|warning| format!("but {warning}")));
-    lines.push("lessons learned from it stay and may quote it; 'folklore forget ID' erases one".into());
-    lines.extend(lessons.iter().map(|id| format!("  {id}")));
-    lines.join("\n")
 }
 
 fn list(ListedRuns { runs, incomplete }: &ListedRuns) -> String {

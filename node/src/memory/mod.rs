@@ -12,6 +12,7 @@ mod compat;
 mod context;
 mod curation;
 mod cure;
+pub(crate) mod erasure;
 mod grades;
 mod history;
 mod import;

@@ -1,6 +1,6 @@
 //! Erases finished runs from each store in the [table of a home's files](files).
 
-use folklore_protocol::{BankId, RunDigest};
+use folklore_protocol::RunDigest;
 
 use super::jobs::Jobs;
 use crate::{
@@ -12,8 +12,8 @@ use crate::{
 
 #[derive(Clone, Copy)]
 pub(super) enum Cause {
-    /// `runs drop`, for runs of this bank. Their examples go with them.
-    Dropped(BankId),
+    /// `runs drop`, which has erased the examples already.
+    Dropped,
     /// `import --undo`, which withdraws the examples and drops the reflections itself.
     Undone { has_counted_errors: bool },
 }
@@ -40,18 +40,14 @@ impl RunErasure {
                 }
                 (Eraser::Episodes, _) => conversations.iter().try_for_each(|name| episodes.erase_conversation(name))?,
                 (Eraser::Reflections, Cause::Undone { .. }) => {}
-                (Eraser::Reflections, Cause::Dropped(_)) => {
+                (Eraser::Reflections, Cause::Dropped) => {
                     conversations.iter().try_for_each(|name| reflections.erase_conversation(name))?;
                 }
                 (Eraser::WaitingLessons | Eraser::Database, _) if runs.is_empty() => {}
                 (Eraser::WaitingLessons, _) => {
                     ingest.waiting().erase(&Vec::from_iter(runs.iter().copied().map(SourceId::Run)))?;
                 }
-                (Eraser::Database, Cause::Dropped(bank)) => {
-                    runs.iter().try_for_each(|run| ingest.erase_examples(&bank, run))?;
-                    left.extend(archive::erase(&banks.store, runs)?);
-                }
-                (Eraser::Database, Cause::Undone { .. }) => {
+                (Eraser::Database, _) => {
                     ingest.expire_example_grades(runs)?;
                     left.extend(archive::erase(&banks.store, runs)?);
                 }

@@ -181,6 +181,9 @@ impl Fixture {
             "episodes/close" => vec![json!({"id": "0123456789ab"})],
             "ui/link" | "ui/login" | "ui/logout" => vec![json!({})],
             "runs/drop" => each(json!({}), "run", &[bank.run_name(), digest, &format!("ended-{}", bank.word.len())]),
+            "runs/erase" => {
+                vec![json!({"runs": [bank.run_name()]}), json!({"runs": [digest]}), json!({"words": "boiler"})]
+            }
             "runs/retention" => vec![json!({"set": {"max_bytes": 1}})],
             "export" => in_bank(&[json!({}), json!({"for_agents": true})]),
             "bundle/write" | "bundle/read" => in_bank(&[json!({})]),

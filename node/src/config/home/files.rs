@@ -233,7 +233,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         ErasedBy(Eraser::Conversations),
         "the text that gateways added to conversations, and the calls of stored responses",
     )
-    .erased_by("`forget`")
+    .erased_by("`forget`, `runs drop`")
     .expires("after 30 days, or the oldest above `hooks.max_bytes`"),
     copied(
         &["hooks/spool", "hooks/spool-newer", "hooks/outbox-*"],

@@ -3,8 +3,10 @@
 //! A segment has the texts of all its receipts, so deleting one leaves the others whole. Writes survive the end of
 //! the process, but are not synced. An incomplete last line is overwritten.
 
+mod erasure;
+
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     fs,
     path::{Path, PathBuf},
     time::Duration,
@@ -215,23 +217,28 @@ impl Segment {
 
     fn erase_texts(&mut self, is_forgotten: &impl Fn(&LessonId) -> bool) -> Result<(), FileError> {
         let doomed = self.texts.iter().filter(|(_, (_, lessons))| lessons.iter().any(is_forgotten));
-        let doomed: Vec<(u64, Span)> = doomed.map(|(id, (span, _))| (*id, *span)).collect();
+        let doomed: Vec<Span> = doomed.map(|(_, (span, _))| *span).collect();
+        self.erase_lines(&doomed)
+    }
+
+    /// Durably overwrites lines with spaces.
+    fn erase_lines(&mut self, doomed: &[Span]) -> Result<(), FileError> {
         if doomed.is_empty() {
             return Ok(());
         }
         files::at(&self.path, || {
             let file = fs::File::options().write(true).open(&self.path)?;
             let written = file.metadata()?.modified()?;
-            for (_, span) in &doomed {
+            for span in doomed {
                 // The line's end stays.
                 file.write_all_at(&vec![b' '; span.bytes as usize - 1], span.offset.into())?;
             }
             file.set_modified(written)?;
             file.sync_data()
         })?;
-        for (id, _) in doomed {
-            self.texts.remove(&id);
-        }
+        let offsets: HashSet<u32> = doomed.iter().map(|span| span.offset).collect();
+        self.texts.retain(|_, (span, _)| !offsets.contains(&span.offset));
+        self.receipts.retain(|_, span| !offsets.contains(&span.offset));
         Ok(())
     }
 }

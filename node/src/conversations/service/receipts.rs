@@ -142,6 +142,16 @@ impl Receipts {
         Ok(self.log.sweep(|lesson| self.ingest.store().is_forgotten(lesson))?)
     }
 
+    /// Erases the receipts of `sessions`, each with its branch, and the texts that only they were given.
+    pub(crate) fn erase_sessions(&self, sessions: &[(&str, Option<&str>)], tasks: &[&str]) -> Answer<()> {
+        Ok(self.log.erase_sessions(sessions, tasks)?)
+    }
+
+    /// Erases the texts that match, and the receipts whose session or calls do.
+    pub(crate) fn erase_matching(&self, matches: impl Fn(&str) -> bool) -> Answer<()> {
+        Ok(self.log.erase_matching(matches)?)
+    }
+
     /// Stores the text of a reply to a gateway, and gives the reply its id. `entries` are those of the reply.
     pub(super) fn keep_context(&self, event: &Event, reply: &mut Reply, entries: &[Entry]) {
         if event.origin.kind() != RunKind::Gateway {

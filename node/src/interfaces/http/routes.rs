@@ -113,6 +113,9 @@ fn runs() -> Vec<Route> {
         deletion("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
             s.history.erase(&s.conversations, q, s.require(EraseRuns))
         }),
+        deletion("/v1/runs/erase", EraseRuns, "Find and erase runs, or all that has some words", |s, q| {
+            crate::memory::erasure::erase(s, &s.conversations, &q, s.require(ManageNode))
+        }),
         post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| {
             Retention { ingest: s.ingest.clone(), conversations: s.conversations.clone() }.configure(&q)
         }),

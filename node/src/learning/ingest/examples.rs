@@ -7,6 +7,7 @@
 mod account;
 mod attempts;
 mod change;
+mod erasure;
 mod ledger;
 mod scrubber;
 mod steps;
@@ -246,21 +247,6 @@ impl Ingest {
             change.commit(log)?;
         }
         Ok(report)
-    }
-
-    /// Erases a run's present and former examples at every site, unless another run supports them.
-    pub fn erase_examples(&self, bank: &BankId, run: &RunDigest) -> Result<()> {
-        let mut change = Change::new(self, bank, RemoteHits::default());
-        let made = self.run_examples(run);
-        if made.outcome.is_none() {
-            return Ok(());
-        }
-        made.counts().for_each(|(id, source)| change.release(&id, source));
-        for id in BTreeSet::from_iter(made.counts().map(|(id, _)| id).chain(made.former.iter().copied())) {
-            change.erase_if_unsupported(&id);
-        }
-        change.settings.extend(self.cleared(run));
-        change.commit(None)
     }
 
     /// Takes back what an import has counted: the grades of its `runs`, and as rows of a table the further

@@ -233,6 +233,11 @@ impl Reflections {
         self.drop_digests(|id| id.split('-').nth(1) == Some(&name)).map(drop)
     }
 
+    /// Drops the queued jobs whose digests are in the files at `paths`.
+    pub fn drop_jobs_in(&self, paths: &[std::path::PathBuf]) -> Answer<()> {
+        self.drop_digests(|id| paths.contains(&self.path(id))).map(drop)
+    }
+
     /// The queued and failed jobs that read a conversation.
     pub fn jobs_of(&self, conversation: &str) -> Vec<JobId> {
         let name = short_hash(conversation);

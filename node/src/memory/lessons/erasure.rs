@@ -1,9 +1,12 @@
 //! `forget --everywhere`: signs the erasure requests, and reports which members will not follow them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{AuthorId, Claim, Disclosure, LessonId, Record, Status};
-use folklore_store::bank::BankInfo;
+use folklore_protocol::{AuthorId, BankId, Claim, Disclosure, LessonId, Record, Status};
+use folklore_store::{
+    bank::BankInfo,
+    example::{Example, Grades},
+};
 
 use super::{
     Lessons,
@@ -16,6 +19,8 @@ use crate::{
         members::{Members, ids},
     },
 };
+
+const REQUESTS_PER_COMMIT: usize = 256;
 
 impl Lessons {
     /// Requests the erasure of a lesson, its copies and their [versions](Self::versions_to_erase) in each bank where
@@ -56,6 +61,36 @@ impl Lessons {
         Ok(api::DetailedForget { forgotten, banks, copies: erased_copies })
     }
 
+    /// Requests the erasure of exactly these lessons where this node may, and forgets them all in one compaction.
+    pub(in crate::memory) fn erase_all(&self, lessons: &[LessonId], report: &mut api::ErasureReport) -> Answer<()> {
+        if lessons.is_empty() {
+            return Ok(());
+        }
+        let mut requests = BTreeMap::<BankId, Vec<Claim>>::new();
+        let mut shared = Vec::new();
+        for id in lessons {
+            for (bank, refusal) in self.plan_erasure(id)? {
+                if refusal.is_none() && !self.has_requested_erasure(&bank, id)? {
+                    requests.entry(bank.id).or_default().push(Claim::erasure(*id));
+                }
+                if !local_bank::is_local(&bank) {
+                    shared.push((bank, id, refusal));
+                }
+            }
+        }
+        for (bank, claims) in requests {
+            claims.chunks(REQUESTS_PER_COMMIT).try_for_each(|claims| self.ingest.claim(&bank, claims.to_vec()))?;
+        }
+        for (bank, id, refusal) in shared {
+            if self.banks.catalogue.assess(&bank.id, id).is_some_and(|it| it.disclosure != Disclosure::Erased) {
+                let reason = refusal.as_deref().unwrap_or("another member supports it; erase it there or at the owner");
+                report.elsewhere.push(format!("other members of '{}' keep {id}: {reason}", bank.name));
+            }
+        }
+        report.left.extend(self.erase_texts(lessons)?.1);
+        Ok(())
+    }
+
     /// The earlier wordings of a lesson and its folded copies, and the later ones that have its text word for word. A
     /// person must judge any other later wording, which may be the lesson without its secret.
     fn versions_to_erase(&self, id: &LessonId, copies: &Copies) -> Answer<(BTreeSet<LessonId>, BTreeSet<LessonId>)> {
@@ -76,6 +111,7 @@ impl Lessons {
             !banks.iter().any(|bank| catalogue.teaches(&bank.id, old))
                 && (catalogue.holds(old) || banks.iter().any(is_kept))
         });
+        earlier.extend(self.former_answers(id)?.difference(&copies.folded));
         let mut later = BTreeSet::new();
         for new in descendants.intersection(&copies.quoting).filter(|new| !earlier.contains(new)) {
             if self.plan_erasure(new)?.iter().all(|(_, refusal)| refusal.is_none()) {
@@ -83,6 +119,26 @@ impl Lessons {
             }
         }
         Ok((earlier, later))
+    }
+
+    /// The other answers to an example's situation that it outranks or that are no longer given. They repeat its task.
+    fn former_answers(&self, id: &LessonId) -> Answer<BTreeSet<LessonId>> {
+        let catalogue = &self.banks.catalogue;
+        let mut answers = BTreeSet::new();
+        let Some(example) = catalogue.lesson(id)?.and_then(|lesson| Example::of(&lesson)) else { return Ok(answers) };
+        for bank in self.banks.all() {
+            let Some(own) = catalogue.assess(&bank.id, id) else { continue };
+            let rank = Grades::of(&own.standing).precedence();
+            for (other, assessment) in catalogue.example_versions(&bank.id, example.key) {
+                let other_rank = Grades::of(&assessment.standing).precedence();
+                let is_outranked = other.example.project == example.project && other_rank <= rank;
+                if is_outranked || other_rank.is_none() || assessment.standing.withdrawn {
+                    answers.insert(other.lesson.id());
+                }
+            }
+        }
+        answers.remove(id);
+        Ok(answers)
     }
 
     /// The banks that have records of a lesson, each with the reason why this node may not request its erasure there.

@@ -184,6 +184,8 @@ impl<'a> Change<'a> {
         let mut withdrawals = assessment.votes.iter().filter(|vote| vote.kind == VoteKind::Withdrew);
         withdrawals.any(|vote| assessment.standing.withdrawn || vote.author == self.ingest.author())
             && !was_undone(self.ingest, &stored.bank, &stored.lesson.id())
+            // A dropped run does not keep later runs from grading an example that other sites still support.
+            && (assessment.standing.withdrawn || !self.has_requested_erasure(&stored.bank, &stored.lesson.id()))
     }
 
     fn new_lesson(&mut self, example: &Example) -> Result<Lesson, NoExample> {
@@ -244,11 +246,37 @@ impl<'a> Change<'a> {
         is_unsupported
     }
 
-    /// Requests an example's erasure, unless a run or a table still supports it.
+    /// Takes back all that this node's runs have counted for or against an example. A table's support stays.
+    pub fn release_all_runs(&mut self, id: &LessonId) {
+        let Some(account) = self.open(id) else { return };
+        let Grades { passes, expected, failures, .. } = account.own;
+        for (source, count) in [(Source::Pass, passes), (Source::Expected, expected), (Source::Failure, failures)] {
+            (0..count).for_each(|_| account.take_back(source));
+        }
+    }
+
+    /// Requests an example's erasure, which takes effect once no run or table supports it.
+    ///
+    /// The request does not wait for other sites, because they may be dropping their runs at the same time. Only a
+    /// curator waits, since its request would overrule their support.
     pub fn erase_if_unsupported(&mut self, id: &LessonId) {
-        if self.open(id).is_none_or(|account| account.total().support() == 0) {
+        let Some((shard, assessment)) = self.find(id) else { return };
+        let me = self.ingest.author();
+        let is_curator = self.ingest.catalogue.roster(&shard).is_some_and(|roster| roster.role(&me).curator);
+        let may_ask_early = !is_curator && assessment.standing.authors.contains(&me);
+        let is_due = self.open(id).is_none_or(|account| {
+            account.total().support() == 0 || (may_ask_early && account.own.support() == 0 && account.own.failures == 0)
+        });
+        if is_due && !self.has_requested_erasure(&shard, id) {
             self.withdraw(id, Claim::erasure(*id));
         }
+    }
+
+    /// Whether the request is this node's latest claim about the example.
+    fn has_requested_erasure(&self, shard: &BankId, id: &LessonId) -> bool {
+        let records = self.ingest.catalogue.claims(shard, id).unwrap_or_default();
+        let own = records.iter().filter(|record| record.author() == self.ingest.author());
+        own.max_by_key(|record| record.seq()).is_some_and(|record| *record.claim() == Claim::erasure(*id))
     }
 
     fn withdraw(&mut self, id: &LessonId, claim: Claim) {
@@ -261,7 +289,8 @@ impl<'a> Change<'a> {
     fn settle(&mut self) -> ClaimsByShard {
         let mut teachings = ClaimsByShard::new();
         let mut accounts = Vec::from_iter(std::mem::take(&mut self.accounts));
-        accounts.sort_by_key(|(id, account)| (!account.is_decisive, self.order.get(id)));
+        // An affirmed answer comes first, or the failure that it corrects could take the record reserved for it.
+        accounts.sort_by_key(|(id, account)| (!account.is_decisive, self.order.get(id).copied().unwrap_or(usize::MAX)));
         let mut rooms = BTreeMap::new();
         for (lesson_id, mut account) in accounts {
             let Account { shard, is_decisive, .. } = account;

@@ -1,0 +1,75 @@
+//! `folklore runs drop`: erase runs by name, or all that has some words.
+
+use clap::Args;
+
+use crate::{
+    api::{Answer, DropRunRequest, DroppedRun, ErasureReport, ErasureRequest},
+    cli::{
+        Context,
+        retention::ERASE_TIMEOUT,
+        words::{count, short_node, table},
+    },
+};
+
+#[derive(Debug, Args)]
+pub(super) struct DropArgs {
+    /// The run's name, or its id as 'end', 'attempts' or 'runs --json' shows it
+    #[arg(value_name = "RUN", required_unless_present = "words")]
+    runs: Vec<String>,
+    /// Erase every run, example, lesson and receipt that has these words in this order
+    #[arg(long, value_name = "TEXT")]
+    words: Option<String>,
+    /// Also erase the lessons that were learned from the runs
+    #[arg(long)]
+    lessons: bool,
+    /// List what is found, and erase nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Erase even if the words are short or select much
+    #[arg(long)]
+    yes: bool,
+}
+
+pub(super) async fn run(args: DropArgs, context: &mut Context) -> Answer<u8> {
+    let DropArgs { runs, words, lessons, dry_run, yes } = args;
+    let has_options = words.is_some() || lessons || dry_run;
+    if runs.len() == 1 && !has_options {
+        let request = DropRunRequest { run: runs[0].clone() };
+        let answer = context.client()?.post_long("runs/drop", &request, ERASE_TIMEOUT).await?;
+        return context.show(&answer, dropped);
+    }
+    let request = ErasureRequest { runs, words, lessons, dry_run, confirmed: yes };
+    let answer = context.client()?.post_long("runs/erase", &request, ERASE_TIMEOUT).await?;
+    context.show(&answer, reported)
+}
+
+fn reported(ErasureReport { dry_run, found, lessons, left, elsewhere }: &ErasureReport) -> String {
+    let mut lines = Vec::new();
+    if found.is_empty() {
+        lines.push("found nothing to erase on this node".to_owned());
+    } else {
+        lines.push(if *dry_run { "found on this node:" } else { "erased from this node:" }.to_owned());
+        lines.push(table(found.iter().map(|it| vec![it.kind.clone(), it.id.clone(), it.title.clone()])));
+    }
+    lines.extend(left.iter().map(|warning| format!("but {warning}")));
+    if !lessons.is_empty() {
+        let remedy = if *dry_run { "--lessons erases them too" } else { "'folklore forget ID' erases one" };
+        lines.push(format!("lessons learned from the runs stay; {remedy}"));
+        lines.extend(lessons.iter().map(|id| format!("  {id}")));
+    }
+    lines.push("beyond this node:".to_owned());
+    lines.extend(elsewhere.iter().map(|warning| format!("  {warning}")));
+    lines.join("\n")
+}
+
+fn dropped(DroppedRun { run, lessons, left }: &DroppedRun) -> String {
+    let steps = count(u64::from(run.steps), "step");
+    if !run.copy_of.is_empty() {
+        return format!("the copy of {} at {} is dropped, with {steps}", run.name, short_node(&run.copy_of));
+    }
+    let mut lines = vec![format!("erased run {} with {steps}", run.name)];
+    lines.extend(left.iter().map(|warning| format!("but {warning}")));
+    lines.push("lessons learned from it stay and may quote it; 'folklore forget ID' erases one".into());
+    lines.extend(lessons.iter().map(|id| format!("  {id}")));
+    lines.join("\n")
+}

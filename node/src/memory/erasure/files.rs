@@ -1,0 +1,73 @@
+//! Finds and erases words in the files of a home that are outside its database.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use super::phrase::Phrase;
+use crate::{
+    api::{Answer, ApiError},
+    config::private_files,
+    memory::Services,
+};
+
+const SEARCHED: [&str; 5] = ["hooks", "episodes", "imports", "stats.json", "daemon.log"];
+const CORRECTIONS: &str = "episodes/corrections";
+const DIGESTS: &str = "episodes/digests";
+const WAITING: &str = "episodes/waiting";
+
+/// The paths within `home` of the files that have the phrase. A file may be deleted meanwhile.
+pub(super) fn holding(home: &Path, phrase: &Phrase) -> Answer<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for entry in SEARCHED.iter().flat_map(|name| walkdir::WalkDir::new(home.join(name)).sort_by_file_name()) {
+        let path = match entry {
+            Ok(entry) if entry.file_type().is_file() => entry.into_path(),
+            Err(error) if error.path().is_some_and(Path::exists) => return Err(ApiError::failed(error.to_string())),
+            _ => continue,
+        };
+        let bytes = private_files::at(&path, || private_files::optional(fs::read(&path)))?.unwrap_or_default();
+        if String::from_utf8_lossy(&bytes).lines().any(|line| phrase.is_in_line(line)) {
+            found.push(path.strip_prefix(home).unwrap_or(&path).to_owned());
+        }
+    }
+    Ok(found)
+}
+
+/// The id of the conversation whose journal is at `path`.
+pub(super) fn conversation_id(path: &Path) -> Option<&str> {
+    path.strip_prefix("hooks/runs").ok()?.to_str()?.split('.').next()
+}
+
+pub(super) fn kind(path: &Path) -> &'static str {
+    let kinds = [
+        ("hooks/receipts", "receipts"),
+        (DIGESTS, "model job"),
+        (CORRECTIONS, "corrections"),
+        (WAITING, "waiting lesson"),
+    ];
+    kinds.into_iter().find(|(dir, _)| path.starts_with(dir)).map_or("file", |(_, kind)| kind)
+}
+
+/// Deletes the jobs, corrections and waiting lessons that have the phrase although no run led to them. Returns a
+/// warning for each other file that still has it.
+pub(super) fn erase(services: &Services, phrase: &Phrase) -> Answer<Vec<String>> {
+    let home = services.banks.home.dir();
+    let mut doomed = Vec::new();
+    let mut left = Vec::new();
+    for path in holding(home, phrase)? {
+        if [CORRECTIONS, DIGESTS, WAITING].iter().any(|dir| path.starts_with(dir)) {
+            doomed.push(home.join(path));
+        } else {
+            left.push(format!(
+                "{} still has the words, outside any stored run: repeat this later, or stop the daemon and delete it",
+                path.display()
+            ));
+        }
+    }
+    services.reflections.drop_jobs_in(&doomed)?;
+    for path in &doomed {
+        private_files::remove(path)?;
+    }
+    Ok(left)
+}

@@ -1,0 +1,111 @@
+//! Reads all of a node's text once, because the indexes leave out runs, templates and withdrawn lessons.
+
+use std::{collections::BTreeSet, path::PathBuf};
+
+use folklore_protocol::{Lesson, LessonId};
+use folklore_store::{
+    example::MARKER_TAG,
+    run::digest_hex,
+    runs::log::{RunError, RunInfo},
+};
+
+use super::{files, phrase::Phrase};
+use crate::{
+    api::Answer,
+    banks::{
+        archive::{self, LoadError},
+        service::Banks,
+    },
+    conversations::Conversations,
+    memory::{Services, history::Selection},
+};
+
+#[derive(Default)]
+pub(super) struct Found {
+    pub runs: Selection,
+    /// Lessons and examples, whether current or not.
+    pub lessons: BTreeSet<LessonId>,
+    /// Paths within the home.
+    pub files: Vec<PathBuf>,
+    /// What cannot be searched or erased, and why.
+    pub left: Vec<String>,
+}
+
+pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &Phrase) -> Answer<Found> {
+    let banks = &services.banks;
+    // Listing moves queued events into their journals.
+    conversations.listing.states()?;
+    let files = files::holding(banks.home.dir(), phrase)?;
+    let mut found = Found { files, lessons: lessons(banks, phrase)?, ..Found::default() };
+    for id in found.files.iter().filter_map(|path| files::conversation_id(path)) {
+        services.history.select_conversation(conversations, id, &mut found.runs)?;
+    }
+    add_finished_runs(services, phrase, &mut found)?;
+    for run in banks.store.runs_here().iter().filter(|run| run.ended.is_none() && !run.is_state()) {
+        if is_in_open_run(banks, run, phrase)? {
+            let place = if run.copy_of.is_some() { "at another node" } else { "here" };
+            found
+                .left
+                .push(format!("run {} has the words and is under way {place}: end it, and repeat this", run.name));
+        }
+    }
+    Ok(found)
+}
+
+fn lessons(banks: &Banks, phrase: &Phrase) -> Answer<BTreeSet<LessonId>> {
+    let mut found = BTreeSet::new();
+    let mut check = |lesson: &Lesson| {
+        let texts =
+            [&lesson.title, &lesson.applies_when, &lesson.not_when, &lesson.content, &lesson.task, &lesson.domain];
+        let tags = lesson.tags.iter().filter(|tag| *tag != MARKER_TAG);
+        if texts.into_iter().chain(tags).any(|text| phrase.is_in(text)) {
+            found.insert(lesson.id());
+        }
+    };
+    banks.store.for_each_lesson(&mut check)?;
+    for id in banks.all().iter().flat_map(|bank| banks.catalogue.cached_ids(&bank.id)) {
+        banks.catalogue.lesson(&id)?.iter().for_each(&mut check);
+    }
+    Ok(found)
+}
+
+fn add_finished_runs(services: &Services, phrase: &Phrase, found: &mut Found) -> Answer<()> {
+    let store = &services.banks.store;
+    let named = store.runs_here().into_iter().filter(|run| phrase.is_in(&run.name));
+    let named: BTreeSet<_> = named.filter_map(|run| Some(run.ended?.digest)).collect();
+    for key in store.run_digests() {
+        let (run, task) = match archive::load(store, &key) {
+            Ok(loaded) => loaded,
+            Err(LoadError::Missing(_)) => continue,
+            Err(error) => {
+                found.left.push(format!("a run was not searched: {error}; run 'folklore doctor --verify'"));
+                continue;
+            }
+        };
+        let expected = services.ingest.run_examples(&key).expected;
+        if !named.contains(&key) && !phrase.is_in_fields(&(&run, expected)) {
+            continue;
+        }
+        if let Ok(bank) = services.banks.of_task(&task) {
+            found.runs.finished.insert(key, (bank.id, run));
+        } else {
+            found.left.push(format!("run {} has the words, in a bank that this node has left", digest_hex(&key)));
+        }
+    }
+    Ok(())
+}
+
+fn is_in_open_run(banks: &Banks, run: &RunInfo, phrase: &Phrase) -> Answer<bool> {
+    if phrase.is_in(&run.name) || phrase.is_in(&run.task) {
+        return Ok(true);
+    }
+    match banks.store.checkpoint_of(&run.id) {
+        Ok(checkpoint) => {
+            let marks = checkpoint.uncertain.iter().map(|mark| &mark.what);
+            Ok(checkpoint.steps.iter().map(|it| &it.step).chain(marks).any(|step| phrase.is_in_fields(step)))
+        }
+        // The run ended or advanced during the search.
+        Err(RunError::Unknown(_) | RunError::Moved(_)) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}

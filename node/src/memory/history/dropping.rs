@@ -1,0 +1,190 @@
+//! Selects finished runs and conversations, and erases any number of them in one pass over the database.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_protocol::{BankId, Claim, LessonId, RunDigest};
+use folklore_store::run::{Run, digest_hex};
+
+use super::History;
+use crate::{
+    api::{Answer, DropRunResponse, RunSummary},
+    banks::archive,
+    conversations::{Conversations, Origin},
+    learning::{
+        ingest::{Relation, SourceId},
+        reflections::imported_conversation,
+    },
+    memory::run_erasure::{Cause, RunErasure},
+};
+
+#[derive(Default)]
+pub(in crate::memory) struct Selection {
+    /// By storage key.
+    pub finished: BTreeMap<RunDigest, (BankId, Run)>,
+    /// By id.
+    pub conversations: BTreeMap<String, (RunSummary, Origin, Run)>,
+}
+
+/// The part of a selection that is in one bank.
+#[derive(Default)]
+struct BankRuns<'a> {
+    stored: Vec<RunDigest>,
+    runs: Vec<&'a Run>,
+}
+
+impl Selection {
+    fn by_bank(&self) -> BTreeMap<BankId, BankRuns<'_>> {
+        let mut banks = BTreeMap::<BankId, BankRuns<'_>>::new();
+        for (key, (bank, run)) in &self.finished {
+            let part = banks.entry(*bank).or_default();
+            part.stored.push(*key);
+            part.runs.push(run);
+        }
+        for (summary, _, run) in self.conversations.values() {
+            if let Ok(bank) = summary.bank.parse::<BankId>() {
+                banks.entry(bank).or_default().runs.push(run);
+            }
+        }
+        banks
+    }
+}
+
+impl History {
+    /// `None` if the caller sees no finished run and no conversation of this name.
+    pub(in crate::memory) fn select_named(
+        &self,
+        conversations: &Conversations,
+        name: &str,
+        selection: &mut Selection,
+    ) -> Answer<Option<DropRunResponse>> {
+        let named = self.resolve(conversations, name)?;
+        let key = match named.recorded.map(|run| run.ended) {
+            Some(Some(ended)) => Some(ended.digest),
+            Some(None) => return Ok(None),
+            None => self.find_digest(name)?,
+        };
+        if let Some(key) = key {
+            let found = self.finder.load(key)?;
+            let steps = u32::try_from(found.run.steps.len()).unwrap_or(u32::MAX);
+            selection.finished.insert(key, (found.bank.id, found.run));
+            return Ok(Some(DropRunResponse {
+                name: name.into(),
+                id: digest_hex(&key),
+                copy_of: String::new(),
+                steps,
+            }));
+        }
+        match named.conversation {
+            // A grade's digest leads to its conversation even after that finished run was erased.
+            Some(found) if archive::parse_digest(name).is_none() => {
+                self.select_conversation(conversations, &found.id(), selection)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Adds a conversation and the runs that its grades have stored.
+    pub(in crate::memory) fn select_conversation(
+        &self,
+        conversations: &Conversations,
+        id: &str,
+        selection: &mut Selection,
+    ) -> Answer<Option<DropRunResponse>> {
+        let Some((summary, _)) = conversations.listing.get(id, None)? else { return Ok(None) };
+        let Some((origin, run)) = conversations.as_run(id)? else { return Ok(None) };
+        if let Ok(bank) = summary.bank.parse::<BankId>() {
+            for (key, stored) in self.jobs.stored_runs_of_conversation(&bank, run.clone()) {
+                selection.finished.insert(key, (bank, stored));
+            }
+        }
+        let RunSummary { name, steps, .. } = summary.clone();
+        selection.conversations.insert(id.into(), (summary, origin, run));
+        Ok(Some(DropRunResponse { name, id: id.into(), copy_of: String::new(), steps }))
+    }
+
+    /// The stored lessons that were learned from the selected runs.
+    pub(in crate::memory) fn lessons_from(&self, selection: &Selection) -> Answer<BTreeSet<LessonId>> {
+        let mut lessons = BTreeSet::new();
+        let mut cited = BTreeMap::<BankId, BTreeSet<RunDigest>>::new();
+        for (key, (bank, run)) in &selection.finished {
+            cited.entry(*bank).or_default().insert(run.digest());
+            for linked in self.finder.ingest.sources().lessons_of(&SourceId::Run(*key)) {
+                if linked.relation == Relation::Wrote && self.banks.view.shows(&self.banks.store, &linked.bank) {
+                    lessons.insert(linked.lesson);
+                }
+            }
+        }
+        for (bank, digests) in cited {
+            self.banks.store.for_each_record(&bank, |record| {
+                if let Claim::Taught { lesson_id, evidence } = record.claim()
+                    && evidence.run_digest.is_some_and(|digest| digests.contains(&digest))
+                {
+                    lessons.insert(*lesson_id);
+                }
+            })?;
+        }
+        for (summary, ..) in selection.conversations.values() {
+            lessons.extend(self.lesson_ids(summary, None)?);
+        }
+        lessons.retain(|id| self.banks.store.has_lesson(id));
+        Ok(lessons)
+    }
+
+    /// The present and former examples of the selected runs.
+    pub(in crate::memory) fn examples_from(&self, selection: &Selection) -> BTreeSet<LessonId> {
+        let banks = selection.by_bank().into_iter();
+        banks.flat_map(|(bank, part)| self.finder.ingest.examples_of_runs(&bank, &part.stored, &part.runs)).collect()
+    }
+
+    /// Returns a warning for each place where text may remain. Runs go after what only they lead to, so that an
+    /// interrupted erasure can be repeated.
+    pub(in crate::memory) fn erase_selection(
+        &self,
+        conversations: &Conversations,
+        selection: &Selection,
+    ) -> Answer<Vec<String>> {
+        let ingest = &self.finder.ingest;
+        let examples = self.examples_from(selection);
+        for (bank, part) in selection.by_bank() {
+            ingest.erase_examples(&bank, &part.stored, &part.runs)?;
+        }
+        self.erase_receipts(conversations, selection)?;
+        let mut left = self.erase_finished(selection)?;
+        for (id, (summary, ..)) in &selection.conversations {
+            conversations.learner.delete_run(id)?;
+            left.extend(ingest.usage().erase_errors(&self.banks.home, &summary.task_key));
+        }
+        if let Err(error) = self.banks.catalogue.erase_requested() {
+            left.push(format!("examples stay on disk until the daemon can erase them: {error}"));
+            return Ok(left);
+        }
+        conversations.receipts.sweep_receipts()?;
+        for id in examples.iter().filter(|id| self.banks.store.has_lesson(id)) {
+            left.push(format!("example {id} stays while another run, site or table supports it; --words erases it"));
+        }
+        Ok(left)
+    }
+
+    fn erase_receipts(&self, conversations: &Conversations, selection: &Selection) -> Answer<()> {
+        let origins = selection.conversations.values().map(|(_, origin, _)| origin);
+        let sessions = Vec::from_iter(origins.map(|origin| (origin.session.as_str(), origin.branch.as_deref())));
+        let mut tasks = Vec::new();
+        // A text does not name its bank, so a token for one bank must not select texts by their task.
+        if self.banks.view.bank.is_none() {
+            tasks.extend(selection.by_bank().into_values().flat_map(|part| part.runs).map(|run| run.task.as_str()));
+        }
+        conversations.receipts.erase_sessions(&sessions, &tasks)
+    }
+
+    fn erase_finished(&self, selection: &Selection) -> Answer<Vec<String>> {
+        let finished = &selection.finished;
+        if finished.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut recorded = self.banks.view.runs(&self.banks.store);
+        recorded.retain(|run| run.ended.is_some_and(|it| finished.contains_key(&it.digest)));
+        let imported = finished.values().map(|(_, run)| imported_conversation(run, &digest_hex(&run.digest())));
+        let conversations = recorded.into_iter().map(|run| run.name).chain(imported).collect();
+        RunErasure { runs: finished.keys().copied().collect(), conversations, cause: Cause::Dropped }.apply(&self.jobs)
+    }
+}
