@@ -167,3 +167,18 @@ def test_jobs_follow_the_configured_model_unless_they_named_another(
     wait_for(lambda: has_rule(site), "the lesson")
     wait_for(lambda: set(models_of_jobs()) == {"openai:first"}, "the import's job to remain alone")
     assert not any(b"zlib" in request.body for request in provider.received)
+
+
+@pytest.mark.parametrize("is_reachable", [True, False], ids=["lesson", "queued job"])
+def test_erased_words_take_what_the_model_has_or_awaits(site: Daemon, provider: Provider, is_reachable: bool) -> None:
+    upstream = provider.url if is_reachable else "http://127.0.0.1:1"
+    fleet(site, f"init --upstream {upstream} --model current", OPENAI_API_KEY=KEY)
+    with Memory(home=site.home, autostart=False) as memory, memory.run("Refund the zugzwanger parcel.") as run:
+        run.step("respond: Booked to returns.")
+        run.end("failure", correction=f"{RULE} It was the zugzwanger one.")
+    wait_for(lambda: has_rule(site) if is_reachable else site.cli("jobs")["jobs"], "the lesson or its job")
+    assert len(site.cli("runs", "drop", "--words", "zugzwanger", "--dry-run")["lessons"]) == int(is_reachable)
+    assert site.cli("runs", "drop", "--words", "zugzwanger", "--lessons")["left"] == []
+    assert not site.has_on_disk(b"zugzwanger")
+    assert not has_rule(site)
+    assert site.cli("jobs")["jobs"] == []

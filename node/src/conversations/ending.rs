@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::event::Event;
 use crate::api::{Answer, Grade};
 
+pub(crate) const GRADE_WITHOUT_RUN: &str = "the grade was not stored, because its run was never recorded or has \
+    expired: see 'folklore doctor' and hooks.keep_seconds";
+
 /// The end of a conversation. With an outcome or a judge, it is also stored as a finished run that no peer can fetch.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

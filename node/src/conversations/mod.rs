@@ -23,7 +23,7 @@ mod traces;
 mod verdicts;
 
 pub(crate) use aliases::Alias;
-pub(crate) use ending::{Ended, Ending, Judge};
+pub(crate) use ending::{Ended, Ending, GRADE_WITHOUT_RUN, Judge};
 pub(crate) use event::{CheckoutBelow, Event, Kind, MAX_EVENT_BYTES, Origin, Reply, Visit, digest};
 pub(crate) use losses::{DropCause, Losses};
 pub(crate) use service::{

@@ -19,7 +19,7 @@ mod visits;
 
 use std::sync::Arc;
 
-use folklore_protocol::{Lesson, LessonId};
+use folklore_protocol::{Lesson, LessonId, Outcome};
 use folklore_store::run::one_line;
 use parking_lot::Mutex;
 
@@ -38,6 +38,7 @@ use self::{
 };
 use super::{
     aliases::RunAliases,
+    ending::GRADE_WITHOUT_RUN,
     event::{Event, Kind, Reply},
     files::HOOKS_DIR,
     journal::{Journal, Journals},
@@ -159,6 +160,17 @@ impl Conversations {
             injector,
             explainer,
         })
+    }
+
+    /// Like [`Self::handle`], but refuses an outcome that no recorded conversation has taken.
+    pub(crate) fn handle_graded(&self, event: Event) -> Answer<Reply> {
+        if event.outcome.is_none_or(|outcome| outcome == Outcome::Unknown) {
+            return self.handle(event);
+        }
+        let conversation = self.receipts.as_recorded(event.clone()).origin.run_id();
+        let reply = self.handle(event)?;
+        let is_recorded = self.journals.with(&conversation, |journal| Ok(journal.exists()))?;
+        if is_recorded { Ok(reply) } else { Err(ApiError::not_found(GRADE_WITHOUT_RUN)) }
     }
 
     /// Records an event, durably unless it is urgent, and returns what the agent and the user should see.

@@ -1,16 +1,18 @@
 //! Resolves a run's name on this node, for `why`, `end`, `resume` and `runs drop`.
 
-use folklore_store::runs::log::RunInfo;
+use folklore_store::runs::log::{RunId, RunInfo};
 
-use super::runs::continues;
 use crate::{
-    api::Answer,
+    api::{Answer, RunSummary},
     banks::{
         grade_questions::{NameHash, RunQuery},
         service::Banks,
     },
     conversations::{Conversations, NamedConversation, Origin},
 };
+
+/// A continuation's id ends with this many bytes of the hash of its conversation's id.
+const LINK_BYTES: usize = 8;
 
 /// The runs that have a name. The two stores of steps assign their names independently.
 pub(super) struct NamedRuns {
@@ -50,4 +52,22 @@ fn is_named(run: &RunInfo, name: &NameHash) -> bool {
     // The handle of an open run is valid only at its own node.
     let is_handle = || run.ended.is_some() && NameHash::of(&format!("{}@{}", run.name, run.lease)) == *name;
     NameHash::of(&run.name) == *name || NameHash::of(&run.id.to_string()) == *name || is_handle()
+}
+
+/// Stays the same until the conversation gets another step, so that a repeated `resume` finds its run.
+pub(super) fn continuation_id(conversation: &RunSummary) -> RunId {
+    let RunSummary { id, began, steps, .. } = conversation;
+    let mut bytes = [0; 2 * LINK_BYTES];
+    bytes[..LINK_BYTES].copy_from_slice(&short_hash(&format!("{id} {} {steps}", began.0)));
+    bytes[LINK_BYTES..].copy_from_slice(&short_hash(id));
+    RunId(bytes)
+}
+
+/// Whether `run` is a continuation of the conversation with this id.
+fn continues(run: &RunInfo, conversation: &str) -> bool {
+    run.id.0.ends_with(&short_hash(conversation))
+}
+
+fn short_hash(text: &str) -> [u8; LINK_BYTES] {
+    blake3::hash(text.as_bytes()).as_bytes().first_chunk().copied().unwrap_or_default()
 }

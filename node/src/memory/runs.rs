@@ -29,7 +29,6 @@ use self::{
     lookup::{copies_named, only_one, redacted_classes},
 };
 pub(super) use self::{
-    continuation::continues,
     convert::{to_detail, to_run, to_summary},
     correction::current_outcome,
     failover::Failover,

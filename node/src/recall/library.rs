@@ -11,8 +11,8 @@ use folklore_store::{
 };
 
 use super::{
+    answer_scans::AnswerScans,
     decisions::{DecisionIndex, Decisions},
-    examples::corrected::AnswerScans,
     local_pins::Pins,
     path_index::{PathIndex, best_specificity},
     sightings::LessonSightings,

@@ -4,6 +4,7 @@
 //! those and makes one [`Selection`]: the [`matcher`] says how a prompt, a failure or a command finds lessons.
 //! [`compact`] renders the result. Nothing here writes a lesson.
 
+mod answer_scans;
 mod approval;
 mod audience;
 mod briefing;

@@ -178,6 +178,7 @@ fn an_outcome_whose_sender_cannot_be_told_of_its_loss_fails_doctor() {
     let node = site("a", None);
     let origin = json!({"agent": "gateway", "session": "unrecorded", "project": "desk"});
     let event = json!({"id": "end", "origin": origin, "kind": {"type": "session-end"}, "outcome": "success"});
+    assert_eq!(node.http().post("hook", &event).0, 404);
     assert_eq!(node.http().post("hook/end", &json!({"event": event})).0, 404);
     assert_has(&typed(&node, &["doctor"]).code(1).stdout, &["1 dropped", "never recorded"]);
 }

@@ -9,7 +9,10 @@ use std::ops::Range;
 
 use serde_json::{Map, Value};
 
-use super::{Page, node::quoted};
+use super::{
+    Page,
+    node::{names_password, quoted},
+};
 use crate::{arguments::call_text, value};
 
 const NAME_FIELD: &str = "element";
@@ -106,11 +109,6 @@ fn typed_password_in_code(call: &str) -> Option<&str> {
     let (target, rest) = call.split_once(',')?;
     let (text, comment) = quoted(rest.trim_start())?;
     (names_password(target) || names_password(comment)).then_some(text)
-}
-
-pub(super) fn names_password(text: &str) -> bool {
-    let lower = text.to_lowercase();
-    ["passw", "passphrase", "passcode", "pwd"].iter().any(|word| lower.contains(word))
 }
 
 fn structured(call: &str) -> Option<(&str, Map<String, Value>)> {

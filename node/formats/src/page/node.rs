@@ -144,8 +144,7 @@ impl<'a> Node<'a> {
     }
 
     fn is_password(&self) -> bool {
-        self.role == "textbox"
-            && (attribute(self.attributes, "type") == "password" || super::action::names_password(self.label))
+        self.role == "textbox" && (attribute(self.attributes, "type") == "password" || names_password(self.label))
     }
 
     pub fn name(&self) -> String {
@@ -248,4 +247,9 @@ fn attribute<'a>(attributes: &'a str, name: &str) -> &'a str {
     }
     let before_next = rest.split_once('=').and_then(|(before, _)| before.rsplit_once(' '));
     before_next.map_or(rest, |(value, _)| value)
+}
+
+pub(super) fn names_password(text: &str) -> bool {
+    let lower = text.to_lowercase();
+    ["passw", "passphrase", "passcode", "pwd"].iter().any(|word| lower.contains(word))
 }

@@ -3,7 +3,7 @@
 use folklore_protocol::{BankId, LessonId, Outcome};
 use folklore_store::run::{Run, RunStatus, Step};
 
-use super::{Conversations, logged, record::without_user};
+use super::{Conversations, learner::without_user, logged};
 use crate::{
     api::{Answer, ApiError},
     conversations::{

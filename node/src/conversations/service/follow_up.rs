@@ -14,7 +14,7 @@ use folklore_protocol::LessonId;
 use tokio::sync::{Mutex, mpsc};
 use tokio_util::sync::CancellationToken;
 
-use super::{Learner, blocking, logged};
+use super::{Learner, blocking, learner::Learning, logged};
 use crate::{
     api::Answer,
     conversations::{files, journal::Journals},
@@ -26,17 +26,6 @@ use crate::{
 pub(super) const MAX_BACKLOG: usize = 16_384;
 /// How long a reply without text for the model waits for its commits, so that the next call usually sees them.
 const COMMIT_WAIT: Duration = Duration::from_millis(250);
-
-/// Why a conversation is learned from.
-#[derive(Clone, Copy)]
-pub(super) enum Learning {
-    /// Its window of steps is filling up.
-    Window,
-    /// It has grown by as much as one reflection reads.
-    Part,
-    Turn,
-    End,
-}
 
 /// What is left to do after an event is in its journal.
 #[derive(Default)]

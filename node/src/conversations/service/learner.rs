@@ -5,13 +5,14 @@
 use std::{sync::Arc, time::Duration};
 
 use folklore_protocol::{LessonId, Outcome};
+use folklore_store::run::Run;
 
-use super::{Counters, Routing, follow_up::Learning, logged, record::without_user};
+use super::{Counters, Routing, logged};
 use crate::{
     advisor::own_calls,
     api::Answer,
     conversations::{
-        event::Event,
+        event::{Event, Origin},
         journal::Journals,
         retention::Expiry,
         session::{Entry, Session},
@@ -30,6 +31,17 @@ use crate::{
 
 /// A conversation is queued whenever it has grown by this many steps, which is half of what its journal keeps.
 pub(super) const PART_STEPS: u32 = 128;
+
+/// Why a conversation is learned from.
+#[derive(Clone, Copy)]
+pub(super) enum Learning {
+    /// Its window of steps is filling up.
+    Window,
+    /// It has grown by as much as one reflection reads.
+    Part,
+    Turn,
+    End,
+}
 
 pub(crate) struct Learner {
     pub(super) ingest: Ingest,
@@ -245,4 +257,12 @@ fn unreported(session: &Session) -> Vec<LessonId> {
     let mut given: Vec<_> = offers.filter(|offer| offer.was_injected() && offer.step >= since).collect();
     given.sort_by_key(|offer| offer.step);
     given.iter().rev().map(|offer| offer.lesson).collect()
+}
+
+/// An unattended agent's prompts come from programs or customers, so like a subagent's they state no standing rule.
+pub(super) fn without_user(origin: &Origin, mut run: Run) -> Run {
+    if origin.unattended {
+        RunPolicy::mark_unattended(&mut run);
+    }
+    run
 }

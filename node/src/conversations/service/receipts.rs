@@ -131,7 +131,7 @@ impl Receipts {
     }
 
     /// An event with the bank and the texts that its journal would have.
-    fn as_recorded(&self, mut event: Event) -> Event {
+    pub(super) fn as_recorded(&self, mut event: Event) -> Event {
         self.routing.route_to_team(&mut event.origin);
         event.redact();
         event

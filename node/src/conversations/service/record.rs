@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use folklore_fixes::{Progress, corrections};
 use folklore_protocol::Outcome;
-use folklore_store::example::Hidden;
-use folklore_store::run::{Run, Step};
+use folklore_store::{example::Hidden, run::Step};
 
 use super::{
     Backlog, Counters, Routing,
-    follow_up::{FollowUp, Learning},
-    learner::PART_STEPS,
+    follow_up::FollowUp,
+    learner::{Learning, PART_STEPS},
     logged, read_lesson, tool_call,
 };
 use crate::{
@@ -28,7 +27,6 @@ use crate::{
         ingest::Ingest,
         reflections::Reflections,
     },
-    privacy::run_policy::RunPolicy,
     recall::{Audience, kind_of_work::adds_work},
 };
 
@@ -374,14 +372,6 @@ fn bar_to_asking(is_asking_on: bool, session: &Session) -> Option<Reason> {
 /// Appends entries that belong to the agent or subagent of `event`.
 pub(super) fn append(journal: &mut Journal, event: &Event, entries: Vec<Entry>) -> Answer<()> {
     Ok(journal.append(entries.into_iter().map(|entry| entry.of(event.subagent.as_deref())).collect())?)
-}
-
-/// An unattended agent's prompts come from programs or customers, so like a subagent's they state no standing rule.
-pub(super) fn without_user(origin: &Origin, mut run: Run) -> Run {
-    if origin.unattended {
-        RunPolicy::mark_unattended(&mut run);
-    }
-    run
 }
 
 #[cfg(test)]

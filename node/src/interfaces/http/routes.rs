@@ -377,7 +377,7 @@ async fn hook(s: Authorized, input: Input) -> Answer<conversations::Reply> {
     s.blocking(move |s| {
         let mut event = s.confine(parse_json(&input.body)?)?;
         event.deadline = deadline;
-        s.conversations.handle(event)
+        s.conversations.handle_graded(event)
     })
     .await
 }

@@ -8,7 +8,7 @@ use super::Jobs;
 use crate::{
     api::{Answer, ApiError, Grade, ModelRequest, NO_AUTHOR},
     banks::archive,
-    conversations::{Conversations, DropCause, Ended, Ending, Finished, Judge, Losses},
+    conversations::{Conversations, DropCause, Ended, Ending, Finished, GRADE_WITHOUT_RUN, Judge, Losses},
     learning::{
         ingest::{Backend, GradedRun, unattended},
         job_plan::{Models, RunFacts, plan_jobs},
@@ -20,8 +20,6 @@ use crate::{
 /// Thousands of runs may share a first prompt, and only a judge stores a conversation that has no outcome yet.
 const RECENT_ATTEMPTS: usize = 32;
 const EXPIRED: &str = "the correction was not kept, because its conversation is deleted: see hooks.keep_seconds";
-const NO_RUN: &str = "the grade was not stored, because its run was never recorded or has expired: see 'folklore \
-    doctor' and hooks.keep_seconds";
 
 impl Jobs {
     /// Without a judge, a labelled run goes to the configured model, or else to the rules for outcomes. Its fixes were
@@ -103,7 +101,7 @@ impl Jobs {
         if !is_sender_waiting {
             Losses::new(self.banks.home.dir()).add_dropped(DropCause::Grade, 1);
         }
-        ApiError::not_found(NO_RUN)
+        ApiError::not_found(GRADE_WITHOUT_RUN)
     }
 
     /// Stores a conversation's run with its jobs, unless it is stored and has no new grade.

@@ -5,22 +5,20 @@
 use folklore_store::{
     run::Run,
     runs::{
-        log::{Lease, NewRun, RunError, RunId, RunInfo},
+        log::{Lease, NewRun, RunError, RunId},
         state::STATE_PREFIX,
     },
 };
 
 use super::Runs;
 use crate::{
-    api::{self, Answer, ApiError, ErrorCode, ResumeRequest, ResumeResponse, RunSummary},
+    api::{self, Answer, ApiError, ErrorCode, ResumeRequest, ResumeResponse},
     banks::grade_questions::RunQuery,
     conversations::{Conversations, Handover},
-    memory::run_names,
+    memory::run_names::{self, continuation_id},
     privacy::sanitize::redacted,
 };
 
-/// A continuation's id ends with this many bytes of the hash of its conversation's id.
-const LINK_BYTES: usize = 8;
 /// The digits of its id that name a continuation which cannot have its conversation's name.
 const NAME_DIGITS: usize = 12;
 
@@ -136,22 +134,4 @@ impl Runs {
         }
         self.deliveries.record_ids(lease, &handover.given)
     }
-}
-
-/// Stays the same until the conversation gets another step, so that a repeated `resume` finds its run.
-fn continuation_id(conversation: &RunSummary) -> RunId {
-    let RunSummary { id, began, steps, .. } = conversation;
-    let mut bytes = [0; 2 * LINK_BYTES];
-    bytes[..LINK_BYTES].copy_from_slice(&short_hash(&format!("{id} {} {steps}", began.0)));
-    bytes[LINK_BYTES..].copy_from_slice(&short_hash(id));
-    RunId(bytes)
-}
-
-/// Whether `run` is a continuation of the conversation with this id.
-pub(crate) fn continues(run: &RunInfo, conversation: &str) -> bool {
-    run.id.0.ends_with(&short_hash(conversation))
-}
-
-fn short_hash(text: &str) -> [u8; LINK_BYTES] {
-    blake3::hash(text.as_bytes()).as_bytes().first_chunk().copied().unwrap_or_default()
 }

@@ -12,10 +12,16 @@ use folklore_store::{
     example::{Example, action_text},
     jobs::Settings,
 };
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::{banks::shards::Shards, privacy::sanitize::redacted, recall::Library};
+use crate::{
+    banks::shards::Shards,
+    privacy::sanitize::redacted,
+    recall::{
+        Library,
+        answer_scans::{AnswerHash, Scan},
+    },
+};
 
 /// An answer is reported after this many corrections without being right once.
 const MIN_CORRECTIONS: u32 = 10;
@@ -23,8 +29,6 @@ const MAX_STREAKS: usize = 256;
 const MAX_LABEL_BYTES: usize = 64;
 /// How long a caller that polls gets the same scan of a bank that keeps changing.
 const RESCAN_AFTER: Duration = Duration::from_secs(300);
-
-type AnswerHash = [u8; 8];
 
 /// The corrections of each answer since it was last right, the latest last. This is a stored format.
 #[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
@@ -70,18 +74,6 @@ pub(crate) enum ScanAge {
     Recent,
 }
 
-/// The latest search of each bank for the examples of corrected answers.
-#[derive(Clone, Default)]
-pub(crate) struct AnswerScans(Arc<Mutex<BTreeMap<BankId, Arc<Scan>>>>);
-
-struct Scan {
-    at: Instant,
-    /// The bank's numbers of records and of examples.
-    size: (usize, usize),
-    answers: BTreeSet<AnswerHash>,
-    examples: BTreeMap<AnswerHash, Vec<LessonId>>,
-}
-
 impl Library {
     /// Counts a new grade. The caller holds the examples' lock until it has committed the result.
     ///
@@ -114,7 +106,7 @@ impl Library {
 
     fn scan_answers(&self, bank: &BankId, answers: BTreeSet<AnswerHash>, age: ScanAge) -> Arc<Scan> {
         let size = (self.store.record_count(bank), self.catalogue.example_count(bank));
-        let mut scans = self.answer_scans.0.lock();
+        let mut scans = self.answer_scans.lock();
         if let Some(scan) = scans.get(bank)
             && answers.is_subset(&scan.answers)
             && (scan.size == size || (age == ScanAge::Recent && scan.at.elapsed() < RESCAN_AFTER))
