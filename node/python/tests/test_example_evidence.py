@@ -52,7 +52,10 @@ def agent(owner: Site, upstream: Upstream) -> Iterator[Agent]:
 
 def called(tool: str, arguments: Json, result: str) -> list[Json]:
     call = {"id": secrets.token_hex(), "function": {"name": tool, "arguments": json.dumps(arguments)}}
-    return [{"role": "assistant", "tool_calls": [call]}, {"role": "tool", "tool_call_id": call["id"], "content": result}]
+    return [
+        {"role": "assistant", "tool_calls": [call]},
+        {"role": "tool", "tool_call_id": call["id"], "content": result},
+    ]
 
 
 def import_table(daemon: Daemon, folder: Path, answer: str) -> None:

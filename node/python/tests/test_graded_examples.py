@@ -223,7 +223,9 @@ def test_a_dangerous_answer_waits_for_approval_but_a_label_does_not(owner: Site)
     assert owner.daemon.cli("list", "--examples", "--held")["total"] == 1
 
 
-def test_a_template_hides_neither_a_tables_examples_nor_the_task(owner: Site, upstream: Upstream, tmp_path: Path) -> None:
+def test_a_template_hides_neither_a_tables_examples_nor_the_task(
+    owner: Site, upstream: Upstream, tmp_path: Path
+) -> None:
     table = tmp_path / "history.csv"
     table.write_text(f"input,answer\n{KILN},heron\n{GLAZE},ibis\n")
     owner.daemon.cli("import", str(table), "--bank", BANK)
