@@ -51,7 +51,7 @@ impl Page {
         let elements = main_elements(&nodes)?;
         let first = *elements.first()?;
         let last = *elements.last()?;
-        let start = first - nodes[..first].iter().rev().take_while(|node| node.is_in_tree()).count();
+        let start = first - nodes[..first].iter().rev().take_while(|node| node.is_element()).count();
         let end = last + nodes[last..].iter().take_while(|node| node.is_in_tree()).count();
         let offset = |line: usize| lines[..line].iter().map(|line| line.len()).sum();
         Some((Self::of(&nodes[start..end]), offset(start)..offset(end)))

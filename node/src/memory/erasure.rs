@@ -68,11 +68,11 @@ fn select(
         None => Found::default(),
     };
     let count = found.runs.finished.len() + found.runs.conversations.len() + found.lessons.len();
-    let is_broad = count > MAX_UNCONFIRMED || phrase.is_some_and(Phrase::is_short);
+    let is_broad = count > MAX_UNCONFIRMED || phrase.is_some_and(Phrase::is_ambiguous);
     if is_broad && !request.confirmed && !request.dry_run {
         return Err(ApiError::bad_request(format!(
-            "nothing was erased, because the words are short or common (runs, examples and lessons: {count}): \
-             check them with --dry-run, then add --yes"
+            "nothing was erased, because the words are short, common or a part of longer ones (runs, examples \
+             and lessons: {count}): check them with --dry-run, then add --yes"
         )));
     }
     for given in &request.runs {

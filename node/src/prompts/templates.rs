@@ -22,8 +22,6 @@ const MAX_CLAUSES: usize = 8_192;
 const CLAUSES_PER_END: usize = 192;
 /// Every prompt counts as having this clause, which therefore lists an agent's latest prompts.
 const EVERY_PROMPT: &str = "";
-/// A shorter template hides no task from a reader, and may be a part of it.
-const MIN_HIDDEN_BYTES: usize = 80;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -83,8 +81,7 @@ impl Templates {
 
     /// The task in `prompt`, as people and lessons get it.
     pub fn task(&self, agents: &[String], prompt: &str) -> String {
-        let task = self.of(agents, prompt).strip(prompt);
-        if prompt.len() - task.len() < MIN_HIDDEN_BYTES { prompt.to_owned() } else { task }
+        self.of(agents, prompt).strip_if_long(prompt)
     }
 
     /// A person's prompt without what they add to many tasks, such as "Run the tests when you are done."

@@ -267,7 +267,7 @@ pub(super) fn nearest(index: &Index, query: &ExampleQuery<'_>, remote: &RemoteHi
     }
     let varying = Situation { prompt: template.strip(prompt), ..query.situation.clone() };
     // A template that only the examples suggest may be a sentence that matters.
-    let bare = Situation { prompt: query.template.strip(prompt), ..query.situation.clone() };
+    let bare = Situation { prompt: query.template.strip_if_long(prompt), ..query.situation.clone() };
     let bare_key = if bare.prompt == *prompt { query.key } else { bare.key() };
     let candidates = scope.candidates(scope.nominate(&varying), remote, query, bare_key);
     let vectors: Vec<Option<Vectors>> = candidates.iter().map(|it| scope.reranker_vectors(it, &template)).collect();

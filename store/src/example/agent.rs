@@ -14,21 +14,27 @@ pub fn is_work_tag(tag: &str) -> bool {
 
 /// Whether two lists of tags describe one agent. `None` if either describes none.
 pub fn is_same(one: &[String], other: &[String]) -> Option<bool> {
-    let mut is_same = None;
-    for (prompt, tools) in one.iter().filter_map(|tag| sketches(tag)) {
-        for (other_prompt, other_tools) in other.iter().filter_map(|tag| sketches(tag)) {
-            if are_alike(prompt, other_prompt) || are_alike(tools, other_tools) {
-                return Some(true);
-            }
-            is_same = Some(false);
-        }
-    }
-    is_same
+    any_pair(one, other, |(prompt, tools), (other_prompt, other_tools)| {
+        are_alike(prompt, other_prompt) || are_alike(tools, other_tools)
+    })
 }
 
-/// Whether the answers of these agents to one situation compete. Two agents may read one message for different ends.
+/// Whether the answers of these agents to one situation compete. Agents with the same tools may still read a message
+/// for different ends, so their tools count only if either has no system prompt.
 pub fn may_be_same(one: &[String], other: &[String]) -> bool {
-    is_same(one, other) != Some(false)
+    let has_same_end = any_pair(one, other, |(prompt, tools), (other_prompt, other_tools)| {
+        if prompt.is_empty() || other_prompt.is_empty() {
+            are_alike(tools, other_tools)
+        } else {
+            are_alike(prompt, other_prompt)
+        }
+    });
+    has_same_end != Some(false)
+}
+
+fn any_pair(one: &[String], other: &[String], test: impl Fn((&str, &str), (&str, &str)) -> bool) -> Option<bool> {
+    let pairs = one.iter().flat_map(|tag| other.iter().filter_map(move |other| sketches(tag).zip(sketches(other))));
+    pairs.map(|(one, other)| test(one, other)).max()
 }
 
 /// One of the two may be empty.

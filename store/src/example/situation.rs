@@ -207,8 +207,9 @@ pub fn called_tool(text: &str) -> Option<&str> {
 pub fn without_thinking(message: &str) -> &str {
     for (opening, closing) in THINKING_TAGS {
         match message.split_once(closing) {
-            // A chat template may have written the opening tag.
-            Some((thinking, answer)) if thinking.trim_start().starts_with(opening) || !thinking.contains(opening) => {
+            Some((thinking, answer)) if thinking.trim_start().starts_with(opening) => return answer.trim(),
+            // A chat template has written the opening tag. A tag after a space or a quote is only mentioned.
+            Some((thinking, answer)) if !thinking.contains(opening) && !thinking.ends_with([' ', '`', '"', '\'']) => {
                 return answer.trim();
             }
             None if message.trim_start().starts_with(opening) => return "",

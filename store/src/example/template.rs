@@ -4,6 +4,7 @@ use foldhash::{HashMap, HashSet};
 
 /// Prompts that share less text are not taken to have one template.
 const MIN_SHARED_BYTES: usize = 16;
+const LONG_BYTES: usize = 80;
 /// A shorter template may be a sentence that some tasks happen to share.
 const CERTAIN_BYTES: usize = 200;
 /// The share of a template's prompts that must have a clause.
@@ -113,6 +114,12 @@ impl Template {
     pub fn strip(&self, prompt: &str) -> String {
         let varying = self.varying(prompt);
         if varying.is_empty() { prompt.to_owned() } else { varying }
+    }
+
+    /// Like [`Self::strip`], but a short template stays. It hides no task from a reader, and may be a part of it.
+    pub fn strip_if_long(&self, prompt: &str) -> String {
+        let task = self.strip(prompt);
+        if prompt.len() - task.len() < LONG_BYTES { prompt.to_owned() } else { task }
     }
 
     /// What varies in `prompt`, which may be nothing.

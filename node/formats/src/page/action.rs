@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use super::{
     Page,
-    node::{names_password, quoted},
+    node::{is_name, names_password, quoted},
 };
 use crate::{arguments::call_text, value};
 
@@ -55,14 +55,14 @@ pub fn by_label(action: &str) -> Option<String> {
 fn call_by_label(call: &str) -> Option<String> {
     if let Some((tool, mut fields)) = structured(call) {
         let name = fields.get(NAME_FIELD).and_then(Value::as_str).unwrap_or_default();
-        if name.contains(' ') && (is_pointer_tool(tool) || name.ends_with('\'')) {
+        if name.contains(' ') && (is_pointer_tool(tool) || is_name(name)) {
             fields.retain(|field, _| field == NAME_FIELD || !is_id_field(field));
             return Some(call_text(tool, &fields.into()));
         }
         return (!has_position(tool, &fields)).then(|| call.to_owned());
     }
     let Some(argument) = first_argument(call) else { return Some(call.to_owned()) };
-    match call[argument.end..].rsplit_once(COMMENT) {
+    match call[argument.end..].rsplit_once(COMMENT).filter(|(_, comment)| is_name(comment)) {
         Some((rest, name)) if name.ends_with('\'') => Some(format!("{}<{name}>{rest}", &call[..argument.start])),
         None if !is_pointer_tool(tool_of(call)) => Some(call.to_owned()),
         _ => None,
@@ -106,8 +106,9 @@ fn add_typed_passwords(fields: &Map<String, Value>, passwords: &mut Vec<String>)
 }
 
 fn typed_password_in_code(call: &str) -> Option<&str> {
-    let (target, rest) = call.split_once(',')?;
-    let (text, comment) = quoted(rest.trim_start())?;
+    let (target, rest) = call.split_once("] [").or_else(|| call.split_once(','))?;
+    let is_bracketed = call[target.len()..].starts_with(']');
+    let (text, comment) = if is_bracketed { rest.split_once(']')? } else { quoted(&rest[rest.find(['\'', '"'])?..])? };
     (names_password(target) || names_password(comment)).then_some(text)
 }
 
@@ -145,7 +146,9 @@ fn is_id(text: &str) -> bool {
 fn first_argument(call: &str) -> Option<Range<usize>> {
     let start = call.find(['(', '['])? + 1;
     let end = start + call[start..].find([',', ')', ']'])?;
-    let tool = call[..start - 1].trim();
+    // `Type (C13)` and `input[0]` are no calls.
+    let tool = call[..start].trim_start();
+    let tool = tool.strip_suffix('(').or(tool.strip_suffix(" ["))?;
     (!tool.contains(' ') && acts_on_element(tool) && is_id(id_at(call, start..end))).then_some(start..end)
 }
 

@@ -12,6 +12,10 @@ const MAX_ID_BYTES: usize = 16;
 const MAX_NAME_BYTES: usize = 80;
 const TEXT: &str = "text";
 const ROOT: &str = "page";
+const PASSWORD_FIELD: &str = "password field";
+/// An accessibility tree does not mark a password field, so its label must show it.
+const PASSWORD_NAMES: &str = "passw,passphrase,passcode,pwd,kennwort,mot de passe,contraseña,senha,wachtwoord,hasło,пароль,密码,パスワード,비밀번호";
+const CODE_NAMES: [&str; 4] = ["pin", "otp", "cvv", "cvc"];
 /// The ARIA roles that matter even without a label.
 const CONTROLS: [&str; 16] = [
     "link",
@@ -128,8 +132,12 @@ impl<'a> Node<'a> {
         !self.is_in_tree() && (is_heading || self.label.starts_with("</"))
     }
 
+    pub fn is_element(&self) -> bool {
+        self.notation != Notation::Plain
+    }
+
     pub fn is_in_tree(&self) -> bool {
-        self.notation != Notation::Plain || self.indent > 0
+        self.is_element() || self.indent > 0
     }
 
     /// An HTML element without a label takes the text that is indented below it.
@@ -148,7 +156,7 @@ impl<'a> Node<'a> {
     }
 
     pub fn name(&self) -> String {
-        let role = if self.is_password() { "password field" } else { self.role };
+        let role = if self.is_password() { PASSWORD_FIELD } else { self.role };
         match if self.label.is_empty() && self.role == TEXT { self.value } else { self.label } {
             "" => role.to_owned(),
             label if label.len() <= MAX_NAME_BYTES => [role, " '", label, "'"].concat(),
@@ -197,6 +205,12 @@ pub(crate) fn implicit_role<'a>(tag: &'a str, kind: &'a str) -> &'a str {
         ("input" | "textarea", _) => "textbox",
         _ => tag,
     }
+}
+
+/// Whether `text` has the form of an element's [name](Node::name).
+pub(super) fn is_name(text: &str) -> bool {
+    let role = text.split(" '").next().unwrap_or(text);
+    role == PASSWORD_FIELD || known_role(role) == role
 }
 
 fn known_role(word: &str) -> &'static str {
@@ -251,5 +265,6 @@ fn attribute<'a>(attributes: &'a str, name: &str) -> &'a str {
 
 pub(super) fn names_password(text: &str) -> bool {
     let lower = text.to_lowercase();
-    ["passw", "passphrase", "passcode", "pwd"].iter().any(|word| lower.contains(word))
+    let mut words = lower.split(|it: char| !it.is_alphabetic());
+    PASSWORD_NAMES.split(',').any(|name| lower.contains(name)) || words.any(|word| CODE_NAMES.contains(&word))
 }

@@ -70,7 +70,15 @@ fn an_action_gets_the_label_and_can_lose_the_id() {
     ] {
         assert_eq!((page.named(action).as_str(), by_label(named).as_deref()), (named, portable));
     }
-    for action in ["report('7')", r#"get_order {"id":7}"#, r#"check_stock {"id":70}"#, r##"click {"target":"#a1"}"##] {
+    for action in [
+        "report('7')",
+        "Type (C13)",
+        "input[0]",
+        "check_status(200)  # expects 'ok'",
+        r#"get_order {"id":7}"#,
+        r#"check_stock {"id":70}"#,
+        r##"click {"target":"#a1"}"##,
+    ] {
         assert_eq!(by_label(&page.named(action)).as_deref(), Some(action));
     }
     assert_eq!(by_label(r#"computer {"input":[{"type":"click","x":3,"y":4}]}"#), None);
@@ -80,7 +88,12 @@ fn an_action_gets_the_label_and_can_lose_the_id() {
 fn a_password_field_shows_no_value_and_marks_what_is_typed() {
     let page = page("[1]<input type=password name=kennwort value=moss />\n[2]<input name=user />");
     assert!(!page.change_from(None).contains("moss"));
-    for action in ["fill('1', 'moss')", r#"input {"index":1,"text":"moss"}"#, r##"fill("#pwd", "moss")"##] {
+    for action in [
+        "fill('1', value='moss')",
+        "type [1] [moss] [0]",
+        r#"input {"index":1,"text":"moss"}"#,
+        r##"fill("#pwd", "moss")"##,
+    ] {
         assert_eq!(typed_passwords(&page.named(action)), ["moss"], "{action}");
     }
     assert!(typed_passwords(&page.named("fill('2', 'forgot my password')")).is_empty());

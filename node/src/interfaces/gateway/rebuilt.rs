@@ -175,7 +175,7 @@ impl Step {
     }
 
     /// Whether `other` is a call that a browser agent's program makes beside its steps, such as to judge the run.
-    pub fn is_accompanied_by(&self, other: &Prompt, is_named: bool) -> bool {
+    pub fn is_accompanied_by(&self, other: &Prompt) -> bool {
         let own = &self.prompt;
         if !own.has_page() || own.frame == other.frame || (self.action().is_empty() && !self.is_later) {
             return false;
@@ -183,36 +183,42 @@ impl Step {
         let has_goal = own.goal.as_ref().is_some_and(|goal| other.text.contains(goal));
         let is_other_prompt = own.frame.first_line != other.frame.first_line
             || self.quotes.iter().any(|it| other.text.contains(&it.text));
-        (has_goal && is_other_prompt) || (is_named && !other.has_page())
+        has_goal && is_other_prompt
     }
 
     /// The lines around the next prompt's page that are new, without the quotation of the reply.
     pub fn result(&self, next: &Prompt) -> String {
         let mut new = new_lines(&self.prompt.parts.rest, &next.parts.rest);
+        let new_set: HashSet<&str> = new.iter().copied().collect();
         // Two errors in a row have most of their lines in common.
-        let is_current = |error: &&str| self.repeats_action || lines(error).any(|line| new.contains(&line));
+        let is_current = |error: &&str| self.repeats_action || lines(error).any(|line| new_set.contains(line));
         let error = if next.has_page() { prompts::errors(&next.parts.rest).find(is_current) } else { None };
         let action = single_spaced(self.action());
         let known: HashSet<&str> = lines(&self.reply.text).chain(error.into_iter().flat_map(lines)).collect();
         new.retain(|line| !known.contains(line) && (action.is_empty() || !single_spaced(line).ends_with(&action)));
         if next.has_page() {
-            new.retain(|line| !self.is_bookkeeping(line));
+            let earlier_tags = lines(&self.prompt.parts.rest).filter_map(leading_tag).collect();
+            new.retain(|line| !is_bookkeeping(line, &earlier_tags));
         }
         error.into_iter().chain(new).collect::<Vec<_>>().join("\n")
-    }
-
-    /// Whether a line is a heading, a bare tag, or an element that each prompt has, such as the step's number.
-    fn is_bookkeeping(&self, line: &str) -> bool {
-        match line.split_inclusive('>').next().filter(|tag| tag.starts_with('<')) {
-            Some(tag) => tag == line || (line != without_digits(line) && self.prompt.text.contains(tag)),
-            None => line.starts_with('#'),
-        }
     }
 
     /// Without the page, which its conversation counts.
     pub fn size_bytes(&self) -> usize {
         let prompt = &self.prompt;
         prompt.lines.len() * size_of::<Mark>() + 2 * (prompt.text.len() + self.action().len() + self.reply.text.len())
+    }
+}
+
+fn leading_tag(line: &str) -> Option<&str> {
+    line.split_inclusive('>').next().filter(|tag| tag.starts_with('<'))
+}
+
+/// Whether a line is a heading, a bare tag, or an element that each prompt has, such as the step's number.
+fn is_bookkeeping(line: &str, earlier_tags: &HashSet<&str>) -> bool {
+    match leading_tag(line) {
+        Some(tag) => tag == line || (line != without_digits(line) && earlier_tags.contains(tag)),
+        None => line.starts_with('#'),
     }
 }
 

@@ -16,7 +16,7 @@ use crate::{
         steps,
         turns::{Reply, ToolResult, Turn},
     },
-    privacy::sanitize::OperatorText,
+    privacy::sanitize::{OperatorText, is_local_work},
     prompts::{self, Parts, SystemTask},
 };
 
@@ -205,6 +205,10 @@ impl TurnReader<'_> {
         };
         let parts = match &self.call.prompt {
             Some(next) if !self.call.is_retry => Parts { page: next.parts.page.clone(), rest: result.observation() },
+            // A test's output or a file may quote a page, and means the same each time.
+            _ if !result.call_id.is_empty() && is_local_work(action) => {
+                Parts { page: None, rest: result.observation() }
+            }
             _ => Parts::of(&result.observation()),
         };
         self.browser.step(&call_action(action), parts)

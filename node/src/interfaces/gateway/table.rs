@@ -153,12 +153,11 @@ impl Table {
     /// Whether a browser agent's program makes the call beside the agent's steps, such as to judge its run.
     pub fn is_side_call(&self, call: &Call<'_>) -> bool {
         let Some(prompt) = &call.prompt else { return false };
-        let Labels { run, outcome, is_task, .. } = call.labels;
+        let Labels { outcome, is_task, .. } = call.labels;
         if call.conversation.is_some() || call.offers_tools || outcome.is_some() || is_task.is_some() {
             return false;
         }
-        self.latest_steps(call.labels)
-            .any(|(_, it, step)| !it.is_closed && step.is_accompanied_by(prompt, run.is_some()))
+        self.latest_steps(call.labels).any(|(_, it, step)| !it.is_closed && step.is_accompanied_by(prompt))
     }
 
     /// Joins a call to the conversation whose latest action it has left out, if it ends with that action's error.

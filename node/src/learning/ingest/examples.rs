@@ -289,7 +289,7 @@ fn kept_form(scrubber: &mut Scrubber, expected: &str) -> String {
 /// The example without its template and its result, as a table or an earlier release has it. `None` if it has neither.
 fn as_in_table(example: &Example, template: &Template) -> Option<Example> {
     let mut situation = example.situation.clone();
-    situation.prompt = template.strip(&situation.prompt);
+    situation.prompt = template.strip_if_long(&situation.prompt);
     situation.hidden = Hidden::default();
     (situation != example.situation).then(|| Example::new(situation, example.answer.clone(), example.project.clone()))
 }

@@ -1,5 +1,7 @@
 //! The words of an erasure request. They must be adjacent, because "Ann Lee" must not select Ann Roe's letter to Bo Lee.
 
+use std::cell::Cell;
+
 use serde::Serialize;
 use serde_json::Value;
 
@@ -14,6 +16,8 @@ pub(super) struct Phrase {
     text: String,
     /// Its longest run of letters and digits, which neither spacing nor JSON's escapes change.
     anchor: String,
+    /// Whether a searched text had it only within longer words, as "Joann Leeds" has "Ann Lee".
+    has_matched_inside: Cell<bool>,
 }
 
 impl Phrase {
@@ -26,16 +30,28 @@ impl Phrase {
                 "the words need a letter or a digit, and at most {MAX_BYTES} bytes"
             )));
         }
-        Ok(Self { text, anchor })
+        Ok(Self { text, anchor, has_matched_inside: Cell::new(false) })
     }
 
-    pub fn is_short(&self) -> bool {
-        self.text.chars().filter(|it| it.is_alphanumeric()).count() < MIN_DISTINCTIVE_CHARS
+    /// Whether it may have selected another person's text.
+    pub fn is_ambiguous(&self) -> bool {
+        self.has_matched_inside.get()
+            || self.text.chars().filter(|it| it.is_alphanumeric()).count() < MIN_DISTINCTIVE_CHARS
     }
 
     pub fn is_in(&self, text: &str) -> bool {
         let text = text.to_lowercase();
-        text.contains(&self.anchor) && single_spaced(&text).contains(&self.text)
+        if !text.contains(&self.anchor) {
+            return false;
+        }
+        let text = single_spaced(&text);
+        let is_word = |it: char| it.is_ascii_alphanumeric();
+        let is_whole = |at: usize| !text[..at].ends_with(is_word) && !text[at + self.text.len()..].starts_with(is_word);
+        let has_whole_match = text.match_indices(&self.text).map(|(at, _)| is_whole(at)).max();
+        if has_whole_match == Some(false) {
+            self.has_matched_inside.set(true);
+        }
+        has_whole_match.is_some()
     }
 
     /// Searches the strings at any depth, but not the names of fields.
@@ -72,6 +88,8 @@ mod tests {
         let phrase = Phrase::parse(" Änn  Lee").unwrap();
         assert!(phrase.is_in_line(r#"{"steps":[{"text":"to änn\nLEE."}]}"#));
         assert!(!phrase.is_in_line(r#"{"änn lee":"Änn Roe and Bo Lee"}"#));
+        assert!(!phrase.is_ambiguous());
+        assert!(phrase.is_in("Joänn Leeds") && phrase.is_ambiguous());
         assert!(Phrase::parse(" * ").is_err());
     }
 }

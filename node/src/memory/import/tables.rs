@@ -22,7 +22,8 @@ use crate::{
 /// The most rows in one commit.
 const BATCH_ROWS: usize = 1024;
 const UNSOLVED: &str = "no answer passed, and none was expected";
-const OUTRANKED: &str = "the bank has an answer with better evidence";
+const OUTRANKED: &str =
+    "a reviewer, a later table or failed runs outweigh the answer; to replace another answer, remove its example";
 const OVERRULED: &str = "a later row for the same task replaces or fails the answer";
 
 /// Where the examples of an import go.

@@ -53,6 +53,7 @@ impl Account {
 
     pub fn count(&mut self, source: Source, rivals: &[Grades]) {
         let before = self.total();
+        let may_correct = |rival: &Grades| rival.unspecified > 0 && rival.round >= before.round;
         // Weaker evidence does not renew an answer's place among stronger rivals, and neither does a repeated import.
         let may_take_lead = match source {
             Source::Pass => {
@@ -64,8 +65,10 @@ impl Account {
                 self.own.overruled = before.failures;
                 true
             }
-            // An earlier release may have imported this very row.
-            Source::Table if self.own.unspecified > 0 => return,
+            // An earlier release may have imported this very row, and stored a reviewer's correction of it.
+            Source::Table if self.own.unspecified > 0 && (self.leads(rivals) || rivals.iter().any(may_correct)) => {
+                return;
+            }
             Source::Table => {
                 self.own.tables = 1;
                 before.expected == 0 && before.tables == 0

@@ -39,7 +39,8 @@ pub(super) fn reception(steps: &[Step], at: usize, prompt: &str) -> Reception {
         return if prompts(later).any(is_asked_again) { Reception::Doubtful } else { Reception::Accepted };
     }
     let is_question = is_sentence(words) && words.contains(['?', '？', '؟']);
-    let is_reworded = later.first().and_then(message).is_some_and(|next| are_alike(words, next));
+    let next = later.first().and_then(message);
+    let is_reworded = next.is_some_and(|next| are_alike(words, next));
     if is_question && !is_reworded {
         return Reception::Accepted;
     }
@@ -48,7 +49,9 @@ pub(super) fn reception(steps: &[Step], at: usize, prompt: &str) -> Reception {
     if (reply == prompt && is_asked_again(reply)) || (is_error && (!is_speech || is_reworded)) {
         return Reception::Rejected;
     }
-    let is_dialogue = is_speech || BTreeSet::from_iter(prompts(steps)).len() > MAX_COMPLAINTS;
+    // A sentence that a record or a label follows had the wrong form.
+    let is_dialogue =
+        (is_speech && next.is_none_or(is_sentence)) || BTreeSet::from_iter(prompts(steps)).len() > MAX_COMPLAINTS;
     let is_criticised = is_error || is_reworded || reply.contains(words) || is_asked_again(reply);
     if is_dialogue && !is_criticised { Reception::Accepted } else { Reception::Doubtful }
 }

@@ -54,7 +54,9 @@ impl Ingest {
         for key in runs.iter().flat_map(|run| self.situation_keys(bank, run)) {
             let shard = shards.ids()[key.shard(shards.ids().len())];
             for (version, assessment) in self.catalogue.example_versions(&shard, key) {
-                if assessment.standing.authors.contains(&self.author()) {
+                if assessment.standing.authors.contains(&self.author())
+                    && self.has_claim_from_before_restore(&shard, &version.lesson.id())
+                {
                     examples.insert(version.lesson.id());
                 }
             }
@@ -66,6 +68,11 @@ impl Ingest {
             }
         }
         examples
+    }
+
+    fn has_claim_from_before_restore(&self, shard: &BankId, example: &LessonId) -> bool {
+        let records = self.catalogue.claims(shard, example).unwrap_or_default();
+        records.iter().any(|record| record.author() == self.author() && record.seq() < self.store.seq_floor())
     }
 
     /// The situations for which any grade of the run could have made an example.

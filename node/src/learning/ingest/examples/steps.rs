@@ -147,6 +147,7 @@ mod tests {
     #[test]
     fn an_attempt_that_was_asked_for_again_makes_no_example() {
         for (first, complaint, second) in [
+            ("I would ask the otter.", "Reply with JSON only.", r#"{"desk": "ibis"}"#),
             ("otter", "Das ist kein Schalter.", "ibis"),
             (r#"{"desk": "Who? No one."}"#, "Pick a listed desk.", r#"{"desk": "ibis"}"#),
             ("The desk for it is otter.", "No, think again.", "The desk for it is ibis."),
