@@ -188,6 +188,22 @@ impl WaitingTraces {
         Ok(found)
     }
 
+    /// Deletes some traces, whether they wait or are set aside.
+    pub fn erase(&self, is_erased: impl Fn(&WaitingTrace) -> bool) -> Result<(), FileError> {
+        let _writing = self.writing.lock();
+        let names: Vec<String> = self.index.lock().files.keys().cloned().collect();
+        for name in names {
+            if self.read(&name)?.is_some_and(|waiting| is_erased(&waiting)) {
+                files::remove(&self.dir.join(&name))?;
+                self.index.lock().remove(&name);
+            }
+        }
+        let mut kept = self.set_aside.lock();
+        kept.traces.retain(|(_, json)| serde_json::from_slice(json).is_ok_and(|waiting| !is_erased(&waiting)));
+        kept.bytes = kept.traces.iter().map(|(_, json)| json.len()).sum();
+        Ok(())
+    }
+
     /// The time until a trace may be complete.
     pub fn time_until_due(&self) -> Option<Duration> {
         let due = self.index.lock().files.values().map(|file| file.due).min()?;

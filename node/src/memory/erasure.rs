@@ -47,6 +47,10 @@ pub(crate) fn erase(
     if request.dry_run {
         return Ok(report);
     }
+    if let Some(phrase) = &phrase {
+        // First, because a waiting trace may become a conversation at any moment.
+        conversations.telemetry.erase_matching(|trace| phrase.is_in_fields(trace))?;
+    }
     services.lessons.erase_all(&Vec::from_iter(found.lessons), &mut report)?;
     report.left.extend(services.history.erase_selection(conversations, &found.runs)?);
     if let Some(phrase) = &phrase {

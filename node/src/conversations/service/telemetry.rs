@@ -27,7 +27,7 @@ use crate::{
         session::{Entry, Session},
         traces::{StoreError, WaitingTrace, WaitingTraces},
     },
-    formats::otlp::Export,
+    formats::otlp::{Export, Trace},
     learning::{episodes::Episodes, ingest::Ingest},
     timing,
 };
@@ -35,10 +35,18 @@ use crate::{
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Only a request brings a trace, and that is activity.
 const MAX_SLEEP: Duration = Duration::from_secs(24 * 3600);
+const SESSION_PREFIX: &str = "trace-";
 /// The digits of a hash in the name of a trace's session.
 const SESSION_DIGITS: usize = 16;
 /// The digits of each of the two hashes in an event's id.
 const ID_DIGITS: usize = 12;
+
+/// The session of the conversation that a trace becomes, or continues.
+fn session_of(WaitingTrace { origin, trace, .. }: &WaitingTrace) -> String {
+    let key = trace.conversation_key().map(|key| digest(&[&origin.project, &key.to_string()]));
+    let key: String = key.as_ref().unwrap_or(&origin.session).chars().take(SESSION_DIGITS).collect();
+    format!("{SESSION_PREFIX}{key}")
+}
 
 pub(crate) struct Telemetry {
     pub(super) traces: WaitingTraces,
@@ -74,6 +82,18 @@ impl Telemetry {
         files::at(&path, || files::sync_parents(&path)).map_err(|error| unavailable(error.into()))
     }
 
+    /// Deletes the traces that would bring these erased sessions back. A grade may record a trace while it still waits.
+    pub(crate) fn erase_sessions(&self, sessions: &[&str]) -> Answer<()> {
+        if !sessions.iter().any(|session| session.starts_with(SESSION_PREFIX)) {
+            return Ok(());
+        }
+        Ok(self.traces.erase(|waiting| sessions.contains(&session_of(waiting).as_str()))?)
+    }
+
+    pub(crate) fn erase_matching(&self, matches: impl Fn(&Trace) -> bool) -> Answer<()> {
+        Ok(self.traces.erase(|waiting| matches(&waiting.trace))?)
+    }
+
     /// Records the traces that are complete, until `stop`.
     pub(super) async fn record_traces(self: Arc<Self>, stop: &CancellationToken) {
         let mut pacer = Pacer::new(timing::interval(POLL_INTERVAL));
@@ -105,11 +125,10 @@ impl Telemetry {
     /// Records what the trace's conversation lacks, and returns its origin. A grade passes `may_end` as false.
     pub(super) fn record_spans(&self, waiting: WaitingTrace, may_end: bool) -> Answer<Origin> {
         let names = waiting.names();
+        let session = session_of(&waiting);
         let WaitingTrace { mut origin, trace, .. } = waiting;
-        let key = trace.conversation_key().map(|key| digest(&[&origin.project, &key.to_string()]));
-        let has_conversation_key = key.is_some();
-        let key: String = key.as_ref().unwrap_or(&origin.session).chars().take(SESSION_DIGITS).collect();
-        origin.session = format!("trace-{key}");
+        let has_conversation_key = trace.conversation_key().is_some();
+        origin.session = session;
         self.routing.route_to_team(&mut origin);
         let conversation = origin.run_id();
         let run = trace.into_run();

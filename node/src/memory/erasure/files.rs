@@ -15,6 +15,7 @@ use crate::{
 const SEARCHED: [&str; 5] = ["hooks", "episodes", "imports", "stats.json", "daemon.log"];
 const CORRECTIONS: &str = "episodes/corrections";
 const DIGESTS: &str = "episodes/digests";
+const EVALUATIONS: &str = "hooks/evaluations";
 const WAITING: &str = "episodes/waiting";
 
 /// The paths within `home` of the files that have the phrase. A file may be deleted meanwhile.
@@ -42,6 +43,8 @@ pub(super) fn conversation_id(path: &Path) -> Option<&str> {
 pub(super) fn kind(path: &Path) -> &'static str {
     let kinds = [
         ("hooks/receipts", "receipts"),
+        ("hooks/traces", "trace"),
+        (EVALUATIONS, "evaluation"),
         (DIGESTS, "model job"),
         (CORRECTIONS, "corrections"),
         (WAITING, "waiting lesson"),
@@ -49,14 +52,14 @@ pub(super) fn kind(path: &Path) -> &'static str {
     kinds.into_iter().find(|(dir, _)| path.starts_with(dir)).map_or("file", |(_, kind)| kind)
 }
 
-/// Deletes the jobs, corrections and waiting lessons that have the phrase although no run led to them. Returns a
-/// warning for each other file that still has it.
+/// Deletes the jobs, corrections, evaluations and waiting lessons that have the phrase although no run led to them.
+/// Returns a warning for each other file that still has it.
 pub(super) fn erase(services: &Services, phrase: &Phrase) -> Answer<Vec<String>> {
     let home = services.banks.home.dir();
     let mut doomed = Vec::new();
     let mut left = Vec::new();
     for path in holding(home, phrase)? {
-        if [CORRECTIONS, DIGESTS, WAITING].iter().any(|dir| path.starts_with(dir)) {
+        if [CORRECTIONS, DIGESTS, EVALUATIONS, WAITING].iter().any(|dir| path.starts_with(dir)) {
             doomed.push(home.join(path));
         } else {
             left.push(format!(

@@ -148,6 +148,8 @@ impl History {
         for (bank, part) in selection.by_bank() {
             ingest.erase_examples(&bank, &part.stored, &part.runs)?;
         }
+        let sessions = Vec::from_iter(selection.conversations.values().map(|(_, origin, _)| origin.session.as_str()));
+        conversations.telemetry.erase_sessions(&sessions)?;
         self.erase_receipts(conversations, selection)?;
         let mut left = self.erase_finished(selection)?;
         for (id, (summary, ..)) in &selection.conversations {
