@@ -276,21 +276,22 @@ proptest! {
     }
 }
 
-/// Each step gives an author, a task, an answer, and that author's latest totals with their round.
-fn graded_examples(steps: Vec<(u64, usize, usize, [u32; 5])>) -> Vec<Incoming> {
-    let claim =
-        |(seq, (by, task, answer, [expected, tables, passes, failures, round])): (u64, (_, usize, usize, _))| {
-            let example = Example::new(Situation::new(TASKS[task]), format!("respond: desk {answer}"), None);
-            let lesson = example.to_lesson(&Sample::default(), &[]).unwrap();
-            let mut grades = Grades::default();
-            grades.expected = u32::from(expected == 0);
-            grades.tables = u32::from(tables == 0);
-            grades.passes = passes;
-            grades.failures = failures;
-            grades.round = round;
-            let claim = Claim::Taught { lesson_id: lesson.id(), evidence: grades.to_evidence() };
-            Incoming { body: Some(lesson.bytes().to_vec()), ..say(by, seq, claim) }
-        };
+/// An author, a task, an answer, and that author's latest totals with their round.
+type Graded = (u64, usize, usize, [u32; 5]);
+
+fn graded_examples(steps: Vec<Graded>) -> Vec<Incoming> {
+    let claim = |(seq, (by, task, answer, [expected, tables, passes, failures, round])): (u64, Graded)| {
+        let example = Example::new(Situation::new(TASKS[task]), format!("respond: desk {answer}"), None);
+        let lesson = example.to_lesson(&Sample::default(), &[]).unwrap();
+        let mut grades = Grades::default();
+        grades.expected = u32::from(expected == 0);
+        grades.tables = u32::from(tables == 0);
+        grades.passes = passes;
+        grades.failures = failures;
+        grades.round = round;
+        let claim = Claim::Taught { lesson_id: lesson.id(), evidence: grades.to_evidence() };
+        Incoming { body: Some(lesson.bytes().to_vec()), ..say(by, seq, claim) }
+    };
     // One answer that no failure can outweigh, so that no case compares empty lists.
     (1..).zip(steps.into_iter().chain([(OWNER, 0, 9, [1, 1, 1, 0, 1])])).map(claim).collect()
 }
