@@ -155,17 +155,17 @@ impl Lessons {
         query: &LessonQuery,
     ) -> Answer<Vec<(&'a BankInfo, LessonId)>> {
         let words = query.text.as_deref().unwrap_or_default().to_lowercase();
-        let mut matching = Vec::new();
-        for (bank, id) in examples {
-            let Some(lesson) = self.banks.store.lesson(&id)? else { continue };
-            let text = searched_text(&lesson).to_lowercase();
+        let ids: Vec<_> = examples.iter().map(|&(_, id)| id).collect();
+        let mut matching = BTreeSet::new();
+        self.banks.store.for_each_lesson_among(&ids, |lesson| {
+            let text = searched_text(lesson).to_lowercase();
             if words.split_whitespace().all(|word| text.contains(word))
-                && query.answer.as_deref().is_none_or(|answer| has_answer(&lesson, answer.trim()))
+                && query.answer.as_deref().is_none_or(|answer| has_answer(lesson, answer.trim()))
             {
-                matching.push((bank, id));
+                matching.insert(lesson.id());
             }
-        }
-        Ok(matching)
+        })?;
+        Ok(examples.into_iter().filter(|(_, id)| matching.contains(id)).collect())
     }
 
     /// The query's window of each bank, still to be filtered, folded and sorted.

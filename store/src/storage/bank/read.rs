@@ -339,11 +339,23 @@ impl Store {
     }
 
     /// As [`Store::for_each_lesson`], for a range of durable arrival numbers.
-    pub(crate) fn for_each_lesson_in(&self, arrivals: Range<u64>, mut f: impl FnMut(&Lesson)) -> Result<(), ReadError> {
-        let lessons = self.lesson_arrivals(arrivals);
+    pub(crate) fn for_each_lesson_in(&self, arrivals: Range<u64>, f: impl FnMut(&Lesson)) -> Result<(), ReadError> {
+        self.read_lessons(&self.lesson_arrivals(arrivals), f)
+    }
+
+    /// As [`Store::for_each_lesson`], for the stored lessons among `ids`. Lessons in one pack share a read of it.
+    pub fn for_each_lesson_among(&self, ids: &[LessonId], f: impl FnMut(&Lesson)) -> Result<(), ReadError> {
+        let locate = |id: &LessonId| Some((self.shown(self.index().lessons.get(id))?, *id));
+        let mut lessons: Vec<_> = ids.iter().filter_map(locate).collect();
+        lessons.sort_unstable();
+        lessons.dedup();
+        self.read_lessons(&lessons, f)
+    }
+
+    fn read_lessons(&self, lessons: &[(u64, LessonId)], mut f: impl FnMut(&Lesson)) -> Result<(), ReadError> {
         let read = |reader: &mut Reader<'_>, (arrival, id): &(u64, LessonId)| reader.lesson(*arrival, id);
         in_order(
-            &lessons,
+            lessons,
             BLOCK,
             || Reader::new(self),
             read,
