@@ -88,7 +88,7 @@ impl Banks {
         let shadows = |b: &&BankInfo| self.owns(b) && b.name == name && !local_bank::is_local(b);
         if local_bank::disambiguate(name) == local_bank::SELECTOR {
             if let Some(bank) = banks.iter().find(shadows).or_else(|| banks.iter().find(|b| local_bank::is_local(b))) {
-                return Ok(bank.clone());
+                return Ok(local_bank::open(&self.catalogue, bank.clone()));
             }
             if self.view.may_affect_node() {
                 return Ok(local_bank::ensure(&self.store, &self.catalogue, &self.key)?);

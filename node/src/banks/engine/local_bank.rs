@@ -54,3 +54,11 @@ pub(crate) fn ensure(store: &Store, catalogue: &Catalogue, key: &Keypair) -> Res
     }
     Ok(bank)
 }
+
+/// Makes a stored bank ready for writes. A concurrent [`ensure`] may have stored it without opening it yet.
+pub(crate) fn open(catalogue: &Catalogue, bank: BankInfo) -> BankInfo {
+    if !catalogue.banks().contains(&bank) {
+        catalogue.open_bank(bank.clone());
+    }
+    bank
+}

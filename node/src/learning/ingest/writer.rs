@@ -117,7 +117,7 @@ impl Ingest {
     /// Creates the local bank if it does not exist, and returns its id.
     pub fn ensure_local_bank(&self) -> Result<BankId> {
         match self.store.banks().into_iter().find(local_bank::is_local) {
-            Some(bank) => Ok(bank.id),
+            Some(bank) => Ok(local_bank::open(&self.catalogue, bank).id),
             None => Ok(local_bank::ensure(&self.store, &self.catalogue, &self.key)?.id),
         }
     }
