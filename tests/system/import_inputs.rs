@@ -43,7 +43,12 @@ fn one_run_teaches_its_fix_in_every_shape() {
     ] {
         let node = Node::started("a");
         let done = import(&node, args);
-        assert_eq!(json!([done["runs"], done["notes"]]), json!([1, []]), "{args}");
+        let notes = done["notes"].as_array().unwrap();
+        let notes: Vec<_> = notes.iter().map(|note| [&note["exact_kind"], &note["examples"]]).collect();
+        // One report also grades a run that is not imported.
+        let unused =
+            if args.contains("empty-patch") { json!([["unused_row", ["pottery__kiln-2"]]]) } else { json!([]) };
+        assert_eq!(json!([done["runs"], notes]), json!([1, unused]), "{args}");
         let task = task(&node, if args.contains("traj") || args == "harbor-job" { "kiln" } else { "task-" });
         assert_eq!(task["task"], "The kiln timer rounds 90 seconds down to 1 minute. It should round up.", "{args}");
         assert_eq!(json!([task["runs"][0]["outcome"], task["runs"][0]["steps"]]), json!([outcome, steps]), "{args}");
