@@ -37,7 +37,7 @@ class Agent:
         assert HTTP.post(self.url + CHAT, json=body, headers=self.headers).status_code == 200
 
     def first_id(self) -> int:
-        """Each page numbers its elements anew."""
+        """Element numbers differ on each page."""
         return 1000 * (len(self.history) + 1)
 
     def prompt(self, content: str | None) -> str:

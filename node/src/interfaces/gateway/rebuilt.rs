@@ -13,6 +13,7 @@ use super::{
 };
 use crate::{
     formats::turns::Reply,
+    learning::induction::quotation::single_spaced,
     prompts::{self, Parts},
 };
 
@@ -76,10 +77,6 @@ pub(super) enum Link {
 
 fn lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().map(str::trim).filter(|line| !line.is_empty())
-}
-
-fn single_spaced(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn without_digits(text: &str) -> String {

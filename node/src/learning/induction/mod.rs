@@ -24,7 +24,7 @@ mod fetched;
 pub(crate) mod obstacle;
 mod placeholder;
 pub mod prompt;
-mod quotation;
+pub(crate) mod quotation;
 pub(crate) mod reflection;
 pub mod render;
 mod schema;

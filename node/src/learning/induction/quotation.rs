@@ -33,6 +33,6 @@ pub(super) fn verify(quote: &str, step_number: usize, run: &Run) -> Result<Strin
 }
 
 /// Replaces each run of white space by one space, since quotations are compared without regard to it.
-pub(super) fn single_spaced(text: &str) -> String {
+pub(crate) fn single_spaced(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -5,7 +5,10 @@ use std::cell::Cell;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::api::{Answer, ApiError};
+use crate::{
+    api::{Answer, ApiError},
+    learning::induction::quotation::single_spaced,
+};
 
 const MAX_BYTES: usize = 1024;
 /// Fewer letters and digits occur within many unrelated words.
@@ -73,10 +76,6 @@ impl Phrase {
             _ => false,
         }
     }
-}
-
-fn single_spaced(text: &str) -> String {
-    Vec::from_iter(text.split_whitespace()).join(" ")
 }
 
 #[cfg(test)]
