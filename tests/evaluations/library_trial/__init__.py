@@ -1,0 +1,1 @@
+"""Live agents do ten small tasks with and without a bank of lessons about their libraries."""
