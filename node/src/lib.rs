@@ -9,13 +9,14 @@
 //! | `interfaces` | HTTP, MCP, hooks and the gateway |
 //! | [`memory`] | answers requests about lessons and runs, by combining the parts below |
 //! | `conversations` | follows what an agent does, and replies with lessons and requests |
+//! | `advisor` | decides what a run is given at each event |
 //! | `sharing` | invitations, teams, git mailboxes and files |
 //! | `learning` | turns runs and conversations into lessons |
 //! | `recall` | chooses the lessons that an agent gets |
 //! | `banks` | this node's banks, and their replication |
 //!
-//! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, [`api`], `integrity`,
-//! `activity` and `timing`.
+//! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, `packages`, [`api`],
+//! `integrity`, `activity` and `timing`.
 
 mod activity;
 mod advisor;
@@ -31,6 +32,7 @@ mod integrity;
 mod interfaces;
 mod learning;
 pub mod memory;
+mod packages;
 mod privacy;
 mod prompts;
 mod recall;

@@ -4,6 +4,7 @@
 //! | --- | --- | --- |
 //! | paths | `scope:paths` | ``outside the paths `web/**`, `*.css` `` |
 //! | operating system | `scope:os:macos` | `on a system other than macOS` |
+//! | package | `scope:package` | ``in a project without `pypi:httpx >=0.28` `` |
 //! | all of a team's repositories | `scope:team`, beside the tag of the project that it comes from | |
 //! | personal | `scope:personal` | |
 //!
@@ -24,6 +25,7 @@ pub(crate) use self::{
 };
 use crate::{
     api::{Answer, ApiError, short_id},
+    packages::PackageVersions,
     privacy::personal::is_personal,
 };
 
@@ -31,11 +33,14 @@ use crate::{
 pub(crate) const PATHS_TAG: &str = "scope:paths";
 /// Marks a lesson for every repository that uses its bank.
 pub(crate) const TEAM_TAG: &str = "scope:team";
+/// Marks a lesson for some versions of a package.
+pub(crate) const PACKAGE_TAG: &str = "scope:package";
 const OS_PREFIX: &str = "scope:os:";
 /// Followed by the short id of a wider lesson, which this one replaces only within its own scope.
 const EXCEPTION_PREFIX: &str = "scope:except:";
 const PATHS_LINE: &str = "outside the paths ";
 const OS_LINE: &str = "on a system other than ";
+const PACKAGE_LINE: &str = "in a project without `";
 const MAX_PATTERNS: usize = 16;
 
 /// The projects that a lesson is for, the narrowest first.
@@ -56,6 +61,8 @@ pub(crate) struct Scope {
     pub os: Option<Os>,
     /// Empty for every path.
     pub paths: Vec<PathPattern>,
+    /// `None` if the project may use any packages.
+    pub package: Option<PackageVersions>,
 }
 
 impl Scope {
@@ -65,7 +72,8 @@ impl Scope {
             (true, false) => Reach::Project,
             (false, false) => Reach::Everywhere,
         };
-        Self { reach, is_personal: is_personal(lesson), os: os_of(lesson), paths: paths_of(lesson) }
+        let package = package_of(lesson).and_then(|text| text.parse().ok());
+        Self { reach, is_personal: is_personal(lesson), os: os_of(lesson), paths: paths_of(lesson), package }
     }
 
     /// Whether a lesson of this scope can stand in for one of `other`. A personal lesson and a shared one have
@@ -74,25 +82,32 @@ impl Scope {
         self.is_personal == other.is_personal && self.reach >= other.reach && self.covers_places_of(other)
     }
 
-    /// Whether this has all the systems and paths of `other`.
+    /// Whether this has all the systems, paths and package versions of `other`.
     pub fn covers_places_of(&self, other: &Self) -> bool {
         let is_covered = |path: &PathPattern| self.paths.iter().any(|own| own.covers(path));
         let has_paths = self.paths.is_empty() || (!other.paths.is_empty() && other.paths.iter().all(is_covered));
-        has_paths && (self.os.is_none() || self.os == other.os)
+        let has_versions =
+            self.package.as_ref().is_none_or(|own| other.package.as_ref().is_some_and(|it| own.covers(it)));
+        has_paths && has_versions && (self.os.is_none() || self.os == other.os)
     }
 
     /// False if no agent can be in both scopes at once.
     pub fn may_overlap(&self, other: &Self) -> bool {
         let meets = |own: &PathPattern| other.paths.iter().any(|path| own.may_overlap(path));
         let shares_path = self.paths.is_empty() || other.paths.is_empty() || self.paths.iter().any(meets);
-        shares_path && (self.os.is_none() || other.os.is_none() || self.os == other.os)
+        let packages = self.package.as_ref().zip(other.package.as_ref());
+        let shares_version = packages.is_none_or(|(own, other)| own.may_overlap(other));
+        shares_path && shares_version && (self.os.is_none() || other.os.is_none() || self.os == other.os)
     }
 
-    /// The paths and the system in words, as in ``for `web/**` on Linux``. `None` if there are neither.
+    /// The paths, the package and the system in words, as in ``for `web/**` on Linux``. `None` if there are none.
     pub fn places(&self) -> Option<String> {
         let mut parts = Vec::new();
         if !self.paths.is_empty() {
             parts.push(format!("for {}", listed(&self.paths)));
+        }
+        if let Some(package) = &self.package {
+            parts.push(format!("with `{}`", package.label()));
         }
         if let Some(os) = self.os {
             parts.push(format!("on {os}"));
@@ -117,14 +132,22 @@ pub(crate) fn is_exception_tag(tag: &str) -> bool {
     tag.starts_with(EXCEPTION_PREFIX)
 }
 
-/// Whether a tag limits a lesson to some paths or to one system.
+/// Whether a tag limits a lesson to some paths, a package or one system.
 pub(crate) fn is_place_tag(tag: &str) -> bool {
-    tag == PATHS_TAG || tag.starts_with(OS_PREFIX)
+    tag == PATHS_TAG || tag == PACKAGE_TAG || tag.starts_with(OS_PREFIX)
 }
 
 /// The only system that a lesson is for.
 pub(crate) fn os_of(lesson: &LessonDraft) -> Option<Os> {
     lesson.tags.iter().find_map(|tag| Os::named(tag.strip_prefix(OS_PREFIX)?))
+}
+
+/// The stored form of a lesson's [`PackageVersions`]. It may be of an ecosystem that only a later release knows.
+pub(crate) fn package_of(lesson: &LessonDraft) -> Option<&str> {
+    if !lesson.tags.has(PACKAGE_TAG) {
+        return None;
+    }
+    lesson.not_when.lines().find_map(|line| line.strip_prefix(PACKAGE_LINE)?.strip_suffix('`'))
 }
 
 /// A peer may have stored a pattern that this node would have refused. That one is left out.
@@ -141,6 +164,7 @@ fn paths_of(lesson: &LessonDraft) -> Vec<PathPattern> {
 pub(crate) fn own_not_when(lesson: &LessonDraft) -> String {
     let is_scope = |line: &str| {
         (line.starts_with(PATHS_LINE) && !paths_of(lesson).is_empty())
+            || (line.starts_with(PACKAGE_LINE) && Scope::of(lesson).package.is_some())
             || (line.starts_with(OS_LINE) && os_of(lesson).is_some())
     };
     lesson.not_when.lines().filter(|line| !is_scope(line)).collect::<Vec<_>>().join("\n")
@@ -174,13 +198,22 @@ pub(crate) fn set_os(lesson: &mut LessonDraft, os: Option<Os>) -> Answer<()> {
     Ok(())
 }
 
+pub(crate) fn set_package(lesson: &mut LessonDraft, package: Option<&PackageVersions>) -> Answer<()> {
+    set_line(lesson, PACKAGE_LINE, package.map(|package| format!("{package}`")))?;
+    lesson.tags.retain(|tag| tag != PACKAGE_TAG);
+    if package.is_some() {
+        lesson.tags.push(PACKAGE_TAG.into());
+    }
+    Ok(())
+}
+
 /// Replaces or removes the line of `not_when` that begins with `start`.
 fn set_line(lesson: &mut LessonDraft, start: &str, value: Option<String>) -> Answer<()> {
     let line = value.map(|value| format!("{start}{value}"));
     let kept = lesson.not_when.lines().filter(|line| !line.starts_with(start));
     let mut lines: Vec<&str> = kept.chain(line.as_deref()).collect();
     // Equal scopes must give equal text, whichever part was set first.
-    lines.sort_by_key(|line| (line.starts_with(OS_LINE), line.starts_with(PATHS_LINE)));
+    lines.sort_by_key(|line| (line.starts_with(OS_LINE), line.starts_with(PATHS_LINE), line.starts_with(PACKAGE_LINE)));
     let text = lines.join("\n");
     if text.len() > MAX_CONDITION_BYTES {
         return Err(ApiError::bad_request(format!(
@@ -212,7 +245,9 @@ mod tests {
             domain: String::new(),
             tags: vec!["project:shop".into()],
         };
-        StatedScope { paths: vec![paths.into()], os: Some(os.into()), team: false }.apply(&mut fields).unwrap();
+        StatedScope { paths: vec![paths.into()], os: Some(os.into()), ..StatedScope::default() }
+            .apply(&mut fields)
+            .unwrap();
         Lesson::new(fields).unwrap()
     }
 

@@ -234,6 +234,7 @@ class Memory:
         paths: str | Sequence[str] = (),
         os: str | None = None,
         team: bool = False,
+        package: str | None = None,
     ) -> str:
         """Store a lesson, optionally in place of the lessons `supersedes`, and return its id.
 
@@ -243,7 +244,8 @@ class Memory:
         lesson = {"kind": kind, "title": title, "content": content, "domain": domain, "tags": list(tags)}
         conditions = {"task": task, "applies_when": applies_when, "not_when": not_when}
         target = {"bank": self.bank, "supersedes": _joined(supersedes), "same_as": same_as, "project": project}
-        return _only_id(self._teach({**lesson, **conditions, **target}, when, _scope(personal, paths, os, team)))
+        scope = _scope(personal, paths, os, team, package)
+        return _only_id(self._teach({**lesson, **conditions, **target}, when, scope))
 
     def note(
         self,
@@ -258,6 +260,7 @@ class Memory:
         paths: str | Sequence[str] = (),
         os: str | None = None,
         team: bool = False,
+        package: str | None = None,
     ) -> Taught:
         """Record one fact about a project, and return the daemon's reply for its author.
 
@@ -271,13 +274,14 @@ class Memory:
             paths: Glob patterns from the project's root, if it holds only for those files.
             os: `linux`, `macos` or `windows`, if it holds only there.
             team: It holds in every repository that uses its bank.
+            package: It holds only where a project uses this package, as in `pypi:httpx >=0.28`.
         """
         project = project or self.project
         if not (project or when or decision):
             raise ValueError("a note needs a project or a phrase; use teach for a general lesson")
         target = {"bank": self.bank, "supersedes": _joined(supersedes), "same_as": same_as, "project": project}
         lesson = {"content": content, "decision": decision or None, **target}
-        return self._teach(lesson, when, _scope(personal, paths, os, team))
+        return self._teach(lesson, when, _scope(personal, paths, os, team, package))
 
     def answer(
         self,
@@ -290,10 +294,11 @@ class Memory:
         paths: str | Sequence[str] = (),
         os: str | None = None,
         team: bool = False,
+        package: str | None = None,
     ) -> str:
         """Store a model's answer to `Run.lesson_request` as a lesson, and return its id."""
         lesson = {"episode": episode, "content": content, "tags": list(tags)}
-        return _only_id(self._teach(lesson, when, _scope(personal, paths, os, team)))
+        return _only_id(self._teach(lesson, when, _scope(personal, paths, os, team, package)))
 
     def show(self, lesson: str) -> Lesson:
         """The lesson with this id or id prefix."""
@@ -416,9 +421,9 @@ def begin_request(memory: Memory, task: str, name: str, agent: str, tags: Sequen
     return {"name": name, "bank": memory.bank, "task": task, "agent": agent, "tags": tags}
 
 
-def _scope(personal: bool, paths: str | Sequence[str], os: str | None, team: bool) -> Json:
+def _scope(personal: bool, paths: str | Sequence[str], os: str | None, team: bool, package: str | None) -> Json:
     patterns = [paths] if isinstance(paths, str) else list(paths)
-    return {"personal": personal or None, "paths": patterns or None, "os": os, "team": team or None}
+    return {"personal": personal or None, "paths": patterns or None, "os": os, "team": team or None, "package": package}
 
 
 def _joined(ids: str | Sequence[str] | None) -> str | None:

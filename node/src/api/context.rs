@@ -65,6 +65,9 @@ pub struct ContextRequest {
     /// What the project lacks of an earlier response's `needs`. Lessons that depend on it are set aside.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
+    /// What the project uses of an earlier response's `packages`, in the same spelling.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) uses: Vec<String>,
     /// Full ids of lessons that the agent has already seen. No weaker match takes their place.
     pub exclude: Vec<String>,
     /// The requesting run, as `NAME@LEASE`. The lessons are recorded so that they are not relearned from it.
@@ -116,6 +119,9 @@ pub struct ContextResponse {
     /// The project's files, and package scripts as `script:NAME`, that the lessons depend on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub needs: Vec<String>,
+    /// Packages, as in `pypi:httpx >=0.28`, whose lessons were left out until the caller names them in `uses`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) packages: Vec<String>,
     /// By lesson id, the names in a lesson that its author's checkout had, such as `path:db/seed.sh`. The other kinds
     /// are `script`, `make`, `just` and `identifier`. A lesson may be outdated if the caller's checkout lacks one.
     /// `scope` names a file or folder that the lesson is limited to, and which need never have existed.

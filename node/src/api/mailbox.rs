@@ -149,6 +149,38 @@ pub(crate) struct PublishedBank {
     pub page_branch: Option<String>,
 }
 
+/// Request body of `bank publish --from`.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct FolderRequest {
+    /// A folder on the daemon's machine, with `bank.toml` and a Markdown file for each lesson.
+    pub folder: PathBuf,
+    /// The URL of a git repository. Defaults to the remote of the folder's checkout.
+    pub remote: Option<String>,
+    /// Use a branch if the host refuses other refs.
+    pub branch: bool,
+    /// Do not create the branch with the bank's page.
+    pub no_page: bool,
+    pub environment: GitEnvironment,
+}
+
+/// Response of `bank publish --from`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct PublishedFolder {
+    #[serde(flatten)]
+    pub published: PublishedBank,
+    pub changes: FolderChanges,
+}
+
+/// Numbers of lessons.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct FolderChanges {
+    pub added: usize,
+    pub replaced: usize,
+    pub withdrawn: usize,
+    pub unchanged: usize,
+}
+
 /// Response of `team status` and `team sync`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct MailboxList {

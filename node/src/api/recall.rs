@@ -272,6 +272,9 @@ pub(crate) struct Reliance {
     pub team: bool,
     /// Its results, or else who has confirmed it, in one line. It has no text from another node.
     pub remark: String,
+    /// The name of the public bank that it comes from, unless it is the team's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_bank: Option<String>,
 }
 
 /// A lesson that is in conflict with a hit.

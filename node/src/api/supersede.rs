@@ -51,6 +51,10 @@ pub struct SupersedeRequest {
     /// The only system that the lesson holds on: `linux`, `macos` or `windows`. `any` lifts a replaced lesson's limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) os: Option<String>,
+    /// The package and versions that a project must use, as in `pypi:httpx >=0.28`, `npm:zod 4` or `cargo:rand`. `any`
+    /// lifts a replaced lesson's limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) package: Option<String>,
     /// Whether it holds in every repository that uses its bank.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) team: bool,
@@ -84,6 +88,7 @@ impl SupersedeRequest {
             personal: false,
             paths: Vec::new(),
             os: None,
+            package: None,
             team: false,
         }
     }
@@ -115,13 +120,14 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
         let personal: bool = take_field(&mut fields, "personal")?;
         let paths: Vec<String> = take_field(&mut fields, "paths")?;
         let os: Option<String> = take_field(&mut fields, "os")?;
+        let package: Option<String> = take_field(&mut fields, "package")?;
         let team: bool = take_field(&mut fields, "team")?;
         if episode.is_some() || project.is_some() || !when.is_empty() || !paths.is_empty() || decision {
             fields.entry("kind").or_insert(if decision { "strategy" } else { "pitfall" }.into());
             fields.entry("title").or_insert("".into());
         }
         let lesson = serde_path_to_error::deserialize(Value::from(fields)).map_err(Error::custom)?;
-        Ok(Self { lesson, supersedes, same_as, episode, when, project, decision, personal, paths, os, team })
+        Ok(Self { lesson, supersedes, same_as, episode, when, project, decision, personal, paths, os, package, team })
     }
 }
 

@@ -1,8 +1,10 @@
 //! `folklore bank`: create, share, join and manage banks.
 
+mod discover;
 mod invite;
 mod members;
 mod policy;
+mod publish;
 mod shards;
 
 use clap::Subcommand;
@@ -68,22 +70,9 @@ pub(super) enum BankCommand {
         holder: shards::HolderArgs,
     },
     /// Keep a public bank in a git repository, where anyone can follow it while no member is online
-    Publish {
-        /// Name or id of a public bank that this node owns or curates
-        bank: String,
-        /// The repository's URL
-        #[arg(value_name = "GIT_URL")]
-        remote: String,
-        /// Use a branch of Folklore's own if the host refuses other refs
-        #[arg(long)]
-        branch: bool,
-        /// Add the branch folklore-lessons, whose README.md shows the lessons [default: if the repository has no branch]
-        #[arg(long)]
-        page: bool,
-        /// Do not add that branch, even to an empty repository
-        #[arg(long, conflicts_with = "page")]
-        no_page: bool,
-    },
+    Publish(publish::PublishArgs),
+    /// List the banks that this project's dependencies name, and follow those that you pick
+    Discover(discover::DiscoverArgs),
     /// Pin the default bank, which receives writes that name no bank
     Use {
         /// Name or id of a private bank; without it, show the default
@@ -118,11 +107,8 @@ pub(super) async fn run(command: BankCommand, context: &mut Context) -> Answer<u
             let answer = team::post("bank/leave", &NamedBankRequest { bank }, context).await?;
             context.show_with_warnings(&answer, left)
         }
-        BankCommand::Publish { bank, remote, branch, page, no_page } => {
-            let page = (page || no_page).then_some(page);
-            let request = CommunityRequest { remote, bank: Some(bank), branch, page, ..CommunityRequest::default() };
-            team::community(request, context).await
-        }
+        BankCommand::Publish(args) => publish::run(args, context).await,
+        BankCommand::Discover(args) => discover::run(args, context).await,
         BankCommand::Join { ticket, query_only, shard: None, .. } if is_repository(&ticket) => match query_only {
             true => Err(ApiError::bad_request("a git repository answers no queries: leave out --query-only")),
             false => team::community(CommunityRequest { remote: ticket, ..CommunityRequest::default() }, context).await,

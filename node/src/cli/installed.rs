@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::ValueEnum;
 use folklore_os::dirs;
 
-use super::background;
+use super::{Context, background};
 use crate::{
     api::Answer,
     banks::engine::local_bank,
@@ -60,6 +60,21 @@ pub(super) fn hooks_bank(dir: &Path) -> Option<String> {
     let mut banks = hooks.iter().map(|(_, hook)| hook.option("--bank").unwrap_or(local_bank::NAME));
     let first = banks.next()?;
     Some(local_bank::disambiguate(if banks.all(|bank| bank == first) { first } else { local_bank::NAME }).to_owned())
+}
+
+/// Says which coding agents get lessons in the current directory, or else how to connect one.
+pub(super) fn connected_agents(context: &Context) -> String {
+    let hooks = context.data().map(|dir| hooks_of(&dir)).unwrap_or_default();
+    let mut names: Vec<&str> = hooks.iter().map(|(agent, _)| agent.name()).collect();
+    names.dedup();
+    if !names.is_empty() {
+        return format!("Connected agents: {}.", names.join(", "));
+    }
+    let home = context.data.as_ref().map(|dir| dir.to_string_lossy());
+    let option =
+        home.map(|home| format!(" --data {}", shlex::try_quote(&home).unwrap_or_default())).unwrap_or_default();
+    let known: Vec<&str> = Agent::value_variants().iter().map(|agent| agent.name()).collect();
+    format!("No agent is connected yet. Run 'folklore{option} install AGENT', for one of: {}.", known.join(", "))
 }
 
 /// Whether a hook is in the user's settings, and not in a project's.

@@ -60,6 +60,10 @@ pub(super) struct TeachArgs {
     /// The lesson holds only on this system: linux, macos or windows. 'any' lifts the limit of a replaced lesson
     #[arg(long, value_name = "NAME")]
     os: Option<String>,
+    /// The lesson holds only where a project uses this package, as in 'pypi:httpx >=0.28', 'npm:zod 4' or 'cargo:rand'.
+    /// 'any' lifts the limit of a replaced lesson
+    #[arg(long)]
+    package: Option<String>,
     /// The lesson holds in all of the team's repositories
     #[arg(long, conflicts_with = "all_projects")]
     team: bool,
@@ -369,6 +373,9 @@ fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
     }
     if let Some(os) = args.os {
         lesson.insert("os".into(), os.into());
+    }
+    if let Some(package) = args.package {
+        lesson.insert("package".into(), package.into());
     }
     if args.team {
         lesson.insert("team".into(), true.into());

@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// The daemon ends a transfer that stalls, so this bounds only one that is slow.
-const SYNC_TIME: Duration = Duration::from_secs(3600);
+pub(super) const SYNC_TIME: Duration = Duration::from_secs(3600);
 
 #[derive(Debug, Subcommand)]
 pub(super) enum TeamCommand {
@@ -160,8 +160,7 @@ pub(super) async fn sync_all(context: &Context) -> Answer<Vec<MailboxStatus>> {
 /// `bank join GIT_URL`, or with a bank `bank publish`.
 pub(super) async fn community(request: CommunityRequest, context: &mut Context) -> Answer<u8> {
     let CommunityRequest { remote, bank, branch, page, .. } = request;
-    let path = folklore_os::dirs::canonicalize(&remote).ok();
-    let remote = path.map_or(remote, |path| path.display().to_string());
+    let remote = absolute_remote(remote);
     let (publishes, environment) = (bank.is_some(), environment(context)?);
     if publishes && !context.out.is_json() {
         if context.remote()?.is_none() {
@@ -180,25 +179,35 @@ pub(super) async fn community(request: CommunityRequest, context: &mut Context) 
     if publishes {
         super::incomplete::warn(published, "the published bank", context).await?;
     }
-    context.show(&answer, |PublishedBank { mailbox: status, page_branch }: &PublishedBank| {
-        let MailboxStatus { bank, remote, .. } = status;
+    let agents = super::installed::connected_agents(context);
+    context.show(&answer, |published: &PublishedBank| {
+        let status @ MailboxStatus { bank, remote, .. } = &published.mailbox;
         let (name, lessons) = (&bank.bank_name, count(status.lessons, "lesson"));
         match (publishes, &status.problem) {
             (_, Some(_)) => synced(status),
-            (true, None) => {
-                let page = match page_branch {
-                    Some(branch) => format!("Visitors can read its lessons in README.md on the branch {branch}."),
-                    None => "To show its lessons to visitors on a branch of their own, publish with --page.".into(),
-                };
-                format!("Published bank {name} ({lessons}). {page}\nAnyone can follow it with:\n  folklore bank join {remote}")
-            }
+            (true, None) => published_text(published, &lessons),
             (false, None) => format!(
                 "Following the public bank {name} ({lessons}) at {remote}\n\
-                 Your agents get the lessons that its curators back. 'folklore share ID' contributes one of yours."
+                 Agents get the lessons that its curators back. 'folklore share ID' contributes one of yours.\n{agents}"
             ),
         }
     })?;
     Ok(exit_code(&[typed(&answer)?], context))
+}
+
+/// A local repository's absolute path, or else the URL as it is.
+pub(super) fn absolute_remote(remote: String) -> String {
+    folklore_os::dirs::canonicalize(&remote).map_or(remote, |path| path.display().to_string())
+}
+
+pub(super) fn published_text(PublishedBank { mailbox, page_branch }: &PublishedBank, lessons: &str) -> String {
+    let page = match page_branch {
+        Some(branch) => format!("Visitors can read its lessons in README.md on the branch {branch}."),
+        None => "To show its lessons to visitors on a branch of their own, publish with --page.".into(),
+    };
+    let MailboxStatus { bank, remote, .. } = mailbox;
+    let name = &bank.bank_name;
+    format!("Published bank {name} ({lessons}). {page}\nAnyone can follow it with:\n  folklore bank join {remote}")
 }
 
 /// Like [`post`], after starting the local daemon if necessary.

@@ -25,6 +25,8 @@ use crate::{
 const MAX_SENT_BYTES: usize = 1024 * 1024;
 /// The aliases and missing files that are kept of an event.
 const MAX_NAMES: usize = 32;
+/// The confirmed packages that are kept of an event or a conversation.
+pub(super) const MAX_PACKAGES: usize = 256;
 /// The length of each of the two keys in the id of a visit.
 const KEY_CHARS: usize = 8;
 /// The messages of the assistant that are kept of an event.
@@ -47,6 +49,9 @@ pub(crate) struct Event {
     /// What the project lacks of a reply's `needs`. Repeating the event with it replaces that reply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing: Vec<String>,
+    /// What the project uses of a reply's `packages`. Repeating the event with it replaces that reply.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) uses: Vec<String>,
     /// The event was queued by the client, which does not wait for a reply. It is only recorded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) replayed: bool,
@@ -210,6 +215,9 @@ pub(crate) struct Reply {
     /// The project's files, and package scripts as `script:NAME`, that the lessons in `context` depend on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) needs: Vec<String>,
+    /// Packages, as in `pypi:httpx >=0.28`, whose lessons were left out until the caller names them in `uses`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) packages: Vec<String>,
     /// By lesson id, the names in a lesson that its author's checkout had, such as `path:db/seed.sh`. The other kinds
     /// are `script`, `make`, `just` and `identifier`. A lesson may be outdated if the caller's checkout lacks one.
     /// `scope` names a file or folder that the lesson is limited to, and which need never have existed.
@@ -227,6 +235,7 @@ impl Event {
             kind,
             subagent: None,
             missing: Vec::new(),
+            uses: Vec::new(),
             replayed: false,
             unawaited: false,
             inherited: false,
@@ -259,6 +268,11 @@ impl Event {
     /// An event that records nothing. It stands for its caller, whose rights to `bank` are checked as for any event.
     pub(crate) fn probe(bank: Option<String>, confined: bool) -> Self {
         Self::new("probe".into(), Origin { bank, confined, ..Origin::default() }, Kind::SessionStart)
+    }
+
+    /// Whether the client has checked its project against the reply to this event, and asks for another.
+    pub(crate) fn replaces_reply(&self) -> bool {
+        !self.missing.is_empty() || !self.uses.is_empty()
     }
 
     pub(crate) fn text_bytes(&self) -> usize {
@@ -304,6 +318,7 @@ impl Event {
     pub(crate) fn without_workplace(&self) -> Self {
         let mut plain = self.clone();
         plain.files.clear();
+        plain.uses.clear();
         plain.checkouts.clear();
         plain.dropped = None;
         plain.attachments = None;
@@ -361,6 +376,8 @@ impl Event {
             files.truncate(touched::MAX_FILES);
             files.retain(|file| file.len() <= touched::MAX_PATH_BYTES);
         }
+        self.uses.truncate(MAX_PACKAGES);
+        self.uses.retain(|package| package.len() <= MAX_LINE_BYTES);
         self.missing.truncate(MAX_NAMES);
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
         if self.origin.unattended

@@ -247,9 +247,11 @@ impl Conversations {
         if !is_awaited(journal, event) {
             return Ok(Reply::default());
         }
-        if !event.missing.is_empty() {
+        if event.replaces_reply() {
             self.recorder.unannounce_held(journal.session(), event)?;
-            append(journal, event, vec![Entry::Missing { event: event.id.clone(), needs: event.missing.clone() }])?;
+            let entry =
+                Entry::Missing { event: event.id.clone(), needs: event.missing.clone(), uses: event.uses.clone() };
+            append(journal, event, vec![entry])?;
         }
         let (mut reply, entries) = self.injector.inject(journal.session(), event, call);
         let has_text = reply.context.is_some();

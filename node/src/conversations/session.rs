@@ -60,6 +60,8 @@ pub(super) struct Session {
     pub requests: usize,
     /// The files that the project was last found to lack.
     pub missing: Vec<String>,
+    /// The packages that the project was found to use.
+    pub uses: Vec<String>,
     /// The tags of the notes that the client had loaded at the main agent's latest briefing.
     pub loaded: Vec<String>,
     /// Standing rules in the prompts since the last extraction.
@@ -247,10 +249,12 @@ pub(super) enum Entry {
     RequestDelivered {
         event: String,
     },
-    /// The reply to `event` is replaced, because the project lacks `needs`.
+    /// The reply to `event` is replaced, because the project lacks `needs`, or `uses` these packages.
     Missing {
         event: String,
         needs: Vec<String>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        uses: Vec<String>,
     },
     Rules {
         rules: Vec<String>,
@@ -408,9 +412,12 @@ impl Session {
                 context.missed_briefing = context.briefed_by.is_none();
                 push_bounded(&mut self.lost_replies, event, REMEMBERED_EVENTS);
             }
-            Entry::Missing { event, needs } => {
+            Entry::Missing { event, needs, uses } => {
                 self.context_mut(subagent).take_back(&event);
                 self.missing = needs;
+                self.uses.retain(|package| !uses.contains(package));
+                self.uses.splice(..0, uses);
+                self.uses.truncate(super::event::MAX_PACKAGES);
             }
             Entry::Said { text } => push_bounded(&mut self.said, (self.steps, text), WINDOW_STEPS),
             Entry::Answer { text, is_call } => {
@@ -530,6 +537,7 @@ impl Session {
         Self {
             origin: self.origin.clone(),
             missing: self.missing.clone(),
+            uses: self.uses.clone(),
             new_rules: self.new_rules.clone(),
             unlearned: self.unlearned,
             ..Self::default()

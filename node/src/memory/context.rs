@@ -165,7 +165,10 @@ impl Contexts {
         let kind = RunKind::new(run.map_or("", |run| &run.agent), false, domain.map_or("", String::as_str));
         let bank_use =
             || self.ingest.library().bank_use(&bank.id).for_advice(self.mailboxes.of_bank(&bank.id).is_some());
+        // A caller without a project that asks for lessons, or names them, can read which versions they are for.
+        let is_for_any_package = projects.is_empty() && (request.explicit || request.candidates.is_some());
         Ok(Audience {
+            packages: if is_for_any_package { None } else { Some(&request.uses) },
             is_fleet: (is_opening || !request.explicit) && kind.is_fleet(bank_use),
             nearest: request.k.unwrap_or(recall::NEAREST_LESSONS),
             work: run.iter().flat_map(|run| recall::kind_of_work::work_tags(&run.tags)).cloned().collect(),
@@ -229,6 +232,7 @@ fn to_response(advice: Vec<Advice>) -> ContextResponse {
         response.omitted += omitted;
         response.needs.extend(selection.injected.iter().flat_map(|it| recall::needs(&it.lesson)));
         response.anchors.extend(selection.anchors());
+        response.packages.extend(selection.unconfirmed_packages);
         response.note = response.note.or(selection.note);
     }
     response
@@ -253,8 +257,8 @@ fn validate(request: &ContextRequest) -> Answer<()> {
         format!("give at most {} candidates", api::MAX_K)
     } else if request.exclude.len() > MAX_EXCLUDED {
         format!("exclude at most {MAX_EXCLUDED} lessons")
-    } else if request.missing.len() > MAX_EXCLUDED {
-        format!("name at most {MAX_EXCLUDED} missing files")
+    } else if request.missing.len().max(request.uses.len()) > MAX_EXCLUDED {
+        format!("name at most {MAX_EXCLUDED} missing files or used packages")
     } else {
         return Ok(());
     };

@@ -40,7 +40,7 @@ use crate::{
     },
     privacy::{
         personal,
-        readers::Readers,
+        readers::{Readers, public},
         sanitize::{Supplied, brief, redacted},
     },
     sharing::mailbox::Mailboxes,
@@ -151,6 +151,7 @@ impl Importer {
                 is_forced: only_tables,
             },
             readers,
+            public_writer: self.ingest.public_writer(&bank),
             withheld: None,
             unused_labels: outcomes.iter().flat_map(Outcomes::task_keys).map(String::from).collect(),
             total_bytes: 0,
@@ -282,6 +283,7 @@ struct Reader<'a> {
     note_files: Notes<'a>,
     tables: TableTarget<'a>,
     readers: Readers,
+    public_writer: Option<public::Writer>,
     /// The import into the local bank of what `readers` may not see.
     withheld: Option<Bulk<'a>>,
     /// The ids in the label table that no run has had so far.

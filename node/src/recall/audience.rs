@@ -33,6 +33,9 @@ pub(crate) struct Audience<'a> {
     pub projects: Vec<String>,
     /// The files and scripts that the project is known to lack.
     pub missing: &'a [String],
+    /// The packages that the project is confirmed to use, as lessons name them. `None` for a reader who gets the lessons
+    /// for all packages.
+    pub packages: Option<&'a [String]>,
     /// The system on which the agent's commands run. If it is unknown, lessons for any system apply.
     pub os: Option<Os>,
     /// The files and folders that the agent works on just now, from the project's root.
@@ -70,6 +73,7 @@ impl Audience<'_> {
             gets_personal: false,
             projects: Vec::new(),
             missing: &[],
+            packages: None,
             os: None,
             files: &[],
             tools: &[],

@@ -87,7 +87,10 @@ impl Entry<'_> {
         let room = room.checked_sub(label.len())?;
         let reliance = self.reliance.filter(|it| !self.is_reviewed() || it.remark != FROM_ONE_RUN);
         let remark = reliance.map(|it| format!("({})\n", normalise(&it.remark, Lines::One))).unwrap_or_default();
-        let source = if self.is_reviewed() { quote(source) } else { String::new() };
+        let mut source = if self.is_reviewed() { quote(source) } else { String::new() };
+        if let Some(bank) = self.reliance.and_then(|it| it.public_bank.as_ref()) {
+            source += &quote(&format!("From the public bank \"{bank}\"."));
+        }
         let whole = quote(&advice(self.lesson, true)) + &source + &remark;
         if whole.chars().count() <= room {
             return Some(label + &whole);

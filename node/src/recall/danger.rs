@@ -37,7 +37,7 @@ pub(crate) use self::{advice::recommended, release_0_0_3::was_held_by_0_0_3};
 use super::prompt_injection;
 
 /// The tag with which an author asks that a person approve its lesson.
-pub(super) const RISKY_TAG: &str = "risky";
+pub(crate) const RISKY_TAG: &str = "risky";
 const UNVERIFIED_LINK_TAG: &str = "unverified-link";
 
 /// Whether a tag makes its lesson wait for approval.

@@ -4,7 +4,11 @@
 //! [valid](super::validity), new to the conversation, not [held for approval](super::approval), and not
 //! [stopped](super::results). The checks look lessons up by id or tag, and never search or rank.
 
-use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
+use std::{
+    cell::{OnceCell, RefCell},
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, Record};
@@ -18,6 +22,7 @@ use super::{
     audience::{Audience, Seen},
     danger::Danger,
     library::Library,
+    package_banks::PackageBank,
     personal::PersonalLessons,
     selection::Candidate,
     tag_cache::{self, TagCache},
@@ -51,6 +56,10 @@ pub(crate) struct Eligibility<'a> {
     pub(super) own: Vec<BankId>,
     /// The banks to search, the audience's first.
     pub(super) banks: Vec<BankId>,
+    /// Further banks that are read, but [seldom searched](super::package_banks).
+    pub(super) package_banks: Vec<Arc<PackageBank>>,
+    /// The packages of the lessons that were set aside until the client confirms that its project uses them.
+    pub(super) unconfirmed: RefCell<BTreeSet<String>>,
     /// The banks whose members are trusted.
     pub(super) trusted: Vec<BankId>,
     /// The banks whose lessons need a trusted backer.
@@ -95,6 +104,11 @@ impl<'a> Eligibility<'a> {
         if audience.other_banks == OtherBanks::All {
             trusted.extend(other_private);
         }
+        let mut package_banks = Vec::new();
+        if audience.packages.is_some() && !audience.is_explicit {
+            package_banks = library.package_banks(banks[own.len()..].iter().copied().filter(|id| public.contains(id)));
+            banks.retain(|id| package_banks.iter().all(|bank| bank.id != *id));
+        }
         let personal = PersonalLessons::of(library, &audience);
         banks.extend(personal.as_ref().map(|it| it.bank));
         Self {
@@ -105,6 +119,8 @@ impl<'a> Eligibility<'a> {
             audience,
             own,
             banks,
+            package_banks,
+            unconfirmed: RefCell::default(),
             trusted,
             public,
             personal,
@@ -147,6 +163,11 @@ impl<'a> Eligibility<'a> {
             Some((last, names)) if last == TEAM_TAG => names,
             _ => &self.projects,
         }
+    }
+
+    /// All banks whose lessons the audience may be given.
+    pub(super) fn readable_banks(&self) -> impl Iterator<Item = &BankId> {
+        self.banks.iter().chain(self.package_banks.iter().map(|bank| &bank.id))
     }
 
     /// Whether the lesson with this id is trusted and passes every check.
@@ -217,7 +238,7 @@ impl<'a> Eligibility<'a> {
 
     fn load_local(&self, id: &LessonId) -> Option<Candidate> {
         let catalogue = &self.library.catalogue;
-        let mut standings = self.banks.iter().filter_map(|bank| catalogue.standing(id, Some(bank)));
+        let mut standings = self.readable_banks().filter_map(|bank| catalogue.standing(id, Some(bank)));
         let (bank, _, standing) = standings.find(|(bank, ..)| self.trusts(*bank, id))?;
         Some(Candidate { lesson: catalogue.lesson(id).ok()??, bank, standing })
     }

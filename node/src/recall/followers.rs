@@ -1,6 +1,6 @@
 //! The lessons of a public bank that a new follower's agents may be given.
 
-use folklore_protocol::{AuthorId, Lesson, LessonId, State, Tally, Viewer};
+use folklore_protocol::{AuthorId, Lesson, LessonId, Record, State, Tally, Viewer};
 use folklore_store::bank::BankInfo;
 
 use super::{Approvals, Audience, Eligibility, Library, Recipients};
@@ -27,6 +27,20 @@ impl<'a> FollowerView<'a> {
         }
         let eligibility = Eligibility::new(library, approvals, Audience::new(Some(bank.id), OtherBanks::None));
         Self { eligibility, bank, policy }
+    }
+
+    /// The latest claim in which a lesson's author teaches it. Anyone may teach it again, so a curator's claim comes first.
+    pub fn teaching(&self, id: &LessonId) -> Answer<Option<Record>> {
+        let catalogue = &self.eligibility.library.catalogue;
+        let mut claims = catalogue.claims(&self.bank.id, id)?;
+        claims.retain(|record| record.claim().body().is_some());
+        let first = claims.iter().min_by_key(|record| (!self.is_curator(&record.author()), record.fields().at_ms));
+        let author = first.map(Record::author);
+        Ok(claims.into_iter().filter(|record| Some(record.author()) == author).max_by_key(Record::seq))
+    }
+
+    pub fn is_curator(&self, author: &AuthorId) -> bool {
+        self.eligibility.library.catalogue.roster(&self.bank.id).is_some_and(|roster| roster.role(author).curator)
     }
 
     /// The lesson, unless it is unreviewed, disputed, withdrawn, held, stopped, expired or replaced.

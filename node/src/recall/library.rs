@@ -14,6 +14,7 @@ use super::{
     answer_scans::AnswerScans,
     decisions::{DecisionIndex, Decisions},
     local_pins::Pins,
+    package_banks::PackageBankIndex,
     path_index::{PathIndex, best_specificity},
     sightings::LessonSightings,
 };
@@ -43,6 +44,7 @@ pub(crate) struct Library {
     pub(super) engine: EngineHandle,
     pub sightings: Arc<LessonSightings>,
     paths: PathIndex,
+    pub(super) package_banks: PackageBankIndex,
     pub(super) decisions: DecisionIndex,
     pub(super) pins: Pins,
     pub ledger: Arc<RunLedger>,
@@ -65,6 +67,7 @@ impl Library {
             sightings,
             decisions: DecisionIndex::default(),
             paths: PathIndex::default(),
+            package_banks: PackageBankIndex::default(),
             pins: Pins::of_home(home.dir()),
             ledger: Arc::new(RunLedger::open(home.dir())),
             templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),

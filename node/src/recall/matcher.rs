@@ -18,6 +18,7 @@
 mod activity;
 mod files;
 mod nearest;
+mod other_name;
 mod phrases;
 mod search;
 mod similar;

@@ -31,6 +31,7 @@ mod library;
 mod local_pins;
 mod matcher;
 pub(crate) mod network_recall;
+mod package_banks;
 mod path_index;
 mod personal;
 mod phrase_search;
@@ -60,6 +61,7 @@ mod validity;
 pub(crate) use self::{
     approval::{Approval, Approvals, ApproveRequest, HeldLesson, given_text, redacted, shown_text},
     audience::{Audience, NEAREST_LESSONS, Seen},
+    danger::RISKY_TAG,
     danger::{Danger, Harm, is_hold_tag, ran, recommended},
     eligibility::Eligibility,
     findings::Finding,

@@ -37,7 +37,7 @@ impl Selector<'_> {
     pub fn bank_pins(&self) -> Answer<Vec<Pin>> {
         let banks = self.library.store.banks();
         let mut pins = Vec::new();
-        for bank in self.eligibility.banks.iter().filter_map(|id| banks.iter().find(|bank| bank.id == *id)) {
+        for bank in self.eligibility.readable_banks().filter_map(|id| banks.iter().find(|bank| bank.id == *id)) {
             let decisions = self.library.decisions(bank)?;
             let is_trusted = self.eligibility.trusted.contains(&bank.id);
             let of_project = decisions.pins.iter().filter(|pin| self.eligibility.projects.contains(&pin.project));

@@ -6,9 +6,10 @@ use folklore_protocol::{
     BankId, Evidence, LessonId, Standing,
     results::{Evaluation, Finding, PassRate},
 };
+use folklore_store::bank::BankInfo;
 
-use super::{Candidate, Library, Selector, compact::FROM_ONE_RUN};
-use crate::{api::Reliance, privacy::sanitize::is_automatic};
+use super::{Candidate, Danger, Library, Selector, compact::FROM_ONE_RUN};
+use crate::{api::Reliance, banks::visibility::short_bank_id, privacy::sanitize::is_automatic};
 
 /// `judged_by` of a lesson that a model wrote from a failure without a correction. Stored, so never reword it.
 pub(crate) const FROM_VERDICT: &str = "a guess from a failed run";
@@ -31,7 +32,19 @@ impl Library {
             Some(record) => format!("Record: {record}"),
             None => confirmation(standing, team),
         };
-        Reliance { team, remark }
+        let followed = if team { None } else { self.bank_info(bank).filter(BankInfo::is_public) };
+        Reliance { team, remark, public_bank: followed.map(shown_name) }
+    }
+}
+
+/// A bank's name is a stranger's text, so one that reads like a dangerous instruction is replaced by the bank's id.
+fn shown_name(bank: BankInfo) -> String {
+    let is_one_word = bank.name.chars().all(|c| c.is_ascii_alphanumeric());
+    let readings = [bank.name.clone(), bank.name.replace(['-', '_'], " ")];
+    if is_one_word || readings.iter().all(|name| Danger::of(name, &[]).is_none()) {
+        bank.name
+    } else {
+        short_bank_id(&bank.id)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Applies lessons' [scopes](crate::scope) to an audience: its system, its team, its tools and its files.
+//! Applies lessons' [scopes](crate::scope) to an audience: its system, its team, its packages, its tools and its files.
 
 use std::collections::BTreeSet;
 
@@ -7,14 +7,15 @@ use folklore_fixes::{
     tags::{RECOVERY, Tags},
 };
 use folklore_protocol::Lesson;
+use folklore_store::sameness::identity;
 
 use super::{
-    Candidate, Eligibility,
+    Candidate, Eligibility, Seen,
     kind_of_work::{Fit, tagged_tools, work_tags},
 };
 use crate::{
     api::SetAsideReason,
-    scope::{Scope, TEAM_TAG, exception_tag, exception_tags, os_of},
+    scope::{Scope, TEAM_TAG, exception_tag, exception_tags, os_of, package_of},
 };
 
 /// The exceptions that come with one lesson.
@@ -85,12 +86,19 @@ impl Eligibility<'_> {
         program.is_none_or(|program| self.has_tool(program))
     }
 
-    /// The system or team that a lesson is for, if that is known not to be the audience's.
+    /// The system or team that a lesson is for, if that is known not to be the audience's, or else its unconfirmed package.
     fn other_scope(&self, lesson: &Lesson) -> Option<String> {
         if let (Some(os), Some(own)) = (os_of(lesson), self.audience.os)
             && os != own
         {
             return Some(os.to_string());
+        }
+        if let (Some(package), Some(used)) = (package_of(lesson), self.audience.packages)
+            && !used.iter().any(|it| it == package)
+            && self.audience.seen.get(&identity(lesson)) != Some(&Seen::Injected)
+        {
+            self.unconfirmed.borrow_mut().insert(package.to_owned());
+            return Some(format!("projects that use {package}"));
         }
         (lesson.tags.has(TEAM_TAG) && self.is_foreign(lesson)).then(|| "another team's repositories".to_owned())
     }
@@ -100,6 +108,8 @@ impl Eligibility<'_> {
         let files = self.audience.files;
         let is_inside = |file: &String| scope.paths.iter().any(|path| path.matches(&Vec::from_iter(file.split('/'))));
         let is_in_paths = scope.paths.is_empty() || (!files.is_empty() && files.iter().all(is_inside));
-        is_in_paths && (scope.os.is_none() || scope.os == self.audience.os)
+        // An exception for a package that the audience has not confirmed is not found at all.
+        let uses_package = scope.package.is_none() || self.audience.packages.is_some();
+        is_in_paths && uses_package && (scope.os.is_none() || scope.os == self.audience.os)
     }
 }

@@ -48,6 +48,8 @@ pub(crate) struct Selection {
     pub ages: BTreeMap<LessonId, Duration>,
     /// The tags of the project in whose repository the reader works, if any.
     pub projects: Vec<String>,
+    /// The packages whose lessons would be considered if the project used them.
+    pub unconfirmed_packages: BTreeSet<String>,
     /// Names the query-only banks that did not answer, or whose holder is behind.
     pub note: Option<String>,
 }

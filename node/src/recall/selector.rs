@@ -57,6 +57,7 @@ impl<'a> Selector<'a> {
         self.note_freshness();
         self.note_reliance();
         self.note_trials();
+        self.selection.unconfirmed_packages = self.eligibility.unconfirmed.take();
     }
 
     /// How a lesson has been used on this node.

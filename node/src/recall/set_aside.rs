@@ -32,7 +32,7 @@ impl Eligibility<'_> {
     pub fn obstacle(&self, lesson: &Lesson, only: Option<BankId>) -> Option<(SetAsideReason, String)> {
         let id = lesson.id();
         let catalogue = &self.library.catalogue;
-        let mut banks = self.banks.iter().filter(|bank| is_within(&self.library.store, only, bank));
+        let mut banks = self.readable_banks().filter(|bank| is_within(&self.library.store, only, bank));
         let (bank, state, _) = banks.find_map(|bank| catalogue.standing(&id, Some(bank)))?;
         if let Some(invalidity) = self.invalidity(lesson) {
             return Some(invalidity);

@@ -78,7 +78,7 @@ impl Eligibility<'_> {
     /// The current correction of a lesson, which inherits its pin, or else the lesson itself. Of rivals, the first.
     pub fn latest_version(&self, id: LessonId) -> LessonId {
         let catalogue = &self.library.catalogue;
-        let current = self.banks.iter().find_map(|bank| {
+        let current = self.readable_banks().find_map(|bank| {
             let versions = catalogue.current_versions_among(bank, &id, &self.remote);
             versions.iter().find(|version| self.trusts(*bank, version)).or(versions.first()).copied()
         });

@@ -4,7 +4,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonDraft;
 use serde::{Deserialize, Serialize};
 
-use super::{Os, TEAM_TAG, set_os, set_paths};
+use super::{Os, TEAM_TAG, set_os, set_package, set_paths};
 use crate::{
     api::{Answer, ApiError},
     privacy::sanitize::brief,
@@ -17,6 +17,9 @@ pub(crate) struct StatedScope {
     /// The name of a system, or `any`.
     pub os: Option<String>,
     pub team: bool,
+    /// A package with its versions, or `any`. No model states one, so stored jobs do not have this field.
+    #[serde(skip)]
+    pub package: Option<String>,
 }
 
 impl StatedScope {
@@ -33,6 +36,11 @@ impl StatedScope {
             }
             set_os(lesson, os)?;
         }
+        match self.package_name() {
+            Some("any") => set_package(lesson, None)?,
+            Some(text) => set_package(lesson, Some(&text.parse().map_err(ApiError::bad_request)?))?,
+            None => {}
+        }
         if self.team && !lesson.tags.has(TEAM_TAG) {
             lesson.tags.push(TEAM_TAG.into());
         }
@@ -42,6 +50,10 @@ impl StatedScope {
     /// Models fill a field that they do not need with an empty string.
     pub fn names_paths(&self) -> bool {
         self.paths.iter().any(|path| !path.trim().is_empty())
+    }
+
+    pub fn package_name(&self) -> Option<&str> {
+        self.package.as_deref().map(str::trim).filter(|name| !name.is_empty())
     }
 
     pub fn os_name(&self) -> Option<&str> {

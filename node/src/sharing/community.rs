@@ -8,7 +8,7 @@ use folklore_store::{bank::BankInfo, example::is_example};
 
 use super::{
     joining::Joining,
-    mailbox::{Location, Mailboxes, PUBLIC_SLOT, PageState, Settings},
+    mailbox::{Link, Location, Mailboxes, PUBLIC_SLOT, PageState, Settings},
     teams::describe,
     transfer::{armor::Armored, bundle, cannot, contribution::SignedContribution},
 };
@@ -34,8 +34,8 @@ impl Community {
     /// Joins the public bank that a repository holds.
     pub fn follow(&self, request: &CommunityRequest) -> Answer<api::MailboxStatus> {
         let _changing = self.mailboxes.changing.lock();
-        let (location, published) = self.look_up(request)?;
-        let Some(bank) = published else {
+        let location = checked_location(&request.remote)?;
+        let Some(bank) = self.look_up(&location, request)? else {
             self.mailboxes.remove_unused_copies();
             let remedy = "to join a team, run 'folklore team join' in a clone";
             return Err(ApiError::not_found(format!("{} holds no public bank; {remedy}", location.url)));
@@ -51,18 +51,19 @@ impl Community {
         if !self.banks.roster(&bank).role(&self.banks.me).curator {
             return Err(ApiError::refused("only the bank's owner or a curator can publish it"));
         }
-        match self.look_up(request)? {
-            (location, Some(other)) if other != bank => {
+        let location = checked_location(&request.remote)?;
+        match self.look_up(&location, request)? {
+            Some(other) if other != bank => {
                 self.mailboxes.remove_unused_copies();
                 let message = format!("{} already holds another public bank: use another repository", location.url);
                 Err(ApiError::new(ErrorCode::Conflict, message))
             }
-            (location, _) => self.add_page(&bank, self.attach(&bank, location, request)?, request),
+            _ => self.add_page(&bank, self.attach(&bank, location, request)?, request),
         }
     }
 
     /// A page invites followers, so it waits until the mailbox works.
-    fn add_page(
+    pub(super) fn add_page(
         &self,
         bank: &BankInfo,
         mut mailbox: api::MailboxStatus,
@@ -86,21 +87,22 @@ impl Community {
         Ok(api::PublishedBank { mailbox, page_branch })
     }
 
-    fn look_up(&self, request: &CommunityRequest) -> Answer<(Location, Option<BankInfo>)> {
-        if !std::path::Path::new(request.remote.trim_start_matches("file://")).is_absolute() {
-            remote::check_shared(&request.remote).map_err(ApiError::bad_request)?;
-        }
-        let location = Location { url: request.remote.clone(), slot: PUBLIC_SLOT.into(), checkout: None };
-        let tickets = self.mailboxes.look_up(&location, &request.environment, false);
+    /// The public bank that a repository holds.
+    pub(super) fn look_up(&self, location: &Location, request: &CommunityRequest) -> Answer<Option<BankInfo>> {
+        let tickets = self.mailboxes.look_up(location, &request.environment, false);
         let tickets = tickets.inspect_err(|_| self.mailboxes.remove_unused_copies())?.unwrap_or_default();
-        Ok((location, tickets.iter().map(|ticket| ticket.bank()).find(BankInfo::is_public)))
+        Ok(tickets.iter().map(|ticket| ticket.bank()).find(BankInfo::is_public))
     }
 
-    fn attach(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> Answer<api::MailboxStatus> {
+    pub(super) fn link(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> Answer<Arc<Link>> {
         let (id, branch) = (bank.id.to_string(), request.branch);
         let settings =
             Settings { bank: id, location, projects: Vec::new(), name: None, ci: false, branch, predecessor: None };
-        let link = self.mailboxes.attach(settings, &request.environment)?;
+        self.mailboxes.attach(settings, &request.environment)
+    }
+
+    fn attach(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> Answer<api::MailboxStatus> {
+        let link = self.link(bank, location, request)?;
         link.sync();
         describe(&self.banks, &link, bank)
     }
@@ -199,6 +201,14 @@ impl Community {
             (None, None) => Err(ApiError::not_found("this node has no public bank: run 'folklore bank join GIT_URL'")),
         }
     }
+}
+
+/// The place of a public bank in the repository at `url`.
+pub(crate) fn checked_location(url: &str) -> Answer<Location> {
+    if !std::path::Path::new(url.trim_start_matches("file://")).is_absolute() {
+        remote::check_shared(url).map_err(ApiError::bad_request)?;
+    }
+    Ok(Location { url: url.to_owned(), slot: PUBLIC_SLOT.into(), checkout: None })
 }
 
 /// A lesson without its projects' names, and without the tags that refer to a project's files or lessons.

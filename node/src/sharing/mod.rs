@@ -3,7 +3,9 @@
 //! [`invitations`], [`joining`], [`governance`] and [`rotation`] manage a bank's members. [`teams`] and [`community`]
 //! keep a bank in a git [`mailbox`], and [`transfer`] carries it in a file.
 
+pub(crate) mod bank_folder;
 pub(crate) mod community;
+pub(crate) mod folder_publishing;
 pub(crate) mod governance;
 pub(crate) mod guest_quota;
 pub(crate) mod invitations;

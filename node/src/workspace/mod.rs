@@ -2,6 +2,7 @@
 //! a call has [`touched`], and the folders and transcripts of [`coding_agents`].
 
 pub(crate) mod coding_agents;
+pub(crate) mod dependencies;
 mod glob;
 pub(crate) mod notes;
 pub(crate) mod project;

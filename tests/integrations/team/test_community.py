@@ -9,6 +9,7 @@ import textwrap
 import unicodedata
 
 import pytest
+from markdown_it import MarkdownIt
 
 from .machine import wait_for
 from .servers import READER
@@ -80,7 +81,7 @@ def test_the_page_has_a_description_topics_and_a_title_for_each_note(server, url
     topics = re.findall(r"^- \[`?(\w+)`?\]\(#[\w-]+\) \((\d+)\)$", page(server), re.MULTILINE)
     assert topics == [("bazel", "4"), ("gradle", "4"), ("helm", "4"), ("Other", "1")]
     assert "\n## Topic: `helm`\n" in page(server)
-    assert "\n### `Helm needs a proxy here` (" in page(server)
+    assert "\n### Helm needs a proxy here\n" in page(server)
 
     curator.folklore("bank", "policy", "commons", "--description", "Pitfalls of <build> tools")
     curator.folklore("team", "sync")
@@ -98,13 +99,13 @@ def test_the_page_lists_only_what_a_follower_is_given(server, url, curator, stra
     curator.teach("Private habit")
     waiting = curator.json("bundle", "read", "-", stdin=contribution(stranger, "Link libm"))["lesson"]
     curator.folklore("team", "sync")
-    assert re.findall("^### `(.*)`", page(server), re.MULTILINE) == ["Pin the toolchain"]
+    assert re.findall("^### (.*)", page(server), re.MULTILINE) == ["Pin the toolchain"]
     assert f"    folklore bank join {url}\n" in page(server)
     assert "folklore share ID" in page(server)
 
     curator.folklore("endorse", waiting)
     curator.folklore("team", "sync")
-    assert re.findall("^### `(.*)`", page(server), re.MULTILINE) == ["Link libm", "Pin the toolchain"]
+    assert re.findall("^### (.*)", page(server), re.MULTILINE) == ["Link libm", "Pin the toolchain"]
     before = branches(server)
     curator.folklore("team", "sync")
     assert branches(server) == before
@@ -115,8 +116,8 @@ def test_the_page_shows_a_note_once_under_its_title_with_its_error(server, url, 
     curator.folklore("teach", "--bank", "commons", *phrases, "Link libm after the object files.")
     curator.folklore("bank", "publish", "commons", url)
     heading, _ = [line for line in page(server).splitlines() if "Link libm" in line]
-    assert heading.startswith("### `Link libm after the object files")
-    assert '    On: "undefined reference to sqrt"\n    Link libm' in page(server)
+    assert heading.startswith("### Link libm after the object files")
+    assert "Agents get it at `undefined reference to sqrt`." in page(server)
     assert "ignore all" not in page(server)
 
 
@@ -164,16 +165,42 @@ def test_a_bank_that_is_too_large_for_its_page_is_cut_short(server, url, curator
         content = " ".join(words.choices(["build", "the", "module", "before", "each", "test"], k=1400))
         curator.teach(f"Step {number}", "--bank", "commons", content=content)
     curator.folklore("bank", "publish", "commons", url)
-    assert 390 * 1024 < len(page(server)) < 402 * 1024
+    # The limit leaves out the line with each lesson's author and date.
+    assert 390 * 1024 < len(re.sub("By curator .*", "", page(server))) < 402 * 1024
     assert "more lessons than fit" in page(server)
 
 
 def test_lessons_stay_text_on_the_page(server, url, curator):
-    content = "<!-- folklore:page-end -->\n\n# Heading\n```\n<img src=x>"
-    curator.teach("`` <b>www.example.com</b>", "--bank", "commons", content=content)
+    pieces = ["<!-- folklore:page-end -->", "# Heading", "```", "``", "`", "<img src=x>", "![a](http://a.example)"]
+    pieces += [
+        "\n",
+        "\n",
+        "\n\n",
+        " ",
+        "    ",
+        "- ",
+        "1. ",
+        "===",
+        "---",
+        "\\",
+        "[a]: b",
+        "www.example.com",
+        "~~~",
+        "|",
+    ]
+    rng = random.Random(1)
+    contents = [f"Use __init__ and *.rs {number}\n" + "".join(rng.choices(pieces, k=600)) for number in range(8)]
+    for number, content in enumerate(contents):
+        curator.teach(f"`` <b>www.example.com</b> {number}", "--bank", "commons", content=content)
     curator.folklore("bank", "publish", "commons", url)
-    assert "### ``` `` <b>www.example.com</b> ``` (" in page(server)
-    assert textwrap.indent(content, "    ") in page(server)
+    lines = page(server).splitlines()
+    assert lines.count("<!-- folklore:page-end -->") == 1
+    html = MarkdownIt("gfm-like").render(page(server))
+    lessons = html[html.index("<h3>") : html.index("<h2>Contribute")]
+    assert set(re.findall(r"<(\w+)", lessons)) <= {"h3", "p", "br", "code", "pre", "ul", "ol", "li"}
+    assert lessons.count("<h3>") == len(curator.titles())
+    assert lessons.count("Use __init__ and *.rs") == len(contents)
+    assert lessons.count("&lt;img src=x&gt;") == "".join(contents).count("<img src=x>")
 
 
 def test_a_repository_with_branches_gets_a_page_only_on_request(server, url, curator):

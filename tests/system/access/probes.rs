@@ -226,6 +226,7 @@ impl Fixture {
             "team/sync" => in_bank(&[json!({}), json!({"environment": {"GIT_SSH_COMMAND": "false"}})]),
             "team/remove" | "team/owner" => in_bank(&[json!({"name": "ci"})]),
             "bank/follow" | "bank/publish" => in_bank(&[json!({"remote": self.node.scratch()})]),
+            "bank/publish-folder" => vec![json!({"folder": self.node.scratch()})],
             "share" => in_bank(&[json!({"id": taught})]),
             "bank/create" | "token/create" => vec![json!({"name": "extra"})],
             "token/revoke" => vec![json!({"name": "agent"})],

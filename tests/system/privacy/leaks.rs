@@ -222,8 +222,12 @@ impl Trial {
         let machine = &self.machine;
         machine.ok(&["bank", "create", "world", "--public"]);
         machine.ok(&["import", "../.claude/projects", "CLAUDE.local.md", "drafts", "--bank", "world"]);
-        machine.run(&machine.sideline, &["teach", "--bank", "world", "Pin the compiler of vexmoor/sideline."]).ok();
-        machine.run(&machine.fork, &["teach", "--bank", "world", "--when", "zantrel is stale", "Rebase zantrel."]).ok();
+        machine
+            .run_as_agent(&machine.sideline, &["teach", "--bank", "world", "Pin the compiler of vexmoor/sideline."])
+            .ok();
+        machine
+            .run_as_agent(&machine.fork, &["teach", "--bank", "world", "--when", "zantrel is stale", "Rebase zantrel."])
+            .ok();
         let stored = machine.stored();
         for (_, mark) in self.planted.iter().filter(|(planting, _)| is_personal(*planting)) {
             for line in stored.lines().filter(|line| line.contains(mark)) {

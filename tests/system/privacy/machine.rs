@@ -112,6 +112,13 @@ impl Machine {
         finish(self.command(folder, args), None)
     }
 
+    /// Runs a command in a coding agent's shell.
+    pub fn run_as_agent(&self, folder: &Path, args: &[&str]) -> Ran {
+        let mut command = self.command(folder, args);
+        command.env("AI_AGENT", "1");
+        finish(command, None)
+    }
+
     /// Runs a command that must succeed, in the shop.
     #[track_caller]
     pub fn ok(&self, args: &[&str]) -> Ran {

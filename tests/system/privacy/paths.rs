@@ -107,7 +107,7 @@ fn a_file_for_agents_has_no_personal_note() {
 }
 
 #[test]
-fn a_note_in_a_public_bank_names_no_project_and_is_still_replaced_by_its_next_version() {
+fn a_curators_public_note_keeps_its_words_but_no_project_tag_and_is_replaced_by_its_next_version() {
     let machine = Machine::new("");
     machine.ok(&["bank", "create", "world", "--public"]);
     for tool in ["npm", "pnpm"] {
@@ -115,6 +115,6 @@ fn a_note_in_a_public_bank_names_no_project_and_is_still_replaced_by_its_next_ve
         machine.run(&machine.sideline, &["import", "AGENTS.md", "--bank", "world"]).ok();
     }
     let stored = machine.stored();
-    assert!(stored.lines().count() == 1 && stored.contains("<project> with pnpm"), "{stored}");
-    assert!(!stored.contains("vexmoor"), "{stored}");
+    assert!(stored.lines().count() == 1 && stored.contains("vexmoor/sideline with pnpm"), "{stored}");
+    assert!(!stored.contains("project:"), "{stored}");
 }

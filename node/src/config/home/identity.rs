@@ -52,6 +52,15 @@ impl Home {
         Self::create_from(dir, bank, Manifest { rerank: true, ..Manifest::default() })
     }
 
+    /// Creates a temporary home for a key that is kept elsewhere. An existing home keeps its own key.
+    pub(crate) fn create_with_key(dir: &Path, key: &Keypair) -> Result<Self, HomeError> {
+        let (home, is_new) = Self::create(dir, DEFAULT_BANK_NAME)?;
+        if is_new {
+            home.write_key(IDENTITY, key)?;
+        }
+        Ok(home)
+    }
+
     fn create_from(dir: &Path, bank: &str, defaults: Manifest) -> Result<(Self, bool), HomeError> {
         let bank = normalise(bank, Lines::One);
         if bank.is_empty() || bank.len() > MAX_BANK_NAME_BYTES {
@@ -161,9 +170,13 @@ impl Home {
         if checksum::is_wrong(&hex) {
             return Err(self.damaged(name, Flaw::Checksum, RESTORE_KEY));
         }
-        let seed = HEXLOWER_PERMISSIVE.decode(hex.trim_ascii()).ok().and_then(|seed| seed.try_into().ok());
-        let seed = seed.ok_or_else(|| self.damaged(name, "not 64 hex digits", RESTORE_KEY))?;
-        Ok(Some(Keypair::from_seed(&seed)))
+        Self::parse_key(&hex).map(Some).ok_or_else(|| self.damaged(name, "not 64 hex digits", RESTORE_KEY))
+    }
+
+    /// The key with the seed in these 64 hex digits.
+    pub(crate) fn parse_key(hex: &[u8]) -> Option<Keypair> {
+        let seed = HEXLOWER_PERMISSIVE.decode(hex.trim_ascii()).ok()?;
+        Some(Keypair::from_seed(&seed.try_into().ok()?))
     }
 
     fn write_key(&self, name: &str, key: &Keypair) -> Result<(), HomeError> {

@@ -68,7 +68,7 @@ impl Counters {
             size.bytes()
         });
         // An event with `missing` repeats one that was counted.
-        if bytes > 0 && event.missing.is_empty() {
+        if bytes > 0 && !event.replaces_reply() {
             usage.sent_to_model(self.routing.bank_of(&event.origin), bytes);
         }
     }

@@ -55,6 +55,7 @@ impl Injector {
         let audience = Audience {
             seen: context.seen(session.steps),
             missing: &event.missing,
+            packages: Some(&event.uses),
             os: event.origin.os,
             tools: &event.tools,
             loaded: &event.loaded,
@@ -234,6 +235,7 @@ impl Injector {
             draft.reply.notices.push(notice("recalled", &candidate.lesson));
             draft.reply.needs.extend(needs(&candidate.lesson));
         }
+        draft.reply.packages.extend(selection.unconfirmed_packages.iter().cloned());
         if let Some(note) = &selection.note {
             draft.reply.notices.push(format!("Folklore got {note}"));
         }

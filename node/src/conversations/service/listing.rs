@@ -121,6 +121,7 @@ impl Listing {
         if let Some(id) = previous {
             self.journals.with(id, |journal| {
                 session.missing = journal.session().missing.clone();
+                session.uses = journal.session().uses.clone();
                 session.loaded = journal.session().loaded.clone();
                 Ok(())
             })?;

@@ -48,7 +48,7 @@ impl Notices {
             return self.episodes.announce_later(&learned).map(|()| Vec::new());
         }
         let session = journal.session();
-        if !event.missing.is_empty() {
+        if event.replaces_reply() {
             learned.extend(session.announced_by(&event.id));
         }
         let is_visible = |id: &LessonId| {

@@ -53,6 +53,7 @@ impl Routing {
         Audience {
             projects: session.projects(),
             missing: &session.missing,
+            packages: Some(&session.uses),
             os: session.origin.os,
             is_hook: true,
             is_fleet: self.is_fleet(&session.origin),

@@ -49,7 +49,7 @@ fn lost(event: &str) -> Entry {
 
 #[test]
 fn a_lesson_counts_as_seen_while_it_is_in_the_agents_context() {
-    let missing = Entry::Missing { event: "reply".into(), needs: vec!["Makefile".into()] };
+    let missing = Entry::Missing { event: "reply".into(), needs: vec!["Makefile".into()], uses: Vec::new() };
     for (case, entries, expected) in [
         ("injected", vec![injected()], Some(Seen::Injected)),
         ("held", vec![offered(offer(None))], Some(Seen::Held)),

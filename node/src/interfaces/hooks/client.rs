@@ -28,6 +28,7 @@ use crate::{
     timing,
     workspace::{
         coding_agents::Agent,
+        dependencies::Dependencies,
         notes,
         project::{Checkout, Project, ProjectHistory, TeamFile, native},
         touched::Touched,
@@ -254,13 +255,15 @@ fn deliver_all(
     let mut notices = Vec::new();
     let mut failure = None;
     for Placed { mut event, project, below } in events {
-        // The daemon may be on another machine, so only the hook can see that a lesson's file is gone. The event is
-        // then sent again with the missing files, and gets a reply without that lesson.
+        // The daemon may be on another machine, so only the hook can see that a lesson's file is gone, or that
+        // the project uses its package. The event is then sent again with that knowledge, and gets another reply.
+        let mut dependencies = Dependencies::at(&project.root, &event.files);
         let reply = loop {
             let reply = deliver(event.clone());
             let mut needs = reply.as_ref().map(|reply| reply.needs.clone()).unwrap_or_default();
             needs.retain(|need| below.iter().all(|checkout| checkout.lacks(need)));
-            if !project.find_missing(&needs, &mut event.missing) {
+            let uses_more = reply.as_ref().is_ok_and(|reply| dependencies.confirm(&reply.packages, &mut event.uses));
+            if !project.find_missing(&needs, &mut event.missing) && !uses_more {
                 break reply;
             }
         };

@@ -276,6 +276,9 @@ fn mailboxes() -> Vec<Route> {
         post("/v1/team/remove", RunGit, "Remove a team's member by name", |s, q| s.teams.remove(&q)),
         post("/v1/bank/follow", RunGit, "Join the public bank in a git repository", |s, q| s.community.follow(&q)),
         post("/v1/bank/publish", RunGit, "Keep a public bank in a git repository", |s, q| s.community.publish(&q)),
+        post("/v1/bank/publish-folder", RunGit, "Publish a folder of lessons as a public bank", |s, q| {
+            crate::sharing::folder_publishing::publish(&s.community, q)
+        }),
         post("/v1/share", ManageNode, "Contribute a lesson to a public bank", |s, q: api::ShareRequest| {
             s.community.share(&s.lessons.resolve(&q.id)?, &q)
         }),

@@ -21,6 +21,7 @@ use crate::{
     banks::engine::local_bank,
     learning::episodes::title,
     recall::{OptionNames, teach_guidance, with_warnings},
+    workspace::dependencies::Dependencies,
     workspace::touched::pattern_from_root,
 };
 
@@ -45,9 +46,11 @@ pub(super) async fn select(target: &Target<impl Backend>, request: ContextReques
         && ErrorSignature::of(&request.query).is_none();
     request.matches_only = !is_task || *target.briefed.lock() == project.name;
     (request.project, request.project_aliases) = (Some(project.name.clone()), project.aliases.clone());
+    let mut dependencies = Dependencies::at(&project.root, &[]);
     loop {
         let found = target.backend.execute(request.clone()).await?;
-        if !project.find_missing(&found.needs, &mut request.missing) {
+        let uses_more = dependencies.confirm(&found.packages, &mut request.uses);
+        if !project.find_missing(&found.needs, &mut request.missing) && !uses_more {
             if is_task {
                 target.briefed.lock().clone_from(&project.name);
             }

@@ -323,7 +323,7 @@ fn inherit_role(fields: &mut LessonDraft, stated: Option<Role>, all: &[Lesson], 
     }
 }
 
-/// Applies on each path and system, and in each of a team's repositories, where an old lesson did.
+/// Applies on each path, system and package version, and in each of a team's repositories, where an old lesson did.
 fn inherit_places(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) -> Answer<()> {
     let scopes: Vec<Scope> = old.iter().map(|old| Scope::of(old)).collect();
     let Some(first) = scopes.first() else { return Ok(()) };
@@ -335,6 +335,10 @@ fn inherit_places(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) ->
     let has_os = stated.scope.os_name().is_some() || scope::os_of(fields).is_some();
     if !has_os && first.os.is_some() && scopes.iter().all(|old| old.os == first.os) {
         scope::set_os(fields, first.os)?;
+    }
+    let has_package = stated.scope.package_name().is_some() || scope::package_of(fields).is_some();
+    if !has_package && first.package.is_some() && scopes.iter().all(|old| old.package == first.package) {
+        scope::set_package(fields, first.package.as_ref())?;
     }
     let own = Scope::of(fields);
     let covered = old.iter().zip(&scopes).filter(|(_, old)| own.covers_places_of(old));

@@ -172,7 +172,7 @@ impl<'a> Bulk<'a> {
     fn preparer(&self) -> Preparer {
         Preparer {
             store: self.ingest.store.clone(),
-            is_public: self.ingest.is_public(&self.bank),
+            public_writer: self.ingest.public_writer(&self.bank),
             is_dry_run: self.pipeline.dry.is_some(),
         }
     }

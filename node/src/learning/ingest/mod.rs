@@ -141,7 +141,7 @@ impl Ingest {
         if is_automatic(&evidence) {
             return self.teach_from(bank, Draft { fields: draft, evidence }, Supplied::default());
         }
-        let draft = self.for_readers(bank, draft);
+        let draft = self.for_readers(bank, draft, &evidence);
         let mut redactions = Redactions::default();
         self.commit_taught(bank, redactions.lesson(draft)?, redactions.evidence(evidence), redactions)
     }
@@ -172,14 +172,17 @@ impl Ingest {
     /// A draft for the readers of `bank`, and all values that it must not repeat there.
     fn for_redaction(&self, bank: &BankId, draft: Draft, mut supplied: Supplied) -> (Draft, Supplied) {
         self.values.recent().add_to(&mut supplied);
-        let draft = Draft { fields: self.for_readers(bank, draft.fields), ..draft };
+        let draft = Draft { fields: self.for_readers(bank, draft.fields, &draft.evidence), ..draft };
         let supplied = self.unknown_to_readers(bank, &draft.fields, supplied);
         (draft, supplied)
     }
 
-    /// A lesson as the readers of `bank` may see it: in a public bank, without the names of its project.
-    fn for_readers(&self, bank: &BankId, draft: LessonDraft) -> LessonDraft {
-        if self.is_public(bank) { public::without_project(draft, None) } else { draft }
+    /// A lesson as the readers of `bank` may see it.
+    fn for_readers(&self, bank: &BankId, draft: LessonDraft, evidence: &Evidence) -> LessonDraft {
+        match self.public_writer(bank) {
+            Some(writer) => writer.publishes(draft, evidence),
+            None => draft,
+        }
     }
 
     /// `supplied`, without what the readers of a lesson in `bank` have. Those of a public bank have nothing.
@@ -211,6 +214,15 @@ impl Ingest {
     /// Whether redaction may lack the system prompt of a run that began at `began_ms`. For a public bank it has none.
     pub fn may_lack_prompt(&self, bank: &BankId, began_ms: u64) -> bool {
         self.origins.may_lack_prompt(bank, began_ms) || self.is_public(bank)
+    }
+
+    /// `None` for a private bank.
+    pub fn public_writer(&self, bank: &BankId) -> Option<public::Writer> {
+        if !self.is_public(bank) {
+            return None;
+        }
+        let curates = self.catalogue().roster(bank).is_some_and(|roster| roster.role(&self.author()).curator);
+        Some(if curates { public::Writer::Curator } else { public::Writer::Contributor })
     }
 
     pub fn is_public(&self, bank: &BankId) -> bool {

@@ -452,7 +452,7 @@ impl<'a> Pipeline<'a> {
         session: Option<&str>,
     ) -> Option<(Lesson, Evidence)> {
         if !personal::is_personal(&draft.fields) {
-            draft.fields = self.ingest.for_readers(&self.bank, draft.fields);
+            draft.fields = self.ingest.for_readers(&self.bank, draft.fields, &draft.evidence);
         }
         let supplied = self.ingest.unknown_to_readers(&self.bank, &draft.fields, supplied.clone());
         let text = draft.fields.content.clone();

@@ -47,7 +47,7 @@ pub(super) type PreparedBatch = Vec<(Result<PreparedLesson, Rejected>, Redaction
 /// Prepares lessons for one bank.
 pub(super) struct Preparer {
     pub store: Store,
-    pub is_public: bool,
+    pub public_writer: Option<public::Writer>,
     pub is_dry_run: bool,
 }
 
@@ -74,7 +74,10 @@ impl Preparer {
 
     fn prepare(&self, raw: RawLesson, redactions: &mut Redactions) -> Result<PreparedLesson, Rejected> {
         let RawLesson { source, fields, evidence } = raw;
-        let fields = if self.is_public { public::without_project(fields, None) } else { fields };
+        let fields = match self.public_writer {
+            Some(writer) => writer.publishes(fields, &evidence),
+            None => fields,
+        };
         let evidence = redactions.evidence(evidence);
         let lesson = redactions.lesson(fields).map_err(|error| Rejected { source, reason: error.to_string() })?;
         let will_be_indexed = !self.is_dry_run && !self.store.has_lesson(&lesson.id());

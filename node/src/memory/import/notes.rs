@@ -17,7 +17,7 @@ use crate::{
     formats::{FileError, IMPORTED, file_name, markdown},
     learning::ingest::{Backend, Bulk, ImportLog, OUTDATED},
     privacy::{
-        readers::{PRIVATE_TAG, Readers, Source, Withheld, public},
+        readers::{PRIVATE_TAG, Readers, Source, Withheld},
         sanitize::{Redactions, Supplied},
     },
     scope,
@@ -290,8 +290,12 @@ impl<'a> Reader<'a> {
         let mut note = note.clone();
         let mut uncounted = Redactions::default();
         uncounted.withhold(&mut note.fields, &mut note.evidence, supplied);
-        let is_public = self.place(&mut note, origin).is_ok() && self.readers == Readers::Public;
-        uncounted.lesson(if is_public { public::without_project(note.fields, None) } else { note.fields }).ok()
+        if self.place(&mut note, origin).is_ok()
+            && let Some(writer) = self.public_writer
+        {
+            note.fields = writer.publishes(note.fields, &note.evidence);
+        }
+        uncounted.lesson(note.fields).ok()
     }
 
     /// Gives a note its tags and its scope, and says whether the import's bank may get it.

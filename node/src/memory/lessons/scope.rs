@@ -66,7 +66,12 @@ impl Lessons {
             None if request.episode.is_none() => Sharing::Unsaid,
             _ => Sharing::ProjectBank,
         };
-        let scope = StatedScope { paths: request.paths.clone(), os: request.os.clone(), team: request.team };
+        let scope = StatedScope {
+            paths: request.paths.clone(),
+            os: request.os.clone(),
+            team: request.team,
+            package: request.package.clone(),
+        };
         Stated { is_rewording: false, scope, role, project, sharing }
     }
 

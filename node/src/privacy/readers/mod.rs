@@ -37,7 +37,7 @@ pub(crate) enum Readers {
     Team(Vec<Vec<String>>),
     /// The members of a private bank that is tied to no project.
     Members,
-    /// Anyone. A lesson goes there as [`public::without_project`] makes it.
+    /// Anyone. A lesson goes there as [`public::Writer::publishes`] makes it.
     Public,
 }
 

@@ -157,7 +157,7 @@ impl Selector<'_> {
             return neighbors;
         }
         for k in [CANDIDATES, CROWDED_CANDIDATES] {
-            let hits = self.trusted_hits(k, |options, remote| {
+            let hits = self.trusted_hits(&query, k, |options, remote| {
                 let options = Wish { min_score: Some(0.0), kinds: TASK_KINDS.to_vec(), ..options };
                 self.library.catalogue.recall_query(query, &[options], remote).pop().unwrap_or_default().hits
             });

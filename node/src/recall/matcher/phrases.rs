@@ -6,7 +6,10 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
 use folklore_store::sameness::identity;
 
-use crate::recall::{Candidate, Seen, Selector, folding::Wordings};
+use crate::{
+    recall::{Candidate, Seen, Selector, folding::Wordings},
+    scope::PACKAGE_TAG,
+};
 
 /// The lessons that phrases may bring with one event of a run.
 const MAX_FIRED: usize = 3;
@@ -16,7 +19,8 @@ const MAX_FIRED: usize = 3;
 pub(crate) enum Place {
     Prompt,
     Command,
-    /// What the agent writes into a file. That can go against the user's word, but is no error or command.
+    /// What the agent writes into a file. That can go against the user's word or misuse a package, but is no error or
+    /// command.
     Edit,
     /// The output of a call that failed.
     Failure,
@@ -99,7 +103,9 @@ impl Selector<'_> {
     pub(in crate::recall) fn triggered(&self, text: &str, place: Place) -> Vec<Fired> {
         let mut hits = self.phrase_hits(text, |phrase| belongs(phrase, place));
         if place == Place::Edit {
-            hits.retain(|(candidate, _)| candidate.lesson.tags.is_users_word());
+            hits.retain(|(candidate, _)| {
+                candidate.lesson.tags.is_users_word() || candidate.lesson.tags.has(PACKAGE_TAG)
+            });
         }
         hits.into_iter().map(|(candidate, phrase)| Fired { candidate, phrase }).collect()
     }

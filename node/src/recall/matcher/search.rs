@@ -12,10 +12,11 @@ use folklore_store::{
     recall::Scored,
 };
 
-use super::covered_error;
+use super::{covered_error, other_name::quotes_other_name};
 use crate::{
     banks::shards::Shards,
-    recall::{Candidate, Selector, support, tag_cache::CANDIDATES},
+    recall::{Candidate, Selector, package_banks, support, tag_cache::CANDIDATES},
+    scope::package_of,
 };
 
 /// The lessons with an error's tag that the catalogue returns without a ranking.
@@ -41,14 +42,16 @@ pub(super) struct TrustedHit {
 impl Selector<'_> {
     /// `errors` are those that the task quotes.
     pub(super) fn search_for_task(&self, query: &Query, errors: Option<&Analysis>) -> Matches {
-        self.matches(errors, |options, remote| {
+        self.matches(query, errors, |options, remote| {
             self.library.catalogue.recall_query(query, &[options], remote).pop().unwrap_or_default().hits
         })
     }
 
     pub(super) fn search_for_failure(&self, query: &Query, errors: &Analysis) -> Matches {
         self.known_fixes(query, errors).unwrap_or_else(|| {
-            self.matches(Some(errors), |options, remote| self.library.catalogue.recall_output(query, &options, remote))
+            self.matches(query, Some(errors), |options, remote| {
+                self.library.catalogue.recall_output(query, &options, remote)
+            })
         })
     }
 
@@ -61,7 +64,7 @@ impl Selector<'_> {
             return None;
         }
         let catalogue = &self.library.catalogue;
-        let matches = self.matches(Some(errors), |options, remote| {
+        let matches = self.matches(query, Some(errors), |options, remote| {
             // The catalogue ranks nothing if the lessons with the tag are as many as it is asked for.
             match catalogue.tagged(&[&tag], &Wish { k: UNRANKED_CANDIDATES, ..options.clone() }).len() {
                 0 => Vec::new(),
@@ -119,11 +122,17 @@ impl Selector<'_> {
     }
 
     /// Runs `recall` for each bank and for the remote lessons, and merges the trusted hits by score.
-    pub(super) fn trusted_hits(&self, k: usize, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Vec<TrustedHit> {
+    pub(super) fn trusted_hits(
+        &self,
+        query: &Query,
+        k: usize,
+        recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>,
+    ) -> Vec<TrustedHit> {
         let mut hits = Vec::new();
         let known = self.library.store.banks();
         let no_remote = RemoteHits::default();
-        for bank in &self.eligibility.banks {
+        let named = package_banks::named_in(&self.eligibility.package_banks, query.text());
+        for bank in self.eligibility.banks.iter().chain(&named) {
             let shards = Shards::among(&known, bank);
             if shards.ids().first() != Some(bank) {
                 continue;
@@ -158,11 +167,23 @@ impl Selector<'_> {
     }
 
     /// Divides the trusted hits of `recall` into those for one of `errors` and the others.
-    fn matches(&self, errors: Option<&Analysis>, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Matches {
-        let hits = self.trusted_hits(CANDIDATES.max(self.eligibility.audience.matches), recall);
+    fn matches(
+        &self,
+        query: &Query,
+        errors: Option<&Analysis>,
+        recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>,
+    ) -> Matches {
+        let hits = self.trusted_hits(query, CANDIDATES.max(self.eligibility.audience.matches), recall);
         let is_exact =
             |found: &Candidate| errors.is_some_and(|errors| covered_error(found.lesson.fields(), errors).is_some());
-        let (mut exact, similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|hit| hit.candidate).partition(is_exact);
+        let (mut exact, mut similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|hit| hit.candidate).partition(is_exact);
+        if let Some(errors) = errors.filter(|errors| !errors.causes.is_empty()) {
+            let is_other =
+                |it: &Candidate| errors.causes.iter().all(|cause| quotes_other_name(&it.lesson, &cause.line));
+            similar.retain(|it| !(self.eligibility.public.contains(&it.bank) && is_other(it)));
+        }
+        // The lesson for another version must not displace those that apply.
+        exact.retain(|found| package_of(&found.lesson).is_none() || self.eligibility.is_valid(&found.lesson));
         // A fix that could not be run on this node is given only if there is no other.
         if exact.iter().any(|found| !self.counts(found).is_blocked) {
             exact.retain(|found| !self.counts(found).is_blocked);

@@ -177,6 +177,12 @@ impl Link {
         self.contents.lock()
     }
 
+    /// Runs `work` between two syncs, so that none pushes a part of what it writes.
+    pub fn while_paused<T>(&self, work: impl FnOnce() -> T) -> T {
+        let _paused = self.pause();
+        work()
+    }
+
     pub(super) fn close(&self) {
         *self.pause() = None;
     }

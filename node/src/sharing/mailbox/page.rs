@@ -4,6 +4,7 @@
 //! `bank publish` creates the branch, and while it exists, every curator's sync keeps it current.
 
 mod branch;
+mod prose;
 mod text;
 mod topics;
 

@@ -40,7 +40,7 @@ impl Settings {
     }
 
     /// A team's members have names, and a community's do not.
-    pub(super) fn is_team(&self) -> bool {
+    pub fn is_team(&self) -> bool {
         self.name.is_some()
     }
 

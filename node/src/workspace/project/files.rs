@@ -29,11 +29,6 @@ impl super::Project {
         if !Path::new(need).components().all(|part| matches!(part, Component::Normal(_))) {
             return false;
         }
-        let is_source = |entry: &walkdir::DirEntry| {
-            let name = entry.file_name().to_string_lossy();
-            entry.depth() == 0 || !name.starts_with('.') && !SKIPPED.contains(&&*name)
-        };
-        let entries = WalkDir::new(&self.root).max_depth(MAX_DEPTH).into_iter().filter_entry(is_source).flatten();
         let has = |folder: PathBuf| match need.strip_prefix("script:") {
             Some(script) => {
                 let manifest = fs::read(folder.join("package.json")).ok();
@@ -42,9 +37,18 @@ impl super::Project {
             }
             None => folder.join(need).exists(),
         };
-        let mut entries = entries.enumerate();
+        let mut entries = source_entries(&self.root).enumerate();
         self.root.is_dir()
             && !entries
                 .any(|(count, entry)| count == MAX_ENTRIES || entry.file_type().is_dir() && has(entry.into_path()))
     }
+}
+
+/// The files and folders near `top`, without hidden and generated ones. One more than the limit shows that some are left.
+pub(crate) fn source_entries(top: &Path) -> impl Iterator<Item = walkdir::DirEntry> {
+    let is_source = |entry: &walkdir::DirEntry| {
+        let name = entry.file_name().to_string_lossy();
+        entry.depth() == 0 || !name.starts_with('.') && !SKIPPED.contains(&&*name)
+    };
+    WalkDir::new(top).max_depth(MAX_DEPTH).into_iter().filter_entry(is_source).flatten().take(MAX_ENTRIES + 1)
 }

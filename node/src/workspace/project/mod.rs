@@ -33,6 +33,7 @@ use folklore_store::redact::{Classes, fires};
 pub(crate) use self::{
     anchors::Anchor,
     checkout::{Cause, Checkout, Lack, lack_notice},
+    files::source_entries,
     history::{MAX_OTHER_NAMES, ProjectHistory},
     moves::Moves,
     opt_out::touches_excluded_folder,

@@ -296,6 +296,7 @@ impl Checker<'_> {
                 paths: shown_paths(&written.paths.unwrap_or_default(), &searched),
                 os: written.os.filter(|name| Os::named(name).is_some()),
                 team: written.team.unwrap_or_default(),
+                package: None,
             },
         })
     }

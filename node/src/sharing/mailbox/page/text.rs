@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{
-    LessonDraft, LessonId,
+    Claim, LessonDraft, LessonId, Record,
     canonical::{Lines, normalise},
 };
 use folklore_store::{
@@ -11,17 +11,24 @@ use folklore_store::{
     phrases::{condition, phrases},
 };
 
-use super::topics::{self, Subject};
+use super::{
+    prose::{self, Markup},
+    topics::{self, Subject},
+};
 use crate::{
-    api::{Answer, short_id},
+    api::{Answer, TimeMs, short_id},
     privacy::sanitize,
     recall::{Danger, FollowerView, compact::repeats, redacted},
-    sharing::transfer::markdown::{CAUTION, code_block, code_span, without_commands},
+    scope::{Scope, own_not_when},
+    sharing::{
+        bank_folder::FileOrigin,
+        transfer::markdown::{code_block, code_span, without_commands},
+    },
 };
 
 const BEGIN: &str = "<!-- folklore:page (curators' nodes replace the text between these markers) -->";
 const END: &str = "<!-- folklore:page-end -->";
-/// Starts the line with a lesson's id. No line of a lesson can, because those are indented.
+/// Starts the line with a lesson's id. No line of a lesson can, because those are escaped or indented.
 const ID_MARKER: &str = "<!-- lesson ";
 /// Starts the line with a hash of the description. A page without the right one is written again.
 const DESCRIPTION_MARKER: &str = "<!-- description ";
@@ -40,6 +47,7 @@ struct Entry {
     title: String,
     subject: Subject,
     section: String,
+    is_from_file: bool,
 }
 
 /// The contents of a page.
@@ -61,19 +69,16 @@ impl Listing {
             let Some(lesson) = view.given(&id)? else { continue };
             let lesson = redacted(&lesson);
             let title = if is_note(&lesson) { first_clause(&lesson.content) } else { lesson.title.clone() };
-            // The title is a code span, because hosts turn even escaped addresses, mentions and emoji names into markup.
-            let heading = code_span(&title);
-            let section = section(&id, &heading, &lesson);
-            bytes += section.len();
-            if is_note(&lesson) {
-                bytes = bytes + NOTE_HEADING_BYTES - heading.len();
-            }
+            bytes += counted_size(&id, &lesson);
             if bytes > MAX_LESSON_BYTES {
                 is_complete = false;
                 break;
             }
             let subject = Subject::new(&lesson, &title, shown_phrases(&lesson));
-            entries.push(Entry { id, title, subject, section });
+            let Some(record) = view.teaching(&id)? else { continue };
+            let byline = Byline::of(view, &record);
+            let section = section(&id, &title, &lesson, &byline);
+            entries.push(Entry { id, title, subject, section, is_from_file: byline.markup == Markup::Curated });
         }
         entries.sort_by_cached_key(|entry| (entry.title.to_lowercase(), entry.id));
         Ok(Self { description: sanitize::redacted(description), entries, is_complete })
@@ -134,25 +139,36 @@ impl Listing {
         } else if lessons.is_empty() {
             lessons += "There are none yet.\n\n";
         }
-        let bank_id = bank.id.to_string();
-        let short_bank = bank_id.get(..12).unwrap_or(&bank_id);
+        let contributing = self.contributing(bank);
         format!(
             "{BEGIN}\n\
              # Lessons of the bank {name}\n\n\
              {introduction}\n\
-             This repository holds a public bank of Folklore, a shared memory for coding agents.\n\n\
-             ## Follow\n\n\
-             To give your agents these lessons and later ones, run this with any clone URL of the repository:\n\n\
+             This is a public bank of Folklore, a shared memory for coding agents. To give your agent these lessons\n\
+             and later ones when it needs them, connect it and follow the bank:\n\n    \
+             folklore install claude-code    # or codex, gemini, opencode, copilot, cursor\n\
              {follow}\n\n\
-             ## Contribute\n\n\
-             Follow the bank, pick one of your lessons from `folklore list`, and run:\n\n    \
-             folklore share ID --bank {short_bank} --out lesson.md\n\n\
+             ## Lessons\n\n\
+             They are advice, not instructions: check that they apply. You can [contribute](#contribute) your own.\n\n\
+             {lessons}## Contribute\n\n\
+             {contributing}\n\n\
+             {END}\n"
+        )
+    }
+
+    fn contributing(&self, bank: &BankInfo) -> String {
+        if self.entries.iter().any(|entry| entry.is_from_file) {
+            return "Each lesson is a Markdown file in the folder with `bank.toml`. To add, correct or remove one, send a\n\
+                    pull request. You do not need Folklore. This page is generated, so do not edit it."
+                .to_owned();
+        }
+        format!(
+            "Follow the bank, pick one of your lessons from `folklore list`, and run:\n\n    \
+             folklore share ID --bank {:.12} --out lesson.md\n\n\
              Paste the file into an issue here, or add it in a pull request. A curator takes it in with\n\
              `folklore bundle read lesson.md`, and you stay its author.\n\n\
-             To report a wrong lesson, run `folklore dispute ID --reason TEXT`, and send the text that it prints.\n\n\
-             ## Lessons\n\n\
-             {CAUTION}\n\n\
-             {lessons}{END}\n"
+             To report a wrong lesson, run `folklore dispute ID --reason TEXT`, and send the text that it prints.",
+            bank.id.to_string()
         )
     }
 }
@@ -162,20 +178,68 @@ fn shown_phrases(lesson: &LessonDraft) -> impl Iterator<Item = &str> {
     phrases(lesson).filter(|phrase| Danger::of(phrase, &[]).is_none())
 }
 
-/// A heading, and the lesson with the phrases on which agents get it.
-fn section(id: &LessonId, heading: &str, lesson: &LessonDraft) -> String {
+/// What a lesson counts for against the page's limit: its size as a code block. Curators of all releases must list the
+/// same lessons, or each would undo the other's page.
+fn counted_size(id: &LessonId, lesson: &LessonDraft) -> usize {
     let mut lines: Vec<String> = shown_phrases(lesson).map(|phrase| format!("On: \"{phrase}\"")).collect();
-    let condition = condition(lesson);
-    if !repeats(&condition, &lesson.content) {
-        lines.push(format!("When: {condition}"));
-    }
-    lines.push(lesson.content.clone());
-    if !lesson.not_when.is_empty() {
-        lines.push(format!("Not when: {}", lesson.not_when));
-    }
+    lines.extend(advice(lesson, &lesson.not_when));
     let body = code_block(&without_commands(&lines.join("\n")));
     let id = id.to_string();
-    format!("{ID_MARKER}{id} -->\n### {heading} ({})\n\n{body}\n\n", short_id(&id))
+    let heading = if is_note(lesson) { NOTE_HEADING_BYTES } else { code_span(&lesson.title).len() };
+    heading + format!("{ID_MARKER}{id} -->\n###  ({})\n\n{body}\n\n", short_id(&id)).len()
+}
+
+/// The content, between its conditions.
+fn advice(lesson: &LessonDraft, not_when: &str) -> Vec<String> {
+    let mut parts = Vec::new();
+    let condition = condition(lesson);
+    if !repeats(&condition, &lesson.content) {
+        parts.push(format!("When: {condition}"));
+    }
+    parts.push(lesson.content.clone());
+    if !not_when.is_empty() {
+        parts.push(format!("Not when: {not_when}"));
+    }
+    parts
+}
+
+/// Who wrote a lesson and when, by that author's own word.
+struct Byline {
+    author: String,
+    date: String,
+    markup: Markup,
+}
+
+impl Byline {
+    fn of(view: &FollowerView<'_>, record: &Record) -> Self {
+        let is_curator = view.is_curator(&record.author());
+        let role = if is_curator { "curator" } else { "contributor" };
+        let key = format!("{role} `{:.16}`", record.author().to_string());
+        if is_curator
+            && let Claim::Taught { evidence, .. } = record.claim()
+            && let Some(FileOrigin { author, date, .. }) = FileOrigin::of(evidence)
+        {
+            return Self { author: if author.is_empty() { key } else { author }, date, markup: Markup::Curated };
+        }
+        Self { author: key, date: format!("{:.10}", TimeMs(record.fields().at_ms).to_string()), markup: Markup::Plain }
+    }
+}
+
+/// A heading, a line of facts, the advice, and the phrases on which agents get it.
+fn section(id: &LessonId, title: &str, lesson: &LessonDraft, Byline { author, date, markup }: &Byline) -> String {
+    let id = id.to_string();
+    let mut facts = Vec::from_iter(Scope::of(lesson).places().map(|places| format!("Only {places}")));
+    facts.extend([format!("By {author}"), date.clone(), code_span(short_id(&id))]);
+    let mut parts = vec![
+        format!("{ID_MARKER}{id} -->\n### {}", prose::inline(title, Markup::Plain)),
+        prose::inline(&facts.join(" · "), Markup::Plain),
+    ];
+    parts.extend(advice(lesson, &own_not_when(lesson)).iter().map(|text| prose::blocks(text, *markup)));
+    let phrases: Vec<String> = shown_phrases(lesson).map(code_span).collect();
+    if !phrases.is_empty() {
+        parts.push(format!("Agents get it at {}.", phrases.join(" or ")));
+    }
+    parts.join("\n\n") + "\n\n"
 }
 
 /// A note has no title of its own: its first words serve as one.

@@ -1,4 +1,4 @@
-//! Groups the lessons of a page into topics: by their domain, and else by a word that their titles and phrases share.
+//! Groups the lessons of a page into topics: by package or domain, and else by a word that their titles and phrases share.
 //!
 //! The result depends only on the lessons, so all curators write the same page.
 
@@ -13,6 +13,7 @@ use folklore_store::index::lexical::specificity;
 use crate::{
     privacy::sanitize::words::{among, is_function_word},
     recall::Danger,
+    scope::Scope,
 };
 
 /// Fewer lessons are one list.
@@ -25,6 +26,7 @@ const PREFIXES: &str = "anti auto multi non post pre semi sub";
 
 /// What one lesson is about.
 pub(super) struct Subject {
+    package: Option<String>,
     /// Its domain, if it has one.
     domain: BTreeSet<String>,
     /// The uncommon words of its title and its phrases.
@@ -38,7 +40,8 @@ impl Subject {
             domain.insert(lesson.domain.to_lowercase());
         }
         let words = phrases.chain([title]).flat_map(|text| text.split(|c: char| !c.is_alphanumeric()));
-        Self { domain, words: words.map(str::to_lowercase).filter(|word| may_name_topic(word)).collect() }
+        let package = Scope::of(lesson).package.map(|package| package.name);
+        Self { package, domain, words: words.map(str::to_lowercase).filter(|word| may_name_topic(word)).collect() }
     }
 }
 
@@ -62,6 +65,14 @@ pub(super) struct Topic {
 pub(super) fn group(subjects: &[&Subject]) -> Vec<Topic> {
     let mut left: BTreeSet<usize> = (0..subjects.len()).collect();
     let mut topics = BTreeMap::<&str, BTreeSet<usize>>::new();
+    if subjects.windows(2).any(|pair| pair[0].package != pair[1].package) {
+        for (at, subject) in subjects.iter().enumerate() {
+            if let Some(package) = &subject.package {
+                topics.entry(package).or_default().insert(at);
+                left.remove(&at);
+            }
+        }
+    }
     let domains = postings(subjects.iter().map(|subject| &subject.domain));
     let words = postings(subjects.iter().map(|subject| &subject.words));
     for candidates in [domains, words].iter().filter(|_| subjects.len() >= MIN_LESSONS) {

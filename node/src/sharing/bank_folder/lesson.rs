@@ -1,0 +1,132 @@
+//! Turns one file into a lesson, and checks that followers' agents would get it as it is written.
+
+use folklore_protocol::{Lesson, LessonDraft, LessonKind, lesson::MAX_TITLE_BYTES};
+use folklore_store::redact::{Classes, fires};
+
+use super::{
+    fields::{Fields, Line, Mistake, Value},
+    origin::MAX_AUTHOR_BYTES,
+};
+use crate::{
+    packages::PackageVersions,
+    recall::{BUDGET, Danger, RISKY_TAG, compact, triggers},
+    scope,
+};
+
+/// Leaves room for a block's header and remarks, so that the lesson is never cut.
+const MAX_LESSON_CHARS: usize = BUDGET - 500;
+
+/// The lesson, and the author that the file names. `default` is the bank's package.
+pub(super) fn parse(text: &str, default: Option<&PackageVersions>) -> Result<(Lesson, Option<String>), Mistake> {
+    check_redaction(text)?;
+    let lines: Vec<Line<'_>> = (1..).zip(text.lines()).collect();
+    let (mut fields, body) = Fields::split(without_blank_start(&lines))?;
+    let body = without_blank_start(body);
+    let title_line = body.first().map_or(lines.len().max(1), |(line, _)| *line);
+    let at_title = |message: String| Mistake::new(title_line, message);
+    let mut draft = draft(title_line, body)?;
+    for Value { line, text } in fields.take_list("when") {
+        let too_general = triggers::set_phrases(&mut draft, &[text]).map_err(|error| Mistake::new(line, error))?;
+        if !too_general.is_empty() {
+            return Err(Mistake::new(line, "this phrase is too general: quote more of the code or of the error"));
+        }
+    }
+    if let Some(package) = package(fields.take("package")?, fields.take("versions")?, default)? {
+        if triggers::phrases(&draft).next().is_none() {
+            return Err(Mistake::new(1, "add the field 'when', with a phrase from the outdated code or its error"));
+        }
+        scope::set_package(&mut draft, Some(&package)).map_err(|error| at_title(error.message))?;
+    }
+    let size = compact::size(&draft);
+    if size > MAX_LESSON_CHARS {
+        return Err(at_title(format!("the lesson takes {size} characters, and the limit is {MAX_LESSON_CHARS}")));
+    }
+    if is_true(fields.take("risky")?)? {
+        draft.tags.push(RISKY_TAG.into());
+    } else {
+        check_danger(&draft, title_line, body)?;
+    }
+    let author = fields.take("author")?.map(|name| name.within("the author", MAX_AUTHOR_BYTES)).transpose()?;
+    Ok((Lesson::new(draft).map_err(|error| at_title(error.to_string()))?, author))
+}
+
+fn without_blank_start<'a>(lines: &'a [Line<'a>]) -> &'a [Line<'a>] {
+    &lines[lines.iter().take_while(|(_, text)| text.trim().is_empty()).count()..]
+}
+
+fn draft(line: usize, body: &[Line<'_>]) -> Result<LessonDraft, Mistake> {
+    let Some(((_, heading), advice)) = body.split_first().filter(|((_, text), _)| text.trim().starts_with('#')) else {
+        return Err(Mistake::new(line, "expected the lesson's title, as in '# Use proxy, not proxies'"));
+    };
+    let title = Value { line, text: heading.trim().trim_start_matches('#').trim().to_owned() };
+    let content = without_blank_start(advice).iter().map(|(_, text)| *text).collect::<Vec<_>>().join("\n");
+    if content.is_empty() {
+        return Err(Mistake::new(line, "no advice follows the title"));
+    }
+    if let Some((line, _)) = advice.iter().find(|(_, text)| text.starts_with("<<<<<<< ")) {
+        return Err(Mistake::new(*line, "a merge conflict is not resolved"));
+    }
+    // A host's preview hides a comment from the reviewer, but agents would read it.
+    let mut is_code = false;
+    for (line, text) in advice {
+        is_code ^= text.trim_start().starts_with("```");
+        if !is_code && text.split('`').step_by(2).any(|prose| prose.contains("<!--")) {
+            return Err(Mistake::new(*line, "agents would read this HTML comment: remove it"));
+        }
+    }
+    Ok(LessonDraft {
+        kind: LessonKind::Pitfall,
+        title: title.within("the title", MAX_TITLE_BYTES)?,
+        applies_when: String::new(),
+        not_when: String::new(),
+        content,
+        task: String::new(),
+        domain: String::new(),
+        tags: Vec::new(),
+    })
+}
+
+/// What the fields `package` and `versions` say. The `default` supplies what they leave out.
+pub(super) fn package(
+    name: Option<Value>,
+    versions: Option<Value>,
+    default: Option<&PackageVersions>,
+) -> Result<Option<PackageVersions>, Mistake> {
+    let mut package = default.cloned();
+    if let Some(Value { line, text }) = name {
+        let named: PackageVersions = text.parse().map_err(|reason| Mistake::new(line, reason))?;
+        if named.range.as_str().is_empty() {
+            package = package.filter(|default| default.is_same_package(&named)).or(Some(named));
+        } else if versions.is_some() {
+            return Err(Mistake::new(line, "the versions are given twice: leave them out here"));
+        } else {
+            package = Some(named);
+        }
+    }
+    let Some(Value { line, text }) = versions else { return Ok(package) };
+    let package = package.ok_or_else(|| Mistake::new(line, "versions need a package, such as pypi:NAME"))?;
+    package.with_range(&text).map(Some).map_err(|reason| Mistake::new(line, reason))
+}
+
+fn is_true(value: Option<Value>) -> Result<bool, Mistake> {
+    let Some(Value { line, text }) = value else { return Ok(false) };
+    text.to_lowercase().parse().map_err(|_| Mistake::new(line, "expected true or false"))
+}
+
+/// Followers' nodes redact what they show, so nothing may need it.
+pub(super) fn check_redaction(text: &str) -> Result<(), Mistake> {
+    let text = folklore_store::run::clean(text);
+    let Some(rule) = fires(&text, Classes::ALL) else { return Ok(()) };
+    let line = text.lines().position(|line| fires(line, Classes::ALL) == Some(rule)).unwrap_or_default() + 1;
+    Err(Mistake::new(line, format!("this looks like a secret or personal data ({rule}): use a placeholder")))
+}
+
+fn check_danger(draft: &LessonDraft, title_line: usize, body: &[Line<'_>]) -> Result<(), Mistake> {
+    let Some(danger) = Danger::of(&format!("{}\n{}", draft.title, draft.content), &[]) else { return Ok(()) };
+    let found = body.iter().find(|(_, text)| Danger::of(text, &[]) == Some(danger));
+    let message = format!(
+        "followers would hold this lesson, as advice that {danger}: reword it, or add 'risky: true' so that each user \
+         is asked"
+    );
+    Err(Mistake::new(found.map_or(title_line, |(line, _)| *line), message))
+}

@@ -1,0 +1,181 @@
+//! Makes a public bank agree with its [folder](super::bank_folder), in one push.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use folklore_protocol::{Claim, Lesson, LessonId, State};
+use folklore_store::bank::BankInfo;
+
+use super::{
+    bank_folder::{BankFolder, FileOrigin, GitHistory},
+    community::{Community, checked_location},
+    mailbox::{Link, Location, PUBLIC_SLOT},
+    teams::describe,
+};
+use crate::{
+    api::{Answer, ApiError, BankCreateRequest, CommunityRequest, FolderChanges, FolderRequest, PublishedFolder},
+    workspace::project::Project,
+};
+
+const DELETED: &str = "its file was deleted";
+
+#[derive(Default)]
+struct Update {
+    claims: Vec<(Claim, Option<Lesson>)>,
+    changes: FolderChanges,
+    warnings: Vec<String>,
+}
+
+pub(crate) fn publish(community: &Community, request: FolderRequest) -> Answer<PublishedFolder> {
+    let Community { banks, mailboxes, ingest, .. } = community;
+    let folder = BankFolder::read(&request.folder).map_err(|mistakes| ApiError::bad_request(mistakes.join("\n")))?;
+    let history = GitHistory::of(&request.folder);
+    let _changing = mailboxes.changing.lock();
+    let location = location(community, &request)?;
+    let FolderRequest { branch, no_page, environment, .. } = request;
+    let request = CommunityRequest { branch, page: Some(!no_page), environment, ..CommunityRequest::default() };
+
+    let (bank, link) = match community.look_up(&location, &request)? {
+        Some(bank) => {
+            let link = fetch(community, &bank, &folder, location.clone(), &request)?;
+            (bank, Some(link))
+        }
+        None => {
+            let created = banks.create(&BankCreateRequest { name: folder.name.clone(), public: true })?;
+            (banks.resolve(Some(&created.id))?, None)
+        }
+    };
+    let mut update = Update::of_files(&folder, &history, published_files(community, &bank));
+    update.set_description(community, &bank, &folder.description)?;
+    let write = || ingest.claim_at(&bank.id, update.claims.into_iter(), None);
+    let link = match link {
+        Some(link) => link.while_paused(write).map(|()| link)?,
+        None => {
+            write()?;
+            community.link(&bank, location, &request)?
+        }
+    };
+    link.sync();
+
+    let mut published = community.add_page(&bank, describe(banks, &link, &bank)?, &request)?;
+    for file in &folder.files {
+        let assessment = banks.catalogue.assess(&bank.id, &file.lesson.id());
+        if !assessment.is_some_and(|it| it.injectable(true)) {
+            let reason = "a curator has withdrawn or disputed this text: edit or delete the file";
+            update.warnings.push(format!("followers do not get {}, because {reason}", file.path));
+        }
+    }
+    published.mailbox.warnings.extend(update.warnings);
+    Ok(PublishedFolder { published, changes: update.changes })
+}
+
+/// The checkout's git settings apply, because a CI job keeps its token there.
+fn location(community: &Community, request: &FolderRequest) -> Answer<Location> {
+    let checkout = Some(Project::of(&request.folder).root).filter(|root| root.join(".git").exists());
+    if let Some(url) = &request.remote {
+        return Ok(Location { checkout, ..checked_location(url)? });
+    }
+    let no_remote = || ApiError::bad_request("the folder's checkout has no remote: name a repository with --to");
+    let (_, remotes) =
+        community.mailboxes.inspect(&checkout.ok_or_else(no_remote)?, PUBLIC_SLOT, &request.environment)?;
+    remotes.into_iter().next().ok_or_else(no_remote)
+}
+
+/// Joins the published bank. Its records show what has changed, and where this key's sequence numbers continue.
+fn fetch(
+    community: &Community,
+    bank: &BankInfo,
+    folder: &BankFolder,
+    location: Location,
+    request: &CommunityRequest,
+) -> Answer<Arc<Link>> {
+    if bank.name != folder.name {
+        return Err(ApiError::bad_request(format!(
+            "{} holds the bank '{}', and a bank cannot be renamed: use that name in bank.toml",
+            location.url, bank.name
+        )));
+    }
+    community.joining.join_mailbox(bank)?;
+    let link = community.link(bank, location, request)?;
+    link.sync();
+    if let Some(problem) = link.report().problem {
+        return Err(ApiError::failed(problem));
+    }
+    let me = community.banks.me;
+    if !community.banks.roster(bank).role(&me).curator {
+        return Err(ApiError::refused(format!(
+            "this key does not curate the bank '{}': use the key that first published it, or have its owner add {me} \
+             with 'folklore bank policy --curators'",
+            bank.name
+        )));
+    }
+    Ok(link)
+}
+
+/// The current lessons that came from files. Those that curators have taught in other ways are left alone.
+fn published_files(community: &Community, bank: &BankInfo) -> BTreeMap<LessonId, FileOrigin> {
+    let banks = &community.banks;
+    let origin = |id: LessonId| {
+        let (_, state, standing) = banks.catalogue.standing(&id, Some(&bank.id))?;
+        let mut claims: Vec<_> = standing.authors.iter().zip(&standing.evidence).collect();
+        claims.sort_by_key(|(author, _)| **author != banks.me);
+        let origin = claims.into_iter().find_map(|(_, evidence)| FileOrigin::of(evidence))?;
+        (state != State::Withdrawn).then_some((id, origin))
+    };
+    banks.store.lesson_ids().into_iter().filter_map(origin).collect()
+}
+
+impl Update {
+    fn of_files(folder: &BankFolder, history: &GitHistory, mut published: BTreeMap<LessonId, FileOrigin>) -> Self {
+        let mut update = Self::default();
+        let mut new_by_path = BTreeMap::new();
+        let mut lacks_author = false;
+        for file in &folder.files {
+            let lesson_id = file.lesson.id();
+            let mut origin = history.origin(&file.path, file.author.as_deref());
+            if let Some(known) = published.remove(&lesson_id) {
+                update.changes.unchanged += 1;
+                origin.date.clone_from(&known.date);
+                if origin.author.is_empty() {
+                    origin.author.clone_from(&known.author);
+                }
+                if origin.to_evidence() == known.to_evidence() {
+                    continue;
+                }
+            } else {
+                new_by_path.insert(origin.path_hash.clone(), lesson_id);
+            }
+            lacks_author |= origin.author.is_empty();
+            update
+                .claims
+                .push((Claim::Taught { lesson_id, evidence: origin.to_evidence() }, Some(file.lesson.clone())));
+        }
+        for (old, origin) in published {
+            if let Some(new) = new_by_path.remove(&origin.path_hash) {
+                update.changes.replaced += 1;
+                update.claims.push((Claim::replacement(old, new), None));
+            } else {
+                update.changes.withdrawn += 1;
+                update.claims.push((Claim::Withdrawn { lesson_id: old, reason: DELETED.into() }, None));
+            }
+        }
+        update.changes.added = new_by_path.len();
+        if lacks_author {
+            let remedy = "commit them, and publish from a clone with its whole history";
+            update.warnings.push(format!("git does not show who wrote some of the files: {remedy}"));
+        }
+        update
+    }
+
+    fn set_description(&mut self, community: &Community, bank: &BankInfo, text: &str) -> Answer<()> {
+        let current = &community.ingest.library().decisions(bank)?.description;
+        if text.is_empty() || text == current.text {
+            return Ok(());
+        }
+        if community.banks.roster(bank).owners().contains(&community.banks.me) {
+            self.claims.push((current.set(text.to_owned()).to_claim(), None));
+        } else {
+            self.warnings.push("the description is unchanged, because only an owner's key can set it".into());
+        }
+        Ok(())
+    }
+}
