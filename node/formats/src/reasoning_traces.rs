@@ -2,7 +2,11 @@
 //!
 //! A row has these as fields, or as a conversation. Conversations are detected as chat logs, so they need `--format`.
 
-use super::{chat::Role, outcomes::verdict_in, prelude::*};
+mod correctness;
+
+use folklore_store::run::MAX_STEP_TEXT_BYTES;
+
+use super::{chat::Role, prelude::*};
 
 /// The tag of a run that is a reasoning trace. A model splits such a run into procedures, and does not judge it.
 pub const REASONING_TRACE: &str = "reasoning-trace";
@@ -30,18 +34,23 @@ const ANSWER: &[&str] = &["deepseek_solution", "deepseek_attempt", "response", "
 const THINK_TAGS: [(&str, &str); 2] = [("<think>", "</think>"), ("<|begin_of_thought|>", "<|end_of_thought|>")];
 /// Reasoning is split into steps of about this size, because a longer text would lose its middle.
 const STEP_BYTES: usize = 4 * 1024;
+/// A sentence or an answer is split at this size, so that it fits into any step.
+const MAX_PIECE_BYTES: usize = MAX_STEP_TEXT_BYTES - STEP_BYTES;
 
 fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let row: Value = decode(bytes)?;
     let messages = unwrapped(field(&row, &["messages", "conversations", "input"]));
     let message = |role| list(&messages).iter().find(|message| Role::of(message) == Some(role));
     let user = message(Role::User).unwrap_or(&Value::Null);
-    let assistant = message(Role::Assistant);
+    let samples = REASONING.iter().map(|name| list(&row[name]).len()).max().unwrap_or_default();
+    let sample = correctness::best_sample(&row, samples);
+    // A conversation beside the samples may repeat the first, which is then a wrong one.
+    let assistant = if sample == 0 { message(Role::Assistant) } else { None };
     let content = |message: &Value| text_of(field(message, &["content", "value"]));
-    let question = Some(content(user)).filter(|text| !text.is_empty()).unwrap_or_else(|| first_text(&row, QUESTION));
+    let question = Some(content(user)).filter(|text| !text.is_empty()).unwrap_or_else(|| first_text(&row, QUESTION, 0));
     let mut reply = match assistant {
-        Some(message) => [first_text(message, REASONING), content(message)],
-        None => [first_text(&row, REASONING), first_text(&row, ANSWER)],
+        Some(message) => [first_text(message, REASONING, 0), content(message)],
+        None => [first_text(&row, REASONING, sample), first_text(&row, ANSWER, sample)],
     };
     // Some corpora state the reasoning mode in this field, as `on` or `high`.
     if reply[0].chars().all(|c| c.is_ascii_alphabetic()) {
@@ -55,22 +64,20 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     if steps.is_empty() {
         return Err("it has no reasoning".into());
     }
-    if !answer.is_empty() {
-        steps.push(Step::message(answer));
-    }
+    steps.extend(pieces(answer).map(Step::message));
     let agent = string(&row, &["model", "generator"]).to_owned();
     let mut run = Run { agent, tags: vec![REASONING_TRACE.to_owned()], ..new_run(question, steps) };
-    match verdict_in(&row).transpose() {
-        Ok(outcome) => run.outcome = outcome.unwrap_or_default(),
+    match correctness::outcome(&row, sample) {
+        Ok(outcome) => run.outcome = outcome,
         Err(error) => parts.skip("label", ItemError::BadLabel(error)),
     }
     parts.run(id(field(&row, &["id", "uuid"])).map(|id| format!("session {id}")).unwrap_or_default(), run);
     Ok(())
 }
 
-/// The first of these fields that has a text. Of several samples, the first counts.
-fn first_text(row: &Value, names: &[&str]) -> String {
-    let values = names.iter().map(|name| list(&row[name]).first().unwrap_or(&Value::Null));
+/// The first of these fields that has a text. Of several samples, the one at index `sample` counts.
+fn first_text(row: &Value, names: &[&str], sample: usize) -> String {
+    let values = names.iter().map(|name| list(&row[name])).filter_map(|all| all.get(sample).or(all.first()));
     values.map(text_of).find(|text| !text.trim().is_empty()).unwrap_or_default()
 }
 
@@ -90,10 +97,9 @@ fn separate([reasoning, answer]: &[String; 2]) -> (&str, &str) {
 
 fn thoughts(reasoning: &str) -> Vec<Step> {
     let mut steps: Vec<Step> = Vec::new();
-    for sentence in reasoning.trim().split_inclusive(['\n', '.', '。']) {
+    for sentence in reasoning.trim().split_inclusive(['\n', '.', '。']).flat_map(pieces) {
         match steps.last_mut() {
-            // A full stop without a space after it is part of a number or a name.
-            Some(step) if step.think.len() < STEP_BYTES || is_inside_word(&step.think, sentence) => {
+            Some(step) if continues(&step.think, sentence) => {
                 step.think.push_str(sentence);
             }
             _ => steps.push(Step { think: sentence.to_owned(), ..Step::default() }),
@@ -102,6 +108,23 @@ fn thoughts(reasoning: &str) -> Vec<Step> {
     steps
 }
 
-fn is_inside_word(before: &str, after: &str) -> bool {
-    before.ends_with('.') && !after.starts_with(char::is_whitespace)
+/// Whether a sentence goes into the step that has this thought so far.
+fn continues(thought: &str, sentence: &str) -> bool {
+    // A full stop without a space after it is part of a number or a name.
+    let is_inside_word = thought.ends_with('.') && !sentence.starts_with(char::is_whitespace);
+    thought.len() < STEP_BYTES || (is_inside_word && thought.len() + sentence.len() <= MAX_STEP_TEXT_BYTES)
+}
+
+/// Splits a text into pieces of at most [`MAX_PIECE_BYTES`], between lines or words if it has any.
+fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        let mut end = text.len();
+        if end > MAX_PIECE_BYTES {
+            let head = (0..=MAX_PIECE_BYTES).rev().find_map(|at| text.get(..at))?;
+            end = head.rfind('\n').or_else(|| head.rfind(' ')).map_or(head.len(), |at| at + 1);
+        }
+        let (piece, rest) = text.split_at(end);
+        text = rest;
+        (!piece.is_empty()).then_some(piece)
+    })
 }

@@ -214,6 +214,9 @@ pub struct JobsResponse {
 pub(crate) struct JobsReport {
     #[serde(flatten)]
     pub queue: JobsResponse,
+    /// The lessons that wait in `review` because of a word that may be private, if any do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waiting_lessons: Option<u64>,
     #[serde(flatten)]
     pub load: ModelLoad,
 }

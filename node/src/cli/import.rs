@@ -53,7 +53,8 @@ pub(super) struct ImportArgs {
     induce: String,
     #[command(flatten)]
     model: ModelArgs,
-    /// Maximum model calls for this import; further jobs are held (see 'folklore jobs') [default: the hourly budget]
+    /// Maximum model calls for this import; further jobs are held (see 'folklore jobs'). With 1000 or more, a
+    /// self-hosted server gets up to 16 calls at once [default: the hourly budget]
     #[arg(long, value_name = "N")]
     max_calls: Option<u64>,
     /// Maximum model tokens, input and output combined; further jobs are held

@@ -47,13 +47,20 @@ fn changed(response: &JobResponse, effect: &str) -> String {
     response.jobs.iter().map(|id| format!("{id} {effect}")).collect::<Vec<_>>().join("\n")
 }
 
-fn text(JobsReport { queue: response, load }: &JobsReport) -> String {
+fn text(JobsReport { queue: response, waiting_lessons, load }: &JobsReport) -> String {
     let mut parts = vec![format!("{} waiting, {} failed", count(response.waiting, "job"), response.failed)];
     let again = response.retry_in_s.map_or_else(String::new, |seconds| format!(" (again in {seconds} s)"));
     parts.extend(response.error.as_ref().map(|error| format!("{error}{again}")));
     parts.extend(load.describe_drops().map(|drops| format!("routine jobs: {drops}")));
     parts.extend(load.describe_overflow().map(|overflow| format!("corrections: {overflow}")));
+    parts.extend(load.describe_held().map(|held| format!("held tasks: {held}")));
     parts.extend(load.describe_screening().map(|pause| format!("screening is {pause}")));
+    if let Some(lessons) = waiting_lessons {
+        parts.push(format!(
+            "{} kept back for a word that may be private: see 'folklore review'",
+            count(*lessons, "lesson")
+        ));
+    }
     let row = |job: &JobView| {
         let state = match job.state {
             JobState::Waiting => "waiting",

@@ -73,7 +73,16 @@ impl Jobs {
     /// [`Self::list`] with the model's load. That covers all banks, so the caller of one bank does not get it.
     pub fn report(&self) -> api::JobsReport {
         let load = if self.banks.view.bank.is_none() { self.model_load() } else { api::ModelLoad::default() };
-        api::JobsReport { queue: self.list(), load }
+        api::JobsReport { queue: self.list(), waiting_lessons: self.waiting_lessons(), load }
+    }
+
+    fn waiting_lessons(&self) -> Option<u64> {
+        if self.banks.view.bank.is_some() {
+            return None;
+        }
+        let count = self.ingest.waiting().count();
+        let count = count.inspect_err(|error| tracing::warn!(%error, "cannot count the waiting lessons")).ok()?;
+        (count > 0).then_some(count as u64)
     }
 
     pub fn model_load(&self) -> api::ModelLoad {
@@ -81,6 +90,7 @@ impl Jobs {
         api::ModelLoad {
             dropped_jobs: induction.dropped_jobs(),
             overflow_corrections: self.reflections.overflow_count(),
+            held_tasks: self.reflections.held_tasks(),
             screening_paused: induction.screening_pause(),
         }
     }

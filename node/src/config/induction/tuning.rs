@@ -23,7 +23,7 @@ use crate::{
     },
 };
 
-/// The most jobs that run at once, over all services.
+/// The most jobs that run at once at one service.
 pub(crate) const MAX_CONCURRENCY: usize = 16;
 /// Kept low, because hosted services limit the request rate.
 const HOSTED_CONCURRENCY: usize = 4;
@@ -214,6 +214,10 @@ impl Tuning {
     /// A local server queues parallel requests, which then time out. A client shares its rate limit with the user.
     pub(crate) fn concurrency(&self, target: &Target) -> usize {
         let default = if target.is_self_hosted() || target.client().is_some() { 1 } else { HOSTED_CONCURRENCY };
-        self.of(target).and_then(|tuning| tuning.concurrency).unwrap_or(default)
+        self.configured_concurrency(target).unwrap_or(default)
+    }
+
+    pub(crate) fn configured_concurrency(&self, target: &Target) -> Option<usize> {
+        self.of(target)?.concurrency
     }
 }

@@ -43,6 +43,8 @@ struct Account {
     is_blocked: bool,
     /// The import is still being read, so it may queue more jobs.
     is_open: bool,
+    /// The import's calls do not count towards the hour.
+    is_exempt: bool,
 }
 
 impl Account {
@@ -123,8 +125,26 @@ impl Budget {
     }
 
     fn accounts(&mut self, import: Option<u64>) -> impl Iterator<Item = &mut Account> {
+        let hour = if self.is_exempt(import) { None } else { Some(&mut self.hour) };
         let import = import.and_then(|id| self.imports.get_mut(&id));
-        std::iter::once(&mut self.hour).chain(import)
+        hour.into_iter().chain(import)
+    }
+
+    fn is_exempt(&self, import: Option<u64>) -> bool {
+        import.and_then(|id| self.imports.get(&id)).is_some_and(|account| account.is_exempt)
+    }
+
+    /// Leaves an import to its own limit, until a restart. Call this before its first call.
+    pub(crate) fn exempt_from_hour(&mut self, import: Option<u64>) {
+        if let Some(account) = import.and_then(|id| self.imports.get_mut(&id)) {
+            account.is_exempt = true;
+        }
+    }
+
+    /// The imports with a limit on calls that is at least `calls`.
+    pub(crate) fn imports_allowing(&self, calls: u64) -> Vec<u64> {
+        let large = self.imports.iter().filter(|(_, account)| (calls..u64::MAX).contains(&account.limit.calls));
+        large.map(|(id, _)| *id).collect()
     }
 
     /// The hour's account, without the share of corrections.
@@ -138,6 +158,9 @@ impl Budget {
 
     /// Like [`Self::take`], for a call that must leave the share of corrections.
     pub(crate) fn take_routine(&mut self, import: Option<u64>, tokens: u64) -> bool {
+        if self.is_exempt(import) {
+            return self.take(import, tokens);
+        }
         let routine = self.routine();
         if routine.lacks_room(tokens) {
             self.is_routine_spent = true;
@@ -152,7 +175,7 @@ impl Budget {
 
     /// Like [`Self::take_again`], for a call that must leave the share of corrections.
     pub(crate) fn take_routine_again(&mut self, import: Option<u64>, tokens: u64, used: u64) -> bool {
-        if self.routine().lacks_room_again(tokens, used) {
+        if !self.is_exempt(import) && self.routine().lacks_room_again(tokens, used) {
             self.is_routine_spent = true;
             return false;
         }

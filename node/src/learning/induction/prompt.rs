@@ -170,7 +170,11 @@ fn with_steps(ask: Ask, runs: &[&Run], max: usize) -> RunPrompt {
 }
 
 /// Like [`of`], with the runs shortened until the prompt has at most `tokens`. `None` if that is impossible.
+/// A trace is never shortened, because its caller can send it in smaller parts.
 pub(super) fn fitted(ask: Ask, runs: &[&Run], mut max: usize, tokens: u64) -> Option<RunPrompt> {
+    if trace::is_decomposition(ask, runs) {
+        return Some(with_steps(ask, runs, render::WHOLE)).filter(|shown| shown.prompt.tokens() <= tokens);
+    }
     while max > 0 {
         let shown = with_steps(ask, runs, max);
         let prompt = &shown.prompt;

@@ -11,6 +11,8 @@ use super::breaks::{word_end, word_start};
 
 /// The prefix of each quoted line.
 pub const QUOTE: &str = "> ";
+/// The size limit under which nothing is left out.
+pub(crate) const WHOLE: usize = usize::MAX;
 /// Limits on each text of a step, which are tried in turn until the run fits.
 const TEXT_BYTES: [usize; 6] = [8_192, 3_072, 1_536, 768, 384, 192];
 /// The limit on the task's text.
@@ -45,7 +47,11 @@ impl Excerpt {
 
     /// Appends what [`run`] returns.
     pub fn push_run(&mut self, run: &Run, number: usize, max: usize) {
-        let head = head(run, number, (max / 4).max(MIN_TEXT_BYTES));
+        if max == WHOLE {
+            return self.push_whole_run(run, number);
+        }
+        let limit = (max / 4).max(MIN_TEXT_BYTES);
+        let head = head(run, number, limit.min(TASK_BYTES), limit);
         self.push_text(&head);
         let (steps, omitted) = fitted_steps(run, max.saturating_sub(head.len()));
         for (at, text) in steps.iter().enumerate() {
@@ -55,6 +61,13 @@ impl Excerpt {
             } else if at == omitted.start {
                 self.push_text(&format!("[steps {step} to {}: {} steps left out here]\n", omitted.end, omitted.len()));
             }
+        }
+    }
+
+    fn push_whole_run(&mut self, run: &Run, number: usize) {
+        self.push_text(&head(run, number, WHOLE, WHOLE));
+        for (one, at) in run.steps.iter().zip(1..) {
+            self.push(&step(one, at, WHOLE), Some(StepNumber { run: number, step: at }));
         }
     }
 
@@ -109,15 +122,15 @@ fn middle(steps: &[String], room: usize) -> Range<usize> {
     first..steps.len() - last
 }
 
-/// The task and outcome, with at most `limit` bytes of each text.
-fn head(run: &Run, number: usize, limit: usize) -> String {
+/// The task in `task_limit` bytes, and the outcome with at most `limit` bytes of each text.
+fn head(run: &Run, number: usize, task_limit: usize, limit: usize) -> String {
     let mut out = format!("RUN {number}\n");
     let outcome = &run.outcome;
     let _ = writeln!(out, "outcome: {}", outcome.status);
     if !run.domain.is_empty() {
         let _ = write!(out, "domain:\n{}", quoted(&run.domain, 256));
     }
-    let _ = write!(out, "task:\n{}", quoted(&run.task, limit.min(TASK_BYTES)));
+    let _ = write!(out, "task:\n{}", quoted(&run.task, task_limit));
     if let Some(reason) = &outcome.reason {
         let _ = write!(out, "what the judge said:\n{}", quoted(reason, limit));
     }

@@ -15,6 +15,7 @@ mod reassignment;
 mod scheduler;
 mod shedding;
 mod slots;
+mod traces;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,13 +32,13 @@ use folklore_store::{
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-use self::reassignment::Reassignment;
 pub(crate) use self::{
     calls::read_lessons,
     host::{Completion, JobHost, JobOutput, ReflectionOutput},
     question::{QuestionError, ask},
     scheduler::run,
 };
+use self::{reassignment::Reassignment, traces::TraceProgress};
 use super::{
     Ask, Plan, Target, Work,
     budget::{self, Amount, Budget},
@@ -93,6 +94,7 @@ struct State {
     backoffs: BTreeMap<BackoffKey, Backoff>,
     /// Remote runs cached for deferred jobs.
     fetched: Fetched,
+    interrupted_traces: BTreeMap<JobId, TraceProgress>,
     /// Each service's API dialect, learned from its responses.
     manners: BTreeMap<Target, Arc<Manner>>,
     bad_answers: BTreeMap<JobId, u32>,
@@ -150,6 +152,7 @@ impl Induction {
         let state = State {
             backoffs: BTreeMap::new(),
             fetched: Fetched::default(),
+            interrupted_traces: BTreeMap::new(),
             manners: BTreeMap::new(),
             bad_answers: BTreeMap::new(),
             commit_errors: BTreeMap::new(),
@@ -214,6 +217,11 @@ impl Induction {
     pub(crate) fn is_budget_half_used(&self) -> bool {
         let (used, limit) = self.state().budget.of_hour();
         used.calls * 2 >= limit.calls || used.tokens * 2 >= limit.tokens
+    }
+
+    /// Whether the user has set an hourly budget. Only the default one yields to a bulk import's own.
+    fn has_own_hourly_budget(&self) -> bool {
+        self.configured.calls_an_hour.is_some() || self.configured.tokens_an_hour.is_some()
     }
 
     /// The value of `induction.sample`.

@@ -11,7 +11,10 @@ use folklore_store::{
 
 use crate::{
     api,
-    learning::induction::{Ask, Work, prompt},
+    learning::induction::{
+        Ask, Work, prompt, render,
+        trace::{self, PartCursor},
+    },
 };
 
 /// Memory for the runs that contrasts need later.
@@ -46,6 +49,19 @@ impl DryRun {
     /// Adds the tokens of a job to the estimate.
     pub fn estimate(&mut self, work: &Work, runs: &[&Run]) {
         let bytes = work.prompt_bytes as usize;
+        match runs {
+            [run] if trace::is_decomposition(work.ask, runs) => {
+                let mut cursor = PartCursor::new(run, bytes);
+                while let Some(part) = cursor.part(run) {
+                    self.estimate_prompt(work, &[&part], render::WHOLE);
+                    cursor.advance(&part);
+                }
+            }
+            _ => self.estimate_prompt(work, runs, bytes),
+        }
+    }
+
+    fn estimate_prompt(&mut self, work: &Work, runs: &[&Run], bytes: usize) {
         if needs_verdict(work.ask, runs) {
             self.estimate.estimated_tokens += prompt::of(Ask::Judge, runs, bytes).tokens();
         }

@@ -191,6 +191,10 @@ impl Ingest {
         if self.library.is_fleet_bank(bank) {
             supplied.set_fleet();
         }
+        if lesson.tags.iter().any(|tag| tag == folklore_formats::REASONING_TRACE) {
+            let texts = [&lesson.title, &lesson.applies_when, &lesson.not_when, &lesson.content];
+            supplied.keep_constants(&texts.map(String::as_str).join("\n"));
+        }
         if self.is_public(bank) { supplied } else { self.origins.unknown_to_readers(bank, lesson, supplied) }
     }
 

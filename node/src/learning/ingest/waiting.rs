@@ -83,6 +83,10 @@ impl WaitingLessons {
         Ok(())
     }
 
+    pub fn count(&self) -> Result<usize> {
+        Ok(self.names().map_err(IngestError::Waiting)?.len())
+    }
+
     /// In the order of their ids.
     pub fn all(&self) -> Result<Vec<WaitingLesson>> {
         let mut lessons = Vec::new();

@@ -1,5 +1,6 @@
 //! Collects the values that an agent or a user supplied, so that automatically made lessons do not repeat them.
 
+mod constants;
 mod recent;
 mod tracked;
 mod values;
@@ -47,7 +48,7 @@ struct Context {
     familiar: BTreeSet<String>,
     /// Values that an error told the agent to use, or that a command used as a commit's id.
     proposed: BTreeSet<Fingerprint>,
-    /// Values that the project's tracked source has.
+    /// Values that the project's tracked source has, and a trace's constants.
     tracked: BTreeSet<String>,
     caller: CallerData,
     /// Takes effect with [`Supplied::keep_vocabulary`].

@@ -84,20 +84,22 @@ impl ModelCalls<'_> {
         read(&second, run).map_err(ModelError::NoVerdict)
     }
 
-    /// Asks for lessons, and keeps the better answer if an objection was needed.
-    pub async fn lessons(&self, runs: &[Run], host: &impl JobHost) -> Result<Checked, ModelError> {
+    /// Asks for lessons, and keeps the better answer if an objection was needed. The prompt has `shown`, which is all
+    /// of `runs` or a part.
+    pub async fn lessons(&self, runs: &[Run], shown: &[Run], host: &impl JobHost) -> Result<Checked, ModelError> {
+        let shown: Vec<&Run> = shown.iter().collect();
         let all_runs = runs;
         let runs: Vec<&Run> = runs.iter().collect();
         let by = self.work.target.name();
         let read = |text: &str| read_lessons(text, self.work.ask, &runs, &by, &|id| host.injected_lesson(id));
-        let first = self.ask(self.work.ask, &runs, &[]).await?;
+        let first = self.ask(self.work.ask, &shown, &[]).await?;
         let before = read(&first);
         let damaged = or_none(host.damaged_drafts(self.work.bank, all_runs.to_vec(), before.drafts.clone()).await);
         if before.problems.is_empty() && damaged.is_empty() {
             return Ok(before);
         }
         let objection = prompt::objections(&before.problems, &damaged);
-        let second = self.ask(self.work.ask, &runs, &[Reply { answered: &first, objection: &objection }]).await;
+        let second = self.ask(self.work.ask, &shown, &[Reply { answered: &first, objection: &objection }]).await;
         let after = match second {
             Ok(second) => read(&second),
             // Keep the valid part of the first answer.
@@ -272,7 +274,7 @@ impl ModelCalls<'_> {
         }
     }
 
-    fn timeout(&self) -> Duration {
+    pub fn timeout(&self) -> Duration {
         let options = &self.induction.configured;
         let target = &self.work.target;
         let has_long_answers = self.model.api().is_some_and(|model| model.answer_limit() > MAX_ANSWER_TOKENS);

@@ -12,7 +12,7 @@ use folklore_store::{
     run::{Run, RunStatus},
 };
 use parking_lot::Mutex;
-use tokio::task::JoinSet;
+use tokio::{sync::Notify, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     api::{ErrorCode, TimeMs},
-    config::induction::MAX_CONCURRENCY,
+    config::induction::{DEFAULT_CALLS_AN_HOUR, MAX_CONCURRENCY},
     learning::induction::{Ask, Subject, Work, check::Checked, trace},
     service::{CallError, Cause, call::half_random, headless::ClientError},
 };
@@ -45,6 +45,10 @@ const SEARCH_PAUSE_PER_JOB: Duration = Duration::from_millis(1);
 const MAX_SEARCH_PAUSE: Duration = Duration::from_secs(1);
 /// Malformed responses and timeouts tolerated per job. A single one may come from a captive portal.
 const MAX_BAD_ANSWERS: u32 = 3;
+/// Jobs that call a model or commit its answer. Those of one busy server leave room for commits and other services.
+const MAX_RUNNING: usize = 2 * MAX_CONCURRENCY;
+/// An import that is allowed this many calls of a self-hosted server is a *bulk import*, which keeps that server busy.
+const MIN_BULK_CALLS: u64 = DEFAULT_CALLS_AN_HOUR as u64;
 
 enum Output {
     Runs(Box<JobOutput>),
@@ -68,10 +72,10 @@ enum Deferred {
 
 /// Processes the queue until `stop` is cancelled. Interrupted jobs stay queued.
 pub(crate) async fn run(induction: Arc<Induction>, host: impl JobHost, stop: CancellationToken) {
-    let scheduler = Arc::new(Scheduler { induction, host, slots: Mutex::default() });
+    let scheduler = Arc::new(Scheduler { induction, host, slots: Mutex::default(), bulk_slot_freed: Notify::new() });
     let mut running = JoinSet::new();
     loop {
-        while running.len() < MAX_CONCURRENCY
+        while running.len() < MAX_RUNNING
             && let Some(job) = scheduler.next()
         {
             let scheduler = Arc::clone(&scheduler);
@@ -81,6 +85,7 @@ pub(crate) async fn run(induction: Arc<Induction>, host: impl JobHost, stop: Can
             biased;
             () = stop.cancelled() => break,
             Some(_) = running.join_next(), if !running.is_empty() => {}
+            () = scheduler.bulk_slot_freed.notified() => {}
             () = scheduler.woken() => {}
             () = tokio::time::sleep(scheduler.idle_time()) => {}
         }
@@ -93,6 +98,8 @@ struct Scheduler<H> {
     induction: Arc<Induction>,
     host: H,
     slots: Mutex<Slots>,
+    /// A bulk import's next call does not wait for the commit of the last.
+    bulk_slot_freed: Notify,
 }
 
 impl<H: JobHost> Scheduler<H> {
@@ -100,11 +107,16 @@ impl<H: JobHost> Scheduler<H> {
     /// Corrections come first.
     fn next(&self) -> Option<Job> {
         let now = Instant::now();
+        let large_imports = self.induction.state().budget.imports_allowing(MIN_BULK_CALLS);
+        let is_bulk =
+            |work: &Work| work.import.is_some_and(|id| large_imports.contains(&id)) && work.target.is_self_hosted();
+        let exempts_bulk = !large_imports.is_empty() && !self.induction.has_own_hourly_budget();
+        let is_closed = self.induction.state().budget.is_closed();
         let (delayed, full, only_corrections) = {
             let mut state = self.induction.state();
             state.fetched.forget_old(now);
             state.backoffs.retain(|_, backoff| backoff.until + BACKOFF_MEMORY > now);
-            if state.budget.is_closed() {
+            if is_closed && !exempts_bulk {
                 return None;
             }
             let backoffs = state.backoffs.iter().filter(|(_, backoff)| backoff.until > now);
@@ -131,8 +143,15 @@ impl<H: JobHost> Scheduler<H> {
         };
         let jobs = &self.induction.jobs;
         let take = |is_wanted: &dyn Fn(&Job) -> bool| {
-            let correction = jobs.take(|job| Work::is_correction(&job.work) && is_wanted(job));
-            if correction.is_some() || only_corrections { correction } else { jobs.take(is_wanted) }
+            if !is_closed && let Some(correction) = jobs.take(|job| Work::is_correction(&job.work) && is_wanted(job)) {
+                Some(correction)
+            } else if !is_closed && !only_corrections {
+                jobs.take(is_wanted)
+            } else if exempts_bulk {
+                jobs.take(|job| is_wanted(job) && self.induction.work_of(job).is_ok_and(|work| is_bulk(&work)))
+            } else {
+                None
+            }
         };
         let mut preferred = None;
         if !slots.yielding.is_empty() {
@@ -140,7 +159,11 @@ impl<H: JobHost> Scheduler<H> {
         }
         let job = preferred.or_else(|| take(&is_ready))?;
         if let Ok(work) = self.induction.work_of(&job) {
-            slots.start(job.id(), work.target);
+            let is_bulk = is_bulk(&work);
+            if is_bulk && exempts_bulk {
+                self.induction.state().budget.exempt_from_hour(work.import);
+            }
+            slots.start(job.id(), work.target, is_bulk);
         }
         if let Some(subject) = Work::subject(&job.work) {
             slots.reflecting.insert(subject.project().to_owned());
@@ -170,8 +193,11 @@ impl<H: JobHost> Scheduler<H> {
         let result = self.perform(job).await;
         if let JobResult::Deferred(Deferred::Backoff(key, error, at_least)) = &result {
             self.back_off(key.clone(), error.clone(), *at_least);
+            self.slots.lock().slow_down(&id);
         }
-        self.slots.lock().finish(&id);
+        if self.slots.lock().finish(&id) {
+            self.bulk_slot_freed.notify_one();
+        }
         match result {
             JobResult::Output(output) => self.commit(id, Some(output), None).await,
             JobResult::Failed(reason) => self.commit(id, None, Some(reason)).await,
@@ -393,8 +419,14 @@ impl<H: JobHost> Scheduler<H> {
                 Err(failure) => return self.classify(job, &work, failure, model.retry_delay()),
             }
         } else if work.ask != Ask::Judge && !runs.iter().any(|run| trace::lacks_label(work.ask, run)) {
-            match calls.lessons(runs, &self.host).await {
+            let started = Instant::now();
+            let answer = match &*runs {
+                [run] if trace::is_decomposition(work.ask, &[run]) => calls.procedures(job.id(), run, &self.host).await,
+                runs => calls.lessons(runs, runs, &self.host).await,
+            };
+            match answer {
                 Ok(Checked { drafts: extracted, none, relearned, .. }) => {
+                    self.slots.lock().record_duration(&job.id(), started.elapsed(), calls.timeout());
                     if extracted.is_empty() {
                         tracing::info!(job = %job.id(), none, relearned, "no lesson");
                     }

@@ -37,7 +37,7 @@ impl Supplied {
     }
 
     /// The values that `text` would lose, although nothing calls them credentials.
-    fn doubtful_values<'t>(&self, text: &'t str) -> BTreeSet<&'t str> {
+    pub(super) fn doubtful_values<'t>(&self, text: &'t str) -> BTreeSet<&'t str> {
         let mut doubtful = BTreeSet::new();
         let mut credentials = BTreeSet::new();
         let is_wary = mentions_credential(text);
