@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import sys
+import threading
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -11,7 +12,9 @@ from typing import Any
 import pytest
 
 from daemons import ROOT, Daemon, wait_for
-from folklore_memory import Memory, ModelError, ModelServer
+from folklore_memory import Memory, ModelError, ModelServer, reasoning_score
+from folklore_memory._final_answer import is_right
+from folklore_memory._subquestion import subquestion_in
 from folklore_memory.reasoning_memory import answer
 from models import Script, chat_reply, serve
 from scenarios import warnings
@@ -106,6 +109,7 @@ def test_each_server_continues_the_thought_under_each_procedure(stocked: Memory)
             result = answer(QUESTION, ModelServer(f"{url}/v1/", "m"), keep=5, memory=stocked)
         assert result.subquestion == SUBQUESTION
         assert all(prompt.startswith(TEMPLATE.format(QUESTION) + "<think>\nBefore") for prompt in prompts)
+        assert not any("team" in prompt or "FOLKLORE" in prompt for prompt in prompts)
         given = [[method for method in PROCEDURES.values() if f"| {method}\n" in prompt] for prompt in prompts[1:]]
         assert given == [[sample.procedure and sample.procedure.content] for sample in result.samples]
         assert sorted(given) == sorted([[RATES], [ROUNDS], [SHARES]] * 2)
@@ -255,3 +259,154 @@ def test_the_example_goes_from_traces_to_an_answer(new_daemon: Callable[[], Daem
         env = os.environ | {"FOLKLORE_DATA": str(new_daemon().home)}
         lines = subprocess.check_output(command, env=env, text=True, timeout=120).splitlines()[-4:]
     assert lines == [f"Subquestion: {SUBQUESTION}", f"1.00 {SUBQUESTION}", f"0.00 {list(PROCEDURES)[1]}", "Answer: 3"]
+
+
+@pytest.mark.parametrize(
+    "asked",
+    [
+        "Given n! for a large n, how do I count its zeros?",
+        "How do I compare simple vs. compound interest, e.g. Mr. Li's?",
+        "A tank has two pipes. How long does it take to fill?",
+        "How do I solve 3 + ? = 5 (or is it 6? maybe) for $x? y$ and `a? b`?",
+        "How do I split $5 and $6?",
+        "Count the zeros of n! in base 2.5, i.e. its factors.",
+    ],
+)
+def test_a_subquestion_is_kept_whole(asked: str) -> None:
+    assert subquestion_in(f" {asked} Let me think.\nWhy?") == asked
+
+
+@pytest.mark.parametrize(
+    ("solution", "reference", "expected"),
+    [
+        ("So 3 boxes cost $1,200.00.", "3 * 400 = 1200\n#### 1,200", True),
+        ("\\boxed{\\frac{1}{2}} of all 8", "0.5", True),
+        ("**Answer:** (b)", "B", True),
+        ("\\boxed{2 \\sqrt{3}}", "2\\sqrt{3}", True),
+        ("\\boxed{2\\sqrt{3}}", "3", False),
+        ("It is 18, less 20, so -2.", "2", False),
+        ("", "0", False),
+    ],
+)
+def test_final_answers_are_compared(solution: str, reference: str, expected: bool) -> None:
+    assert is_right(solution, reference) == expected
+
+
+def test_both_arms_are_scored_at_one_budget(
+    daemon: Daemon, stocked: Memory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("FOLKLORE_DATA", str(daemon.home))
+    model = llama_server(thinker({"my notes": [3] * 3, "": [8] * 3}, []))
+    allowed = {True: 0, False: 0}
+
+    def script(path: str, body: Any) -> Any:
+        allowed["question is:" in body.get("prompt", "")] += body.get("max_tokens", 0)
+        return model(path, body)
+
+    with serve(script) as url:
+        options = ["--base-url", url, "--model", "m", "--samples", "3", "--procedures", "2", "--max-tokens", "50"]
+        reasoning_score.main([corpus(tmp_path / "good.jsonl", [{"question": QUESTION, "answer": 3}]), *options])
+        with pytest.raises(SystemExit, match="line 1: expected"):
+            reasoning_score.main([corpus(tmp_path / "bad.jsonl", [{"question": QUESTION}]), *options])
+    assert allowed == {True: 200, False: 200}
+    assert capsys.readouterr().out.splitlines() == [
+        "without retrieval: 0 of 1 right (0.0%), 0 unfinished",
+        "with retrieval: 1 of 1 right (100.0%), 0 unfinished",
+        "difference: +100.0 points (95% interval -73.4 to +100.0)",
+    ]
+
+
+def split_traces(daemon: Daemon, path: str, url: str, *options: str) -> list[str]:
+    daemon.cli("import", path, "--induce", "openai", "--base-url", url, "--model", "m", *options)
+    return settled(daemon)
+
+
+def test_only_right_traces_are_split(daemon: Daemon, tmp_path: Path) -> None:
+    wrong = {"reasoning": "A wrong way."}
+    samples = {"generations": ["A wrong way.", "A right way."]}
+    rows: list[dict[str, Any]] = [
+        wrong | {"is_correct": False},
+        wrong | {"correct": 0},
+        wrong | {"deepseek_grade": "No"},
+        wrong | {"metadata": {"isCorrect": "false"}},
+        samples | {"correctness_math_verify": [False, False], "correctness_llama": None},
+        samples | {"correctness_math_verify": [False, True]},
+        samples | {"correctness_math_verify": [False, False], "correctness_llama": [False, True]},
+        {"reasoning": "A right way.", "correct": "B"},
+    ]
+    path = corpus(tmp_path / "traces.jsonl", [row | {"question": f"Why {at}?"} for at, row in enumerate(rows)])
+    prompts: list[str] = []
+    with serve(decomposer(prompts)) as url:
+        assert split_traces(daemon, path, url) == []
+    assert ["A right way." in prompt for prompt in prompts] == [True] * 3
+
+
+def test_a_long_trace_is_read_whole_and_once_in_a_small_window(daemon: Daemon, tmp_path: Path) -> None:
+    thoughts = [f"Idée {number} is 0.5." for number in range(900)]
+    unpunctuated = [f"<{number}>" for number in range(3000)]
+    path = corpus(tmp_path / "long.jsonl", [{"question": "Why?", "reasoning": " ".join(thoughts + unpunctuated)}])
+    prompts: list[str] = []
+
+    def script(path: str, body: Any) -> Any:
+        if len(body["messages"][-1]["content"]) > 12_000:
+            return 400, json.dumps({"error": {"message": "the request exceeds the available context size"}})
+        return decomposer(prompts)(path, body)
+
+    with serve(script) as url:
+        assert (split_traces(daemon, path, url, "--max-calls", "4"), len(prompts)) == (["held"], 2)
+        daemon.cli("jobs", "retry", "all")
+        assert settled(daemon) == []
+    shown = "".join(prompts)
+    assert {shown.count(text) for text in thoughts} == {1}
+    assert all(text[1:-1] in shown for text in unpunctuated)
+    assert "left out" not in shown
+    assert all("> Why?" in prompt for prompt in prompts)
+
+
+def test_constants_stay_and_identifiers_wait(daemon: Daemon, memory: Memory, tmp_path: Path) -> None:
+    kept = {
+        "How do I keep a count small?": "I reduce each partial count modulo 1000000007.",
+        "How do I convolve exactly?": "I transform both polynomials over the prime 998244353.",
+        "How long does light travel?": "I divide the distance in metres by 299792458.",
+        "How many atoms are there?": "I multiply the amount in moles by 6.02214076e23.",
+        "How do I scatter integers?": "I use the odd multiplier 0x9E3779B1 and shift right.",
+    }
+    private = {
+        "How do I split a bill?": "I divide the balance of account 738204916 by the guests.",
+        "Who knows the result?": "I ask the person at 738204917 for the result.",
+    }
+    lessons = [{"title": title, "applies_when": title, "content": text} for title, text in (kept | private).items()]
+    path = corpus(tmp_path / "traces.jsonl", [{"question": "Count them modulo 1000000007.", "reasoning": "I count."}])
+    with serve(lambda path, body: chat_reply(json.dumps({"lessons": lessons}))) as url:
+        assert split_traces(daemon, path, url) == []
+    for title, content in kept.items():
+        assert content in memory.retrieve(title, 1)[0][1].text
+    assert daemon.cli("jobs")["waiting_lessons"] == len(private)
+
+
+def test_a_bulk_import_fills_sixteen_slots_beyond_the_default_hourly_budget(daemon: Daemon, tmp_path: Path) -> None:
+    path = corpus(tmp_path / "traces.jsonl", [{"question": f"Why {at}?", "reasoning": "A way."} for at in range(17)])
+    answered = threading.Event()
+    slots = threading.Barrier(16, timeout=60)
+
+    def script(path: str, body: Any) -> Any:
+        if answered.is_set():
+            slots.wait()
+        answered.set()
+        usage = {"prompt_tokens": 4_000_000, "completion_tokens": 10, "total_tokens": 4_000_010}
+        return chat_reply('{"lessons": []}') | {"usage": usage}
+
+    with serve(script) as url:
+        assert split_traces(daemon, path, url, "--max-calls", "1000") == []
+
+
+def test_a_bulk_import_keeps_to_an_hourly_budget_that_was_set(daemon: Daemon, tmp_path: Path) -> None:
+    path = corpus(tmp_path / "traces.jsonl", [{"question": f"Why {at}?", "reasoning": "A way."} for at in range(3)])
+    prompts: list[str] = []
+    with serve(decomposer(prompts)) as url:
+        daemon.stop()
+        settings = {"provider": "openai", "url": url, "model": "m", "calls_an_hour": 1}
+        (daemon.home / "induction.json").write_text(json.dumps(settings))
+        daemon.start().cli("import", path, "--induce", "openai", "--max-calls", "1000")
+        assert "within an hour" in wait_for(lambda: daemon.cli("jobs")["error"], "the budget")
+    assert len(prompts) == 1
