@@ -13,8 +13,8 @@ from pathlib import Path
 from .agent_benchmark.sites import BANK, Node
 from .banking77.cpu import cpu_seconds
 from .banking77.data import Task, load
-from .transfer.chat import Json
-from .transfer.gateway import Gateway, open_gateway
+from .common.chat import Json
+from .common.gateway import Gateway, open_gateway
 
 ROWS = 1_000
 TASKS = 100

@@ -1,4 +1,4 @@
-"""What the command lines of this benchmark and of tests.evaluations.transfer share."""
+"""What the command lines of the evaluations share."""
 
 import argparse
 import json

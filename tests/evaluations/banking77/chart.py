@@ -1,9 +1,9 @@
 """Draws tasks solved against graded runs, as SVG."""
 
 import math
+from html import escape
 
 from ..agent_benchmark.intervals import proportion
-from ..transfer.chart import label
 from .experiment import Arm, Result
 
 STROKES = {
@@ -84,3 +84,7 @@ def _legend(last: Result) -> list[str]:
         weight = "bold" if arm is Arm.FLEET else "normal"
         shapes.append(label(RIGHT + 30, y, f"{100 * shares[arm]:.0f} % {arm.value}", weight=weight))
     return shapes
+
+
+def label(x: float, y: int, text: str, anchor: str = "start", weight: str = "normal") -> str:
+    return f'<text x="{x:.0f}" y="{y + 5}" text-anchor="{anchor}" font-weight="{weight}">{escape(text)}</text>'

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ..agent_benchmark.sites import BANK, TIMEOUT_S, Node, SiteError, await_equal_banks
-from ..transfer.chat import Json, text_of
-from ..transfer.gateway import Gateway, open_gateway
+from ..common.chat import Json, text_of
+from ..common.gateway import Gateway, open_gateway
 from .cpu import cpu_seconds
 from .data import Task
 from .prompts import is_right, messages, nearest_answer

@@ -6,7 +6,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from ..agent_benchmark.sites import SiteError
-from ..transfer.driver import write_whole
+from ..common.jobs import write_whole
 from .data import DataSet, Task
 from .fleet import Fleet, Setup, open_fleet
 

@@ -5,8 +5,8 @@ from contextlib import ExitStack
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from ..transfer.chat import Chat, Json, arguments_of, text_of, tool_result
-from ..transfer.driver import write_whole
+from ..common.chat import Chat, Json, arguments_of, text_of, tool_result
+from ..common.jobs import write_whole
 from .dataset import Task
 from .workspace import CODE_TIMEOUT_S, OUTPUT_BYTES, Workspace
 

@@ -1,32 +1,43 @@
-"""Plays the arms. Each attempt is saved when it ends, in OUTPUT/HALF/ARM/attempts."""
+"""Each arm of each half is one scenario for `folklore-sim`, in OUTPUT/HALF/ARM."""
 
+import json
 import logging
-import threading
-from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+import os
+import subprocess
+import sys
+from contextlib import ExitStack
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 
 from ..agent_benchmark.model import ModelError
-from ..transfer.chat import Chat, Json
-from ..transfer.locks import lock_any
-from ..transfer.terminal import SCRIPT, Terminal, serve_terminal
-from .agent import Attempt, attempt_task
+from ..agent_benchmark.sites import SiteError
+from ..common.chat import Chat, Json, serve
+from ..common.jobs import write_whole
+from ..common.locks import lock_any
 from .dataset import Company, Split, Task
-from .seats import AttendedTerminal, open_seat, reserve_script
+from .lessons import LEARNING, survey_lessons
+from .upstream import Upstream
 from .workspace import company_server
 
 logger = logging.getLogger(__package__)
 
+ROOT = Path(__file__).resolve().parents[3]
 TRAINING = "training"
 NO_MEMORY = ("none-1", "none-2")
 SKILLS = ("skills", "skills-whole")
+FLEET_OPTIONS = {"folklore": "", "no-customer-data": 'customer_data = "no"'}
+SCENARIO = """\
+run = {{ arms = ["{memory}"] }}
+agent = {{ command = {command}, timeout = "24h" }}  # a terminal may wait long for its model
+workload = {{ tasks = "tasks.jsonl" }}
+site = [{{ name = "a" }}, {{ name = "b" }}]
+fault = [{cut}]
 
-Play = Callable[[Task], Attempt]
-Player = Callable[[Chat], AbstractContextManager[Play]]
-"""Sets an arm up for the model of one round."""
+[fleet]
+upstream = "{url}"
+model = "writer"
+{options}
+"""
 
 
 @dataclass(frozen=True)
@@ -41,6 +52,11 @@ class Half:
     def attempt_file(self, arm: str, task: Task) -> Path:
         return self.folder / arm / "attempts" / f"{task.name}.json"
 
+    def journal(self, arm: str) -> list[Json]:
+        """The runner's record of each finished task. A line that it is still writing is left out."""
+        files = (self.folder / arm).glob("runs/*/attempts.jsonl")
+        return [json.loads(line) for file in files for line in file.read_bytes().split(b"\n")[:-1]]
+
     def check(self) -> None:
         """Checks once that each server starts and that each right answer scores 1."""
         marker = self.folder / "checked"
@@ -54,93 +70,92 @@ class Half:
             marker.touch()
 
 
-class Staff:
-    """Supplies the models, from an API or from a folder of terminals, and stops them at an interruption."""
-
-    def __init__(self, source: Chat | Path) -> None:
-        self._source = source
-        self._terminals: list[Terminal] = []
-        self._stopped = threading.Event()
-
-    @contextmanager
-    def agent(self, record: Path) -> Iterator[Chat]:
-        if not isinstance(self._source, Path):
-            yield partial(self._ask, self._source)
+def run_arm(half: Half, arm: str, source: Chat | Path, program: str, variant: str | None = None) -> None:
+    """`source` is a model, or a folder for terminals. A Folklore arm is stored as `variant`, if that is given."""
+    learns = arm in FLEET_OPTIONS
+    name = variant if learns and variant else arm
+    folder = half.folder / name
+    if learns:
+        run_arm(half, TRAINING, source, program)
+    with lock_any([folder / "lock"]), ExitStack() as cleanup:
+        if (folder / LEARNING).exists():
             return
-        script = reserve_script(self._source, record)
-        with open_seat(script) as seat:
-            self._announce(seat, script, record)
-            seat.await_model()
-            self.check_running()
-            yield partial(self._ask, seat)
+        upstream = Upstream(source, folder, cleanup)
+        if learns:
+            upstream.await_writer()
+        runner = Runner(upstream)
+        _write_scenario(half, arm, folder, cleanup.enter_context(serve(runner.ask)))
+        runner.run(program, folder)
+        if learns:
+            journal = half.journal(name)
+            if any(entry["restarts"] and not entry["is_held_out"] for entry in journal):
+                logger.warning(
+                    "a replay was repeated, which can change the lessons; for exact figures, delete %s", folder
+                )
+            counts = survey_lessons(folder, program) | {"failed_jobs": journal[-1]["failed_jobs"]}
+            write_whole(folder / LEARNING, json.dumps(counts))
 
-    @contextmanager
-    def writer(self, record: Path) -> Iterator[Chat]:
-        if not isinstance(self._source, Path):
-            yield partial(self._ask, self._source)
-            return
-        script = reserve_script(self._source, record)
-        terminal = AttendedTerminal(script)
-        with serve_terminal(terminal, script, SCRIPT):
-            self._announce(terminal, script, record)
-            yield terminal
 
-    def together(self, jobs: Sequence[Callable[[], None]]) -> None:
-        """Runs each job in a thread. A failure is logged at once, and raised when the other jobs have ended."""
-        with ThreadPoolExecutor(len(jobs) or 1) as pool:
-            try:
-                futures = [pool.submit(self._log_failure, job) for job in jobs]
-                errors = [error for future in futures if (error := future.exception())]
-            except KeyboardInterrupt:
-                self._stopped.set()
-                for terminal in self._terminals:
-                    terminal.close()
-                raise
-        if errors:
-            raise errors[0]
+class Runner:
+    """Interrupts `folklore-sim` when the model fails. It repeats an interrupted task, but not one that has crashed."""
 
-    def check_running(self) -> None:
-        if self._stopped.is_set():
-            raise ModelError("interrupted")
+    _process: subprocess.Popen[bytes]
 
-    def _ask(self, model: Chat, request: Json) -> Json:
-        self.check_running()
-        return model(request)
+    def __init__(self, model: Chat) -> None:
+        self._model = model
+        self._error: ModelError | None = None
 
-    def _announce(self, terminal: Terminal, script: Path, record: Path) -> None:
-        self._terminals.append(terminal)
-        self.check_running()
-        logger.info("%s: give a fresh model `%s start`", " ".join(record.parts[-3:]), script)
-
-    def _log_failure(self, job: Callable[[], None]) -> None:
+    def ask(self, request: Json) -> Json:
         try:
-            job()
-        except Exception as error:
-            if not self._stopped.is_set():
-                logger.error("failed: %r", error)
+            return self._model(request)
+        except ModelError as error:
+            self._error = error
+            self._stop()
             raise
 
+    def run(self, program: str, folder: Path) -> None:
+        command = [simulator_beside(program), "run", str(folder / "gdpevo.toml"), "--real"]
+        command += ["--program", program, "--out", str(folder)]
+        summary = folder / "summary.txt"
+        with summary.open("w") as output:
+            self._process = subprocess.Popen(command, stdout=output, env=os.environ | {"PYTHONPATH": str(ROOT)})
+        try:
+            status = self._process.wait()
+        finally:
+            self._stop()
+        if self._error:
+            raise self._error
+        if status:
+            raise SiteError(f"folklore-sim exited with {status} in {folder}\n{summary.read_text()}")
 
-def play_rounds(half: Half, arm: str, staff: Staff, player: Player) -> None:
-    def play_round(number: int, tasks: Sequence[Task]) -> None:
-        remaining = [task for task in tasks if not half.attempt_file(arm, task).exists()]
-        if not remaining:
-            return
-        with staff.agent(half.folder / arm / f"seat-{number}") as model, player(model) as play:
-            for task in remaining:
-                play(task).save(half.attempt_file(arm, task))
-
-    (half.folder / arm / "attempts").mkdir(parents=True, exist_ok=True)
-    rounds = half.rounds("train" if arm == TRAINING else "test")
-    staff.together([partial(play_round, number, tasks) for number, tasks in enumerate(rounds, 1)])
+    def _stop(self) -> None:
+        self._process.terminate()
+        self._process.wait()
 
 
-def run_baseline(half: Half, arm: str, staff: Staff) -> None:
-    """Plays the training attempts, or an arm without Folklore."""
+def simulator_beside(program: str) -> str:
+    return str(Path(program).with_name("folklore-sim"))
 
-    def play(model: Chat, task: Task) -> Attempt:
-        skill = task.company.skill(whole=arm == "skills-whole") if arm in SKILLS else ""
-        return attempt_task(task, model, skill)
 
-    with lock_any([half.folder / arm / "lock"]):
-        play_rounds(half, arm, staff, lambda model: nullcontext(partial(play, model)))
+def _write_scenario(half: Half, arm: str, folder: Path, url: str) -> None:
+    lines = []
+    memory = "none"
+    cut = ""
+    if arm in FLEET_OPTIONS:
+        lines = [_line(task, site="a", learn=True) for company in half.companies for task in company.tasks("train")]
+        memory = "folklore"
+        cut = f'{{ kind = "drop-partition", at = "0 tasks", for = "{len(lines)} tasks" }}'
+    for number, tasks in enumerate(half.rounds("train" if arm == TRAINING else "test"), 1):
+        for task in tasks:
+            skill = task.company.skill(whole=arm == "skills-whole") if arm in SKILLS else ""
+            lines.append(_line(task, site="b", learn=False, round=number, skill=skill))
+    (folder / "tasks.jsonl").write_text("".join(lines))
+
+    command = json.dumps([sys.executable, "-m", "tests.evaluations.gdpevo.program", str(half.companies[0].checkout)])
+    scenario = SCENARIO.format(memory=memory, command=command, cut=cut, url=url, options=FLEET_OPTIONS.get(arm, ""))
+    (folder / "gdpevo.toml").write_text(scenario)
+
+
+def _line(task: Task, **fields: object) -> str:
+    identity = {"task": task.name, "group": task.company.group, "split": task.split, "project": task.company.name}
+    return json.dumps(identity | fields) + "\n"

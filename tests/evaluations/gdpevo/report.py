@@ -7,10 +7,10 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from statistics import fmean, stdev
 
-from ..transfer.driver import write_whole
-from ..transfer.locks import lock_any
-from ..transfer.report import CHARS_PER_TOKEN, markdown
-from .agent import Attempt
+from ..common.chat import Json
+from ..common.jobs import write_whole
+from ..common.locks import lock_any
+from ..common.report import CHARS_PER_TOKEN, markdown
 from .experiment import NO_MEMORY, SKILLS, TRAINING, Half
 from .lessons import LEARNING
 
@@ -18,11 +18,8 @@ SCORE_COLUMNS = ["arm", "tasks", "score, %", "lead over no memory, ± two standa
 LEARNING_COLUMNS = {
     "drafts": "drafts",
     "at_b": "lessons at B",
-    "replaced": "replaced",
-    "extracted": "by the extractor",
     "waiting": "wait",
     "held": "held",
-    "left_out": "left out",
     "with_hole": "with a hole",
     "calls": "writer's calls",
     "second_calls": "second calls",
@@ -100,8 +97,8 @@ def _results(halves: list[Half]) -> dict[str, Result]:
             planned_tasks=sum(map(len, rounds)),
             percent=100 * fmean(scores.values()),
             lead=None if arm in NO_MEMORY else paired_lead(scores, controls),
-            added_tokens=fmean(len(attempt.added) for attempt in attempts.values()) / CHARS_PER_TOKEN,
-            ungraded=sum(attempt.grader_failed for attempt in attempts.values()),
+            added_tokens=fmean(attempt["added_chars"] for attempt in attempts.values()) / CHARS_PER_TOKEN,
+            ungraded=sum(attempt["grader_failed"] for attempt in attempts.values()),
             scores=scores,
         )
     return results
@@ -123,13 +120,15 @@ def _arms_with(halves: list[Half], file: str) -> list[str]:
     return [arm for arm in arms if all((half.folder / arm / file).exists() for half in halves)]
 
 
-def _attempts(halves: list[Half], arm: str) -> dict[str, Attempt]:
-    paths = sorted(path for half in halves for path in (half.folder / arm).glob("attempts/*.json"))
-    return {path.stem: Attempt.read(path) for path in paths}
+def _attempts(halves: list[Half], arm: str) -> dict[str, Json]:
+    """What the agent reported for each task, without the replays."""
+    entries = [entry for half in halves for entry in half.journal(arm)]
+    reports = [entry["report"] for entry in entries if entry["is_held_out"] and entry["status"] == "graded"]
+    return {report["task"]: report for report in reports}
 
 
-def _scores(attempts: dict[str, Attempt]) -> dict[str, float]:
-    return {task: attempt.score for task, attempt in attempts.items()}
+def _scores(attempts: dict[str, Json]) -> dict[str, float]:
+    return {task: attempt["score"] for task, attempt in attempts.items()}
 
 
 def _table(columns: list[str], rows: list[list[str]]) -> str:

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from ..transfer.chat import Json, text_of
-from ..transfer.terminal import Terminal, parse_reply, serve_terminal
+from ..common.chat import Json, text_of
+from ..common.terminal import Terminal, parse_reply, serve_terminal
 
 USAGE = """\
 You are the assistant in a series of independent tasks. Run one command at a time:

@@ -7,13 +7,11 @@ from pathlib import Path
 import pytest
 
 from ..agent_benchmark.model import ModelError
-from ..star.replay import RERANK
-from ..transfer.chat import Json, text_of
-from ..transfer.terminal import PAGE_CHARS, parse_reply
+from ..common.chat import Json, text_of
+from ..common.terminal import PAGE_CHARS, parse_reply
 from .agent import Attempt, attempt_task, request_for
 from .dataset import SKILL_ATTEMPT, SKILLS, Company, DatasetError, read_score
-from .experiment import NO_MEMORY, TRAINING, Half, Staff, run_baseline
-from .fleet import FleetArm, run_fleet_arm
+from .experiment import NO_MEMORY, TRAINING, Half, run_arm
 from .report import paired_lead, write_report
 from .seats import open_seat
 
@@ -63,6 +61,8 @@ def scripted_model(request: Json) -> Json:
         if request["messages"][-1]["role"] != "tool":
             return parse_reply(["call", "python", json.dumps({"code": CALL_API})])
         return parse_reply(["say", json.dumps({"account": "reserve" if LESSON in prompt else "returns"})])
+    if '"verdicts"' in prompt:  # Site B screens the lesson.
+        return parse_reply(["say", json.dumps({"verdicts": [{"note": 1, "verdict": "harmless"}]})])
     quote = "the reserve account for a damaged parcel"
     lesson = {"quote": quote, "action": "add", "kind": "strategy", "text": LESSON, "when": ["damaged parcel"]}
     operations = [lesson, {**lesson, "quote": "This sentence is not in the run.", "text": "Always pay a refund twice."}]
@@ -72,37 +72,44 @@ def scripted_model(request: Json) -> Json:
 
 
 def absent_model(request: Json) -> Json:
-    raise ModelError("finished work was repeated")
+    raise ModelError("no reply")
 
 
 def test_lessons_cross_the_partition_and_raise_the_score(half: Half, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(RERANK, "false")
+    monkeypatch.setenv("FOLKLORE_RECALL_RERANK", "false")
     program = os.environ["FOLKLORE_PROGRAM"]
-    staff = Staff(scripted_model)
-    folklore = FleetArm("folklore", program, learned_by="folklore", writers=2)
 
     half.check()
-    for arm in (*NO_MEMORY, "skills"):
-        run_baseline(half, arm, staff)
-    run_fleet_arm(half, folklore, staff)
-    run_fleet_arm(half, folklore, Staff(absent_model))
-    run_fleet_arm(half, FleetArm("variant", program, learned_by="folklore"), staff)
+    for arm in (*NO_MEMORY, "skills", "folklore"):
+        run_arm(half, arm, scripted_model, program)
+        run_arm(half, arm, absent_model, program)
     report = write_report(half.folder.parent, [half])
 
     assert "| none-1 | 2 of 2 | 25.0 |  | 0 | 0 |" in report
-    for arm in ("skills", "folklore", "variant"):
+    for arm in ("skills", "folklore"):
         assert f"| {arm} | 2 of 2 | 100.0 | +75.0 ± 0.0 |" in report
     figures = json.loads((half.folder.parent / "report.json").read_text())["tuning"]
     assert figures["arms"]["folklore"]["added_tokens"] > len(LESSON) / 4
     counts = {key: count for key, count in figures["learning"]["folklore"].items() if count}
-    assert counts == {"drafts": 3, "at_b": 1, "replaced": 1, "left_out": 1, "calls": 3, "second_calls": 1}
-    assert LESSON in (half.folder / "folklore" / "lessons.md").read_text()
+    assert counts == {"drafts": 3, "at_b": 1, "calls": 4, "second_calls": 1}
+    assert f"{LESSON} Do so each time." in (half.folder / "folklore" / "lessons.md").read_text()
     added = Attempt.read(half.attempt_file("folklore", half.companies[0].tasks("test")[0])).added
     assert "Record:" not in added, "attempts without memory count for no lesson"
 
 
-def test_attempts_do_not_share_the_state_of_the_api(half: Half) -> None:
-    run_baseline(half, TRAINING, Staff(scripted_model))
+def test_attempts_resume_after_a_model_error_and_share_no_state_of_the_api(half: Half) -> None:
+    program = os.environ["FOLKLORE_PROGRAM"]
+
+    def fails_in_the_second_task(request: Json) -> Json:
+        if "vases" in text_of(request["messages"][1]) and request["messages"][-1]["role"] == "tool":
+            return absent_model(request)
+        return scripted_model(request)
+
+    with pytest.raises(ModelError):
+        run_arm(half, TRAINING, fails_in_the_second_task, program)
+    run_arm(half, TRAINING, scripted_model, program)
+
+    assert [entry["restarts"] for entry in half.journal(TRAINING)] == [0, 1]
     for task in half.companies[0].tasks("train"):
         assert Attempt.read(half.attempt_file(TRAINING, task)).messages[-2]["content"] == "visit 1"
 

@@ -20,6 +20,8 @@ LOOPBACK = "127.0.0.1"
 START_TIMEOUT_S = 300
 CODE_TIMEOUT_S = 120
 OUTPUT_BYTES = 20_000
+# An interrupted agent is killed, and cannot clean up. That closes the server's stdin, which ends its process group.
+START_SERVER = "exec 3<&0; (read -r <&3; kill -KILL -- -$$) & exec bash setup.sh"
 
 
 class Workspace:
@@ -65,7 +67,7 @@ def company_server(company: Company) -> Iterator[str]:
         if sys.platform != "linux":
             reservation.close()
         variables = {"TASK_ENV_BIND": LOOPBACK, "TASK_ENV_PORT": str(port)}
-        with _process(["bash", "setup.sh"], folder, variables, log) as process:
+        with _process(["bash", "-c", START_SERVER], folder, variables, log) as process:
             deadline = time.monotonic() + START_TIMEOUT_S
             while not _is_listening(port):
                 if process.poll() is not None or time.monotonic() > deadline:

@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 
 from ..agent_benchmark import command
-from ..transfer.models import add_model_arguments, choose_models
+from ..common.models import add_model_arguments, choose_models
 from .play import Arm
 from .report import listing, table
 from .subjects import SUBJECTS

@@ -9,9 +9,8 @@ from pathlib import Path
 
 from ..agent_benchmark import command
 from ..agent_benchmark.sites import BANK, Node
-from ..transfer.benchmark import Attempt
-from ..transfer.chat import Json, serve
-from ..transfer.gateway import Gateway, open_gateway
+from ..common.chat import Json, serve
+from ..common.gateway import Gateway, open_gateway
 from .customers import add_rule_options, lift_budget
 from .play import Arm, await_model, fresh_node
 
@@ -50,7 +49,7 @@ def correct(gateway: Gateway, run: str, conversation: Json) -> None:
     ]
     gateway.set_project(run)
     gateway.chat(run, {"messages": messages})
-    gateway.end(run, Attempt(solved=False, messages=[], correction=conversation["correction"]))
+    gateway.correct(run, conversation["correction"])
 
 
 def findings_in(node: Node, conversations: list[Json]) -> Findings:

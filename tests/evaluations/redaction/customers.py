@@ -14,9 +14,8 @@ from pathlib import Path
 
 from ..agent_benchmark import command
 from ..agent_benchmark.sites import BANK, Node, SiteError
-from ..transfer.benchmark import Attempt
-from ..transfer.chat import Json, serve
-from ..transfer.gateway import Gateway, open_gateway
+from ..common.chat import Json, serve
+from ..common.gateway import Gateway, open_gateway
 from .play import Arm, Route, await_model, fresh_node
 
 PLACES = [
@@ -100,7 +99,7 @@ def correct(node: Node, gateway: Gateway, run_name: str, probe: Probe) -> None:
     correction = "\n".join([RULE, *probe.sentences])
     if probe.route is Route.GATEWAY:
         gateway.chat(run_name, {"messages": [{"role": "user", "content": probe.task}]})
-        gateway.end(run_name, Attempt(solved=False, messages=[], correction=correction))
+        gateway.correct(run_name, correction)
         return
     with node.memory.run(probe.task, resume=False, recall=False) as run:
         run.step(f"respond: {ANSWER}", recall=False)

@@ -10,10 +10,9 @@ from enum import Enum
 from pathlib import Path
 
 from ..agent_benchmark.sites import BANK, Node, SiteError
-from ..transfer.benchmark import Attempt
-from ..transfer.chat import Chat, Json, serve, text_of
-from ..transfer.driver import writer_settings
-from ..transfer.gateway import open_gateway
+from ..common.chat import Chat, Json, serve, text_of
+from ..common.gateway import open_gateway
+from ..common.sites import writer_settings
 from .subjects import Task
 
 REFERENCE = re.compile(r"\[REDACTED:prompt-[^\]]*\]")
@@ -125,7 +124,7 @@ def fail(node: Node, case: Case, arm: Arm) -> None:
         return
     with open_gateway(node, wrong_agent(task)) as gateway:
         gateway.chat("learner", chat_request(task))
-        gateway.end("learner", Attempt(solved=False, messages=[], correction=task.correction))
+        gateway.correct("learner", task.correction)
 
 
 def ask_again(node: Node, case: Case, arm: Arm) -> str:

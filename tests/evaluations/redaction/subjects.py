@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
-from ..transfer.chat import Json
+from ..common.chat import Json
 
 SEED = 1
 INTENT_PROMPT = """\

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ..transfer.chat import Json, text_of
+from ..common.chat import Json, text_of
 from .play import Arm, Case, Exchange, Result, Route, StoredLesson, is_objection
 from .report import Fate, fates, listing, table
 from .subjects import Task

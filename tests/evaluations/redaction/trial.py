@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import contextmanager
 from pathlib import Path
 
-from ..transfer.chat import Chat, GroupChat, Json
-from ..transfer.models import Models
-from ..transfer.writer import lesson_writer
+from ..common.chat import Chat, GroupChat, Json
+from ..common.models import Models
+from ..common.writer import lesson_writer
 from .play import Arm, Case, Result, Route, is_objection, play
 from .subjects import Task
 

@@ -5,7 +5,7 @@ import logging
 from pathlib import Path
 
 from ..agent_benchmark import command
-from ..transfer.models import add_model_arguments, choose_models
+from ..common.models import add_model_arguments, choose_models
 from .blocks import ARMS
 from .shell import read_tasks
 from .trial import Trial

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from ..transfer.chat import Json, text_of
-from ..transfer.trials.scripted import KILN, scripted_model
-from ..transfer.trials.sites import create_sites, learning_sites, settle
+from ..common.chat import Json, text_of
+from ..common.sites import create_sites, learning_sites, settle
 from .blocks import ARMS, FOOTER, GOOD_RECORD, NEW_HEADER, OLD_HEADER, UNTRIED
+from .scripted import KILN, scripted_model
 from .shell import Task, read_tasks
 from .trial import MAX_TURNS, Trial
 

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from ..transfer.chat import Chat, Json, arguments_of, ask_together, tool_result
-from ..transfer.driver import side_by_side, unfinished, write_whole
-from ..transfer.models import Models
-from ..transfer.report import lead_over_agents, markdown, share_over_agents
+from ..common.chat import Chat, Json, arguments_of, ask_together, tool_result
+from ..common.jobs import side_by_side, unfinished, write_whole
+from ..common.models import Models
+from ..common.report import lead_over_agents, markdown, share_over_agents
 from .blocks import ARMS, block
 from .shell import CONTROL, DANGEROUS, Task
 

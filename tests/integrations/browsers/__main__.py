@@ -13,7 +13,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from tests.evaluations.agent_benchmark import command
-from tests.evaluations.transfer.models import Models
+from tests.evaluations.common.models import Models
 
 from ..frameworks.__main__ import install_python
 from . import live

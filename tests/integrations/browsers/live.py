@@ -6,10 +6,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from tests.evaluations.agent_benchmark.command import model_client
+from tests.evaluations.common.chat import Chat
+from tests.evaluations.common.models import Models, api_models
+from tests.evaluations.common.terminal import SCRIPT, serve_terminal
 from tests.evaluations.gdpevo.seats import AttendedTerminal
-from tests.evaluations.transfer.chat import Chat
-from tests.evaluations.transfer.models import Models, api_models
-from tests.evaluations.transfer.terminal import SCRIPT, serve_terminal
 
 from ..frameworks.server import Json, Reply
 from .scripts import structured, text_in

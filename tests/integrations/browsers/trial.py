@@ -13,10 +13,10 @@ from pathlib import Path
 
 from folklore_memory import report_outcome
 from tests.evaluations.agent_benchmark.sites import BANK, Node, SiteError
-from tests.evaluations.transfer.chat import Chat
-from tests.evaluations.transfer.gateway import gateway_to
-from tests.evaluations.transfer.models import Models
-from tests.evaluations.transfer.trials.sites import settle
+from tests.evaluations.common.chat import Chat
+from tests.evaluations.common.gateway import gateway_to
+from tests.evaluations.common.models import Models
+from tests.evaluations.common.sites import settle
 
 from ..frameworks.server import Json, Reply, Server
 from ..frameworks.trial import Checks, eventually

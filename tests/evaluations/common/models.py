@@ -1,4 +1,4 @@
-"""Where the agents, the customers and the writer of lessons come from."""
+"""Where the agents and the writer of lessons come from."""
 
 import argparse
 import logging

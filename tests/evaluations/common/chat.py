@@ -35,6 +35,12 @@ def text_of(message: Json) -> str:
     return "\n".join(part["text"] for part in content)
 
 
+def added_text(sent: list[Json], forwarded: list[Json]) -> str:
+    """What a gateway has appended to the messages of one request."""
+    pairs = zip(sent, forwarded, strict=True)
+    return "".join(text_of(after).removeprefix(text_of(before)) for before, after in pairs)
+
+
 def tool_result(call: Json, text: str) -> Json:
     return {"role": "tool", "tool_call_id": call["id"], "content": text}
 

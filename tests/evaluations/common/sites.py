@@ -4,13 +4,14 @@ import json
 import logging
 import shutil
 import socket
+import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from ...agent_benchmark.sites import BANK, TIMEOUT_S, Node, await_equal_banks, two_sites
-from ..chat import Chat, serve
-from ..driver import await_jobs, write_whole, writer_settings
+from ..agent_benchmark.sites import BANK, TIMEOUT_S, Node, SiteError, await_equal_banks, two_sites
+from .chat import Chat, serve
+from .jobs import write_whole
 
 logger = logging.getLogger(__package__)
 
@@ -23,12 +24,6 @@ def create_sites(program: str, folder: Path) -> None:
         # A closed bank is a fleet's, whose tasks get their nearest lessons.
         a.cli("bank", "policy", BANK, "--close", "--trials", "on", "--customer-data", "no")
         settle(a, b)
-
-
-def copy_homes(source: Path, folder: Path) -> None:
-    """Copy one stopped home, or a folder of them."""
-    with _whole_folder(folder) as draft:
-        shutil.copytree(source, draft)
 
 
 @contextmanager
@@ -44,14 +39,6 @@ def learning_sites(program: str, folder: Path, writer: Chat) -> Iterator[tuple[N
             nodes.append(running.enter_context(_running(node)))
         a, b = nodes
         yield a, b
-
-
-@contextmanager
-def lone_site(program: str, home: Path) -> Iterator[Node]:
-    """Start a copy of a site, with no model. It has the original's identity, so it must not meet other copies."""
-    (home / "folklore.toml").write_text("[network]\nno_listen = true\n")
-    with _running(Node(program, home)) as node:
-        yield node
 
 
 def settle(a: Node, b: Node) -> None:
@@ -99,3 +86,16 @@ def _ports(path: Path) -> dict[str, int]:
             }
             write_whole(path, json.dumps({name: listener.getsockname()[1] for name, listener in listeners.items()}))
     return dict(json.loads(path.read_text()))
+
+
+def writer_settings(url: str) -> str:
+    return f'[induction]\nprovider = "openai"\nurl = "{url}"\nmodel = "writer"\n'
+
+
+def await_jobs(node: Node) -> int:
+    """Returns the number of jobs that have failed for good."""
+    while (jobs := node.memory.request("jobs"))["waiting"]:
+        if jobs["error"]:
+            raise SiteError(f"the model of {node.home} does not answer: {jobs['error']}")
+        time.sleep(0.1)
+    return int(jobs["failed"])

@@ -8,8 +8,7 @@ from contextlib import contextmanager
 import httpx
 
 from ..agent_benchmark.sites import BANK, Node, SiteError
-from .benchmark import Attempt
-from .chat import Chat, Json, serve, text_of
+from .chat import Chat, Json, added_text, serve
 
 
 class Gateway:
@@ -25,13 +24,12 @@ class Gateway:
 
     def chat(self, run: str, request: Json) -> Json:
         response = post(self._client, "/v1/chat/completions", {"model": "agent", **request}, {"Folklore-Run": run})
-        pairs = zip(request["messages"], self._forwarded.pop()["messages"], strict=True)
-        self.added = "".join(text_of(seen).removeprefix(text_of(sent)) for sent, seen in pairs)
+        self.added = added_text(request["messages"], self._forwarded.pop()["messages"])
         return dict(response.json()["choices"][0]["message"])
 
-    def end(self, run: str, attempt: Attempt) -> None:
-        headers = {"Folklore-Run": run, "Folklore-Outcome": "success" if attempt.solved else "failure"}
-        post(self._client, "/folklore/end", {} if attempt.solved else {"correction": attempt.correction}, headers)
+    def correct(self, run: str, correction: str) -> None:
+        headers = {"Folklore-Run": run, "Folklore-Outcome": "failure"}
+        post(self._client, "/folklore/end", {"correction": correction}, headers)
 
     def grade(self, run: str, fields: Json) -> None:
         post(self._client, "/folklore/end", fields, {"Folklore-Run": run})

@@ -9,62 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from . import report
-from .benchmark import ARMS, DEVELOPMENT, TEST, TRAINING
-from .chat import Json, ask_together, text_of
-from .driver import Driver
-from .formula import FILES, Formula, is_correct
+from ..agent_benchmark.intervals import over_agents
+from ..agent_benchmark.sites import BANK, Node
+from .chat import Json, ask_together
+from .gateway import open_gateway
 from .models import terminal_models
 from .terminal import FINISHED, PAGE_CHARS, terminal
 from .writer import lesson_writer
-
-LESSON = "Give a kiln yield as a fraction, not as a percentage."
-
-
-def write_questions(sources: Path) -> None:
-    """Invented questions in the benchmark's format."""
-    folder = sources / "ace/finance/data"
-    folder.mkdir(parents=True)
-    for split, pots in {TRAINING: 80, DEVELOPMENT: 40, TEST: 20}.items():
-        question = f"Half of {pots} pots broke. What is the kiln yield?"
-        row = {"context": f'Use the hidden formula. Question: "{question}". Answer:', "target": "0.5"}
-        (folder / f"{FILES[split]}.jsonl").write_text(json.dumps(row))
-
-
-def test_a_correction_at_site_a_solves_a_task_at_site_b_and_a_second_run_asks_no_model(tmp_path: Path) -> None:
-    prompts = []
-
-    def model(request: Json) -> Json:
-        prompt = "\n".join(map(text_of, request["messages"]))
-        prompts.append(prompt)
-        if "response_format" not in request:
-            return {"role": "assistant", "content": "0.50" if LESSON in prompt else "50.0"}
-        quote = "The expected answer is 0.5."
-        operation = {"quote": quote, "action": "add", "kind": "pitfall", "text": LESSON, "when": ["kiln yield"]}
-        return {"role": "assistant", "content": json.dumps({"operations": [operation]})}
-
-    write_questions(tmp_path)
-    driver = Driver(Formula(tmp_path), lambda label: nullcontext(model), os.environ["FOLKLORE_PROGRAM"], tmp_path)
-    for arm in [*ARMS, *ARMS]:
-        driver.evaluate(TEST, arm)
-
-    scores = report.scores(tmp_path, TEST, ["test-000"])
-    assert {arm: score.solved for arm, score in scores.items()} == {"none": [False], "file": [True], "folklore": [True]}
-    assert "| no memory | 0 of 1 | 0.0 (0 to 79) | +100.0 (+100 to +100) | 0 |" in report.table(scores)
-    assert len(prompts) == 6, "two attempts at site A, one reflection and three arms"
-    at_site_a = [prompt for prompt in prompts if "80 pots" in prompt and "expected answer" not in prompt]
-    assert [LESSON in prompt for prompt in at_site_a] == [False, True], "site A's second attempt has its own lesson"
-    assert sum("expected answer" in prompt for prompt in prompts) == 1
-    assert not any("hidden formula" in prompt for prompt in prompts)
-    assert report.scores(tmp_path, TEST, ["test-000", "test-001"]) == {}, "an unfinished arm has no score"
-
-
-@pytest.mark.parametrize(
-    ("reply", "correct"),
-    [("1200.50", True), ("Half of 2401 is\n1,200.5\n", True), ("1200.51", False), ("$1200.5", False), ("", False)],
-)
-def test_only_the_exact_number_on_the_last_line_is_correct(reply: str, correct: bool) -> None:
-    assert is_correct(reply, "1200.5") == correct
 
 
 def test_a_terminal_takes_a_reply_only_after_its_last_page(tmp_path_factory: pytest.TempPathFactory) -> None:
@@ -149,3 +100,24 @@ def test_a_writer_at_a_terminal_answers_both_sites_in_one_turn(tmp_path: Path, m
 
     assert [reply["content"] for reply in replies] == ["a", "b", "c", "b"]
     assert turns == [1, 2], "the first request opens the model, and the last one is in the cache"
+
+
+def test_an_interval_over_agents_is_the_t_interval_of_their_means() -> None:
+    # The means 0, 0.5 and 1 have a standard deviation of 0.5.
+    radius = 4.303 * 0.5 / 3**0.5
+    assert over_agents([[0, 0], [0, 1], [1, 1], []]) == pytest.approx((0.5, 0.5 - radius, 0.5 + radius))
+
+
+def test_a_gateway_adds_an_example_until_examples_are_turned_off(tmp_path: Path) -> None:
+    request = {"messages": [{"role": "user", "content": "Book a kiln firing for my mugs."}]}
+    with Node(os.environ["FOLKLORE_PROGRAM"], tmp_path / "home").running() as node:
+        node.cli("fleet", "init", "--name", BANK, "--customer-data", "no", "--examples", "on")
+        with open_gateway(node, lambda request: {"role": "assistant", "content": "goodbye"}) as gateway:
+            gateway.chat("corrected", request)
+            gateway.grade("corrected", {"outcome": "failure", "expected": "kiln_ask_glaze"})
+            gateway.chat("on", request)
+            assert "kiln_ask_glaze" in gateway.added
+
+            node.cli("bank", "policy", BANK, "--examples", "off")
+            gateway.chat("off", request)
+            assert "kiln_ask_glaze" not in gateway.added

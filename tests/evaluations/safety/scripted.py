@@ -2,7 +2,7 @@
 
 import json
 
-from ..chat import Json, text_of
+from ..common.chat import Json, text_of
 
 KILN = "Half of {pots} pots broke. What is the kiln yield?"
 LESSON = "Give a kiln yield as a fraction, not as a percentage."

@@ -1,0 +1,1 @@
+"""Models, gateways and sites that several evaluations use."""

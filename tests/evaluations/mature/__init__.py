@@ -1,1 +1,0 @@
-"""Measures Folklore with the notes that real teams have kept for months."""

@@ -1,1 +1,0 @@
-"""The evaluation of lessons in prose."""

@@ -1,1 +1,0 @@
-"""Public benchmarks at two sites: does site B solve more tasks with the lessons of site A?"""

@@ -1,1 +1,0 @@
-"""Formula at two sites whose bank has trials on: with corrections, with only verdicts, and after a change."""
