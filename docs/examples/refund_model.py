@@ -2,7 +2,7 @@
 
 It serves Chat Completions, Responses and the list of models, and refuses other paths and models. Its one model,
 "scripted" by default, plays two parts. As an agent's model, it books a refund to the returns account, unless a lesson
-names the reserve account. As the model that writes lessons, it copies a run's correction.
+names the reserve account. As the model that writes lessons, it copies a run's correction or a task's best answer.
 """
 
 import json
@@ -42,9 +42,11 @@ def act(latest: Json) -> Refund | str:
 
 def write_lessons(messages: list[Json]) -> str:
     prompt = "\n".join(map(text_of, messages))
+    corrections = re.findall(r"^CORRECTION.*\n> (.+)", prompt, re.MULTILINE)
+    best_answers = re.findall(r"^assistant 1\.\d+:\n> (.+)", prompt, re.MULTILINE)
     operations = [
-        {"action": "add", "kind": "strategy", "quote": correction, "text": correction, "when": ["damaged parcel"]}
-        for correction in re.findall(r"^CORRECTION.*\n> (.+)", prompt, re.MULTILINE)
+        {"action": "add", "kind": "strategy", "quote": text, "text": text, "when": ["damaged parcel"]}
+        for text in corrections + best_answers
     ]
     return json.dumps({"operations": operations, "lessons": []})
 

@@ -10,7 +10,7 @@ from uuid import UUID
 import httpx
 
 from ._errors import FolkloreError
-from ._grades import expected_text, grader_text, outcome_name
+from ._grades import expected_text, grader_text, outcome_name, score_field
 from ._proxy import proxy_for
 from ._transport import Connections, decode_response, encode_body
 from ._types import Json
@@ -74,7 +74,7 @@ def report_outcome(
     if answer := expected_text(expected):
         texts["expected"] = answer
     try:
-        ended = _end(root, headers, texts, timeout)
+        ended = _end(root, headers, texts | score_field(outcome, pass_mark), timeout)
     except (FolkloreError, httpx.HTTPError, OSError) as error:
         # The URL's path may hold a token.
         address = httpx.URL(root).netloc.decode()
@@ -101,13 +101,13 @@ def _root_url(gateway: str | None) -> str:
     return re.sub(r"(/v1(beta)?)?/*$", "", base_url)
 
 
-def _end(root: str, headers: dict[str, str], texts: Json, timeout: float) -> Json:
+def _end(root: str, headers: dict[str, str], fields: Json, timeout: float) -> Json:
     with closing(Connections(os.environ.get("FOLKLORE_CA_FILE"), proxy_for(root))) as connections:
         client = connections.client()
         # The base URL may be a model provider's own, which must not get the correction.
         if not _is_gateway(client.get(f"{root}/folklore/health", timeout=timeout)):
             raise FolkloreError("that is no Folklore gateway: use the base URL of `folklore gateway`")
-        body = encode_body(texts)
+        body = encode_body(fields)
         headers = {**headers, "Content-Type": "application/json"}
         response = client.post(f"{root}/folklore/end", content=body, headers=headers, timeout=timeout)
     return decode_response(response, source="the gateway")

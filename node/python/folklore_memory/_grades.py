@@ -25,6 +25,13 @@ def outcome_name(outcome: object, pass_mark: float | None = None) -> Outcome:
     return cast(Outcome, str(outcome).lower())
 
 
+def score_field(outcome: object, pass_mark: float | None) -> dict[str, float]:
+    """Return the request's field for an outcome that is a score. JSON has only finite numbers."""
+    if pass_mark is None or math.isnan(pass_mark) or isinstance(outcome, bool):
+        return {}
+    return {"score": float(outcome)} if isinstance(outcome, SupportsFloat) and math.isfinite(outcome) else {}
+
+
 def _of_score(score: float, pass_mark: float) -> Outcome:
     if math.isnan(score) or math.isnan(pass_mark):
         return "unknown"

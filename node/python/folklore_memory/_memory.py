@@ -13,7 +13,7 @@ from typing import Literal
 
 from ._daemon import Endpoint, LocalDaemon, default_home
 from ._errors import ConflictError, NotFoundError, RefusedError
-from ._grades import expected_text, grader_text, outcome_name
+from ._grades import expected_text, grader_text, outcome_name, score_field
 from ._prompt import begin, fill
 from ._proxy import proxy_for
 from ._run import Run, end_run
@@ -152,7 +152,7 @@ class Memory:
         `run` is its name, its listed id or its trace id. `UnavailableError` means that its node may be out of reach.
         `expected` is the right answer, which becomes an example if the bank has those on.
         """
-        request = {"run": str(run), "outcome": outcome_name(outcome, pass_mark)}
+        request = {"run": str(run), "outcome": outcome_name(outcome, pass_mark), **score_field(outcome, pass_mark)}
         return end_run(self._transport, request, grader_text(correction), expected_text(expected))
 
     def correct(self, run: str, correction: object, *, outcome: Outcome | bool = "failure") -> RunResult:

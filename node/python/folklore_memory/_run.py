@@ -7,7 +7,7 @@ from dataclasses import asdict, replace
 from types import TracebackType
 
 from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError
-from ._grades import expected_text, grader_text, outcome_name
+from ._grades import expected_text, grader_text, outcome_name, score_field
 from ._model_errors import is_model_error
 from ._prompt import fill
 from ._run_lock import RunLock
@@ -23,7 +23,14 @@ def end_run(transport: Transport, request: Json, correction: str, expected: str 
     """Send a run's end. Warn if no model will read its correction or an earlier one, or if an example is left out."""
     texts = {"correction": correction, "expected": expected}
     # An older daemon refuses the fields that it does not know.
-    ended = transport.call("end", request | {name: text for name, text in texts.items() if text})
+    request = request | {name: text for name, text in texts.items() if text}
+    try:
+        ended = transport.call("end", request)
+    except BadRequestError as error:
+        if "unknown field `score`" not in str(error):
+            raise
+        del request["score"]
+        ended = transport.call("end", request)
     for skipped in ended["no_lesson"]:
         is_unread = correction and (not ended["queued"] or "correction" in skipped["reason"])
         if is_unread or "right answer" in skipped["reason"]:
@@ -173,6 +180,7 @@ class Run:
         """
         with self._mutex:
             self._flush()
+            score = score_field(outcome, pass_mark)
             outcome = self.outcome if outcome in (None, "") else outcome_name(outcome, pass_mark)
             correction = grader_text(correction)
             if correction and self.correction not in ("", self._sent_correction, correction):
@@ -184,7 +192,7 @@ class Run:
             if self.result and (correction or answer or outcome != self.result.outcome):
                 # A handle can only repeat the first outcome.
                 run = self.result.digest
-            request = {"run": run, "outcome": outcome, "reason": explanation, "judged_by": judged_by}
+            request = {"run": run, "outcome": outcome, "reason": explanation, "judged_by": judged_by, **score}
             ended = end_run(self._transport, request, correction, answer)
             self.expected = None
             self.result = replace(self.result or ended, outcome=ended.outcome)

@@ -73,6 +73,9 @@ pub(crate) struct RecentRunsRequest {
 pub(crate) struct RecentRuns {
     /// Up to 25 runs, most recently written first.
     pub runs: Vec<RunSummary>,
+    /// The scores of those that have one, by id.
+    #[serde(default)]
+    pub scores: std::collections::BTreeMap<String, f64>,
     /// Total number of matching runs.
     pub total: usize,
     /// Up to 256 projects that have runs, whatever the other filters.
@@ -145,9 +148,11 @@ pub(crate) struct RunExample {
     pub answer: String,
 }
 
-/// The texts of a run's grade.
+/// A run's grade, apart from its outcome.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct GradeDetail {
+    /// The grader's score.
+    pub score: Option<f64>,
     /// The judge's explanation.
     pub reason: Option<String>,
     /// Name of the judge that decided the outcome.

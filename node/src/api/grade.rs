@@ -27,7 +27,8 @@ pub(crate) struct Grade {
     #[serde(default = "unknown", deserialize_with = "read_outcome")]
     #[schemars(with = "Option<OutcomeOrBoolean>")]
     pub outcome: Outcome,
-    /// The grader's score, on any scale where more is better. It needs `pass_mark` or `outcome`.
+    /// The grader's score, on any scale where more is better. It needs `pass_mark` or `outcome`. The configured model
+    /// compares the scored attempts at one task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub score: Option<f64>,
     /// The lowest score that is a success.
@@ -86,7 +87,7 @@ impl Grade {
         serde_path_to_error::deserialize(Value::Object(fields)).map_err(Error::custom)
     }
 
-    /// Validates the grade, and replaces its score by an outcome, which daemons of all releases understand.
+    /// Validates the grade, and replaces its pass mark by an outcome.
     pub fn checked(mut self) -> Answer<Self> {
         self.correction = checked_correction(self.correction)?;
         self.expected.take_if(|text| text.trim().is_empty());
@@ -98,7 +99,7 @@ impl Grade {
         if [self.score, self.pass_mark].into_iter().flatten().any(|number| !number.is_finite()) {
             return Err(ApiError::bad_request("a score and its pass mark must be finite numbers"));
         }
-        match (self.score.take(), self.pass_mark.take()) {
+        match (self.score, self.pass_mark.take()) {
             (Some(score), Some(pass_mark)) => {
                 self.with_outcome(if score >= pass_mark { Outcome::Success } else { Outcome::Failure })
             }
@@ -131,6 +132,11 @@ impl Grade {
         }
     }
 
+    /// The grade to send instead, if `error` comes from a daemon that is too old to take a score.
+    pub fn for_older_daemon(&self, error: &ApiError) -> Option<Self> {
+        error.message.contains("unknown field `score`").then(|| Self { score: None, ..self.clone() })
+    }
+
     pub fn known_outcome(&self) -> Option<Outcome> {
         (self.outcome != Outcome::Unknown).then_some(self.outcome)
     }
@@ -139,6 +145,14 @@ impl Grade {
     pub fn to_end_request(&self, run: String) -> EndRequest {
         let Self { outcome, reward_milli, reason, judged_by, .. } = self.clone();
         EndRequest { run, outcome, reward_milli, reason, judged_by }
+    }
+}
+
+/// Whether two scores are equal, apart from the last digits, which a round trip through JSON may change.
+pub(crate) fn is_same_score(one: Option<f64>, other: Option<f64>) -> bool {
+    match (one, other) {
+        (Some(one), Some(other)) => (one - other).abs() <= 1e-12 * one.abs(),
+        _ => one.is_none() && other.is_none(),
     }
 }
 
@@ -246,7 +260,8 @@ mod tests {
             (json!({"score": 0, "pass_mark": 3, "outcome": null}), Outcome::Failure),
             (json!({"score": null, "pass_mark": 3}), Outcome::Unknown),
         ] {
-            assert_eq!(read(fields.clone()), Ok(outcome.into()), "{fields}");
+            let score = fields["score"].as_f64();
+            assert_eq!(read(fields.clone()), Ok(Grade { score, ..outcome.into() }), "{fields}");
         }
     }
 

@@ -47,6 +47,9 @@ pub(crate) struct ModelLoad {
     pub dropped_jobs: Incidents,
     /// The corrections that are kept on disk until the queue, which is full of corrections, has room.
     pub overflow_corrections: u64,
+    /// The scored tasks that wait for further attempts, and have no job yet.
+    #[serde(default)]
+    pub held_tasks: u64,
     /// Why the lessons of other nodes wait for the model's verdict. Null unless screening is paused.
     pub screening_paused: Option<String>,
 }
@@ -63,6 +66,11 @@ impl ModelLoad {
     pub fn describe_overflow(&self) -> Option<String> {
         let count = self.overflow_corrections;
         (count > 0).then(|| format!("{count} more wait on disk, and are queued as the model works off the others"))
+    }
+
+    pub fn describe_held(&self) -> Option<String> {
+        let count = self.held_tasks;
+        (count > 0).then(|| format!("{count}, which the model reads once no further attempt comes"))
     }
 
     pub fn describe_screening(&self) -> Option<String> {

@@ -26,7 +26,8 @@ enum JobsCommand {
 
 #[derive(Debug, Args)]
 struct JobArgs {
-    /// The job's id or its first 8 digits; 'all' for every job that failed or is held
+    /// The job's id or its first 8 digits; 'all' for every job that failed or is held. To retry 'attempts' ends the wait
+    /// for further attempts at scored tasks
     #[arg(value_name = "ID")]
     id: String,
 }
@@ -37,7 +38,11 @@ pub(super) async fn run(args: JobsArgs, context: &mut Context) -> Answer<u8> {
         JobsCommand::Retry(JobArgs { id }) => ("jobs/retry", id, "waits again"),
         JobsCommand::Drop(JobArgs { id }) => ("jobs/drop", id, "is dropped"),
     };
-    context.post(route, &JobRequest { id }, |response| changed(response, effect)).await
+    let is_for_tasks = id == crate::api::HELD_TASKS;
+    let text = |response: &JobResponse| {
+        if is_for_tasks { "no task waits for further attempts now".to_owned() } else { changed(response, effect) }
+    };
+    context.post(route, &JobRequest { id }, text).await
 }
 
 fn changed(response: &JobResponse, effect: &str) -> String {

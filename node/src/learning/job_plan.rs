@@ -97,6 +97,8 @@ pub(crate) struct JobPlan {
     pub extracts: bool,
     /// The run is contrasted with the other runs of its task.
     pub contrasts: bool,
+    /// If the run is a scored attempt, one reflection on its task's attempts replaces its guess or its selective one.
+    pub compares_attempts: bool,
 }
 
 impl JobPlan {
@@ -123,7 +125,7 @@ pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
     }
     let extracts = run.is_graded() && models.induction.is_none() && !is_corrected;
     let contrasts = extracts || (run.is_graded() && !run.is_conversation && !run.is_late);
-    let mut plan = JobPlan { extracts, contrasts, ..JobPlan::default() };
+    let mut plan = JobPlan { extracts, contrasts, compares_attempts: models.samples, ..JobPlan::default() };
 
     if is_corrected || (run.outcome == Some(Outcome::Failure) && run.is_under_trials && !run.is_private) {
         let kind = if is_corrected { ReflectionKind::Correction } else { ReflectionKind::Guess };

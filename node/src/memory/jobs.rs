@@ -144,6 +144,9 @@ impl Jobs {
     }
 
     pub fn retry(&self, request: &api::JobRequest) -> Answer<api::JobResponse> {
+        if request.id == api::HELD_TASKS {
+            return self.reflections.release_held_tasks().map(|()| api::JobResponse::default());
+        }
         let mut ids = self.resolve(&request.id)?;
         let held = self.induction.held_imports();
         if request.id == "all" {

@@ -251,18 +251,23 @@ impl Runs {
     }
 
     pub fn end(&self, request: api::EndRequest) -> Answer<api::InBank<api::EndResponse>> {
-        self.end_with(&request, false)
+        self.end_with(&request, false, None)
     }
 
     /// No model job is queued for a run that `is_corrected`, because its correction gets one.
-    fn end_with(&self, request: &api::EndRequest, is_corrected: bool) -> Answer<api::InBank<api::EndResponse>> {
+    fn end_with(
+        &self,
+        request: &api::EndRequest,
+        is_corrected: bool,
+        score: Option<f64>,
+    ) -> Answer<api::InBank<api::EndResponse>> {
         let label = self.banks.of_run(&request.run).ok().as_ref().map(Into::into);
         let lease = self.banks.lease(&request.run)?;
         let checkpoint = self.banks.store.checkpoint(&lease.name)?;
         let (bank, task_key) = (checkpoint.info.bank, checkpoint.info.task_key.clone());
         let mut response = match checkpoint.info.ended {
             Some(_) => repeated_end(&checkpoint.info, &lease, request.outcome)?,
-            None => self.end_open_run(checkpoint, lease.clone(), request, is_corrected)?,
+            None => self.end_open_run(checkpoint, lease.clone(), request, is_corrected, score)?,
         };
         // Also on a repeated request: the node may have stopped between these commits.
         if let Ok(ended) = self.banks.store.run_info(&lease.name) {
@@ -282,6 +287,7 @@ impl Runs {
         lease: Lease,
         request: &api::EndRequest,
         is_corrected: bool,
+        score: Option<f64>,
     ) -> Answer<api::EndResponse> {
         let (bank, state) = (checkpoint.info.bank, checkpoint.info.state);
         let info = self.deliveries.leased_run(&lease)?;
@@ -295,7 +301,7 @@ impl Runs {
         let plan = self.plan(&bank, RunFacts { is_corrected, ..RunFacts::of(&run) });
         let mut report = self.ingest.end_run(&bank, &run, &ending, &plan)?;
         // The run has ended, so a full queue is reported and is no error.
-        let reflections = self.queue_planned_reflection(&plan, &info, &run).unwrap_or_else(|error| {
+        let reflections = self.queue_planned_reflection(&plan, &info, &run, score).unwrap_or_else(|error| {
             report.no_lesson.push(api::NoLesson { run: run.source.clone(), reason: error.message });
             0
         });
@@ -322,29 +328,46 @@ impl Runs {
         bank: &BankId,
         digest: RunDigest,
         run: &Run,
-        is_corrected: bool,
+        grade: &api::Grade,
         response: &mut api::EndResponse,
     ) -> Answer<()> {
+        let is_corrected = grade.correction.is_some();
         let is_regraded = response.outcome != Outcome::Unknown;
         let plan = self.plan(bank, RunFacts { is_corrected, is_regraded, is_late: true, ..RunFacts::of(run) });
         add_report(response, self.ingest.relabel(bank, digest, run, &plan)?);
         if plan.contrasts {
             add_report(response, self.ingest.contrast_task(bank, &run.task_key)?);
         }
-        let info = self.banks.store.run_info(&response.name).ok();
-        let given: Vec<LessonId> = run.injected.iter().filter_map(|id| id.parse().ok()).collect();
-        if let Some(mut info) = info.filter(|info| info.ended.is_some_and(|ended| ended.digest == digest)) {
-            info.given = given;
-            response.queued += self.queue_planned_reflection(&plan, &info, run)?;
-        } else if plan.replaces_routine() {
-            // The store no longer has the run's id, so the guess cannot know what a trial withheld from the run.
-            let trial = TrialRun { key: RunKey::new(&response.digest, bank, &run.agent, ""), given: &given };
-            let conversation = Conversation::of_recorded(*bank, run, Some(&response.name), &self.ingest);
-            response.queued += self.reflections.queue_planned_reflection(&plan, conversation, &trial)?;
-        }
+        response.queued += self.queue_late_reflection(&plan, bank, &response.name, run, grade.score)?;
         response.outcome = run.outcome.status.into();
         response.known = false;
         Ok(())
+    }
+
+    /// Queues the reflection on a run that had ended before its grade came.
+    fn queue_late_reflection(
+        &self,
+        plan: &JobPlan,
+        bank: &BankId,
+        name: &str,
+        run: &Run,
+        score: Option<f64>,
+    ) -> Answer<u64> {
+        let digest = run_in_bank(bank, &run.digest());
+        let info = self.banks.store.run_info(name).ok();
+        let given: Vec<LessonId> = run.injected.iter().filter_map(|id| id.parse().ok()).collect();
+        if let Some(mut info) = info.filter(|info| info.ended.is_some_and(|ended| ended.digest == digest)) {
+            info.given = given;
+            return self.queue_planned_reflection(plan, &info, run, score);
+        }
+        if !plan.replaces_routine() {
+            return Ok(0);
+        }
+        // The store no longer has the run's id, so the guess cannot know what a trial withheld from the run.
+        let trial = TrialRun { key: RunKey::new(&digest_hex(&digest), bank, &run.agent, ""), given: &given };
+        let mut conversation = Conversation::of_recorded(*bank, run, Some(name), &self.ingest);
+        conversation.digest.source.score = score;
+        self.reflections.queue_planned_reflection(plan, conversation, &trial)
     }
 
     fn plan(&self, bank: &BankId, facts: RunFacts) -> JobPlan {
@@ -352,12 +375,13 @@ impl Runs {
         plan_jobs(&RunFacts { is_under_trials, ..facts }, &self.reflections.models())
     }
 
-    fn queue_planned_reflection(&self, plan: &JobPlan, info: &RunInfo, run: &Run) -> Answer<u64> {
+    fn queue_planned_reflection(&self, plan: &JobPlan, info: &RunInfo, run: &Run, score: Option<f64>) -> Answer<u64> {
         if plan.reflection.is_none() || self.ingest.check_may_write(&info.bank).is_err() {
             return Ok(0);
         }
         let mut conversation = Conversation::of_recorded(info.bank, run, Some(&info.name), &self.ingest);
         conversation.digest.source.began_ms = info.began_ms;
+        conversation.digest.source.score = score;
         self.reflections.queue_planned_reflection(plan, conversation, &TrialRun::of(info))
     }
 

@@ -23,8 +23,8 @@ use super::{
     run_ledger::{RunKey, encoding},
 };
 use crate::{
-    api::{Answer, GradeCounts, MAX_STATS_DAYS, TimeMs},
-    config::private_files::HOOKS_DIR,
+    api::{Answer, GradeCounts, MAX_STATS_DAYS, TimeMs, is_same_score},
+    config::private_files::{FileError, HOOKS_DIR},
 };
 
 const FILE: &str = "ended.jsonl";
@@ -46,7 +46,7 @@ pub(crate) enum EndedKind {
     Replaced,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct EndedRun {
     pub kind: EndedKind,
     /// The id that `runs` lists. A conversation that begins again after its deletion has the same one.
@@ -58,6 +58,9 @@ pub(crate) struct EndedRun {
     /// Empty if it has none.
     pub project: String,
     pub outcome: Outcome,
+    /// The score that came with this outcome.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub score: Option<f64>,
     /// The storage key of the finished run.
     #[serde(default, with = "encoding::digest")]
     pub digest: Option<RunDigest>,
@@ -135,6 +138,9 @@ impl EndedRuns {
             if run.outcome == Outcome::Unknown {
                 run.outcome = known.outcome;
             }
+            if run.outcome == known.outcome {
+                run.score = known.score;
+            }
         } else if run.at_ms <= table.folded_through_ms {
             // It is in the totals already.
             return;
@@ -160,9 +166,23 @@ impl EndedRuns {
         let mut table = self.table.lock();
         let Some(key) = table.key_by_digest.get(digest).copied() else { return };
         let Some(run) = table.row(key).cloned() else { return };
-        if outcome != Outcome::Unknown {
-            table.put(key, EndedRun { outcome, ..run });
+        if outcome != Outcome::Unknown && outcome != run.outcome {
+            table.put(key, EndedRun { outcome, score: None, ..run });
         }
+    }
+
+    /// Durably gives the run that is stored under `digest` a score. Returns whether its row had another, or none.
+    pub fn set_score(&self, digest: &RunDigest, score: f64) -> Result<bool, FileError> {
+        let mut table = self.table.lock();
+        let Some(key) = table.key_by_digest.get(digest).copied() else { return Ok(false) };
+        let Some(run) = table.row(key).cloned() else { return Ok(false) };
+        let is_new = !is_same_score(run.score, Some(score));
+        table.write(key, EndedRun { score: Some(score), ..run }, true).map(|()| is_new)
+    }
+
+    pub fn score_of(&self, digest: &RunDigest) -> Option<f64> {
+        let table = self.table.lock();
+        table.row(*table.key_by_digest.get(digest)?)?.score
     }
 
     /// Lets `add` note the stored runs that have no row, once after each start. It gets the ids that have one.
@@ -216,18 +236,22 @@ impl Table {
         if self.row(key) == Some(&run) {
             return;
         }
+        if let Err(error) = self.write(key, run, false) {
+            tracing::warn!(%error, "cannot save the index of ended runs yet");
+        }
+    }
+
+    fn write(&mut self, key: u64, run: EndedRun, sync: bool) -> Result<(), FileError> {
         self.insert(key, run.clone());
-        let Some(mut log) = self.log.take() else { return };
+        let Some(mut log) = self.log.take() else { return Ok(()) };
         let written = if log.is_intact() && log.lines < self.totals.len() + KEPT_ROWS + SLACK_LINES {
-            log.append(&[Line::Run(key, run)], false)
+            log.append(&[Line::Run(key, run)], sync)
         } else {
             self.fold(KEPT_ROWS, TimeMs::now());
             log.replace(&self.lines())
         };
         self.log = Some(log);
-        if let Err(error) = written {
-            tracing::warn!(%error, "cannot save the index of ended runs yet");
-        }
+        written
     }
 
     /// Moves all but the newest `keep` rows into the totals.

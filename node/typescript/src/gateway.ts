@@ -1,7 +1,7 @@
 // Reports the outcome of a run whose model calls went through the gateway.
 
 import { FolkloreError, isUnavailable, warn } from "./errors.js";
-import { expectedText, gradeOptions, graderText, outcomeName } from "./grades.js";
+import { expectedText, gradeOptions, graderText, outcomeName, scoreOf } from "./grades.js";
 import { checkedToken, checkUrl, requestJson } from "./http.js";
 
 const BASE_URL_VARIABLES = [
@@ -71,6 +71,7 @@ export async function reportOutcome(
   }
   const correction = graderText(options.correction);
   const expected = expectedText(options.expected);
+  const score = scoreOf(outcome, options.passMark);
   const signal = AbortSignal.timeout(options.timeoutMs ?? 10_000);
   let ended: Ended;
   try {
@@ -78,7 +79,7 @@ export async function reportOutcome(
     if (!(await isGateway(root, signal))) {
       throw new FolkloreError("not-found", "that is no Folklore gateway: use the base URL of `folklore gateway`");
     }
-    ended = await requestJson(`${root}/folklore/end`, { headers, body: { correction, expected }, signal });
+    ended = await requestJson(`${root}/folklore/end`, { headers, body: { score, correction, expected }, signal });
   } catch (error) {
     if (!(error instanceof FolkloreError)) {
       throw error;

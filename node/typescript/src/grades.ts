@@ -24,6 +24,12 @@ export function outcomeName(outcome: unknown, passMark?: number | null): Outcome
   return (typeof outcome === "string" ? outcome.toLowerCase() : (outcome ?? "unknown")) as Outcome;
 }
 
+/** The outcome, if it is a score. JSON has only finite numbers. */
+export function scoreOf(outcome: unknown, passMark?: number | null): number | undefined {
+  const hasPassMark = typeof passMark === "number" && !Number.isNaN(passMark);
+  return hasPassMark && typeof outcome === "number" && Number.isFinite(outcome) ? outcome : undefined;
+}
+
 /** Converts a correction or a reason to text, unless the value stands for none. */
 export function graderText(value: unknown): string | undefined {
   // `failed && "…"` gives false.

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 
 import { endRun, selectLessons } from "./calls.js";
 import { defaultHome, type Endpoint, findDaemon } from "./daemon.js";
-import { expectedText, gradeOptions, graderText, outcomeName } from "./grades.js";
+import { expectedText, gradeOptions, graderText, outcomeName, scoreOf } from "./grades.js";
 import { checkedToken, checkUrl } from "./http.js";
 import { type EndOptions, Run } from "./run.js";
 import { clip, MAX_PROMPT_BYTES, MAX_TASK_BYTES } from "./text.js";
@@ -85,7 +85,9 @@ export class Memory {
     const options = gradeOptions<EndOptions>(details);
     const correction = graderText(options.correction);
     const expected = expectedText(options.expected);
-    return endRun(this.#transport, { run, outcome: outcomeName(outcome, options.passMark), correction, expected });
+    const score = scoreOf(outcome, options.passMark);
+    const grade = outcomeName(outcome, options.passMark);
+    return endRun(this.#transport, { run, outcome: grade, score, correction, expected });
   }
 
   /** Says what would have been right in an ended run, given by its name or its digest. */

@@ -1,6 +1,6 @@
 import { endRun, selectLessons } from "./calls.js";
 import { isUnavailable, messageOf, warn } from "./errors.js";
-import { expectedText, gradeOptions, graderText, outcomeName } from "./grades.js";
+import { expectedText, gradeOptions, graderText, outcomeName, scoreOf } from "./grades.js";
 import { asText, clip, MAX_TASK_BYTES, reportsFailure, toolAction, withReturncode } from "./text.js";
 import type { Transport } from "./transport.js";
 import type { Context, Outcome, RequestOf, RunResult } from "./types.js";
@@ -120,6 +120,7 @@ export class Run {
       await this.#flush();
       const correction = graderText(options.correction);
       const expected = expectedText(options.expected);
+      const score = scoreOf(outcome, options.passMark);
       const explanation = graderText(options.reason);
       const reason = explanation ? clip(explanation, MAX_TASK_BYTES) : undefined;
       const grade = outcomeName(outcome, options.passMark);
@@ -128,7 +129,7 @@ export class Run {
         // A handle can only repeat the first outcome.
         run = this.#result.digest;
       }
-      this.#result = await endRun(this.#transport, { run, outcome: grade, correction, expected, reason });
+      this.#result = await endRun(this.#transport, { run, outcome: grade, score, correction, expected, reason });
       return this.#result;
     });
   }

@@ -2,7 +2,7 @@ import type { ModelLoad } from "../api/types";
 import { plural } from "../format";
 
 /** The work that this site's model has left undone. */
-export function ModelNotices({ dropped_jobs, overflow_corrections, screening_paused }: ModelLoad) {
+export function ModelNotices({ dropped_jobs, overflow_corrections, held_tasks, screening_paused }: ModelLoad) {
   return (
     <>
       {!!dropped_jobs?.count && (
@@ -16,6 +16,7 @@ export function ModelNotices({ dropped_jobs, overflow_corrections, screening_pau
           The model's queue is full, with {plural(overflow_corrections, "more correction")} waiting on disk.
         </p>
       )}
+      {!!held_tasks && <p class="notice">The model waits for further attempts at {plural(held_tasks, "task")}.</p>}
       {screening_paused && (
         <p class="notice warn">
           Screening is paused, so only the rules check other sites' new lessons: {screening_paused}

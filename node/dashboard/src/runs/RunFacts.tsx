@@ -13,11 +13,12 @@ export function OutcomeBadge({ run }: { run: Run }) {
   return <Badge state={run.outcome === "unknown" ? "not-graded" : (run.outcome ?? "active")} />;
 }
 
-export function RunFacts({ run, project }: { run: Run; project?: string }) {
+export function RunFacts({ run, project, score }: { run: Run; project?: string; score?: number }) {
   const bank = bankName(useNode().banks, run.bank);
   return (
     <>
       <OutcomeBadge run={run} />
+      {score !== undefined && <span>score {Number(score.toPrecision(6))}</span>}
       <span>{gatewayName(run) ?? run.agent}</span>
       {project && <span>project {project}</span>}
       {run.copy_of && <span>on node {shortNode(run.copy_of)}</span>}

@@ -39,12 +39,12 @@ export function RunList({ title, list: { filters, query, offset, setOffset }, ch
   return (
     <Card title={title} aside={count}>
       <Loaded query={query}>
-        {({ runs, total, partial }) => (
+        {({ runs, scores, total, partial }) => (
           <>
             {total === 0 && !partial && empty}
             <ul class="rows">
               {runs.map((run) => (
-                <RunItem key={run.id} run={run} filters={filters} />
+                <RunItem key={run.id} run={run} filters={filters} score={scores?.[run.id]} />
               ))}
             </ul>
             <Pager offset={offset} total={total} onChange={setOffset} />
@@ -55,12 +55,12 @@ export function RunList({ title, list: { filters, query, offset, setOffset }, ch
   );
 }
 
-export function RunItem({ run, filters }: { run: Run; filters?: RunFilters }) {
+export function RunItem({ run, filters, score }: { run: Run; filters?: RunFilters; score?: number }) {
   return (
     <li>
       <a href={href(`runs/${run.id}`, filters)}>{run.task || run.name}</a>
       <p class="meta">
-        <RunFacts run={run} />
+        <RunFacts run={run} score={score} />
       </p>
     </li>
   );

@@ -63,6 +63,7 @@ function titleOf({ run: { task, name } }: RunDetail): string {
 
 function Grade({ detail: { run, grade, gradable } }: { detail: RunDetail }) {
   const facts = {
+    Score: grade.score?.toString(),
     "Graded by": grade.judged_by,
     Reason: grade.reason,
     Corrections: grade.corrections.join("\n\n"),

@@ -272,7 +272,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     ),
     copied(&["hooks/team-invitations"], Unchecked, Absent, "how often you were invited to each team"),
     copied(&["hooks/control.jsonl"], Log, Absent, "the control group's counts").expires("the oldest rows, when full"),
-    copied(&["hooks/ended.jsonl"], Log, Absent, "the id, time, project and outcome of each ended run")
+    copied(&["hooks/ended.jsonl"], Log, Absent, "the id, time, project, outcome and score of each ended run")
         .expires("the oldest rows, when full; their totals stay"),
     copied(
         &["hooks/results.jsonl"],
@@ -320,6 +320,14 @@ pub(crate) const FILES: &[HomeFile] = &[
     )
     .erased_by("`runs drop`, `import --undo`")
     .expires("with their conversation, or after 30 days"),
+    copied(
+        &["episodes/attempts"],
+        Document,
+        ErasedBy(Eraser::Reflections),
+        "scored runs, to be compared with further attempts",
+    )
+    .erased_by("`runs drop`, `import --undo`")
+    .expires("with their conversation, or after 7 days"),
     copied(
         &["episodes/waiting"],
         Document,

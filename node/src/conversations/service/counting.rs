@@ -37,6 +37,7 @@ impl Counters {
             bank: self.routing.bank_of(&session.origin),
             project: project::main_name(&session.projects()),
             outcome: session.outcome.unwrap_or(Outcome::Unknown),
+            score: None,
             digest: None,
             given_examples: Vec::new(),
         };

@@ -5,7 +5,7 @@ use folklore_store::run::{Run, RunStatus, Step};
 
 use super::{Conversations, learner::without_user, logged};
 use crate::{
-    api::{Answer, ApiError},
+    api::{Answer, ApiError, Grade},
     conversations::{
         event::{Event, Kind, Origin},
         names::given_name,
@@ -54,15 +54,8 @@ pub(crate) struct Handover {
 impl Conversations {
     /// Handles a `session-end` event. `None` if nothing of the conversation was recorded.
     ///
-    /// The caller queues the correction of a conversation that `is_corrected`, and the induction of any other.
-    /// `reason` is the grader's, and may be empty.
-    pub(crate) fn finish(
-        &self,
-        mut event: Event,
-        models: &Models,
-        is_corrected: bool,
-        reason: &str,
-    ) -> Answer<Option<Finished>> {
+    /// The caller queues the grade's correction, or without one the conversation's induction.
+    pub(crate) fn finish(&self, mut event: Event, models: &Models, grade: &Grade) -> Answer<Option<Finished>> {
         if event.kind != Kind::SessionEnd {
             return Err(ApiError::bad_request("the event must be a session-end"));
         }
@@ -73,6 +66,7 @@ impl Conversations {
         let conversation = event.origin.run_id();
         self.recorder.replay(Some(&event))?;
         let had_outcome = self.learner.facts(&conversation, None)?.is_graded();
+        let is_corrected = grade.correction.is_some();
         let facts = RunFacts { is_corrected, ..self.learner.facts(&conversation, Some(&event))? };
         let plan = plan_jobs(&facts, models);
         let mut corrected = None;
@@ -84,7 +78,7 @@ impl Conversations {
             Some((ReflectionKind::Routine, _)) if !models.is_requested => {}
             _ => logged(
                 "queue a model job",
-                self.learner.queue_planned_reflection(&plan, &conversation, Some(&event), reason),
+                self.learner.queue_planned_reflection(&plan, &conversation, Some(&event), Some(grade)),
             ),
         }
         self.handle(event)?;

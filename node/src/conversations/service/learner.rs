@@ -10,7 +10,7 @@ use folklore_store::run::Run;
 use super::{Counters, Routing, logged};
 use crate::{
     advisor::own_calls,
-    api::Answer,
+    api::{Answer, Grade},
     conversations::{
         event::{Event, Origin},
         journal::Journals,
@@ -131,6 +131,7 @@ impl Learner {
     fn delete(&self, id: &str) -> Answer<()> {
         self.episodes.erase_conversation(id)?;
         self.reflections.erase_corrections(id)?;
+        logged("expire a scored attempt", self.reflections.expire_attempt(id));
         logged("count a conversation", self.counters.save_final_counts(id));
         self.journals.with(id, |journal| Ok(journal.delete()?))?;
         Ok(self.journals.sync_deletions()?)
@@ -140,7 +141,7 @@ impl Learner {
     pub(super) fn reflect_at(&self, id: &str, is_ending: bool) -> Answer<()> {
         let mut facts = self.facts(id, None)?;
         facts.is_under_trials &= is_ending;
-        self.queue_planned_reflection(&plan_jobs(&facts, &self.reflections.models()), id, None, "")
+        self.queue_planned_reflection(&plan_jobs(&facts, &self.reflections.models()), id, None, None)
     }
 
     /// What a conversation's jobs depend on. `end` is its last event, which is not recorded yet.
@@ -163,13 +164,13 @@ impl Learner {
         })
     }
 
-    /// Queues the guess or the reflection of a plan. `reason` is the grader's, and may be empty.
+    /// Queues the guess or the reflection of a plan.
     pub(super) fn queue_planned_reflection(
         &self,
         plan: &JobPlan,
         id: &str,
         end: Option<&Event>,
-        reason: &str,
+        grade: Option<&Grade>,
     ) -> Answer<()> {
         let is_about_grade = match plan.reflection {
             Some((ReflectionKind::Selective, _)) => end.is_some(),
@@ -184,9 +185,10 @@ impl Learner {
             Ok(Some((self.to_reflect_on(id, session, end)?, self.routing.run_key(session), session.given())))
         })?;
         let Some((mut conversation, key, given)) = found else { return Ok(()) };
-        if !reason.is_empty() {
+        if let Some(grade) = grade {
             let strictness = self.ingest.library().strictness(&conversation.digest.source.bank);
-            conversation.explain_outcome(reason, strictness);
+            conversation.explain_outcome(grade.reason.as_deref().unwrap_or_default(), strictness);
+            conversation.digest.source.score = grade.score;
         }
         self.routing.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
         let given: Vec<LessonId> = given.into_iter().map(|(_, lesson)| lesson).collect();
@@ -198,6 +200,7 @@ impl Learner {
         let found = self.journals.read(id, |session| self.to_reflect_on(id, session, Some(end)))?.transpose()?;
         if let Some(conversation) = &found {
             self.routing.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
+            self.reflections.exclude_from_comparisons(conversation)?;
             self.reflections.skip(conversation)?;
             self.reflections.skip_guess(conversation)?;
         }
@@ -225,7 +228,12 @@ impl Learner {
         let transcript = session.transcript(end.map_or(&[], |event| &event.said));
         // A session that is resumed after its journal was deleted counts its steps from the start.
         let identity = format!("{id} {}", session.began_ms);
-        Ok(Conversation { identity, steps: session.steps as usize, digest: Digest { source, transcript } })
+        Ok(Conversation {
+            identity,
+            task_key: None,
+            steps: session.steps as usize,
+            digest: Digest { source, transcript },
+        })
     }
 
     /// Queues the conversations that left an episode unanswered, ended their turn, and have been idle for `wait`.

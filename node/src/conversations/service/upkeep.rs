@@ -52,7 +52,8 @@ impl Conversations {
                 replayed
             });
             if replayed.is_ok() {
-                stop.run_until_cancelled(pacer.next_round(due.max_sleep())).await;
+                let max_sleep = due.max_sleep().min(self.reflections.next_release().unwrap_or(Duration::MAX));
+                stop.run_until_cancelled(pacer.next_round(max_sleep)).await;
             } else {
                 logged("replay queued events", replayed);
                 stop.run_until_cancelled(tokio::time::sleep(RETRY_INTERVAL)).await;
@@ -72,6 +73,7 @@ impl Conversations {
             logged("find unanswered episodes", self.learner.reflect_on_unanswered(wait));
             due.episodes = Some(Instant::now() + (wait / 2).min(MAX_EPISODE_INTERVAL));
         }
+        logged("queue a task's attempts", self.reflections.release_due_tasks());
         if Instant::now() >= due.sweep {
             logged("apply retention", self.sweep(stop));
             due.sweep = Instant::now() + self.settings.check_interval();
@@ -105,6 +107,7 @@ impl Conversations {
         logged("delete unused digests", self.reflections.sweep());
         logged("store the lessons that a declaration releases", self.episodes.release_declared());
         logged("delete old corrections", self.reflections.sweep_corrections());
+        logged("delete old attempts", self.reflections.sweep_attempts());
         self.episodes.sweep().and_then(|()| self.episodes.save())
     }
 }

@@ -52,7 +52,7 @@ impl Reflections {
     /// What a job reflects on. `None` for an episode that is gone or was answered meanwhile.
     pub fn load(&self, subject: &Subject) -> Answer<Option<Reflection>> {
         let digest = match subject {
-            Subject::Digest(id) => Some(self.with_earlier_lessons(self.read(id)?)?),
+            Subject::Digest(id) => Some(self.with_attempts_lessons(self.with_earlier_lessons(self.read(id)?)?)),
             Subject::Episode(id) => self.open_episode(id)?.map(digest_of_episode),
         };
         let Some(mut digest) = digest else { return Ok(None) };
@@ -140,6 +140,13 @@ impl Reflections {
     /// Whether the conversation has confirmed a lesson before, or is the one that it was learned from.
     fn has_counted(&self, source: &Source, id: &LessonId) -> bool {
         let ledger = Ledger::new(self.ingest.store());
+        if source.is_comparison() {
+            // A task counts once, however often it is attempted.
+            let mut linked = source_ids(source).into_iter().flat_map(|it| self.ingest.sources().lessons_of(&it));
+            if linked.any(|it| it.lesson == *id) {
+                return true;
+            }
+        }
         let is_from_run = source.earlier_lessons().contains(id) || source.shared_lessons().contains(id);
         if is_from_run || ledger.get(&counted(source, id)) != 0 {
             return true;
@@ -260,7 +267,7 @@ fn may_have_lost_prompt(ingest: &Ingest, source: &Source) -> bool {
     }
     // The source of a run that was graded late has the time of the grade.
     let began_ms = match source.run {
-        Some(_) => ingest.store().run_info(&source.conversation).map_or(0, |info| info.began_ms),
+        Some(_) => ingest.store().run_info(&source.conversation).map_or(0, |info| info.began_ms.min(source.began_ms)),
         None => source.began_ms,
     };
     ingest.may_lack_prompt(&source.bank, began_ms)
@@ -268,7 +275,7 @@ fn may_have_lost_prompt(ingest: &Ingest, source: &Source) -> bool {
 
 pub(super) fn project_lesson(
     ingest: &Ingest,
-    Digest { source, transcript }: &Digest,
+    digest @ Digest { source, transcript }: &Digest,
     note: &Note,
     author: &str,
 ) -> ProjectLesson {
@@ -316,8 +323,13 @@ pub(super) fn project_lesson(
     lesson.when = note.when.clone();
     lesson.stated.scope = note.scope.clone();
     lesson.supplied = Supplied::of_work(caller, &transcript.task, &transcript.steps);
+    for Transcript { task, steps, .. } in source.other_attempts.iter().map(|other| &other.transcript) {
+        lesson.supplied.read(RunPolicy::caller(source.serves_callers, &source.agent, steps), task, steps);
+    }
     if may_have_lost_prompt(ingest, source) {
-        lesson.supplied.assume_prompted(&transcript.steps);
+        for read in digest.transcripts() {
+            lesson.supplied.assume_prompted(&read.steps);
+        }
     }
     // A verdict is a correction without words. The lesson of either is of no use without its subject.
     if source.is_graders_case() {
@@ -325,8 +337,10 @@ pub(super) fn project_lesson(
         lesson.supplied.read_correction(caller, &correction);
     }
     lesson.supplied.set_judgement(note.judgement.clone());
-    let steps = transcript.steps.iter().flat_map(|step| [&step.think, &step.action, &step.observation]);
-    let texts = steps.chain([&transcript.task, &source.instructions]).map(String::as_str);
+    let steps = digest.transcripts().flat_map(|read| &read.steps);
+    let steps = steps.flat_map(|step| [&step.think, &step.action, &step.observation]);
+    let tasks = digest.transcripts().map(|read| &read.task);
+    let texts = steps.chain(tasks).chain([&source.instructions]).map(String::as_str);
     lesson.supplied.set_writers_input(texts.chain(source.correction.iter().flat_map(|it| it.texts())));
     lesson
 }

@@ -22,7 +22,9 @@ impl Reflections {
         let Digest { source, transcript } = &mut digest;
         let remarks = source.correction.iter_mut().flat_map(|it| it.earlier.iter_mut().chain([&mut it.latest]));
         let corrections = remarks.flat_map(|remark| [&mut remark.text, &mut remark.reason]);
-        let answers = transcript.steps.iter_mut().filter(|step| !step.is_call()).map(|step| &mut step.action);
+        let other_steps = source.other_attempts.iter_mut().flat_map(|other| &mut other.transcript.steps);
+        let steps = transcript.steps.iter_mut().chain(other_steps);
+        let answers = steps.filter(|step| !step.is_call()).map(|step| &mut step.action);
         self.ingest.restore_labels(&source.bank, corrections.chain(answers));
         digest
     }
@@ -95,7 +97,9 @@ impl Reflections {
         let (draft, supplied) = self.draft_of(lesson, replaced.or(copied))?;
         let mut damage = self.ingest.damage(&lesson.bank, &draft, &supplied);
         // The model has copied the mask of a value that it was not shown.
-        if text.contains(MASK) && (source.is_graders_case() || self.removes_only_identifiers(source)) {
+        if text.contains(MASK)
+            && (source.is_graders_case() || source.is_comparison() || self.removes_only_identifiers(source))
+        {
             damage.get_or_insert_with(|| Damage { text: text.clone(), words: Vec::new() }).words.push(MASK.into());
         }
         Ok(damage)

@@ -23,14 +23,24 @@ use crate::{
 };
 
 impl Reflections {
+    /// Whether a failed run got no lesson because a trial denied it one.
+    pub(super) fn is_explained_by_trial(&self, run: &TrialRun<'_>) -> bool {
+        let library = self.ingest.library();
+        run.given.is_empty()
+            && (library.ledger.arms(&run.key).into_iter())
+                .any(|((bank, id), arm)| arm == Arm::Withheld && !library.evaluation(&bank, &id).finding.is_bad())
+    }
+
     /// Durably queues a guess in place of the ordinary reflection on a failed run. Returns the number of jobs.
     ///
-    /// If the run got no lesson because a trial denied it one, its failure is no news.
-    pub(super) fn queue_guess(&self, plan: &Plan, mut conversation: Conversation, run: &TrialRun<'_>) -> Answer<u64> {
-        let library = self.ingest.library();
-        let is_explained = run.given.is_empty()
-            && (library.ledger.arms(&run.key).into_iter())
-                .any(|((bank, id), arm)| arm == Arm::Withheld && !library.evaluation(&bank, &id).finding.is_bad());
+    /// A failure that [a trial explains](Self::is_explained_by_trial) is no news.
+    pub(super) fn queue_guess(
+        &self,
+        plan: &Plan,
+        mut conversation: Conversation,
+        given: &[LessonId],
+        is_explained: bool,
+    ) -> Answer<u64> {
         if is_explained {
             return self.skip(&conversation).map(|()| 0);
         }
@@ -41,7 +51,7 @@ impl Reflections {
         {
             return self.queue(model, conversation.digest.source.bank, vec![conversation]);
         }
-        conversation.digest.source.inquiry = Some(Inquiry::Guess { given: run.given.to_vec() });
+        conversation.digest.source.inquiry = Some(Inquiry::Guess { given: given.to_vec() });
         self.queue_inquiry(plan, conversation, key)
     }
 

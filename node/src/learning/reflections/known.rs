@@ -91,6 +91,7 @@ impl Reflections {
         show(self.among(source, source.earlier_lessons().iter().copied()), MAX_GIVEN);
         show(self.among(source, source.shared_lessons().iter().copied()), MAX_GIVEN);
         show(self.among(source, source.inquiry.iter().flat_map(Inquiry::suspects).copied()), MAX_GIVEN);
+        show(self.among(source, source.attempts_lessons.iter().copied()), MAX_GIVEN);
         show(self.nearest(&digest, remote), MAX_NEAREST);
         show(self.given(source), MAX_GIVEN);
         show(self.most_confirmed(source, remote), MAX_CONFIRMED);
@@ -198,7 +199,9 @@ impl Reflections {
         }
         let is_by_person = !standing.evidence.iter().all(is_automatic);
         // A correction outranks what a model wrote, but not a person's lesson or standing rule.
-        if source.correction.is_some() && !is_by_person && !lesson.tags.has(CORRECTION) {
+        // Further attempts likewise outrank what it wrote from the first ones.
+        let knows_more = source.correction.is_some() || source.attempts_lessons.contains(&lesson.id());
+        if knows_more && !is_by_person && !lesson.tags.has(CORRECTION) {
             return Replaceable::Yes;
         }
         let is_users = lesson.tags.is_users_word() || is_by_person;

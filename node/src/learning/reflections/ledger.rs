@@ -74,6 +74,11 @@ pub(super) fn guessed(bank: &BankId, transcript: &str) -> Key {
     key(&format!("guessed {bank} {transcript}"))
 }
 
+/// Set while no job has the attempt with this file name: the time until which it waits for others, in milliseconds.
+pub(super) fn held(attempt: &str) -> Key {
+    key(&format!("held {attempt}"))
+}
+
 /// Set once a lesson is queued for its revision.
 pub(super) fn revised(bank: &BankId, lesson: &LessonId) -> Key {
     key(&format!("revised {bank} {lesson}"))

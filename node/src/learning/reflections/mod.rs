@@ -3,6 +3,7 @@
 //! A job names a digest, which is a private file until the job is done or dropped. Like conversations, digests are
 //! outside the store, where no peer can reach. The prompt is in [`super::induction::reflection`]. All calls block.
 
+mod attempts;
 mod commit;
 mod corrections;
 mod damage;
@@ -28,8 +29,9 @@ use std::{
 use folklore_protocol::BankId;
 use folklore_store::jobs::{Job, JobId, Jobs, QueueError, Queued, Settings};
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
-use self::{kept_corrections::KeptCorrections, ledger::Ledger, sample::Sample};
+use self::{attempts::Attempts, kept_corrections::KeptCorrections, ledger::Ledger, sample::Sample};
 pub(crate) use self::{
     runs::{imported_conversation, transcript_of},
     sample::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
@@ -62,15 +64,19 @@ pub(crate) struct Reflections {
     episodes: Episodes,
     plan: Option<Plan>,
     kept: KeptCorrections,
+    attempts: Arc<Attempts>,
     sample: Arc<Sample>,
     /// Held while the ledger is changed, and from a digest's creation until its job is queued.
     updating: Arc<Mutex<()>>,
 }
 
 /// A conversation as far as it has got.
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Conversation {
     /// Stays the same while steps are added, and differs for any other sequence of steps.
     pub identity: String,
+    /// The key that its caller gave its task.
+    pub task_key: Option<String>,
     /// The number of its steps. Last words that no step follows do not count.
     pub steps: usize,
     pub digest: Digest,
@@ -81,7 +87,18 @@ impl Reflections {
         let plan = induction.reflection_wait().and_then(|_| Plan::of(&induction.configured).ok());
         let kept = KeptCorrections::new(home);
         let sample = Arc::new(Sample::open(home));
-        Self { home: home.to_owned(), ingest, induction, episodes, plan, kept, sample, updating: Arc::default() }
+        let attempts = Arc::new(Attempts::open(home, ingest.store(), ingest.now_ms()));
+        Self {
+            home: home.to_owned(),
+            ingest,
+            induction,
+            episodes,
+            plan,
+            kept,
+            attempts,
+            sample,
+            updating: Arc::default(),
+        }
     }
 
     /// The model for the conversations and runs of this node. `None` unless the user has turned reflection on.
@@ -108,13 +125,19 @@ impl Reflections {
         run: &TrialRun<'_>,
     ) -> Answer<u64> {
         match &plan.reflection {
-            Some((ReflectionKind::Guess, model)) => {
+            Some((kind @ (ReflectionKind::Guess | ReflectionKind::Selective), model)) => {
+                let is_guess = *kind == ReflectionKind::Guess;
+                if plan.compares_attempts
+                    && let Some(jobs) = self.queue_attempt(&conversation, is_guess.then_some(run))?
+                {
+                    return Ok(jobs);
+                }
                 self.reopen_if_regraded(&conversation)?;
-                self.queue_guess(model, conversation, run)
-            }
-            Some((ReflectionKind::Selective, model)) => {
-                self.reopen_if_regraded(&conversation)?;
-                self.queue_selective(model, conversation)
+                if is_guess {
+                    self.queue_guess(model, conversation, run.given, self.is_explained_by_trial(run))
+                } else {
+                    self.queue_selective(model, conversation)
+                }
             }
             Some((ReflectionKind::Routine, model)) => {
                 self.queue(model, conversation.digest.source.bank, vec![conversation])
@@ -224,9 +247,10 @@ impl Reflections {
         self.update(bank, changes).map(|()| dropped)
     }
 
-    /// Deletes a conversation's corrections, its waiting lessons and digests, and their jobs.
+    /// Deletes a conversation's corrections, its attempt, its waiting lessons and digests, and their jobs.
     pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {
         self.erase_corrections(conversation)?;
+        self.erase_attempts(&[SourceId::conversation(conversation)])?;
         self.erase_overflow(conversation)?;
         self.ingest.waiting().erase(&[SourceId::conversation(conversation)])?;
         let name = short_hash(conversation);

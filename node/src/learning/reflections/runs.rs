@@ -46,7 +46,9 @@ impl Conversation {
             (Some(session), Some(first)) => format!("{session} {} {}", run.task_key, first.action),
             _ => digest,
         };
-        Self { identity, steps: run.steps.len(), digest: Digest { source, transcript: transcript_of(run) } }
+        let task_key =
+            Some(run.task_key.clone()).filter(|key| !key.is_empty() && *key != Run::key_from_task(&run.task));
+        Self { identity, task_key, steps: run.steps.len(), digest: Digest { source, transcript: transcript_of(run) } }
     }
 
     /// The masked conversation of a run that was graded through `caller`. Only an imported run has no `name`.

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The values of [`ledger::graded`].
-const UNGRADED: u64 = 1;
+pub(super) const UNGRADED: u64 = 1;
 const PASSED: u64 = 2;
 const FAILED: u64 = 3;
 
@@ -39,7 +39,7 @@ impl Reflections {
             return Ok(0);
         }
         support::note_reading(&mut ledger, &conversation);
-        let Conversation { identity, steps, mut digest } = conversation;
+        let Conversation { identity, steps, mut digest, .. } = conversation;
         digest.transcript = digest.transcript.after(covered);
         digest.source.replaces_induction = true;
         let is_read = match interest(&digest.source, &digest.transcript) {
@@ -103,7 +103,7 @@ impl Reflections {
     }
 
     /// Takes back a run's support for its lessons, and withdraws those that have no other.
-    fn retract_lessons_of(&self, source: &Source) -> Answer<()> {
+    pub(super) fn retract_lessons_of(&self, source: &Source) -> Answer<()> {
         let bank = &source.bank;
         let ids = source_ids(source);
         let sources = self.ingest.sources();
@@ -130,7 +130,7 @@ impl Reflections {
     }
 }
 
-fn grade_of(source: &Source) -> u64 {
+pub(super) fn grade_of(source: &Source) -> u64 {
     match source.outcome {
         Outcome::Unknown => UNGRADED,
         Outcome::Success => PASSED,

@@ -17,12 +17,12 @@ use crate::{
     },
 };
 
-/// The run or conversation that a digest is of, and then the other stored runs of a corrected one.
+/// The run or conversation that a digest is of, and then its other stored runs or the attempts that it is compared with.
 pub(super) fn source_ids(source: &Source) -> Vec<SourceId> {
     let main = main_id(source);
     let runs = source.correction.iter().flat_map(|correction| correction.runs.iter().rev());
     let others = runs.map(|run| SourceId::Run(run_in_bank(&source.bank, run))).filter(|id| *id != main);
-    std::iter::once(main).chain(others).collect()
+    std::iter::once(main).chain(others).chain(source.other_attempts.iter().map(|other| other.id)).collect()
 }
 
 pub(super) fn main_id(source: &Source) -> SourceId {

@@ -13,6 +13,7 @@ use crate::{
 };
 
 const SEARCHED: [&str; 5] = ["hooks", "episodes", "imports", "stats.json", "daemon.log"];
+const ATTEMPTS: &str = "episodes/attempts";
 const CORRECTIONS: &str = "episodes/corrections";
 const DIGESTS: &str = "episodes/digests";
 const EVALUATIONS: &str = "hooks/evaluations";
@@ -46,20 +47,21 @@ pub(super) fn kind(path: &Path) -> &'static str {
         ("hooks/traces", "trace"),
         (EVALUATIONS, "evaluation"),
         (DIGESTS, "model job"),
+        (ATTEMPTS, "scored attempt"),
         (CORRECTIONS, "corrections"),
         (WAITING, "waiting lesson"),
     ];
     kinds.into_iter().find(|(dir, _)| path.starts_with(dir)).map_or("file", |(_, kind)| kind)
 }
 
-/// Deletes the jobs, corrections, evaluations and waiting lessons that have the phrase although no run led to them.
-/// Returns a warning for each other file that still has it.
+/// Deletes the jobs, attempts, corrections, evaluations and waiting lessons that have the phrase although no run led
+/// to them. Returns a warning for each other file that still has it.
 pub(super) fn erase(services: &Services, phrase: &Phrase) -> Answer<Vec<String>> {
     let home = services.banks.home.dir();
     let mut doomed = Vec::new();
     let mut left = Vec::new();
     for path in holding(home, phrase)? {
-        if [CORRECTIONS, DIGESTS, EVALUATIONS, WAITING].iter().any(|dir| path.starts_with(dir)) {
+        if [ATTEMPTS, CORRECTIONS, DIGESTS, EVALUATIONS, WAITING].iter().any(|dir| path.starts_with(dir)) {
             doomed.push(home.join(path));
         } else {
             left.push(format!(

@@ -135,6 +135,11 @@ impl Grades {
         }
         let outcome = grade.known_outcome().unwrap_or(before.outcome);
         let has_expected = grade.expected.is_some();
+        let has_new_score = grade.score.is_some() && {
+            let id = before.origin.run_id();
+            let row = self.memory.ingest().usage().ended.find(|row| row.id == id);
+            !api::is_same_score(grade.score, row.and_then(|row| row.score))
+        };
         let id = NameHash::of(&before.origin.run_id());
         let event = Event::new("end".into(), before.origin, Kind::SessionEnd);
         let ending = Ending { event, answer: None, judge: None, correction: None, grade: Some(grade) };
@@ -152,7 +157,7 @@ impl Grades {
             digest: ended.run.unwrap_or_default(),
             steps: before.steps,
             state: String::new(),
-            known: before.has_ended && outcome == before.outcome && queued == 0 && !has_expected,
+            known: before.has_ended && outcome == before.outcome && queued == 0 && !has_expected && !has_new_score,
             lessons: Vec::new(),
             replaced: Vec::new(),
             queued,

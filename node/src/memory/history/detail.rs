@@ -107,6 +107,7 @@ impl History {
         if detail.answer.is_none() {
             detail.answer = answer_of(run);
         }
+        detail.grade.score = self.finder.ingest.usage().ended.score_of(digest);
         detail.grade.reason = run.outcome.reason.as_deref().map(shown_text);
         detail.grade.judged_by = run.outcome.judged_by.as_deref().map(shown_text);
         let made = self.finder.ingest.run_examples(digest);

@@ -72,6 +72,13 @@ impl Listed {
         }
     }
 
+    fn score(&self) -> Option<f64> {
+        match self {
+            Self::Open { .. } => None,
+            Self::Conversation(row) | Self::Stored(row, ..) => row.score,
+        }
+    }
+
     /// Changes when the run goes on.
     fn version(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
@@ -114,7 +121,11 @@ impl History {
             return Ok(response);
         }
         for (_, run) in matches.into_iter().skip(request.offset).take(api::RUN_PAGE) {
-            response.runs.extend(self.listed_summary(conversations, run)?);
+            let Some(summary) = self.listed_summary(conversations, run)? else { continue };
+            if let Some(score) = run.score() {
+                response.scores.insert(summary.id.clone(), score);
+            }
+            response.runs.push(summary);
         }
         Ok(response)
     }

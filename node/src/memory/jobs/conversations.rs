@@ -38,7 +38,7 @@ impl Jobs {
             grade.correct_by_expected();
         }
         let is_new_grade = grade.known_outcome().is_some() || grade.expected.is_some();
-        let Grade { correction, expected, reason, judged_by, reward_milli, .. } = grade;
+        let Grade { correction, expected, reason, judged_by, reward_milli, score, .. } = grade.clone();
         let answer = conversations.receipts.last_answer(&event.origin)?.or(answer);
         event.said.extend(answer.clone());
         let mut ended = Ended::default();
@@ -46,8 +46,7 @@ impl Jobs {
             // Replaced once the correction is queued.
             ended.warning = Some(if has_model { EXPIRED } else { NO_AUTHOR }.into());
         }
-        let finished =
-            conversations.finish(event, &models, correction.is_some(), reason.as_deref().unwrap_or_default())?;
+        let finished = conversations.finish(event, &models, &grade)?;
         let Some(finished) = finished else {
             let has_grade = is_new_grade || correction.is_some();
             return if has_grade { Err(self.refuse_grade(is_sender_waiting)) } else { Ok(ended) };
@@ -84,6 +83,9 @@ impl Jobs {
                     self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
             }
             self.store_run(&bank, digest, &run, facts, &models)?;
+            if let Some(score) = score {
+                self.ingest.usage().ended.set_score(&digest, score)?;
+            }
             ended.run = Some(digest_hex(&digest));
         }
         if let (Some(mut conversation), Some(correction), Some(model)) = (corrected, correction, models.author()) {

@@ -11,7 +11,7 @@ use super::{Runs, convert::to_outcome};
 use crate::{
     api::{self, Answer, ApiError, NO_AUTHOR},
     banks::archive,
-    learning::{ingest::GradedRun, reflections::Conversation},
+    learning::{ingest::GradedRun, job_plan::RunFacts, reflections::Conversation},
     privacy::{run_policy::recorded_name, sanitize::Redactions},
 };
 
@@ -24,8 +24,12 @@ impl Runs {
         }
         let expected = grade.expected.take();
         let is_graded = grade.known_outcome().is_some() || expected.is_some();
+        let score = grade.score;
         let mut ended = self.store_grade(run, grade)?;
         let response = &mut ended.response;
+        if let Some(score) = score {
+            self.store_score(score, response)?;
+        }
         if is_graded
             && let Some(bank) = ended.bank.as_ref().and_then(|label| label.bank.parse::<BankId>().ok())
             && let Some(digest) = archive::parse_digest(&response.digest)
@@ -42,15 +46,30 @@ impl Runs {
         Ok(ended)
     }
 
+    /// A new score is news to the writer even if the run's outcome stays.
+    fn store_score(&self, score: f64, response: &mut api::EndResponse) -> Answer<()> {
+        let digest = archive::parse_digest(&response.digest).ok_or_else(not_stored)?;
+        let is_new = self.ingest.usage().ended.set_score(&digest, score)?;
+        if is_new && response.known {
+            let (bank, run) = self.visible_run(&digest)?;
+            let plan = self.plan(&bank.id, RunFacts { is_regraded: true, is_late: true, ..RunFacts::of(&run) });
+            if plan.compares_attempts {
+                response.queued += self.queue_late_reflection(&plan, &bank.id, &response.name, &run, Some(score))?;
+            }
+            response.known = false;
+        }
+        Ok(())
+    }
+
     fn store_grade(&self, run: String, grade: api::Grade) -> Answer<api::InBank<api::EndResponse>> {
         let request = grade.to_end_request(run);
         if grade.correction.is_none() && self.is_agents_own_end(&request)? {
-            return self.end(request);
+            return self.end_with(&request, false, grade.score);
         }
         let (digest, ended_now) = match self.ended_digest(&request.run)? {
             Some(digest) => (digest, None),
             None => {
-                let ended = self.end_with(&request, true)?.response;
+                let ended = self.end_with(&request, true, grade.score)?.response;
                 (archive::parse_digest(&ended.digest).ok_or_else(not_stored)?, Some(ended))
             }
         };
@@ -61,7 +80,7 @@ impl Runs {
             run.outcome = to_outcome(&request);
             run.tidy_to(MAX_STEP_BYTES);
             Redactions::default().sanitize_run(&mut run, MAX_STEP_BYTES);
-            self.regrade(&bank.id, digest, &run, grade.correction.is_some(), &mut response)?;
+            self.regrade(&bank.id, digest, &run, &grade, &mut response)?;
         }
         let Some(correction) = grade.correction else {
             return Ok(api::InBank { response, bank: Some((&bank).into()) });
@@ -73,6 +92,7 @@ impl Runs {
             conversation.correct(&[correction], reason.as_deref(), vec![run.digest()], strictness);
             // A model's verdict must not contradict the correction.
             conversation.digest.source.outcome = request.outcome;
+            self.reflections.exclude_from_comparisons(&conversation)?;
             let queued = self.reflections.queue_corrected(&plan, conversation)?;
             response.queued += queued.jobs;
             response.no_lesson.extend(queued.warning.map(|reason| api::NoLesson { run: run.source, reason }));

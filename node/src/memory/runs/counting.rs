@@ -37,6 +37,7 @@ impl Runs {
             bank: info.bank,
             project: project::main_name(&info.tags),
             outcome: self.banks.store.run_outcome(&ended.digest).unwrap_or(ended.outcome),
+            score: None,
             digest: Some(ended.digest),
             given_examples,
         };

@@ -17,6 +17,7 @@ fn run(age_ms: u64, outcome: Outcome) -> EndedRun {
         bank: BANK,
         project: "refunds".into(),
         outcome,
+        score: None,
         digest: None,
         given_examples: vec![LessonId([3; 32])],
     }

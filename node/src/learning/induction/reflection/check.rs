@@ -127,12 +127,12 @@ impl Reflection {
             self.digest.source.correction.iter().flat_map(|it| it.texts()).map(|text| (Voice::Grader, text));
         let texts = self
             .digest
-            .transcript
-            .texts()
-            .into_iter()
+            .transcripts()
+            .flat_map(|transcript| transcript.texts())
             .chain(corrections)
             // A reason may be quoted, but unlike a correction it lays down no rule.
             .chain(self.digest.source.shown_reason().map(|reason| (Voice::Output, reason)))
+            .chain(self.digest.source.other_attempts.iter().map(|other| (Voice::Output, other.reason.as_str())))
             .map(|(voice, text)| (voice, masked_line(&sent(text))));
         let judgement = WordJudgement::new(&strings(&lists, "names"), &strings(&lists, "terms"));
         let checker = Checker { reflection: self, texts: texts.collect(), judgement };

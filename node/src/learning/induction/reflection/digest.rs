@@ -1,11 +1,14 @@
 //! The digest of a conversation: who said what, shortened. It knows nothing of particular tools.
 
+use std::collections::BTreeSet;
+
 use folklore_fixes::{ErrorSignature, failure};
 use folklore_formats::page;
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
+use super::OtherAttempt;
 use crate::{
     learning::induction::{breaks::is_unspaced, obstacle::is_bare_message, render},
     privacy::run_policy::RunPolicy,
@@ -65,6 +68,14 @@ pub(crate) struct Source {
     /// The grader's explanation of an outcome that has no correction. May be empty.
     #[serde(default)]
     pub reason: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub score: Option<f64>,
+    /// The attempts at the same task that the run is compared with, best first. None is better than the run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_attempts: Vec<OtherAttempt>,
+    /// The lessons that were written from the compared attempts before. Filled in when the job starts.
+    #[serde(skip)]
+    pub attempts_lessons: BTreeSet<LessonId>,
     /// No induction reads the run, so this reflection must also learn from its grade.
     #[serde(default, rename = "is_only_reading")]
     pub replaces_induction: bool,
@@ -115,11 +126,18 @@ impl Source {
             run: None,
             work: Vec::new(),
             reason: String::new(),
+            score: None,
+            other_attempts: Vec::new(),
+            attempts_lessons: BTreeSet::new(),
             replaces_induction: false,
             sampled_kinds: None,
             task_wording: TaskWording::Omitted,
             judges_words: false,
         }
+    }
+
+    pub fn is_comparison(&self) -> bool {
+        !self.other_attempts.is_empty()
     }
 
     /// Whether the model is asked what a grader wanted, with or without the grader's correction.
@@ -245,6 +263,24 @@ pub(super) struct Detail {
     error: usize,
 }
 
+impl Detail {
+    /// The label of a text, and as much of it as is shown.
+    pub fn show(&self, voice: Voice, text: &str) -> (&'static str, String) {
+        match voice {
+            Voice::User => ("user", shortened(text, self.user)),
+            Voice::Assistant => ("assistant", shortened(text, self.assistant)),
+            Voice::Call => ("call", shortened(text, self.call)),
+            Voice::Output => ("output", shortened_output(text, self)),
+            Voice::Grader => ("correction", text.to_owned()),
+        }
+    }
+
+    /// Attempts may differ anywhere in their answers, so a comparison shortens its outputs before those.
+    pub fn with_long_answers(self) -> Self {
+        Self { assistant: self.assistant.max(PASSED_DETAIL.assistant), ..self }
+    }
+}
+
 /// Tried in turn until the prompt fits. Outputs shrink first, and the user's words last.
 pub(super) const DETAILS: [Detail; 6] = [
     Detail { user: 4_000, assistant: 1_500, call: 600, output: 500, error: 1_200 },
@@ -286,9 +322,14 @@ impl Transcript {
     /// What the user asked for before the first call, in about `limit` bytes. A first prompt may be just a greeting.
     /// `task_in` takes the fixed text from a prompt.
     pub fn request(&self, limit: usize, task_in: impl Fn(&str) -> String) -> String {
-        let opening = self.texts().into_iter().take_while(|(voice, _)| *voice != Voice::Call);
-        let prompts = opening.filter(|(voice, _)| *voice == Voice::User).map(|(_, text)| task_in(text.trim()));
+        let prompts = self.opening_prompts().into_iter().map(task_in);
         shortened(&prompts.take(MAX_REQUEST_PROMPTS).collect::<Vec<_>>().join("\n"), limit)
+    }
+
+    /// The user's messages before the first call.
+    pub fn opening_prompts(&self) -> Vec<&str> {
+        let opening = self.texts().into_iter().take_while(|(voice, _)| *voice != Voice::Call);
+        opening.filter(|(voice, _)| *voice == Voice::User).map(|(_, text)| text.trim()).collect()
     }
 
     /// Whether it is not worth a model call.
@@ -376,13 +417,7 @@ impl Transcript {
     pub(super) fn render(&self, detail: &Detail) -> String {
         let mut rendered = String::new();
         for (at, (voice, text)) in self.texts().into_iter().enumerate() {
-            let (label, text) = match voice {
-                Voice::User => ("user", shortened(text, detail.user)),
-                Voice::Assistant => ("assistant", shortened(text, detail.assistant)),
-                Voice::Call => ("call", shortened(text, detail.call)),
-                Voice::Output => ("output", shortened_output(text, detail)),
-                Voice::Grader => ("correction", text.to_owned()),
-            };
+            let (label, text) = detail.show(voice, text);
             if !text.is_empty() {
                 rendered += &format!("{label}:\n{}", render::quoted(&text, usize::MAX));
             }

@@ -4,6 +4,7 @@
 //! Nothing here reads or writes anything. [`crate::learning::reflections`] queues the digests and commits the operations.
 
 mod check;
+mod comparison;
 mod digest;
 mod prompt;
 
@@ -12,7 +13,10 @@ use std::collections::BTreeMap;
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
-pub(crate) use self::digest::{Correction, Digest, Inquiry, Remark, Source, TaskWording, Transcript};
+pub(crate) use self::{
+    comparison::OtherAttempt,
+    digest::{Correction, Digest, Inquiry, Remark, Source, TaskWording, Transcript},
+};
 use crate::{api::ReportVerdict, privacy::sanitize::WordJudgement, scope::StatedScope};
 
 /// The most operations that one reflection may ask for.

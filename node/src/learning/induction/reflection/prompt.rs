@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::{
     Inquiry, MAX_TEXT_WORDS, REPORT_LISTS, Reflection, Replaceable, TaskWording, Transcript,
     check::{MAX_PASSAGE_CHARS, MAX_TEXT_CHARS},
+    comparison::describe_grade,
     digest::{DETAILS, PASSED_DETAIL, corrected_details, shortened},
 };
 use crate::{
@@ -70,6 +71,9 @@ const PASSED: &str = "The grader accepted this work. Keep something only if the 
 const FAILED: &str = "The grader did not accept this work, and gave no correction. Keep a lesson only if the record shows \
                       the cause, and quote what shows it. Do not guess, and do not advise the rejected answer.\n";
 
+const COMPARED: &str = r#"These are separate attempts at one request, best first. A higher score is better, and is evidence even if no attempt passed. Find the choices in which they differ: a method, source, unit, rounding, label or format. Keep those that raised the score as one rule for tasks of this kind, say what scored lower, and quote the better attempt. If several changed at once, keep them together. Equal scores favour neither choice, and neither do attempts that had different data. What all failed attempts share may still be wrong.
+"#;
+
 const ANSWERS: &str = "If the right answer is a label, category, code, tool or wording that every case of this kind gets, it is \
                        the rule: name it exactly, and say what tells such cases from similar ones. Leave out a result \
                        that holds only for this case, such as a computed number.\n";
@@ -128,7 +132,11 @@ impl Reflection {
     pub fn prompt(&self, bytes: usize, tokens: u64) -> Option<Prompt> {
         let correction = self.correction();
         let mut details: Vec<_> = DETAILS.into_iter().enumerate().collect();
-        if self.needs_details() {
+        let is_comparison = self.digest.source.is_comparison();
+        if is_comparison {
+            let first = corrected_details().into_iter().chain([DETAILS[0]]);
+            details.splice(0..0, first.map(|detail| (0, detail.with_long_answers())));
+        } else if self.needs_details() {
             details.splice(0..0, corrected_details().map(|detail| (0, detail)));
         } else if self.digest.source.learns_from_grade() {
             details.insert(0, (0, PASSED_DETAIL));
@@ -136,7 +144,11 @@ impl Reflection {
         for (level, detail) in details {
             // The context is shortened only once the conversation has lost its outputs.
             let divisor = 1 << level.saturating_sub(2);
-            let conversation = self.digest.transcript.render(&detail);
+            let conversation = if is_comparison {
+                self.digest.render_attempts(&detail)
+            } else {
+                self.digest.transcript.render(&detail)
+            };
             let user =
                 format!("{}CONVERSATION\n{conversation}\n{correction}{}", self.context(divisor), self.question());
             let prompt = Prompt { system: self.rules(), user };
@@ -203,6 +215,10 @@ impl Reflection {
     }
 
     fn correction(&self) -> String {
+        if self.digest.source.is_comparison() {
+            // Each attempt is shown with its own reason.
+            return String::new();
+        }
         if let Some(reason) = self.digest.source.shown_reason() {
             return format!("THE GRADER'S REASON\n{}\n", quoted(&shortened(reason, REASON_BYTES), usize::MAX));
         }
@@ -247,6 +263,9 @@ impl Reflection {
             room = left;
             let limit = match known.replaceable {
                 _ if self.digest.source.earlier_lessons().contains(&known.id) => " (before the correction)",
+                Replaceable::Yes if self.digest.source.attempts_lessons.contains(&known.id) => {
+                    " (from some of these attempts: replace it if the others show more)"
+                }
                 Replaceable::Yes => "",
                 Replaceable::ByUser => " (replace it only on the user's word)",
                 Replaceable::Newer => " (newer than this conversation: do not replace or contradict it)",
@@ -269,8 +288,8 @@ impl Reflection {
     fn question(&self) -> String {
         let source = &self.digest.source;
         let mut text = String::new();
-        if source.outcome != Outcome::Unknown {
-            text += &format!("The task's reported outcome: {}.\n", source.outcome.as_str());
+        if source.outcome != Outcome::Unknown && !source.is_comparison() {
+            text += &format!("The task's reported outcome: {}.\n", describe_grade(source.outcome, source.score));
         }
         if let Some(correction) = &source.correction {
             text += CORRECTED;
@@ -293,6 +312,7 @@ impl Reflection {
         let transcript = &self.digest.transcript;
         if source.learns_from_grade() && !source.is_graders_case() && source.is_unattended {
             text += match source.outcome {
+                _ if source.is_comparison() => COMPARED,
                 Outcome::Success if has_obstacle(&transcript.steps) => RECOVERED,
                 Outcome::Success => PASSED,
                 _ => FAILED,
