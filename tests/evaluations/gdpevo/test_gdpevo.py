@@ -91,7 +91,7 @@ def test_lessons_cross_the_partition_and_raise_the_score(half: Half, monkeypatch
     figures = json.loads((half.folder.parent / "report.json").read_text())["tuning"]
     assert figures["arms"]["folklore"]["added_tokens"] > len(LESSON) / 4
     counts = {key: count for key, count in figures["learning"]["folklore"].items() if count}
-    assert counts == {"drafts": 3, "at_b": 1, "calls": 4, "second_calls": 1}
+    assert counts == {"drafts": 3, "at_b": 1, "calls": 3, "second_calls": 1}
     assert f"{LESSON} Do so each time." in (half.folder / "folklore" / "lessons.md").read_text()
     added = Attempt.read(half.attempt_file("folklore", half.companies[0].tasks("test")[0])).added
     assert "Record:" not in added, "attempts without memory count for no lesson"

@@ -25,10 +25,13 @@ def ask_writer(model: Chat, request: Json, folder: Path) -> Json:
 
 
 def count_calls(folder: Path) -> dict[str, int]:
-    """A draft that a second call rewrites counts once."""
+    """A draft that a second call rewrites counts once. Site B's screening of the lessons is not counted."""
     counts = {"drafts": 0, "calls": 0, "second_calls": 0}
     for path in folder.glob("*.json"):
-        replies = [text_of(message) for message in json.loads(path.read_text()) if message["role"] == "assistant"]
+        messages = json.loads(path.read_text())
+        if '"verdicts"' in text_of(messages[0]):
+            continue
+        replies = [text_of(message) for message in messages if message["role"] == "assistant"]
         counts["drafts"] += max(map(_count_drafts, replies))
         counts["calls"] += len(replies)
         counts["second_calls"] += len(replies) - 1
