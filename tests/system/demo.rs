@@ -10,6 +10,11 @@ fn the_demo_tells_its_story_with_numbers() {
     for word in ["lessons", "bytes", "Permission denied", "chmod +x", "episode=", "folklore | Before publishing"] {
         assert!(story.contains(word), "the story does not tell of {word}");
     }
+    let (fleet, _) = story.split_once("Three sites").expect("the scene of the partition");
+    for words in ["grader: failure", "folklore | A damaged parcel is booked to the reserve account.", "grader: success"]
+    {
+        assert!(fleet.contains(words), "the first scene does not tell of {words}");
+    }
     let (_, trial) = story.split_once("teaches a wrong lesson").expect("the scene of the trial");
     for words in ["north: 0 of ", "south: 0 of ", "West never saw the lesson fail"] {
         assert!(trial.contains(words), "the trial does not tell of {words}");

@@ -1,10 +1,12 @@
-//! `folklore demo`: an agent writes a lesson at one site, and a site that was offline has it before the error.
-//! Then the outcomes of runs at two sites stop a wrong lesson at the third.
+//! `folklore demo`: a grader's correction at one site of a fleet lets an agent at another pass. Then a coding agent
+//! writes a lesson, and a site that was offline has it before the error. Last,
+//! the outcomes of runs at two sites stop a wrong lesson at the third.
 //!
 //! The daemons, sockets, commands and hook calls are real; only the agent's choices are scripted. The demo waits for
 //! observed conditions, and fails if a step does not hold.
 
 mod agent;
+mod correction;
 mod site;
 mod trial;
 
@@ -94,11 +96,14 @@ async fn story(say: &mut dyn FnMut(&str)) -> Step<Report> {
         .prefix("folklore-demo-")
         .tempdir()
         .map_err(|error| DemoError::new(format!("no directory for the nodes: {error}")))?;
+    say("Real daemons, commands and hook calls. Agents, graders and the model are scripted, so no key is needed.");
+    correction::correct_a_fleet(dir.path(), say).await?;
+
+    say("\nLessons also cross partitions. Here, coding agents learn from their own errors.");
     let team = Team::start(dir.path()).await?;
     let Team { north, south, west, bank, .. } = &team;
     let all = [north, south, west];
     let errors = TASKS.len() as u64 + 1;
-    say("Real daemons, commands and hook calls, with a scripted agent and grader. No model or key is involved.");
 
     team.cut_west(true).await?;
     until("west is cut off", || async { Ok(west.connected().await? == 0) }).await?;
@@ -186,8 +191,7 @@ impl<'a> Team<'a> {
         for site in [&south, &west] {
             until(&format!("{} reaches north", site.name), || site.sees(&north)).await?;
         }
-        let bank = north.status().await?.banks.into_iter().find(|bank| bank.default);
-        let bank = bank.ok_or_else(|| DemoError::new("north has no bank"))?.id;
+        let bank = north.default_bank().await?;
         Ok(Self { north, south, west, bank, dir })
     }
 

@@ -39,10 +39,20 @@ pub(super) struct Site {
 impl Site {
     /// Creates a home that joins `ticket`, and runs this program as its daemon.
     pub(super) async fn start(name: &'static str, base: &Path, ticket: Option<&str>) -> Step<Self> {
-        Self::try_start(name, base, ticket).await.map_err(|error| DemoError::new(format!("{name}: {error}")))
+        Self::try_start(name, base, ticket, &[]).await.map_err(|error| DemoError::new(format!("{name}: {error}")))
     }
 
-    async fn try_start(name: &'static str, base: &Path, ticket: Option<&str>) -> Result<Self, Box<dyn Error>> {
+    /// `model` has the settings of `[induction]`, in capitals.
+    pub(super) async fn with_model(name: &'static str, base: &Path, model: &[(&str, &str)]) -> Step<Self> {
+        Self::try_start(name, base, None, model).await.map_err(|error| DemoError::new(format!("{name}: {error}")))
+    }
+
+    async fn try_start(
+        name: &'static str,
+        base: &Path,
+        ticket: Option<&str>,
+        model: &[(&str, &str)],
+    ) -> Result<Self, Box<dyn Error>> {
         let dir = base.join(name);
         let (home, _) = Home::create(&dir, DEFAULT_BANK)?;
         if let Some(ticket) = ticket {
@@ -54,6 +64,7 @@ impl Site {
             // The user's settings could make it join a real bank.
             .env_clear()
             .envs(std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"FOLKLORE_")))
+            .envs(model.iter().map(|(key, value)| (format!("FOLKLORE_INDUCTION_{key}"), value)))
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(std::fs::File::create(base.join(format!("{name}.log")))?)
@@ -90,6 +101,27 @@ impl Site {
         Ok(self.parse::<BankInviteResponse>(self.client.post("bank/invite", &json!({})).await)?.ticket)
     }
 
+    /// Calls a route whose answer is not needed.
+    pub(super) async fn send(&self, route: &str, request: &Value) -> Step<()> {
+        self.parse::<IgnoredAny>(self.client.post(route, request).await).map(drop)
+    }
+
+    pub(super) async fn default_bank(&self) -> Step<String> {
+        let bank = self.status().await?.banks.into_iter().find(|bank| bank.default);
+        Ok(bank.ok_or_else(|| DemoError::new(format!("{} has no bank", self.name)))?.id)
+    }
+
+    /// Gives the default bank the policy of a new fleet, and returns its id.
+    pub(super) async fn start_fleet(&self) -> Step<String> {
+        let bank = self.default_bank().await?;
+        let policy = json!({"bank": bank, "closed": true, "identifiers_only": true});
+        self.send("bank/policy/set", &policy).await.map(|()| bank)
+    }
+
+    pub(super) async fn join(&self, ticket: &str) -> Step<()> {
+        self.send("bank/join", &json!({"ticket": ticket})).await
+    }
+
     pub(super) async fn block(&self, other: &Self, blocked: bool) -> Step<IgnoredAny> {
         self.parse(self.client.post("block", &BlockRequest { peer: other.id.clone(), blocked }).await)
     }
@@ -101,7 +133,7 @@ impl Site {
 
     pub(super) async fn start_trials(&self, bank: &str) -> Step<()> {
         let update = json!({"bank": bank, "trials": true});
-        self.parse::<IgnoredAny>(self.client.post("bank/policy/set", &update).await).map(drop)
+        self.send("bank/policy/set", &update).await
     }
 
     /// Returns the run's handle.
@@ -111,19 +143,21 @@ impl Site {
 
     /// Whether an agent gets the lesson `id` for a task. Only a `run` takes part in trials.
     pub(super) async fn offers(&self, bank: &str, task: &str, run: Option<&str>, id: &str) -> Step<bool> {
-        let request = json!({"query": task, "bank": bank, "run": run});
-        let context: ContextResponse = self.parse(self.client.post("context", &request).await)?;
-        Ok(context.lessons.iter().any(|lesson| lesson == id))
+        Ok(self.context(bank, task, run).await?.lessons.iter().any(|lesson| lesson == id))
+    }
+
+    pub(super) async fn context(&self, bank: &str, task: &str, run: Option<&str>) -> Step<ContextResponse> {
+        self.parse(self.client.post("context", &json!({"query": task, "bank": bank, "run": run})).await)
     }
 
     pub(super) async fn end(&self, run: &str, has_passed: bool) -> Step<()> {
         let request = json!({"run": run, "outcome": if has_passed { "success" } else { "failure" }});
-        self.parse::<IgnoredAny>(self.client.post("end", &request).await).map(drop)
+        self.send("end", &request).await
     }
 
     /// Publishes the counts of all graded runs, without waiting for a batch to fill.
     pub(super) async fn publish_results(&self) -> Step<()> {
-        self.parse::<IgnoredAny>(self.client.post("sync", &json!({})).await).map(drop)
+        self.send("sync", &json!({})).await
     }
 
     pub(super) async fn trail(&self, id: &str) -> Step<LessonTrail> {
