@@ -13,3 +13,4 @@ pub(crate) mod reflections;
 pub(crate) mod run_finder;
 pub(crate) mod scan;
 pub(crate) mod screening;
+mod source_id;

@@ -9,7 +9,7 @@ use folklore_store::{
     run::Run,
 };
 
-use super::{error::Result, pipeline::Pipeline, sources::SourceId, waiting::WaitingLesson, writer::Ingest};
+use super::{SourceId, error::Result, pipeline::Pipeline, waiting::WaitingLesson, writer::Ingest};
 use crate::{
     api,
     banks::archive,

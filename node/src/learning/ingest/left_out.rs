@@ -6,7 +6,7 @@ use folklore_protocol::{BankId, canonical};
 use folklore_store::bank::MAX_SETTING_BYTES;
 use serde::{Deserialize, Serialize};
 
-use super::{error::Result, sources::SourceId, writer::Ingest};
+use super::{SourceId, error::Result, writer::Ingest};
 
 /// The latest omissions of a bank whose runs are remembered. Earlier ones remain in the totals.
 const MAX_RECENT: usize = 1_000;

@@ -60,11 +60,12 @@ pub(crate) use self::{
     prepare::Rejected,
     provenance::Provenance,
     retraction::{CORRECTED, OUTDATED, UNDONE},
-    sources::{LessonSources, Relation, SourceId},
+    sources::{LessonSources, Relation},
     transcripts::is_continued,
     waiting::{Placement, WaitingLesson, WaitingLessons},
     writer::Ingest,
 };
+pub(crate) use super::source_id::SourceId;
 use super::{
     induction::worker::{Completion, JobOutput},
     job_plan::JobPlan,

@@ -19,6 +19,7 @@ use folklore_store::{
 };
 
 use super::{
+    SourceId,
     damage::redact_whole,
     dedup::{Deduplicator, Repeat},
     dry_run::DryRun,
@@ -28,7 +29,6 @@ use super::{
     left_out::OmissionReason,
     personal::PersonalRules,
     prepare::PreparedLesson,
-    sources::SourceId,
     transcripts, unattended,
     writer::Ingest,
 };

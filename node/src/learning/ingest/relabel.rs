@@ -6,10 +6,10 @@ use folklore_protocol::{BankId, Claim, LessonId, Outcome, RunDigest};
 use folklore_store::learn;
 
 use super::{
+    SourceId,
     error::Result,
     extract::is_label_free,
     retraction::{RETRACTED_CONTRAST, RETRACTED_SINGLE, UNDONE, is_retraction},
-    sources::SourceId,
     writer::Ingest,
 };
 use crate::banks::archive;

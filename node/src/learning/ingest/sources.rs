@@ -2,15 +2,12 @@
 //!
 //! The links are settings of the store. They hold only hashes, and are never replicated.
 
-use std::fmt;
-
-use data_encoding::HEXLOWER;
 use folklore_protocol::{BankId, Claim, LessonId, RunDigest, canonical};
 use folklore_store::{bank::MAX_SETTING_BYTES, jobs::Settings};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{error::Result, writer::Ingest};
-use crate::{privacy::sanitize::is_automatic, recall::Recipients};
+use crate::{learning::source_id::SourceId, privacy::sanitize::is_automatic, recall::Recipients};
 
 /// The confirmations of a lesson that get a link. Later ones show only in its published count.
 const MAX_CONFIRMATIONS: usize = 24;
@@ -18,28 +15,6 @@ const MAX_CONFIRMATIONS: usize = 24;
 const MAX_LESSONS: usize = 256;
 /// The ids under which one source is known.
 const MAX_IDS: usize = 8;
-
-/// A run or conversation on this node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum SourceId {
-    /// A finished run, by its storage key.
-    Run(RunDigest),
-    /// A conversation of hooks or the gateway, by a hash of its id.
-    Conversation([u8; 32]),
-}
-
-impl SourceId {
-    pub fn conversation(id: &str) -> Self {
-        Self::Conversation(*blake3::hash(id.as_bytes()).as_bytes())
-    }
-}
-
-impl fmt::Display for SourceId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Self::Run(bytes) | Self::Conversation(bytes)) = self;
-        f.write_str(&HEXLOWER.encode(&bytes[..16]))
-    }
-}
 
 /// What a source did for a lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -12,8 +12,8 @@ use folklore_store::learn::Draft;
 use serde::{Deserialize, Serialize};
 
 use super::{
+    SourceId,
     error::{IngestError, Result},
-    sources::SourceId,
 };
 use crate::{
     config::private_files::{self as files, FileError},

@@ -3,28 +3,16 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::Outcome;
-use serde::{Deserialize, Serialize};
 
 use super::{
     Digest, Transcript,
     digest::{Detail, shortened},
 };
-use crate::learning::{induction::render::quoted, ingest::SourceId};
+use crate::learning::induction::render::quoted;
 
 /// A shorter text is easier to read than a reference to it.
 const MIN_SHARED_BYTES: usize = 80;
 const REASON_BYTES: usize = 2_000;
-
-/// A further attempt at the task of a digest.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct OtherAttempt {
-    pub id: SourceId,
-    pub outcome: Outcome,
-    pub score: Option<f64>,
-    /// The grader's explanation. May be empty.
-    pub reason: String,
-    pub transcript: Transcript,
-}
 
 impl Digest {
     /// Every transcript that the writer reads.

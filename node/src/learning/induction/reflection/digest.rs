@@ -8,9 +8,11 @@ use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
-use super::OtherAttempt;
 use crate::{
-    learning::induction::{breaks::is_unspaced, obstacle::is_bare_message, render},
+    learning::{
+        induction::{breaks::is_unspaced, obstacle::is_bare_message, render},
+        source_id::SourceId,
+    },
     privacy::run_policy::RunPolicy,
 };
 
@@ -21,6 +23,17 @@ const MIN_USER_BYTES: usize = 60;
 const STEP_BYTES: usize = 300;
 const MIN_PART_STEPS: usize = 16;
 const MAX_REQUEST_PROMPTS: usize = 3;
+
+/// A further attempt at the task of a digest.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct OtherAttempt {
+    pub id: SourceId,
+    pub outcome: Outcome,
+    pub score: Option<f64>,
+    /// The grader's explanation. May be empty.
+    pub reason: String,
+    pub transcript: Transcript,
+}
 
 /// Where a digest comes from.
 #[derive(Debug, Clone, Serialize, Deserialize)]

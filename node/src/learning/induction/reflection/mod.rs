@@ -13,10 +13,7 @@ use std::collections::BTreeMap;
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
-pub(crate) use self::{
-    comparison::OtherAttempt,
-    digest::{Correction, Digest, Inquiry, Remark, Source, TaskWording, Transcript},
-};
+pub(crate) use self::digest::{Correction, Digest, Inquiry, OtherAttempt, Remark, Source, TaskWording, Transcript};
 use crate::{api::ReportVerdict, privacy::sanitize::WordJudgement, scope::StatedScope};
 
 /// The most operations that one reflection may ask for.
