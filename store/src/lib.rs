@@ -11,6 +11,7 @@
 //! | search (`src/search`) | [`embed`], [`index`], [`recall`], [`eval`] | |
 //! | comparison of lessons (`src/sameness`, `src/phrases.rs`) | | search |
 //! | examples (`src/example`) | | run model, search |
+//! | a fleet's nearest lessons (`src/nearest.rs`) | | search, examples |
 //! | catalogue | [`catalogue`] | all of the above |
 //! | commit path | [`replica`] | storage, catalogue |
 
@@ -23,6 +24,8 @@ pub mod learn;
 mod mapped;
 #[doc(hidden)]
 pub mod memo;
+#[doc(hidden)]
+pub mod nearest;
 mod parallel;
 #[doc(hidden)]
 pub mod phrases;

@@ -6,11 +6,9 @@ use std::{
 };
 
 use folklore_protocol::BankId;
+pub(crate) use folklore_store::nearest::NEAREST_LESSONS;
 
 use crate::{api::OtherBanks, scope::Os};
-
-/// The nearest lessons that a fleet's task gets, unless its caller asks for another number.
-pub(crate) const NEAREST_LESSONS: usize = 4;
 
 /// How a lesson came up earlier in a conversation.
 #[derive(Clone, PartialEq)]

@@ -9,9 +9,9 @@
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::Tags;
+pub(crate) use folklore_store::nearest::Fit;
 use folklore_store::{
     example::agent::{self, SKETCH_HASHES, WORK_PREFIX},
-    recall::gate::Reading,
     run::Step,
 };
 
@@ -26,37 +26,6 @@ const MAX_TOOL_TAGS: usize = 2;
 const PROMPT_WORDS: usize = 64;
 /// A shorter prompt, such as "You are a helpful assistant", says less about an agent than its tools do.
 const MIN_WORDS_BESIDE_TOOLS: usize = 12;
-
-/// Whether a lesson comes from the kind of work that an agent does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fit {
-    Same,
-    /// The lesson or the agent has no work tag.
-    Unknown,
-    Other,
-}
-
-impl Fit {
-    /// Compares the work tags among an agent's tags and a lesson's.
-    pub fn of(agent: &[String], lesson: &[String]) -> Self {
-        match agent::is_same(agent, lesson) {
-            Some(true) => Self::Same,
-            Some(false) => Self::Other,
-            None => Self::Unknown,
-        }
-    }
-
-    /// Whether a lesson is near enough to a task. Another agent's lesson still comes for a very similar task, because
-    /// that agent may be this one before its prompt was rewritten.
-    pub fn admits(self, gate: Reading) -> bool {
-        let factor = match self {
-            Self::Same => 0.7,
-            Self::Unknown => 1.0,
-            Self::Other => 1.6,
-        };
-        gate.reached >= factor * gate.bar
-    }
-}
 
 /// The tag for the runs of an agent. `None` if nothing describes the agent.
 pub(crate) fn work_tag(operator: &OperatorText) -> Option<String> {

@@ -1,13 +1,13 @@
 //! Selects the nearest few lessons for the task of a fleet's agent.
 //!
-//! A fleet's lessons are all alike, so the right one seldom stands out. The question is instead whether they come from
-//! the agent's [kind of work](crate::recall::kind_of_work). The re-ranker plays no part, so sites that have equal
-//! records and know the agent's template select the same lessons.
+//! The store's [`nearest::shortlist`] decides which are near enough. The re-ranker plays no part, so sites that have
+//! equal records and know the agent's template select the same lessons.
 
 use folklore_fixes::tags::{RECOVERY, Tags};
 use folklore_protocol::LessonKind;
 use folklore_store::{
     catalogue::{Query, Wish},
+    nearest,
     recall::{Scored, TASK_KINDS},
     sameness::identity,
 };
@@ -22,21 +22,12 @@ use crate::recall::{
     triggers::{self, ONE_SUBJECT_TAG},
 };
 
-/// A lesson with less than this share of the best one's score is seldom the right one.
-const MIN_SHARE_OF_BEST: f32 = 0.7;
 /// The size of a second search, if other agents' lessons filled the first.
 const CROWDED_CANDIDATES: usize = 192;
 /// The lessons for a later prompt, in a conversation that has had its nearest ones.
 const LATER_LESSONS: usize = 2;
 
-/// A lesson that the agent may be given, with its similarity to a prompt.
-struct Neighbor {
-    candidate: Candidate,
-    scored: Scored,
-    fit: Fit,
-    /// False if it is held or stopped. The selection then only notes it.
-    is_available: bool,
-}
+type Neighbor = nearest::Neighbor<Candidate>;
 
 /// What the searches have found for a prompt.
 struct Nearest {
@@ -120,21 +111,9 @@ impl Selector<'_> {
         }
     }
 
-    /// The lessons that are near enough to `task`, for their kind of work and beside the best one.
-    fn shortlist(&self, mut neighbors: Vec<Neighbor>, task: &str) -> Vec<Neighbor> {
-        let has_near = |fit: Fit| neighbors.iter().any(|it| it.fit == fit && fit.admits(it.scored.gate));
-        let is_same_work = has_near(Fit::Same);
-        let is_similar_work = has_near(Fit::Unknown);
-        neighbors.retain(|Neighbor { candidate, scored, fit, .. }| match fit {
-            Fit::Same => is_same_work,
-            Fit::Unknown => is_similar_work,
-            Fit::Other if triggers::has_phrase_in(&candidate.lesson, task) => Fit::Unknown.admits(scored.gate),
-            Fit::Other => fit.admits(scored.gate),
-        });
-        // A lesson that the agent will not get must not displace others.
-        let best = neighbors.iter().find(|it| it.is_available).or(neighbors.first());
-        let best = best.map_or(0.0, |it| it.scored.fused);
-        neighbors.retain(|it| it.scored.fused >= MIN_SHARE_OF_BEST * best);
+    /// The lessons that are near enough to `task`, best first.
+    fn shortlist(&self, neighbors: Vec<Neighbor>, task: &str) -> Vec<Neighbor> {
+        let mut neighbors = nearest::shortlist(neighbors, |it| triggers::has_phrase_in(&it.lesson, task));
         drop_other_subjects(&mut neighbors, task);
         self.without_further_wordings(neighbors)
     }
@@ -150,14 +129,13 @@ impl Selector<'_> {
         neighbors.into_iter().enumerate().filter(|(at, _)| kept.contains(at)).map(|(_, it)| it).collect()
     }
 
-    /// By similarity alone: among lessons that are all alike, a popular one would otherwise displace the right one.
     fn neighbors(&self, query: &Query) -> Vec<Neighbor> {
         let mut neighbors: Vec<Neighbor> = Vec::new();
         if query.text().trim().is_empty() {
             return neighbors;
         }
         for k in [CANDIDATES, CROWDED_CANDIDATES] {
-            let hits = self.trusted_hits(&query, k, |options, remote| {
+            let hits = self.trusted_hits(query, k, |options, remote| {
                 let options = Wish { min_score: Some(0.0), kinds: TASK_KINDS.to_vec(), ..options };
                 self.library.catalogue.recall_query(query, &[options], remote).pop().unwrap_or_default().hits
             });
@@ -168,8 +146,6 @@ impl Selector<'_> {
                 break;
             }
         }
-        let id = |neighbor: &Neighbor| neighbor.candidate.lesson.id();
-        neighbors.sort_by(|a, b| b.scored.fused.total_cmp(&a.scored.fused).then(id(a).cmp(&id(b))));
         neighbors
     }
 
@@ -180,7 +156,10 @@ impl Selector<'_> {
         }
         let fit = self.eligibility.fit(lesson);
         let is_available = !self.eligibility.is_held(lesson) && !self.eligibility.is_stopped(&candidate);
-        Some(Neighbor { candidate, scored, fit, is_available })
+        let id = lesson.id();
+        let mut neighbor = Neighbor::new(candidate, id, scored, fit);
+        neighbor.is_available = is_available;
+        Some(neighbor)
     }
 
     fn is_ranked(&self, Candidate { lesson, bank, .. }: &Candidate) -> bool {

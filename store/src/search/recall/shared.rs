@@ -82,6 +82,33 @@ impl SharedRanker {
         weight: &dyn Fn(u32) -> f32,
         tie: &dyn Fn(u32) -> [u8; 32],
     ) -> Result<Vec<Scored>, EmbedError> {
+        self.best(query, bank, k, weight, tie, |scored| scored.relevant)
+    }
+
+    /// Like [`Self::rank`], including lessons that fail the gate.
+    ///
+    /// # Errors
+    /// If the embedder fails.
+    pub fn rank_ungated(
+        &mut self,
+        query: &str,
+        bank: &[u32],
+        k: usize,
+        weight: &dyn Fn(u32) -> f32,
+        tie: &dyn Fn(u32) -> [u8; 32],
+    ) -> Result<Vec<Scored>, EmbedError> {
+        self.best(query, bank, k, weight, tie, |_| true)
+    }
+
+    fn best(
+        &mut self,
+        query: &str,
+        bank: &[u32],
+        k: usize,
+        weight: &dyn Fn(u32) -> f32,
+        tie: &dyn Fn(u32) -> [u8; 32],
+        is_wanted: fn(&Scored) -> bool,
+    ) -> Result<Vec<Scored>, EmbedError> {
         self.prepare(query)?;
         let Some(asked) = self.queries.get(query) else { return Ok(Vec::new()) };
         let held = || bank.iter().filter_map(|slot| Some((*slot, asked.near.get(*slot as usize)?)));
@@ -111,7 +138,7 @@ impl SharedRanker {
                 continue;
             }
             let scored = scorer.score(&scorer.candidate(Source::Slot(slot), pair, weight), best, eligible.len(), false);
-            if scored.relevant {
+            if is_wanted(&scored) {
                 let at = passed.partition_point(|other| better_first(other, &scored, Some(&by_slot)).is_lt());
                 passed.insert(at, scored);
                 passed.truncate(k);
