@@ -4,10 +4,25 @@ mod versions;
 
 use std::{fmt, str::FromStr};
 
+use folklore_fixes::tags::Tags;
+use folklore_protocol::LessonDraft;
+
 pub(crate) use self::versions::{Ecosystem, VersionRange};
 
 /// npm's limit, which is the highest.
 const MAX_NAME_BYTES: usize = 214;
+/// Marks a lesson for some versions of a package.
+pub(crate) const PACKAGE_TAG: &str = "scope:package";
+/// Begins the line of `not_when` that names them.
+pub(crate) const PACKAGE_LINE: &str = "in a project without `";
+
+/// The stored form of a lesson's [`PackageVersions`]. It may be of an ecosystem that only a later release knows.
+pub(crate) fn package_of(lesson: &LessonDraft) -> Option<&str> {
+    if !lesson.tags.has(PACKAGE_TAG) {
+        return None;
+    }
+    lesson.not_when.lines().find_map(|line| line.strip_prefix(PACKAGE_LINE)?.strip_suffix('`'))
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PackageVersions {

@@ -23,9 +23,10 @@ pub(crate) use self::{
     pattern::{PathPattern, split_patterns},
     stated::StatedScope,
 };
+pub(crate) use crate::packages::{PACKAGE_TAG, package_of};
 use crate::{
     api::{Answer, ApiError, short_id},
-    packages::PackageVersions,
+    packages::{PACKAGE_LINE, PackageVersions},
     privacy::personal::is_personal,
 };
 
@@ -33,14 +34,11 @@ use crate::{
 pub(crate) const PATHS_TAG: &str = "scope:paths";
 /// Marks a lesson for every repository that uses its bank.
 pub(crate) const TEAM_TAG: &str = "scope:team";
-/// Marks a lesson for some versions of a package.
-pub(crate) const PACKAGE_TAG: &str = "scope:package";
 const OS_PREFIX: &str = "scope:os:";
 /// Followed by the short id of a wider lesson, which this one replaces only within its own scope.
 const EXCEPTION_PREFIX: &str = "scope:except:";
 const PATHS_LINE: &str = "outside the paths ";
 const OS_LINE: &str = "on a system other than ";
-const PACKAGE_LINE: &str = "in a project without `";
 const MAX_PATTERNS: usize = 16;
 
 /// The projects that a lesson is for, the narrowest first.
@@ -140,14 +138,6 @@ pub(crate) fn is_place_tag(tag: &str) -> bool {
 /// The only system that a lesson is for.
 pub(crate) fn os_of(lesson: &LessonDraft) -> Option<Os> {
     lesson.tags.iter().find_map(|tag| Os::named(tag.strip_prefix(OS_PREFIX)?))
-}
-
-/// The stored form of a lesson's [`PackageVersions`]. It may be of an ecosystem that only a later release knows.
-pub(crate) fn package_of(lesson: &LessonDraft) -> Option<&str> {
-    if !lesson.tags.has(PACKAGE_TAG) {
-        return None;
-    }
-    lesson.not_when.lines().find_map(|line| line.strip_prefix(PACKAGE_LINE)?.strip_suffix('`'))
 }
 
 /// A peer may have stored a pattern that this node would have refused. That one is left out.

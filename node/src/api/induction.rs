@@ -221,11 +221,15 @@ pub(crate) struct JobsReport {
     pub load: ModelLoad,
 }
 
+/// In place of a job's id, the scored tasks that are held for further attempts.
+pub(crate) const HELD_TASKS: &str = "attempts";
+
 /// Request body of `jobs/retry` and `jobs/drop`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct JobRequest {
-    /// Job id or prefix, or `all` for every failed or held job.
+    /// Job id or prefix, or `all` for every failed or held job. `jobs/retry` also takes `attempts`, which queues the
+    /// scored tasks that are held for further attempts.
     pub id: String,
 }
 

@@ -176,6 +176,9 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
     if text.is_empty() {
         return Err(ApiError::bad_request("the rule is empty: say what agents should do"));
     }
+    // The invitation tells agents to teach with phrases, and an agent's shell has no terminal.
+    let has_phrases = !args.when.is_empty() || args.decision;
+    let is_by_person = prompt::is_interactive(context) || (has_phrases && is_publishing_script(&args, context).await?);
     let named = match &args.project {
         Some(name) => Some(known_project(name, context).await?),
         None if args.all_projects => None,
@@ -194,8 +197,8 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
         let hooks = installed::hooks_bank(&home).map(|bank| if is_here { bank } else { local_bank::SELECTOR.into() });
         args.bank = team.or(hooks);
     }
-    if !args.when.is_empty() || args.decision {
-        return teach_lesson(text, named, args, context).await;
+    if has_phrases {
+        return teach_lesson(text, named, is_by_person, args, context).await;
     }
     let mut tags = vec![CORRECTION.to_owned()];
     match &named {
@@ -242,6 +245,15 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
     context.post("teach", &lesson, shown).await
 }
 
+/// Whether a script that is no known agent's has named a public bank. No invitation tells an agent to do that.
+async fn is_publishing_script(args: &TeachArgs, context: &Context) -> Answer<bool> {
+    let Some(name) = args.bank.as_ref().filter(|_| !is_agents_shell()) else { return Ok(false) };
+    // A token may teach without the right to list banks.
+    let Ok(banks) = context.client()?.get("banks").await else { return Ok(false) };
+    let banks: crate::api::BankListResponse = crate::interfaces::client::typed(&banks)?;
+    Ok(banks.banks.iter().any(|bank| bank.public && (bank.name == *name || bank.id.starts_with(name))))
+}
+
 /// The field that tells the daemon that a replacement's project was named, and is not just the current directory's.
 fn stated_project(project: Option<&Project>, args: &TeachArgs) -> Option<(String, Value)> {
     let project = project.filter(|_| args.project.is_some() && !args.supersedes.is_empty())?;
@@ -267,14 +279,19 @@ fn source_tags(project: &Project, args: &TeachArgs) -> Vec<String> {
     tags
 }
 
-async fn teach_lesson(text: &str, project: Option<Project>, args: TeachArgs, context: &mut Context) -> Answer<u8> {
+async fn teach_lesson(
+    text: &str,
+    project: Option<Project>,
+    is_by_person: bool,
+    args: TeachArgs,
+    context: &mut Context,
+) -> Answer<u8> {
     let mut tags = project.as_ref().map(|project| source_tags(project, &args)).unwrap_or_default();
     if args.all_projects && !args.supersedes.is_empty() {
         tags.push(ALL_PROJECTS.to_owned());
     }
     let mut lesson = json!({"content": text, "tags": tags});
-    // The invitation tells agents to run this command, and an agent's shell has no terminal.
-    if !prompt::is_interactive(context) {
+    if !is_by_person {
         lesson["evidence"] = json!({"agent": SHELL_AGENT});
     }
     let stated = stated_project(project.as_ref(), &args);

@@ -45,7 +45,7 @@ use super::{
     tag_cache::CANDIDATES,
     triggers,
 };
-use crate::{api::OtherBanks, timing};
+use crate::{api::OtherBanks, scope::PACKAGE_TAG, timing};
 
 /// The causes of one failure that get a lesson each.
 const MAX_CAUSES: usize = 3;
@@ -112,6 +112,9 @@ impl Selector<'_> {
         if let Some(files) = source::edited_files(action) {
             self.take_triggered(&files, Place::Command);
             self.take_triggered(action, Place::Edit);
+            if self.library.catalogue.has_tagged(&[PACKAGE_TAG]) {
+                self.take_triggered(&source::new_text(action), Place::NewCode);
+            }
         } else {
             self.take_triggered(action, Place::Command);
         }

@@ -9,10 +9,14 @@ use std::{
 };
 
 use folklore_protocol::BankId;
-use folklore_store::{catalogue::Wish, phrases::has_words};
+use folklore_store::{
+    bank::Store,
+    catalogue::{Catalogue, Wish},
+    phrases::has_words,
+};
 use parking_lot::Mutex;
 
-use super::{library::Library, triggers};
+use super::triggers;
 use crate::scope::{PACKAGE_TAG, Scope, is_exception_tag};
 
 /// A larger bank is searched like any other.
@@ -47,31 +51,38 @@ struct Examined {
     found: Option<Arc<PackageBank>>,
 }
 
-impl Library {
+impl PackageBankIndex {
     /// Those of the `public` banks in which every lesson has a package and a phrase.
-    pub(super) fn package_banks(&self, public: impl Iterator<Item = BankId>) -> Vec<Arc<PackageBank>> {
-        if !self.catalogue.has_tagged(&[PACKAGE_TAG]) {
+    pub fn among(
+        &self,
+        store: &Store,
+        catalogue: &Catalogue,
+        public: impl Iterator<Item = BankId>,
+    ) -> Vec<Arc<PackageBank>> {
+        if !catalogue.has_tagged(&[PACKAGE_TAG]) {
             return Vec::new();
         }
-        let mut index = self.package_banks.0.lock();
+        let mut index = self.0.lock();
         let mut banks = Vec::new();
         for id in public {
-            let size = (self.store.record_count(&id), self.catalogue.lesson_count(&id));
+            let size = (store.record_count(&id), catalogue.lesson_count(&id));
             if index.get(&id).is_none_or(|examined| examined.size != size) {
-                index.insert(id, Examined { size, found: self.as_package_bank(id).map(Arc::new) });
+                index.insert(id, Examined { size, found: PackageBank::read(catalogue, id).map(Arc::new) });
             }
             banks.extend(index[&id].found.clone());
         }
         banks
     }
+}
 
-    fn as_package_bank(&self, id: BankId) -> Option<PackageBank> {
-        if self.catalogue.lesson_count(&id) > MAX_LESSONS || self.catalogue.query_only(&id).is_some() {
+impl PackageBank {
+    fn read(catalogue: &Catalogue, id: BankId) -> Option<Self> {
+        if catalogue.lesson_count(&id) > MAX_LESSONS || catalogue.query_only(&id).is_some() {
             return None;
         }
         let options = Wish { k: MAX_LESSONS, bank: Some(id), ..Wish::default() };
-        let limited = self.catalogue.tagged(&[PACKAGE_TAG], &options);
-        let (_, total) = self.catalogue.newest(&options, 0, 0);
+        let limited = catalogue.tagged(&[PACKAGE_TAG], &options);
+        let (_, total) = catalogue.newest(&options, 0, 0);
         if limited.is_empty() || limited.len() < total {
             return None;
         }
@@ -84,6 +95,6 @@ impl Library {
             }
             names.insert(searchable(&Scope::of(&listed.lesson).package?.name));
         }
-        Some(PackageBank { id, names })
+        Some(Self { id, names })
     }
 }

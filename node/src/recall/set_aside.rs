@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{BankId, Lesson, LessonId, State};
+use folklore_store::phrases::Haystack;
 
 use super::{Eligibility, reliance};
-use crate::{api::SetAsideReason, banks::shards::is_within};
+use crate::{api::SetAsideReason, banks::shards::is_within, scope::package_of};
 
 /// The lessons that are examined, so that a large project does not make `why` slow.
 const MAX_EXAMINED: usize = 2_000;
@@ -26,6 +27,19 @@ impl Eligibility<'_> {
             let (reason, detail) = self.obstacle(&lesson, only)?;
             Some((id, reason, detail))
         })
+    }
+
+    /// Likewise, the lessons for a package that have a phrase in `text`.
+    pub fn set_aside_for_package(&self, text: &str, only: Option<BankId>) -> Vec<(LessonId, SetAsideReason, String)> {
+        let mut found = Vec::new();
+        for (lesson, _) in self.library.triggered_by(&Haystack::new(text), &self.projects) {
+            if package_of(&lesson).is_some()
+                && let Some((reason, detail)) = self.obstacle(&lesson, only)
+            {
+                found.push((lesson.id(), reason, detail));
+            }
+        }
+        found
     }
 
     /// `None` if the lesson can be selected, or is in none of the audience's banks.

@@ -56,6 +56,9 @@ struct Settings {
 impl BankFolder {
     /// Fails with the first mistake of each faulty file, as `PATH:LINE: MESSAGE`.
     pub fn read(folder: &Path) -> Result<Self, Vec<String>> {
+        if !folder.is_dir() {
+            return Err(vec![format!("there is no folder {}", folder.display())]);
+        }
         let settings = folder.join(SETTINGS_FILE);
         if !settings.exists() {
             return Err(vec![format!("{} is missing: create it with the line name = \"NAME\"", settings.display())]);

@@ -205,6 +205,8 @@ impl Community {
 
 /// The place of a public bank in the repository at `url`.
 pub(crate) fn checked_location(url: &str) -> Answer<Location> {
+    // Python's build tools refuse a URL without a host.
+    let url = url.strip_prefix("file://localhost").filter(|path| path.starts_with('/')).unwrap_or(url);
     if !std::path::Path::new(url.trim_start_matches("file://")).is_absolute() {
         remote::check_shared(url).map_err(ApiError::bad_request)?;
     }

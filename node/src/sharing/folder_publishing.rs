@@ -6,13 +6,14 @@ use folklore_protocol::{Claim, Lesson, LessonId, State};
 use folklore_store::bank::BankInfo;
 
 use super::{
-    bank_folder::{BankFolder, FileOrigin, GitHistory},
+    bank_folder::{BankFolder, FileOrigin, GitHistory, SourceFile},
     community::{Community, checked_location},
     mailbox::{Link, Location, PUBLIC_SLOT},
     teams::describe,
 };
 use crate::{
     api::{Answer, ApiError, BankCreateRequest, CommunityRequest, FolderChanges, FolderRequest, PublishedFolder},
+    privacy::sanitize::brief,
     workspace::project::Project,
 };
 
@@ -58,14 +59,29 @@ pub(crate) fn publish(community: &Community, request: FolderRequest) -> Answer<P
 
     let mut published = community.add_page(&bank, describe(banks, &link, &bank)?, &request)?;
     for file in &folder.files {
-        let assessment = banks.catalogue.assess(&bank.id, &file.lesson.id());
-        if !assessment.is_some_and(|it| it.injectable(true)) {
-            let reason = "a curator has withdrawn or disputed this text: edit or delete the file";
-            update.warnings.push(format!("followers do not get {}, because {reason}", file.path));
-        }
+        update.warnings.extend(objections(community, &bank, file)?);
     }
     published.mailbox.warnings.extend(update.warnings);
     Ok(PublishedFolder { published, changes: update.changes })
+}
+
+/// What others have said against a file's lesson. Its curator may run no node that would show this.
+fn objections(
+    community: &Community,
+    bank: &BankInfo,
+    SourceFile { path, lesson, .. }: &SourceFile,
+) -> Answer<Vec<String>> {
+    let catalogue = &community.banks.catalogue;
+    let mut objections = Vec::new();
+    for record in catalogue.claims(&bank.id, &lesson.id())? {
+        if let Claim::Disputed { reason, .. } = record.claim() {
+            objections = vec![format!("{path} is disputed: {:?}", brief(reason))];
+        }
+    }
+    if !catalogue.assess(&bank.id, &lesson.id()).is_some_and(|it| it.injectable(true)) {
+        objections.push(format!("followers do not get {path}, whose text is withdrawn or disputed: edit or delete it"));
+    }
+    Ok(objections)
 }
 
 /// The checkout's git settings apply, because a CI job keeps its token there.

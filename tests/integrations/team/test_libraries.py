@@ -121,6 +121,8 @@ def test_a_strangers_pull_request_reaches_the_users_of_its_versions(server, url,
 
     talk = Conversation(user)
     assert "promo" not in talk.briefing()
+    edit = {"file_path": "app.py", "old_string": "Cart(coupon='spring')", "new_string": "Cart()"}
+    assert "promo" not in talk.send("PostToolUse", tool_name="Edit", tool_input=edit, tool_response={})
     given = writes(talk, "cart = Cart(coupon='spring')")
     assert ADVICE in given
     assert 'From the public bank "moonshop-pitfalls"' in given
@@ -132,6 +134,7 @@ def test_a_strangers_pull_request_reaches_the_users_of_its_versions(server, url,
     enter_project(user, "old", "1.9.0", url)
     talk = Conversation(user)
     assert ADVICE not in writes(talk, "Cart(coupon='spring')") + fails(talk, ERROR) + recalls(user, ERROR)
+    assert "projects that use pypi:moonshop >=2" in user.folklore("why")
     assert "in cents" in writes(talk, "cart.total()")
     write(user, {"next/requirements.txt": "moonshop", "next/uv.lock": "[[package]]\nname='moonshop'\nversion='2.0'"})
     assert ADVICE in writes(talk, "Cart(coupon='spring')", "next/app.py")
@@ -166,6 +169,15 @@ def test_the_bank_follows_edited_renamed_restored_and_deleted_files(server, url,
     assert publish(maintainer) == {"withdrawn": 1}
     assert followed() == {}
     assert "Totals" not in page(server)
+
+
+def test_publishing_shows_a_dispute_with_its_file(url, machine, maintainer):
+    member = machine("member")
+    member.folklore("bank", "join", url)
+    member.folklore("dispute", member.json("list")["lessons"][0]["id"], "--reason", "It is in euros now.")
+    member.folklore("team", "sync")
+    said = maintainer.folklore("bank", "publish", "--from", "lessons")
+    assert 'rounding.md is disputed: "It is in euros now."' in said
 
 
 def test_a_mistake_a_wrong_key_or_a_refused_push_publishes_nothing(server, maintainer):
@@ -228,5 +240,6 @@ def test_only_a_curators_own_text_keeps_the_projects_name_and_links(machine, url
         write(writer, {"help.md": f"# Help\n## Coupons fail\n{ADVICE}\n"})
         writer.folklore("import", "--format", "notes", "help.md", "--bank", "pitfalls")
         writer.folklore("teach", "--bank", "pitfalls", "--when", "moonshop.Voucher", f"Vouchers moved too. {ADVICE}")
-        assert writer.folklore("export", "--bank", "pitfalls").count(expected) >= 2
+        lessons = map(json.loads, writer.run(writer.program, "export", "--bank", "pitfalls").stdout.splitlines())
+        assert sum(expected in lesson["content"] for lesson in lessons) == 2
         writer.stop()

@@ -179,7 +179,8 @@ impl Explainer {
             .map(|(candidate, latest)| (candidate.lesson.id(), SetAsideReason::Folded, latest.to_string()));
         let stopped = stopped_matches(&selector, &session.task, &texts, only);
         let tagged = selector.eligibility.set_aside(&tags, only);
-        let found = folded.chain(stopped).chain(tagged).filter(|(id, ..)| listed.insert(*id));
+        let for_packages = texts.iter().flat_map(|(text, _)| selector.eligibility.set_aside_for_package(text, only));
+        let found = folded.chain(stopped).chain(for_packages).chain(tagged).filter(|(id, ..)| listed.insert(*id));
         found.take(MAX_SET_ASIDE).map(|it| self.set_aside_lesson(it)).collect()
     }
 

@@ -6,8 +6,8 @@ use regex::{Captures, Match, Regex, RegexBuilder};
 
 use crate::{
     api::SHELL_AGENT,
+    packages::package_of,
     privacy::sanitize::{is_automatic, words::is_listed},
-    scope::package_of,
 };
 
 const PLACEHOLDER: &str = "<project>";

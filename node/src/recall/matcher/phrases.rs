@@ -19,9 +19,10 @@ const MAX_FIRED: usize = 3;
 pub(crate) enum Place {
     Prompt,
     Command,
-    /// What the agent writes into a file. That can go against the user's word or misuse a package, but is no error or
-    /// command.
+    /// What the agent writes into a file. That can go against the user's word, but is no error or command.
     Edit,
+    /// Only the new text of an edit, which can misuse a package.
+    NewCode,
     /// The output of a call that failed.
     Failure,
     /// Any other output.
@@ -102,10 +103,10 @@ impl Selector<'_> {
     /// The lessons that have a phrase in `text`, whether or not the conversation has seen them.
     pub(in crate::recall) fn triggered(&self, text: &str, place: Place) -> Vec<Fired> {
         let mut hits = self.phrase_hits(text, |phrase| belongs(phrase, place));
-        if place == Place::Edit {
-            hits.retain(|(candidate, _)| {
-                candidate.lesson.tags.is_users_word() || candidate.lesson.tags.has(PACKAGE_TAG)
-            });
+        match place {
+            Place::Edit => hits.retain(|(candidate, _)| candidate.lesson.tags.is_users_word()),
+            Place::NewCode => hits.retain(|(candidate, _)| candidate.lesson.tags.has(PACKAGE_TAG)),
+            _ => {}
         }
         hits.into_iter().map(|(candidate, phrase)| Fired { candidate, phrase }).collect()
     }
