@@ -2,13 +2,15 @@
 //! of that family, and teaches a lesson after failing.
 
 pub mod families;
+mod mix;
 pub mod tasks;
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 
+use self::mix::Mix;
 use crate::{
-    scenario::Scenario,
+    scenario::{Options, Scenario, Study, Workload},
     seeds::{self, Purpose, WORLD},
 };
 
@@ -34,9 +36,40 @@ pub struct Task {
     pub withdrawn_after_ms: Option<u64>,
 }
 
+/// The families of a study: those of its task file, or else the built-in ones.
+pub(crate) fn families_of(study: &Study) -> Result<Families, FamiliesError> {
+    let families = match &study.scenario.workload.tasks {
+        Some(path) => Families::load(path)?,
+        None => Families::builtin()?,
+    };
+    for (name, site) in &study.options.sites {
+        mix::check(&site.mix, &families)
+            .map_err(|reason| FamiliesError::invalid(format!("the mix of site {name}"), reason))?;
+    }
+    Ok(families)
+}
+
+/// Checks the sites' mixes against the study's tasks, without running it.
+pub fn check_mixes(study: &Study) -> Result<(), FamiliesError> {
+    if study.options.has_mix() {
+        families_of(study)?;
+    }
+    Ok(())
+}
+
 /// All tasks of a run, by time: a function of scenario and seed, and so the same in every arm.
 pub fn schedule(scenario: &Scenario, seed: u64, families: &Families) -> Vec<Task> {
-    let drawn = Drawn::new(scenario, seed, families);
+    schedule_with(scenario, &Options::default(), seed, families)
+}
+
+/// Like [`schedule`], with each site's own mix of tasks.
+pub(crate) fn schedule_with(scenario: &Scenario, options: &Options, seed: u64, families: &Families) -> Vec<Task> {
+    let order = by_frequency(seed, families);
+    let mut mixes = Vec::new();
+    for site in &scenario.sites {
+        let behaviour = options.sites.get(&site.name).cloned().unwrap_or_default();
+        mixes.push(Mix::new(&behaviour.mix, &order, families, &scenario.workload));
+    }
     let mut tasks: Vec<(u64, usize, u64, Task)> = Vec::new();
     let hostile = scenario.hostile();
     for (node, site) in scenario.site_of_nodes().into_iter().enumerate() {
@@ -45,7 +78,8 @@ pub fn schedule(scenario: &Scenario, seed: u64, families: &Families) -> Vec<Task
             let mut rng = seeds::stream(seed, node as u64 * AGENTS_A_NODE + agent, Purpose::Tasks);
             let mut at_ms = scenario.workload.start_ms + exponential(&mut rng, scenario.workload.task_every_ms);
             while at_ms < scenario.run.duration_ms {
-                tasks.push((at_ms, node, agent, drawn.task(&mut rng, at_ms, node, families)));
+                let task = draw_task(&mut rng, at_ms, node, &mixes[site], families, &scenario.workload);
+                tasks.push((at_ms, node, agent, task));
                 at_ms += exponential(&mut rng, scenario.workload.task_every_ms).max(1);
             }
         }
@@ -55,48 +89,31 @@ pub fn schedule(scenario: &Scenario, seed: u64, families: &Families) -> Vec<Task
 }
 
 /// The families of a run, most frequent first.
-struct Drawn {
-    order: Vec<usize>,
-    /// Up to which share of all draws each place reaches.
-    reach: Vec<f64>,
-    withdraw_ppm: u32,
-    withdraw_after_ms: u64,
+fn by_frequency(seed: u64, families: &Families) -> Vec<usize> {
+    let mut order: Vec<usize> = (0..families.len()).collect();
+    let mut rng = seeds::stream(seed, WORLD, Purpose::Tasks);
+    for at in (1..order.len()).rev() {
+        order.swap(at, seeds::below(&mut rng, at as u64 + 1) as usize);
+    }
+    order
 }
 
-impl Drawn {
-    fn new(scenario: &Scenario, seed: u64, families: &Families) -> Self {
-        let workload = &scenario.workload;
-        let mut order: Vec<usize> = (0..families.len()).collect();
-        let mut rng = seeds::stream(seed, WORLD, Purpose::Tasks);
-        for at in (1..order.len()).rev() {
-            order.swap(at, seeds::below(&mut rng, at as u64 + 1) as usize);
-        }
-        order.truncate(workload.families.unwrap_or(order.len()));
-        let weights = (1..=order.len()).map(|rank| (rank as f64).powf(-workload.zipf));
-        let mut reach: Vec<f64> = weights
-            .scan(0.0, |sum, weight| {
-                *sum += weight;
-                Some(*sum)
-            })
-            .collect();
-        let all = reach.last().copied().unwrap_or(1.0);
-        reach.iter_mut().for_each(|reach| *reach /= all);
-        let (withdraw_ppm, withdraw_after_ms) = (workload.withdraw_ppm, workload.withdraw_after_ms);
-        Self { order, reach, withdraw_ppm, withdraw_after_ms }
-    }
-
-    /// Always as many draws, so that one setting does not move another's.
-    fn task(&self, rng: &mut ChaCha8Rng, at_ms: u64, node: usize, families: &Families) -> Task {
-        let drawn = unit(rng);
-        let place = self.reach.partition_point(|reach| *reach < drawn).min(self.order.len().saturating_sub(1));
-        let family = self.order.get(place).copied().unwrap_or(0);
-        let wordings = families.get(family).map_or(1, |family| family.tasks.len());
-        let wording = seeds::below(rng, wordings as u64) as usize;
-        let trapped = seeds::chance(rng, families.get(family).map_or(0, |family| family.trap_ppm));
-        let withdrawn = seeds::chance(rng, self.withdraw_ppm);
-        let after_ms = exponential(rng, self.withdraw_after_ms);
-        Task { at_ms, node, family, wording, trapped, withdrawn_after_ms: withdrawn.then_some(after_ms) }
-    }
+/// Always as many draws, so that one setting does not move another's.
+fn draw_task(
+    rng: &mut ChaCha8Rng,
+    at_ms: u64,
+    node: usize,
+    mix: &Mix,
+    families: &Families,
+    workload: &Workload,
+) -> Task {
+    let family = mix.family(unit(rng));
+    let wordings = families.get(family).map_or(1, |family| family.tasks.len());
+    let wording = seeds::below(rng, wordings as u64) as usize;
+    let trapped = seeds::chance(rng, families.get(family).map_or(0, |family| family.trap_ppm));
+    let withdrawn = seeds::chance(rng, workload.withdraw_ppm);
+    let after_ms = exponential(rng, workload.withdraw_after_ms);
+    Task { at_ms, node, family, wording, trapped, withdrawn_after_ms: withdrawn.then_some(after_ms) }
 }
 
 /// Evenly from (0, 1].
@@ -112,7 +129,6 @@ fn exponential(rng: &mut ChaCha8Rng, mean_ms: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::Study;
 
     #[test]
     fn tasks_come_at_the_rate_asked_for_and_the_commonest_family_as_often_as_zipf_says() {

@@ -140,10 +140,7 @@ enum Call {
 /// # Errors
 /// When the tasks or the contacts cannot be read, or recall fails.
 pub fn run_study(study: &Study, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<RunEnd, RunError> {
-    let families = match &study.scenario.workload.tasks {
-        Some(path) => Families::load(path)?,
-        None => Families::builtin()?,
-    };
+    let families = agents::families_of(study)?;
     let mut experiment = Experiment::new(study, arm, seed, families, observer)?;
     experiment.set_up()?;
     experiment.run()
@@ -335,8 +332,10 @@ impl<'a> Experiment<'a> {
         site_of.extend(names.iter().map(|(_, face)| site_of[*face]).collect::<Vec<_>>());
         let mut hostile = scenario.hostile();
         hostile.resize(nodes, true);
+        let tasks = agents::schedule_with(scenario, options, seed, &families);
+        let trials = Trials::of(study, seed, nodes, &families, &tasks);
         Ok(Self {
-            tasks: agents::schedule(scenario, seed, &families),
+            tasks,
             bank: world.bank_of(OWNER),
             memory: Memory::new(world.author(OWNER), options.bank.clone()),
             scenario,
@@ -371,7 +370,7 @@ impl<'a> Experiment<'a> {
             decrees: Vec::new(),
             colluders: BTreeMap::new(),
             corrected_at_ms: BTreeMap::new(),
-            trials: options.trials.as_ref().map(|setup| Trials::new(setup, seed, nodes)),
+            trials,
         })
     }
 
@@ -386,6 +385,11 @@ impl<'a> Experiment<'a> {
             Arm::Central if !reaches_server(&self.world, node) => self.server.cache(node),
             Arm::Central | Arm::Oracle => Some(&self.server.records),
         }
+    }
+
+    /// The share of a node's ratings and grades that are wrong, per million.
+    fn misrate_ppm(&self, node: usize) -> u32 {
+        self.options.misrate_ppm(&self.scenario.sites[self.site_of[node]].name)
     }
 
     /// Whether records travel between nodes.
@@ -467,7 +471,7 @@ impl<'a> Experiment<'a> {
 
     /// Lessons that all nodes hold from the start: those of the trials, and others that no task asks for.
     fn preload(&mut self) -> Result<(), RunError> {
-        let in_trials = if self.trials.is_some() { trials::LESSONS } else { 0 };
+        let in_trials = self.trials.as_ref().map_or(0, Trials::lesson_count);
         let claims = (0..(in_trials + self.scenario.workload.preload) as u64).map(teaching);
         let items = self.world.sign(0, self.bank, claims);
         for n in (0..self.world.len()).filter(|n| self.down[*n] == 0) {

@@ -52,26 +52,26 @@ const fn by_site(name: &'static str, unit: Unit, about: &'static str) -> Figure 
     Figure { name, unit, better: Lower, by_site: true, about }
 }
 
+const fn graded(name: &'static str, unit: Unit, about: &'static str) -> Figure {
+    Figure { name, unit, better: Higher, by_site: true, about }
+}
+
 /// Every figure there is, in the order in which reports show them.
 pub const ALL: &[Figure] = &[
     figure("attempts", Count, Neither, "number of task attempts"),
     figure("failure_rate", Share, Lower, "share of attempts that failed"),
     by_site("repeat_failure_rate", Share, "failure rate on problems that some agent had already learned"),
     by_site("repeat_failure_rate.before", Share, "repeat failure rate before the first partition"),
-    by_site(
-        "repeat_failure_rate.during",
-        Share,
-        "repeat failure rate from the first partition until the last one heals",
-    ),
+    by_site("repeat_failure_rate.during", Share, "repeat failure rate while any link is cut"),
     by_site(
         "repeat_failure_rate.after",
         Share,
-        "repeat failure rate after the heal, within the [measure] after window",
+        "repeat failure rate after each heal, within the [measure] after window",
     ),
     by_site("repeat_failures", Count, "failures on problems that some agent had already learned"),
     by_site("repeat_failures.before", Count, "repeat failures before the first partition"),
-    by_site("repeat_failures.during", Count, "repeat failures from the first partition until the last one heals"),
-    by_site("repeat_failures.after", Count, "repeat failures after the heal, within the [measure] after window"),
+    by_site("repeat_failures.during", Count, "repeat failures while any link is cut"),
+    by_site("repeat_failures.after", Count, "repeat failures after each heal, within the [measure] after window"),
     figure(
         "only_elsewhere.failure_rate.during",
         Share,
@@ -112,6 +112,8 @@ pub const ALL: &[Figure] = &[
     figure("staleness.p50_s", Seconds, Lower, "median replication delay"),
     figure("staleness.p95_s", Seconds, Lower, "95th percentile of the replication delay"),
     figure("staleness.max_s", Seconds, Lower, "maximum replication delay"),
+    figure("converge.heals", Count, Neither, "heals measured, if several; other converge figures are of the worst one"),
+    figure("converge.mean_s", Seconds, Lower, "mean of converge.all_s over several heals"),
     figure("converge.missing", Count, Neither, "records missing at the heal, summed over all nodes"),
     figure(
         "converge.first_s",
@@ -172,6 +174,21 @@ pub const ALL: &[Figure] = &[
     figure("trials.delay.reversed", Count, Lower, "mean runs of all nodes until a reversed lesson was caught"),
     figure("trials.delay.obsolete", Count, Lower, "mean runs of all nodes until an obsolete lesson was caught"),
     figure("trials.records", Count, Lower, "records of results that all nodes signed"),
+    graded("pass_rate", Share, "share of graded tasks that passed; needs [agent]"),
+    graded("pass_rate.before", Share, "pass rate before the first partition"),
+    graded("pass_rate.during", Share, "pass rate while links are cut"),
+    graded("pass_rate.after", Share, "pass rate after a heal, while no link is cut"),
+    graded("pass_rate.held_out", Share, "pass rate on the tasks that are not learned from"),
+    graded("score", Ratio, "mean score of graded tasks; needs [agent]"),
+    graded("score.before", Ratio, "score before the first partition"),
+    graded("score.during", Ratio, "score while links are cut"),
+    graded("score.after", Ratio, "score after a heal, while no link is cut"),
+    graded("score.held_out", Ratio, "score on the tasks that are not learned from"),
+    figure("lessons.at_the_end", Count, Neither, "lessons at the site that has most; needs [agent]"),
+    figure("lessons.waiting_for_review", Count, Neither, "lessons that no agent got, because they may be private"),
+    figure("agent.crashed", Count, Neither, "tasks at which the agent ended without a valid grade"),
+    figure("agent.hung", Count, Neither, "tasks at which the agent exceeded its timeout"),
+    figure("agent.added_s", Seconds, Neither, "mean time after a task for its grade, its lessons and their sync"),
 ];
 
 /// The figure of a name as files and reports write it, with or without a site.

@@ -5,6 +5,7 @@
 
 pub mod attempts;
 pub mod healing;
+mod heals;
 pub mod histogram;
 pub mod holding;
 mod outdated;
@@ -26,7 +27,7 @@ use crate::{
     scenario::{Arm, Scenario},
 };
 use attempts::Attempts;
-use healing::Healing;
+use heals::Heals;
 use holding::Holding;
 use outdated::Outdated;
 use paths::{Following, Paths};
@@ -42,7 +43,7 @@ pub const MAX_STEPS: u64 = 2_000;
 pub enum Phase {
     /// Until the first cut.
     Before,
-    /// From the first cut until the last heals.
+    /// While links are cut.
     During,
     /// For a while after that.
     After,
@@ -62,7 +63,7 @@ impl Phase {
     }
 }
 
-/// When the phases are.
+/// When the phases are, around one span of cuts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Phases {
     during: Option<(u64, u64)>,
@@ -70,7 +71,7 @@ pub struct Phases {
 }
 
 impl Phases {
-    /// Of a scenario.
+    /// Around all the cuts of a scenario together.
     pub fn of(scenario: &Scenario) -> Self {
         Self { during: scenario.during(), after_ms: scenario.measure.after_ms }
     }
@@ -125,7 +126,7 @@ pub struct Meter {
     arm: Arm,
     attempts: Attempts,
     holding: Holding,
-    healing: Healing,
+    heals: Heals,
     traffic: Traffic,
     wire: Wire,
     outdated: Outdated,
@@ -133,10 +134,6 @@ pub struct Meter {
     following: Following,
     faults: Vec<(u64, usize, bool)>,
     converged: bool,
-    /// When equal roots were first seen after the heal, or the heal if they were equal then.
-    equal_ms: Option<u64>,
-    heal_ms: Option<u64>,
-    healed: bool,
     end_ms: u64,
 }
 
@@ -150,7 +147,7 @@ impl Meter {
             arm,
             attempts: Attempts::new(scenario, phases, step_ms),
             holding: Holding::new(scenario, step_ms),
-            healing: Healing::new(phases.heal_ms()),
+            heals: Heals::new(scenario),
             traffic: Traffic::default(),
             wire: Wire::new(scenario),
             outdated: Outdated::default(),
@@ -158,9 +155,6 @@ impl Meter {
             following: Following::new(phases),
             faults: Vec::new(),
             converged: false,
-            equal_ms: None,
-            heal_ms: phases.heal_ms(),
-            healed: false,
             end_ms: whole,
         }
     }
@@ -178,11 +172,7 @@ impl Meter {
 
     fn advance(&mut self, at_ms: u64) {
         self.holding.advance(at_ms);
-        self.healing.advance(at_ms, &self.holding);
-        if !self.healed && self.heal_ms.is_some_and(|heal| at_ms >= heal) {
-            self.healed = true;
-            self.equal_ms = self.heal_ms.filter(|_| self.converged);
-        }
+        self.heals.advance(at_ms, &self.holding, self.converged);
     }
 
     /// What it came to.
@@ -196,15 +186,11 @@ impl Meter {
         // Where nothing travels between nodes there is nothing to say of how it does.
         if matches!(self.arm, Arm::Folklore | Arm::Isolated | Arm::Real) {
             self.holding.report(&mut run);
-            self.healing.report(&mut run);
+            self.heals.report(self.end_ms, &mut run);
         }
         // Traffic between processes is encrypted, so its size is known but its kind is not.
         if self.arm != Arm::Real {
             self.traffic.report(&mut run, self.holding.taught(), self.holding.delivered());
-        }
-        if let (Arm::Folklore | Arm::Real, Some(heal)) = (self.arm, self.heal_ms) {
-            let after = self.equal_ms.map(|at| at.saturating_sub(heal) as f64 / 1000.0);
-            run.figures.extend(after.map(|seconds| ("converge.equal_s".to_string(), seconds)));
         }
         run
     }
@@ -219,16 +205,14 @@ impl Observer for Meter {
             Observed::FaultEnded { fault } => self.faults.push((at_ms, fault, false)),
             Observed::Converged => {
                 self.converged = true;
-                if self.healed {
-                    self.equal_ms.get_or_insert(at_ms);
-                }
+                self.heals.see(at_ms, &what, None, &self.holding);
             }
             Observed::Diverged => self.converged = false,
             _ => {
                 self.attempts.see(at_ms, &what, &self.holding);
                 self.following.see(at_ms, &what);
                 let change = self.holding.see(at_ms, &what);
-                self.healing.see(at_ms, &what, change, &self.holding);
+                self.heals.see(at_ms, &what, change, &self.holding);
             }
         }
     }

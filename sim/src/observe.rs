@@ -1,9 +1,12 @@
 //! The event stream of an experiment, in virtual time order. Metrics depend only on this stream, so they can be tested
 //! with synthetic events.
 
+use serde::Serialize;
+
 /// Something that happened in a run. Nodes and sites are numbers in the order of the scenario; records are numbered through the run
 /// as they are taught, over all authors, hostile ones included.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
 pub enum Observed {
     /// An agent drew a task, recalled, and failed its family's trap or did not. One that failed teaches right after
     /// ([`Observed::Taught`]).
@@ -209,7 +212,8 @@ impl LessonEffect {
 }
 
 /// What bytes on a link are for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Class {
     /// Records and bodies.
     Data,
@@ -234,7 +238,8 @@ impl Class {
 }
 
 /// Why a message did not arrive.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum LossCause {
     /// A cut lay between.
     Cut,

@@ -12,6 +12,7 @@
 
 mod client;
 mod emulator;
+pub mod own_agent;
 mod process;
 mod run;
 mod tape;

@@ -156,7 +156,7 @@ impl Gathering {
             (arm, names.iter().filter_map(of).collect())
         };
         let band = |(arm, bands): (Arm, BTreeMap<String, BandSum>)| {
-            (arm, bands.into_iter().map(|(name, sum)| (name, sum.band())).collect())
+            (arm, bands.into_iter().map(|(name, sum)| (name.clone(), sum.band().clipped(&name))).collect())
         };
         let verdicts = verdicts(scenario, &self.rows, &self.unequal);
         Results {

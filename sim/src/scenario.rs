@@ -25,6 +25,7 @@
 //! selected by site: `"a"` is all of site a, `"a/0"` its first node, `"a/0-3"` its first four, `"*"` all nodes.
 
 mod compat;
+pub(crate) mod cuts;
 mod defaults;
 mod deserializer;
 mod expect;
@@ -50,8 +51,8 @@ use crate::plant::Plant;
 pub use expect::{Bound, Expect};
 pub use fault::{Fault, FaultKind};
 pub use options::{
-    Action, BankSetup, Behaviour, Collusion, ContactSetup, Giving, MailboxSetup, Options, PolicyChange, Shift, Tactic,
-    TrialSetup,
+    Action, BankSetup, Behaviour, Collusion, ContactSetup, Giving, MailboxSetup, Options, PolicyChange, Shift,
+    SiteBehaviour, Tactic, TrialSetup,
 };
 
 /// Longest time that a file can name, milliseconds: ten years.
@@ -243,7 +244,7 @@ pub struct Workload {
 pub struct Measure {
     /// Width of the steps of curves over time, milliseconds.
     pub step_ms: u64,
-    /// When the phase "during" begins and ends, milliseconds; `None` for from the first to the last cut.
+    /// When the phase "during" begins and ends, milliseconds; `None` for whenever a link is cut.
     pub during: Option<(u64, u64)>,
     /// How long the phase "after" lasts from there, milliseconds.
     pub after_ms: u64,
@@ -287,13 +288,13 @@ impl From<Scenario> for Study {
 impl Study {
     /// Parses the text of a scenario file. Errors: [`ScenarioError::At`].
     pub fn parse(name: &str, text: &str) -> Result<Self, ScenarioError> {
-        Self::parse_with(name, text, None)
+        Self::parse_with(name, text, &[])
     }
 
-    /// Like [`Study::parse`], after replacing the value at a dotted path: `(path, value)`.
-    pub(crate) fn parse_with(name: &str, text: &str, setting: Option<(&str, &str)>) -> Result<Self, ScenarioError> {
+    /// Like [`Study::parse`], after replacing the values at dotted paths: `(path, value)`.
+    pub(crate) fn parse_with(name: &str, text: &str, settings: &[(&str, &str)]) -> Result<Self, ScenarioError> {
         let mut document = deserializer::parse(text)?;
-        if let Some((path, value)) = setting {
+        for (path, value) in settings {
             setting::apply(&mut document, path, value).map_err(|message| ScenarioError::at(1, message))?;
         }
         let root = Place::root(text, &document);
@@ -355,10 +356,10 @@ impl Scenario {
     /// From when to when links are cut, milliseconds; `None` if they never are. A cut without an end lasts as long as the
     /// agents work.
     pub fn cut_span(&self) -> Option<(u64, u64)> {
-        let cuts = || self.faults.iter().filter(|fault| fault.kind.is_cut());
-        let begin = cuts().map(|fault| fault.at_ms).min()?;
-        let end = cuts().map(|fault| fault.end_ms().unwrap_or(self.run.duration_ms)).max()?;
-        Some((begin, end.min(self.run.duration_ms)))
+        let faults = || self.faults.iter().filter(|fault| fault.kind.is_cut());
+        let begin = faults().map(|fault| fault.at_ms).min()?;
+        let last_cuts = faults().filter_map(|fault| cuts::of_fault(fault, self.run.duration_ms).next_back());
+        Some((begin, last_cuts.map(|(_, end)| end).max().unwrap_or(self.run.duration_ms)))
     }
 
     /// From when to when the phase "during" lasts, milliseconds: as `[measure]` says, else the span of the cuts.

@@ -252,6 +252,7 @@ fn without(study: &Study, gone: impl Fn(usize) -> bool) -> Option<Study> {
     {
         *set = set.iter().filter_map(|node| place(*node)).collect();
     }
+    options.sites.retain(|name, _| smaller.sites.iter().any(|site| site.name == *name));
     options.changes.retain(|change| !change.nodes.is_empty());
     options.shifts.retain(|shift| !shift.nodes.is_empty());
     if let Some(mailbox) = &mut options.mailbox {

@@ -1,4 +1,4 @@
-//! Sweeps: one scenario, repeated on the same seeds with several values of one numeric parameter.
+//! Sweeps: one scenario, repeated on the same seeds with several values of one or two numeric parameters.
 
 use std::str::FromStr;
 
@@ -93,10 +93,26 @@ impl Sweep {
         &self.parameter
     }
 
+    /// The values as typed, ascending.
+    pub fn values(&self) -> impl ExactSizeIterator<Item = &str> {
+        self.values.iter().map(|(value, _)| value.as_str())
+    }
+
     /// Each value, in ascending order, with the scenario file `text` parsed as if it had that value.
     pub fn studies(&self, name: &str, text: &str) -> Result<Vec<(&str, Study)>, SweepError> {
+        self.studies_with(name, text, &[])
+    }
+
+    /// Like [`Sweep::studies`], with other parameters set too: `(path, value)`.
+    pub fn studies_with(
+        &self,
+        name: &str,
+        text: &str,
+        others: &[(&str, &str)],
+    ) -> Result<Vec<(&str, Study)>, SweepError> {
         let study = |value: &str| {
-            Study::parse_with(name, text, Some((&self.parameter, value))).map_err(|error| {
+            let settings = [&[(self.parameter(), value)], others].concat();
+            Study::parse_with(name, text, &settings).map_err(|error| {
                 // The new value is on no line of the file.
                 let reason = if let ScenarioError::At { message, .. } = error { message } else { error.to_string() };
                 SweepError::Refused { parameter: self.parameter.clone(), value: value.into(), reason }
@@ -111,6 +127,37 @@ impl Sweep {
         let points = self.values.iter().cloned().zip(results).map(point).collect();
         SweepResults { format: FORMAT, parameter: self.parameter.clone(), figure: figure.into(), points }
     }
+
+    /// Pairs the values with the sweeps of another parameter that ran at each of them, which may end early.
+    pub fn grid(&self, sweeps: Vec<SweepResults>) -> GridResults {
+        let row = |((value, number), sweep)| GridRow { value, number, sweep };
+        let sweeps = self.values.iter().cloned().zip(sweeps).map(row).collect();
+        GridResults { format: FORMAT, parameter: self.parameter.clone(), sweeps }
+    }
+}
+
+/// The results of sweeping two parameters together, as stored in `sweep.json`.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct GridResults {
+    /// [`FORMAT`].
+    pub format: u32,
+    /// The second parameter's path in the scenario file.
+    pub parameter: String,
+    /// One for each of its values, ascending.
+    pub sweeps: Vec<GridRow>,
+}
+
+/// The sweep of the first parameter at one value of the second.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct GridRow {
+    /// The second parameter's value, as typed.
+    pub value: String,
+    /// That value in its base unit.
+    pub number: f64,
+    /// The results for each value of the first parameter.
+    pub sweep: SweepResults,
 }
 
 /// The results of a sweep, as stored in `sweep.json`.

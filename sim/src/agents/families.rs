@@ -27,7 +27,10 @@ pub enum FamiliesError {
         error: std::io::Error,
     },
     /// It holds nothing that is a task.
-    #[error("{path}: no tasks found; expected a JSON array or JSON Lines of WebArena intents or tau-bench results")]
+    #[error(
+        "{path}: no tasks found; expected a JSON array or JSON Lines of objects with a \"task\", \
+         WebArena intents or tau-bench results"
+    )]
     NoTasks {
         /// Which.
         path: String,
@@ -40,6 +43,13 @@ pub enum FamiliesError {
         /// What is wrong.
         message: &'static str,
     },
+}
+
+impl FamiliesError {
+    /// The enum is exhaustive, so invalid content shares the variant for an unreadable file.
+    pub(super) fn invalid(source: String, reason: String) -> Self {
+        Self::Unread { path: source, error: std::io::Error::new(std::io::ErrorKind::InvalidData, reason) }
+    }
 }
 
 /// Problems with one trap.

@@ -1,11 +1,12 @@
-//! Loads task files. WebArena intents form families by template, and tau-bench tasks by the kinds of write in their
-//! reference solution.
+//! Loads task files. Plain tasks form families by their `family` field, WebArena intents by template, and tau-bench
+//! tasks by the kinds of write in their reference solution.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
 };
 
+use folklore_protocol::lesson::MAX_DOMAIN_BYTES;
 use folklore_store::run::{Step, shorten};
 use serde_json::Value;
 
@@ -22,20 +23,25 @@ impl Families {
         let name = path.display().to_string();
         let text =
             std::fs::read_to_string(path).map_err(|error| FamiliesError::Unread { path: name.clone(), error })?;
-        let families = families(&text);
+        let families = families(&text).map_err(|reason| FamiliesError::invalid(name.clone(), reason))?;
         if families.is_empty() { Err(FamiliesError::NoTasks { path: name }) } else { Ok(Self::of(families)) }
     }
 }
 
 /// The families in a JSON array or in JSON Lines; none where nothing in it is a task.
-fn families(text: &str) -> Vec<Family> {
-    let items: Vec<Value> = match serde_json::from_str(text) {
-        Ok(Value::Array(items)) => items,
-        _ => text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect(),
-    };
+fn families(text: &str) -> Result<Vec<Family>, String> {
+    let items = items(text.trim_start_matches('\u{feff}'));
+    let of_benchmark = |item: &Value| intent(item).or_else(|| result(item));
+    let is_plain = items.iter().any(|it| it.get("task").is_some()) && items.iter().all(|it| of_benchmark(it).is_none());
+    let mut unnamed = BTreeMap::new();
     let mut by_name: BTreeMap<String, Gathered> = BTreeMap::new();
-    for item in &items {
-        let Some((name, domain, task, expected)) = intent(item).or_else(|| result(item)) else { continue };
+    for (at, item) in items.iter().enumerate() {
+        let read = if is_plain {
+            Some(plain(item, &mut unnamed).map_err(|reason| format!("task {}: {reason}", at + 1))?)
+        } else {
+            of_benchmark(item)
+        };
+        let Some((name, domain, task, expected)) = read else { continue };
         let family = by_name.entry(name).or_default();
         family.domain = domain;
         if expected.len() > family.expected.len() {
@@ -45,7 +51,19 @@ fn families(text: &str) -> Vec<Family> {
         family.seen += 1;
         family.failed += u64::from(item.get("reward").and_then(Value::as_f64).is_none_or(|reward| reward < 1.0));
     }
-    by_name.into_iter().map(|(name, gathered)| gathered.family(name)).collect()
+    Ok(by_name.into_iter().map(|(name, gathered)| gathered.family(name)).collect())
+}
+
+/// A line that is not JSON gives `null`.
+fn items(text: &str) -> Vec<Value> {
+    match serde_json::from_str(text) {
+        Ok(Value::Array(items)) => items,
+        Ok(item) => vec![item],
+        Err(_) => {
+            let lines = text.lines().filter(|line| !line.trim().is_empty());
+            lines.map(|line| serde_json::from_str(line).unwrap_or_default()).collect()
+        }
+    }
 }
 
 #[derive(Default)]
@@ -72,6 +90,31 @@ impl Gathered {
 }
 
 type Read = (String, String, String, Vec<String>);
+
+/// `{task, family?, domain?, reward?}`. `unnamed` numbers the distinct tasks that have no family.
+fn plain<'a>(item: &'a Value, unnamed: &mut BTreeMap<&'a str, usize>) -> Result<Read, String> {
+    let task = item["task"].as_str().filter(|task| !task.trim().is_empty());
+    let task = task.ok_or(r#"expected JSON such as {"task": "Refund order 12."}"#)?;
+    if !matches!(item["reward"], Value::Null | Value::Number(_)) {
+        return Err("`reward` must be a number, which is 1 for a pass".into());
+    }
+    let next = unnamed.len() + 1;
+    let name = label(item, "family")?.unwrap_or_else(|| format!("task-{}", unnamed.entry(task).or_insert(next)));
+    let domain = label(item, "domain")?.unwrap_or_else(|| "general".into());
+    let expected = format!("solve {{\"as\":{}}}", Value::from(name.as_str()));
+    Ok((name, domain, task.into(), vec![expected]))
+}
+
+fn label(item: &Value, key: &str) -> Result<Option<String>, String> {
+    match &item[key] {
+        Value::Null => Ok(None),
+        Value::Number(number) => Ok(Some(number.to_string())),
+        Value::String(name) if (1..=MAX_DOMAIN_BYTES).contains(&name.len()) && !name.contains(char::is_control) => {
+            Ok(Some(name.clone()))
+        }
+        _ => Err(format!("`{key}` must be a number, or a name of at most {MAX_DOMAIN_BYTES} bytes")),
+    }
+}
 
 /// WebArena: `{id, intent, site, template_id}`.
 fn intent(item: &Value) -> Option<Read> {
@@ -109,7 +152,7 @@ mod tests {
 not json
 {"id":2,"intent":"how many reviews say bad","site":"shop","template_id":7}
 {"id":3,"intent":"open the map","site":"map","template_id":8}"#;
-        let families = families(lines);
+        let families = families(lines).unwrap();
         let sizes: Vec<(&str, usize, u32)> =
             families.iter().map(|f| (f.name.as_str(), f.tasks.len(), f.trap_ppm)).collect();
         assert_eq!(sizes, [("template-7", 2, 1_000_000), ("template-8", 1, 1_000_000)]);
@@ -122,7 +165,7 @@ not json
           {"task_id":0,"reward":0.0,"info":{"task":{"instruction":"cancel it","actions":[{"name":"get_order","kwargs":{}},{"name":"cancel_order","kwargs":{"order_id":"W1"}}]}}},
           {"task_id":1,"reward":1.0,"info":{"task":{"instruction":"cancel that","actions":[{"name":"cancel_order","kwargs":{"order_id":"W2"}}]}}}
         ]"#;
-        let families = families(results);
+        let families = families(results).unwrap();
         assert_eq!(families.len(), 1);
         assert_eq!((families[0].name.as_str(), families[0].trap_ppm), ("cancel_order", 500_000));
         assert!(families[0].lesson(1).is_some());

@@ -54,8 +54,9 @@ impl Experiment<'_> {
         let whole = |number: Number| !on_disk || disk.is_whole(&self.bank, number);
         let shown = self.memory.recall(self.world.library(), held.unwrap_or(Numbers::EMPTY), &whole, me, &text, k)?;
         let (mut rng, agents) = (seeds::of_attempt(self.seed, number), self.options.agents);
-        let [follows, rates, errs, amends] = [agents.follow_ppm, agents.rate_ppm, agents.misrate_ppm, agents.amend_ppm]
-            .map(|ppm| seeds::chance(&mut rng, ppm));
+        let [follows, rates, errs, amends] =
+            [agents.follow_ppm, agents.rate_ppm, self.misrate_ppm(node), agents.amend_ppm]
+                .map(|ppm| seeds::chance(&mut rng, ppm));
         let own_family = |about: Option<(u32, bool)>| about == Some((family, false));
         let rank = shown.iter().position(|hit| own_family(hit.about));
         let misled = shown.iter().position(|hit| hit.about.is_some_and(|(_, poison)| poison));

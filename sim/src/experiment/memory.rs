@@ -8,7 +8,8 @@ use std::{
 use folklore_protocol::{AuthorId, Claim, Fingerprint, Lesson, LessonId, Record};
 use folklore_store::{
     embed::{BuiltinEmbedder, Embedder},
-    recall::{SharedRanker, Source, gate::Gate},
+    nearest::{self, Fit, Neighbor},
+    recall::{Scored, SharedRanker, gate::Gate},
 };
 
 use super::{
@@ -76,6 +77,13 @@ pub(super) struct Memory {
 fn embedder() -> Arc<dyn Embedder> {
     static EMBEDDER: OnceLock<Arc<BuiltinEmbedder>> = OnceLock::new();
     EMBEDDER.get_or_init(|| Arc::new(BuiltinEmbedder::new())).clone()
+}
+
+/// A fleet's choice among `hits`. All simulated agents do one kind of work, and their lessons have no phrases.
+fn nearest_hits(hits: &[Scored], slots: &[Slot]) -> Vec<Scored> {
+    let neighbor = |hit: &Scored| Some(Neighbor::new((), slots[hit.slot()? as usize].id, *hit, Fit::Same));
+    let shortlist = nearest::shortlist(hits.iter().filter_map(neighbor).collect(), |()| false);
+    shortlist.into_iter().map(|it| it.scored).collect()
 }
 
 impl Memory {
@@ -214,15 +222,21 @@ impl Memory {
             btree_map::Entry::Occupied(entry) => entry.into_mut(),
             btree_map::Entry::Vacant(entry) => {
                 let weight = |slot: u32| view.visible().get(&slot).map_or(0.0, |rating| rating.weight);
-                let candidates = if self.bank.public { CROWDED_CANDIDATES } else { CANDIDATES };
                 let tie = |slot: u32| slots[slot as usize].id.0;
-                let ranked = self.ranker.rank(task, &rankings.bank, k.max(candidates), &weight, &tie);
-                let ranked = ranked.map_err(|error| RunError::Recall(error.to_string()))?;
-                let injectable = ranked.iter().filter_map(|hit| match hit.source {
-                    Source::Slot(slot) if view.visible().get(&slot)?.injectable => Some(slot),
-                    _ => None,
+                // As in a daemon, the lessons of a public bank keep their threshold.
+                let ranked = if self.bank.public {
+                    self.ranker.rank(task, &rankings.bank, k.max(CROWDED_CANDIDATES), &weight, &tie)
+                } else {
+                    self.ranker.rank_ungated(task, &rankings.bank, k.max(CANDIDATES), &weight, &tie)
+                };
+                let mut hits = ranked.map_err(|error| RunError::Recall(error.to_string()))?;
+                hits.retain(|hit| {
+                    hit.slot().and_then(|slot| view.visible().get(&slot)).is_some_and(|it| it.injectable)
                 });
-                entry.insert(injectable.take(k).collect())
+                if !self.bank.public {
+                    hits = nearest_hits(&hits, slots);
+                }
+                entry.insert(hits.iter().filter_map(Scored::slot).take(k).collect())
             }
         };
         let shown = best.iter().filter_map(|&slot| {

@@ -10,12 +10,12 @@ use folklore_protocol::{
     results::{self, Arm as TrialArm, Evaluation, LessonResults},
 };
 
-pub(super) use self::curriculum::LESSONS;
 use self::{curriculum::Curriculum, view::ResultsView};
 use super::{Experiment, OWNER};
 use crate::{
+    agents::{Families, Task},
     observe::{Observed, Sample},
-    scenario::{Giving, TrialSetup},
+    scenario::{Giving, Study, TrialSetup},
     seeds,
 };
 
@@ -41,15 +41,27 @@ struct Member {
 }
 
 impl<'a> Trials<'a> {
-    pub fn new(setup: &'a TrialSetup, seed: u64, nodes: usize) -> Self {
+    /// `None` for a study without `[trials]`.
+    pub fn of(study: &'a Study, seed: u64, nodes: usize, families: &Families, schedule: &[Task]) -> Option<Self> {
+        let setup = study.options.trials.as_ref()?;
+        let curriculum = if study.scenario.workload.tasks.is_some() || study.options.has_mix() {
+            Curriculum::of_workload(setup, seed, families, schedule)
+        } else {
+            Curriculum::invented(setup, seed)
+        };
         let member = |_| Member { view: ResultsView::default(), totals: BTreeMap::new(), graded_runs: 0 };
-        Self {
+        Some(Self {
             setup,
-            curriculum: Curriculum::draw(setup, seed),
+            curriculum,
             members: (0..nodes).map(member).collect(),
             runs_since_change: 0,
             caught_after_runs: BTreeMap::new(),
-        }
+        })
+    }
+
+    /// The lessons in trials are the first of those that all nodes hold from the start.
+    pub fn lesson_count(&self) -> usize {
+        self.curriculum.effects().len()
     }
 
     fn count(&mut self, node: usize, arms: &[(LessonId, TrialArm)], has_passed: bool) {
@@ -68,7 +80,7 @@ impl Experiment<'_> {
     /// One graded run: the draw for each lesson of its task, the outcome, and the record that may follow.
     pub(super) fn graded_run(&mut self, trials: &mut Trials<'_>, number: usize, node: usize) {
         let mut rng = seeds::of_attempt(self.seed, number);
-        let task = Curriculum::draw_task(&mut rng);
+        let task = trials.curriculum.task_for(&self.tasks[number], &mut rng);
         let has_changed = trials.setup.change_at_ms.is_some_and(|at_ms| self.world.now_ms() >= at_ms);
         let run_id = [self.seed.to_le_bytes(), (number as u64).to_le_bytes()].concat();
         let mut arms = Vec::new();
@@ -96,7 +108,8 @@ impl Experiment<'_> {
         });
         self.observer.sample(self.world.now_ms(), Sample::Graded { has_passed });
         if trials.setup.give == Giving::InTrials {
-            trials.count(node, &arms, has_passed);
+            let is_misgraded = seeds::chance(&mut rng, self.misrate_ppm(node));
+            trials.count(node, &arms, has_passed != is_misgraded);
             self.publish_results(trials, node, &arms);
             if has_changed {
                 self.watch_ageing(trials);

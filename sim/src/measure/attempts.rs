@@ -3,7 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::{Curve, Phase, Phases, RunFigures, holding::Holding, windows};
-use crate::{observe::Observed, scenario::Scenario};
+use crate::{
+    observe::Observed,
+    scenario::{
+        Scenario,
+        cuts::{self, Span},
+    },
+};
 
 /// Attempts at task families that some node had learnt, and the failures among them.
 #[derive(Debug, Clone, Copy, Default)]
@@ -27,6 +33,7 @@ impl Tally {
 #[derive(Debug)]
 pub struct Attempts {
     phases: Phases,
+    cuts: Vec<Span>,
     site_names: Vec<String>,
     site_of: Vec<usize>,
     pub(super) hostile: Vec<bool>,
@@ -38,7 +45,7 @@ pub struct Attempts {
     by_phase: [Tally; 3],
     by_site: Vec<Tally>,
     by_phase_and_site: Vec<[Tally; 3]>,
-    /// The families learnt since the cuts began, but only at other sites.
+    /// The families learnt since the latest cut began, but only at other sites.
     elsewhere: [Tally; 3],
     steps: Vec<Tally>,
     /// The end of each long window in milliseconds, and its attempts.
@@ -61,9 +68,11 @@ pub struct Attempts {
 impl Attempts {
     pub(super) fn new(scenario: &Scenario, phases: Phases, step_ms: u64) -> Self {
         let sites = scenario.sites.len();
-        let window_ends = windows::ends_ms(scenario.run.duration_ms, phases);
+        let cuts = cuts::measured(scenario);
+        let window_ends = windows::ends_ms(scenario.run.duration_ms, &cuts);
         Self {
             phases,
+            cuts,
             site_names: scenario.sites.iter().map(|site| site.name.clone()).collect(),
             site_of: scenario.site_of_nodes(),
             hostile: scenario.hostile(),
@@ -100,7 +109,7 @@ impl Attempts {
                 self.all.add(failed);
                 self.unreached += u64::from(!reached);
                 self.answered += u64::from(shown > 0);
-                if let Some(phase) = self.phases.at(at_ms).filter(|_| shown > 0) {
+                if let Some(phase) = self.phases_at(at_ms).at(at_ms).filter(|_| shown > 0) {
                     self.poisoned_by_phase[phase as usize].add(poisoned);
                 }
                 if poisoned {
@@ -123,6 +132,11 @@ impl Attempts {
         }
     }
 
+    /// The phases around the latest cut that has begun.
+    fn phases_at(&self, at_ms: u64) -> Phases {
+        Phases { during: cuts::latest(&self.cuts, at_ms).or(self.phases.during), ..self.phases }
+    }
+
     fn known_attempt(&mut self, at_ms: u64, site: usize, family: u32, rank: Option<u32>, failed: bool) {
         let Some(learnt) = self.learnt.get(&family) else { return };
         let Some(first) = learnt.iter().flatten().min().copied() else { return };
@@ -138,11 +152,12 @@ impl Attempts {
         if let Some((_, window)) = self.windows.iter_mut().find(|(end_ms, _)| at_ms < *end_ms) {
             window.add(failed);
         }
-        let Some(phase) = self.phases.at(at_ms) else { return };
+        let phases = self.phases_at(at_ms);
+        let Some(phase) = phases.at(at_ms) else { return };
         self.missed_by_phase[phase as usize].add(rank != Some(1));
         self.by_phase[phase as usize].add(failed);
         self.by_phase_and_site[site][phase as usize].add(failed);
-        let since_the_cut = self.phases.begin_ms().is_some_and(|begin| first >= begin);
+        let since_the_cut = phases.begin_ms().is_some_and(|begin| first >= begin);
         if since_the_cut && learnt[site].is_none() {
             self.elsewhere[phase as usize].add(failed);
         }

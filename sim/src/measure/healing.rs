@@ -16,14 +16,11 @@ const FIRST_MS: f64 = 100.0;
 /// Decades: to ten days.
 const DECADES: u32 = 7;
 
-/// Watches what is made up after the heal.
+/// Watches what is made up after one heal.
 #[derive(Debug)]
 pub struct Healing {
-    heal_ms: Option<u64>,
-    healed: bool,
-    /// Records of honest authors taught before the heal.
-    records: u64,
-    /// Of these, how many each node lacks.
+    pub(super) heal_ms: u64,
+    /// How many of the records that honest authors taught before the heal each node lacks.
     missing: Vec<u64>,
     /// Of the honest nodes that are up.
     missing_of_up: u64,
@@ -33,39 +30,34 @@ pub struct Healing {
     first_ms: Option<u64>,
     first_useful_ms: Option<u64>,
     all_ms: Option<u64>,
+    /// When equal roots were first seen after the heal, or the heal if they were equal then.
+    equal_ms: Option<u64>,
     curve: Curve,
 }
 
 impl Healing {
-    pub(super) fn new(heal_ms: Option<u64>) -> Self {
+    /// Notes what is missing at the heal.
+    pub(super) fn new(heal_ms: u64, holding: &Holding, is_converged: bool) -> Self {
+        let missing: Vec<u64> = (0..holding.nodes()).map(|node| holding.records() - holding.count(node)).collect();
+        let up = (0..holding.nodes()).filter(|node| holding.is_up(*node) && holding.is_honest(*node));
+        let missing_at_heal = up.map(|node| missing[node]).sum();
         Self {
             heal_ms,
-            healed: false,
-            records: 0,
-            missing: Vec::new(),
-            missing_of_up: 0,
-            missing_at_heal: 0,
-            delivered: Vec::new(),
+            missing,
+            missing_of_up: missing_at_heal,
+            missing_at_heal,
+            delivered: vec![Numbers::default(); holding.nodes()],
             first_ms: None,
             first_useful_ms: None,
-            all_ms: None,
+            all_ms: (missing_at_heal == 0).then_some(heal_ms),
+            equal_ms: is_converged.then_some(heal_ms),
             curve: Curve::default(),
         }
     }
 
-    /// Notes what is missing when the cuts heal, and the share made up at each time after that.
-    pub(super) fn advance(&mut self, at_ms: u64, holding: &Holding) {
-        let Some(heal_ms) = self.heal_ms.filter(|heal| at_ms >= *heal) else { return };
-        if !self.healed {
-            self.healed = true;
-            self.delivered = vec![Numbers::default(); holding.nodes()];
-            self.records = holding.records();
-            self.missing = (0..holding.nodes()).map(|node| self.records - holding.count(node)).collect();
-            let up = (0..holding.nodes()).filter(|node| holding.is_up(*node) && holding.is_honest(*node));
-            self.missing_at_heal = up.map(|node| self.missing[node]).sum();
-            self.missing_of_up = self.missing_at_heal;
-            self.all_ms = (self.missing_of_up == 0).then_some(heal_ms);
-        }
+    /// Extends the curve of the share that was made up.
+    pub(super) fn advance(&mut self, at_ms: u64) {
+        let heal_ms = self.heal_ms;
         while let Some(next) = sample_ms(self.curve.at_ms.len() as u32).filter(|next| heal_ms + next < at_ms) {
             let made_up = self.missing_at_heal.saturating_sub(self.missing_of_up) as f64;
             self.curve.at_ms.push(next);
@@ -74,7 +66,13 @@ impl Healing {
     }
 
     pub(super) fn see(&mut self, at_ms: u64, what: &Observed, change: Option<Change>, holding: &Holding) {
-        let Some(heal_ms) = self.heal_ms.filter(|_| self.healed) else { return };
+        if change.is_some() {
+            self.advance(at_ms);
+        }
+        if *what == Observed::Converged {
+            self.equal_ms.get_or_insert(at_ms);
+        }
+        let heal_ms = self.heal_ms;
         let old = |record: usize| holding.entry(record).filter(|entry| entry.taught_ms < heal_ms);
         match change {
             Some(Change::Gained { node, record }) => {
@@ -108,18 +106,20 @@ impl Healing {
         }
     }
 
-    pub(super) fn report(&self, run: &mut RunFigures) {
-        let Some(heal_ms) = self.heal_ms.filter(|_| self.healed) else { return };
-        let after = |at: Option<u64>| at.map(|at| (at - heal_ms) as f64 / 1000.0);
+    pub(super) fn report(&self) -> RunFigures {
+        let mut run = RunFigures::default();
+        let after = |at: Option<u64>| at.map(|at| (at - self.heal_ms) as f64 / 1000.0);
         let mut put = |name: &str, value: Option<f64>| run.figures.extend(value.map(|value| (name.to_string(), value)));
         put("converge.missing", Some(self.missing_at_heal as f64));
         put("converge.first_s", after(self.first_ms));
         put("converge.first_useful_s", after(self.first_useful_ms));
         put("converge.all_s", after(self.all_ms));
+        put("converge.equal_s", after(self.equal_ms));
         put("converge.left", Some(self.missing_of_up as f64));
         if self.missing_at_heal > 0 {
             run.curves.insert("made_up".into(), self.curve.clone());
         }
+        run
     }
 }
 

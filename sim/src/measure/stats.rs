@@ -67,6 +67,16 @@ impl Interval {
         Self { mean, low: mean - half, high: mean + half, sd, n }
     }
 
+    /// Cuts the ends off at 0 and `max`. With few values, Student's interval reaches beyond what is possible.
+    pub(crate) fn clipped(self, max: f64) -> Self {
+        Self { low: self.low.max(0.0), high: self.high.min(max), ..self }
+    }
+
+    /// Half the width of a mean's interval before it was clipped.
+    pub(crate) fn margin(&self) -> f64 {
+        Self::around(0.0, self.sd, self.sd / (self.n as f64).sqrt(), self.n).high
+    }
+
     /// Whether zero lies outside: of a difference, whether it can be told from none.
     pub fn excludes_zero(&self) -> bool {
         self.n > 1 && (self.low > 0.0 || self.high < 0.0)

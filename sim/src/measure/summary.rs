@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::{Curve, figures, stats::Interval};
 use crate::scenario::Arm;
 
+/// The curves whose values are at most 1.
+const SHARE_CURVES: &[&str] = &["repeat_failure_rate", "repeat_failure_rate_by_window", "made_up", "held_share"];
+
 /// What one run came to, without its curves.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RunRow {
@@ -35,6 +38,17 @@ pub struct Band {
     pub low: Vec<Option<f64>>,
     /// Upper ends.
     pub high: Vec<Option<f64>>,
+}
+
+impl Band {
+    /// Cuts the intervals off at the values that the curve with this name can have.
+    pub(crate) fn clipped(mut self, curve: &str) -> Self {
+        self.low.iter_mut().flatten().for_each(|low| *low = low.max(0.0));
+        if SHARE_CURVES.contains(&curve) {
+            self.high.iter_mut().flatten().for_each(|high| *high = high.min(1.0));
+        }
+        self
+    }
 }
 
 /// Curves under way of being averaged, in memory that does not grow with the runs.
@@ -94,7 +108,12 @@ pub fn pairs(rows: &[RunRow], figure: &str, a: Arm, b: Arm) -> Vec<(f64, f64)> {
 
 /// The mean of a figure in one arm.
 pub fn mean(rows: &[RunRow], arm: Arm, figure: &str) -> Option<Interval> {
-    Interval::of(&values(rows, arm, figure).into_values().collect::<Vec<_>>())
+    let interval = Interval::of(&values(rows, arm, figure).into_values().collect::<Vec<_>>())?;
+    Some(match figures::find(figure).map(|figure| figure.unit) {
+        Some(figures::Unit::Share) => interval.clipped(1.0),
+        Some(_) => interval.clipped(f64::INFINITY),
+        None => interval,
+    })
 }
 
 /// The names of all figures that any row has, in the order of [`figures::ALL`], those of single sites after those of all.

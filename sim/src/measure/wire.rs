@@ -1,15 +1,16 @@
 //! Metrics of the estimated traffic at the nodes' network interfaces.
 
-use std::ops::RangeInclusive;
-
 use super::RunFigures;
-use crate::scenario::Scenario;
+use crate::scenario::{
+    Scenario,
+    cuts::{self, Span},
+};
 
 /// The traffic in the period that one metric covers.
 #[derive(Debug)]
 struct Window {
     figure: &'static str,
-    span_ms: RangeInclusive<u64>,
+    spans: Vec<Span>,
     bytes: u64,
     /// The time for which each node ran, added up.
     node_ms: u64,
@@ -24,19 +25,20 @@ pub(super) struct Wire {
 
 impl Wire {
     pub fn new(scenario: &Scenario) -> Self {
-        let window = |figure, span_ms| Window { figure, span_ms, bytes: 0, node_ms: 0 };
+        let window = |figure, spans| Window { figure, spans, bytes: 0, node_ms: 0 };
         let start_ms = scenario.workload.start_ms;
         // The first half of the idle time is left for the nodes to find each other.
-        let mut windows = vec![window("wire.rate", 0..=u64::MAX), window("wire.idle_rate", start_ms / 2..=start_ms)];
-        if let Some((from_ms, to_ms)) = scenario.during() {
-            windows.push(window("wire.rate.during", from_ms..=to_ms));
-        }
+        let windows = vec![
+            window("wire.rate", vec![(0, u64::MAX)]),
+            window("wire.idle_rate", vec![(start_ms / 2, start_ms)]),
+            window("wire.rate.during", cuts::measured(scenario)),
+        ];
         Self { windows, sampled_ms: 0, total_bytes: 0 }
     }
 
     pub fn sample(&mut self, at_ms: u64, total_bytes: u64, running: usize) {
         for window in &mut self.windows {
-            if window.span_ms.contains(&self.sampled_ms) && window.span_ms.contains(&at_ms) {
+            if cuts::latest(&window.spans, self.sampled_ms).is_some_and(|(_, end_ms)| at_ms <= end_ms) {
                 window.bytes += total_bytes.saturating_sub(self.total_bytes);
                 window.node_ms += running as u64 * at_ms.saturating_sub(self.sampled_ms);
             }

@@ -1,4 +1,4 @@
-//! A client for a daemon's HTTP API.
+//! A client for the HTTP API of a daemon or a gateway.
 
 use std::{io, net::SocketAddr, time::Duration};
 
@@ -8,11 +8,11 @@ use ureq::{Agent, http::Request};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_RESPONSE_BYTES: u64 = 64 << 20;
 
-/// Opens one connection per request. Any status other than 200 is an error.
+/// Opens one connection per request. A status in the 400s is an error of the kind `InvalidInput`.
 #[derive(Debug, Clone)]
 pub(super) struct Client {
-    address: SocketAddr,
-    token: String,
+    base_url: String,
+    headers: Vec<(&'static str, String)>,
 }
 
 impl Client {
@@ -20,7 +20,17 @@ impl Client {
     pub(super) fn of_notice(notice: &Value) -> Option<Self> {
         let address: SocketAddr = notice.get("http")?.as_str()?.parse().ok()?;
         let token = notice.get("token")?.as_str()?.to_owned();
-        address.ip().is_loopback().then_some(Self { address, token })
+        let headers = vec![("Authorization", format!("Bearer {token}"))];
+        address.ip().is_loopback().then(|| Self { base_url: format!("http://{address}/v1"), headers })
+    }
+
+    pub(super) fn of_gateway(address: SocketAddr) -> Self {
+        Self { base_url: format!("http://{address}/folklore"), headers: Vec::new() }
+    }
+
+    pub(super) fn with_header(mut self, name: &'static str, value: &str) -> Self {
+        self.headers.push((name, value.to_owned()));
+        self
     }
 
     pub(super) fn get(&self, endpoint: &str, timeout: Duration) -> io::Result<Value> {
@@ -46,21 +56,21 @@ impl Client {
             .timeout_connect(Some(CONNECT_TIMEOUT))
             .timeout_global(Some(timeout))
             .build();
-        let request = Request::builder()
-            .method(method)
-            .uri(format!("http://{}/v1/{endpoint}", self.address))
-            .header("Authorization", format!("Bearer {}", self.token))
-            .header("Content-Type", "application/json")
-            .body(body)
-            .map_err(io::Error::other)?;
+        let mut request = Request::builder().method(method).uri(format!("{}/{endpoint}", self.base_url));
+        for (name, value) in &self.headers {
+            request = request.header(*name, value);
+        }
+        let request = request.header("Content-Type", "application/json").body(body).map_err(io::Error::other)?;
         let mut response = config.new_agent().run(request).map_err(ureq::Error::into_io)?;
         let body = response.body_mut().with_config().limit(MAX_RESPONSE_BYTES).read_to_vec();
-        let value: Value = serde_json::from_slice(&body.map_err(ureq::Error::into_io)?)?;
+        let body = body.map_err(ureq::Error::into_io)?;
+        let value = if body.is_empty() { Value::Null } else { serde_json::from_slice(&body)? };
         let status = response.status().as_u16();
-        if status == 200 {
+        if response.status().is_success() {
             return Ok(value);
         }
         let message = value.pointer("/error/message").and_then(Value::as_str).unwrap_or("no message");
-        Err(io::Error::other(format!("{endpoint}: {message} ({status})")))
+        let kind = if (400..500).contains(&status) { io::ErrorKind::InvalidInput } else { io::ErrorKind::Other };
+        Err(io::Error::new(kind, format!("{endpoint}: {message} ({status})")))
     }
 }

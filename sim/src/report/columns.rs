@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    measure::{stats::Interval, summary::Band},
+    measure::{
+        stats::Interval,
+        summary::{Band, RunRow},
+    },
     results::{Results, StudyResults},
     scenario::{Arm, Options, Study},
 };
@@ -21,15 +24,27 @@ pub(super) struct Column<'a> {
 }
 
 impl<'a> Column<'a> {
-    /// Every arm, each followed by its baselines.
+    /// Every arm, each followed by its baselines. No memory comes first.
     pub fn all(study: &'a StudyResults) -> Vec<Self> {
         let results = &study.results;
         let mut columns: Vec<_> = results.arms.iter().map(|&arm| Self { name: arm.name(), arm, results }).collect();
         for (name, results) in &study.baselines {
-            columns.extend(results.arms.iter().map(|&arm| Self { name, arm, results }));
+            columns.extend(Self::of_baseline(name, results));
         }
-        columns.sort_by_key(|column| column.arm);
+        columns.sort_by_key(|column| (column.name != "none", column.arm));
         columns
+    }
+
+    pub fn of_baseline(name: &'a str, results: &'a Results) -> Vec<Self> {
+        results.arms.iter().map(|&arm| Self { name, arm, results }).collect()
+    }
+
+    pub fn rows(&self) -> impl Iterator<Item = &'a RunRow> {
+        self.results.rows.iter().filter(|row| row.arm == self.arm)
+    }
+
+    pub fn curves(&self) -> impl Iterator<Item = (&'a String, &'a Band)> {
+        self.results.bands.get(&self.arm).into_iter().flatten()
     }
 
     pub fn mean(&self, figure: &str) -> Option<&'a Interval> {
@@ -71,7 +86,11 @@ impl<'a> Column<'a> {
 
     /// The CSS class of its colour. A baseline that is not built in takes its arm's.
     pub fn class(&self) -> &'a str {
-        if ["cached", "direct", "undefended", "clean"].contains(&self.name) { self.name } else { self.arm.name() }
+        if ["cached", "direct", "undefended", "clean", "none"].contains(&self.name) {
+            self.name
+        } else {
+            self.arm.name()
+        }
     }
 
     /// Both columns' values for each seed that has the figure in both.
@@ -81,7 +100,6 @@ impl<'a> Column<'a> {
     }
 
     fn by_seed(&self, figure: &str) -> impl Iterator<Item = (u64, f64)> {
-        let rows = self.results.rows.iter().filter(|row| row.arm == self.arm);
-        rows.filter_map(move |row| Some((row.seed, *row.figures.get(figure)?)))
+        self.rows().filter_map(move |row| Some((row.seed, *row.figures.get(figure)?)))
     }
 }

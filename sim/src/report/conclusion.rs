@@ -13,8 +13,8 @@ use crate::{
 
 /// The main metric, over the whole run.
 const FIGURE: &str = "repeat_failure_rate";
-/// The main metric where tasks are graded.
-const GRADED_FIGURE: &str = "trials.passed.late";
+/// The main metrics where tasks are graded. The first that was measured counts.
+const GRADED_FIGURES: [&str; 3] = ["trials.passed.late", "pass_rate.held_out", "pass_rate"];
 
 /// How the first values of some pairs compare with the second.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,9 +43,13 @@ impl Difference {
 /// Compares the Folklore arm, or else the first, with every other arm and baseline.
 pub(super) fn of_study(study: &StudyResults) -> String {
     let columns = Column::all(study);
-    let figure = if columns.iter().any(|it| it.mean(GRADED_FIGURE).is_some()) { GRADED_FIGURE } else { FIGURE };
+    let is_measured = |name: &str| columns.iter().any(|it| it.mean(name).is_some());
+    let figure = GRADED_FIGURES.into_iter().find(|name| is_measured(name)).unwrap_or(FIGURE);
     let mut measured: Vec<_> = columns.iter().filter_map(|column| Some((column, column.mean(figure)?))).collect();
     let failures = failures([study]);
+    if measured.is_empty() && is_measured("agent.crashed") {
+        return format!("No task was graded, so the arms cannot be compared{failures}.");
+    }
     if measured.is_empty() {
         return format!("No agent met a problem that was already learned, so the arms cannot be compared{failures}.");
     }

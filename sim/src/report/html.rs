@@ -7,6 +7,7 @@ use super::{
     conclusion,
     labels::{self, value},
     plots::Plot,
+    setting::Setting,
     style,
     svg::escaped,
 };
@@ -17,11 +18,17 @@ use crate::{
         summary,
     },
     results::{Results, StudyResults, Verdict},
-    scenario::{Arm, Scenario},
+    scenario::Arm,
 };
 
 /// Figures at the top of the page.
-const HEADLINES: [&str; 13] = [
+const HEADLINES: [&str; 19] = [
+    "pass_rate",
+    "pass_rate.during",
+    "pass_rate.held_out",
+    "score",
+    "score.held_out",
+    "lessons.waiting_for_review",
     "trials.passed.late",
     "trials.stopped.harmful",
     "trials.stopped.helpful",
@@ -92,17 +99,15 @@ pub(super) fn table_head(html: &mut String, corner: &str, columns: &[Column<'_>]
 }
 
 /// The page.
-pub(super) fn page(study: &StudyResults, scenario: &Scenario, plots: &[Plot]) -> String {
+pub(super) fn page(study: &StudyResults, setting: &Setting, plots: &[Plot]) -> String {
     let (results, columns) = (&study.results, Column::all(study));
     let mut html = opening(&results.scenario, &conclusion::of_study(study));
     let _ = writeln!(
         html,
-        "<p>{}</p>\n<p class=\"soft\">{} · {} nodes at {} sites · {} of work · {} of {} seeds</p>",
+        "<p>{}</p>\n<p class=\"soft\">{} · {} · {} of {} seeds</p>",
         escaped(&results.about),
         escaped(&results.program),
-        scenario.nodes(),
-        scenario.sites.len(),
-        crate::scenario::units::duration_text(scenario.run.duration_ms),
+        setting.size,
         results.seeds.len(),
         results.seeds_asked,
     );
@@ -131,8 +136,8 @@ pub(super) fn page(study: &StudyResults, scenario: &Scenario, plots: &[Plot]) ->
     runs(&mut html, results);
     let _ = write!(
         html,
-        "<h2>The scenario</h2>\n<p>Run it again with <code>folklore-sim run scenario.toml</code>; the same program and file give \
-         the same digests.</p>\n<pre>{}</pre>\n</body></html>\n",
+        "<h2>The scenario</h2>\n<p>{}</p>\n<pre>{}</pre>\n</body></html>\n",
+        setting.how_to_repeat,
         escaped(&results.file)
     );
     html

@@ -8,7 +8,7 @@ use crate::{
 };
 
 /// Titles of the metrics whose names do not read well with spaces for their punctuation.
-const TITLES: [(&str, &str); 41] = [
+const TITLES: [(&str, &str); 43] = [
     ("only_elsewhere.failure_rate", "failure rate on problems learned elsewhere"),
     ("only_elsewhere.attempts", "attempts at problems learned elsewhere"),
     ("recall_at_1", "right lesson ranked first"),
@@ -26,6 +26,8 @@ const TITLES: [(&str, &str); 41] = [
     ("staleness.p50_s", "median replication delay"),
     ("staleness.p95_s", "95th percentile replication delay"),
     ("staleness.max_s", "longest replication delay"),
+    ("converge.heals", "heals (times are of the worst)"),
+    ("converge.mean_s", "mean time from heal to last delivery"),
     ("converge.missing", "records missing at the heal"),
     ("converge.first_s", "time from heal to first delivery"),
     ("converge.first_useful_s", "time from heal to first avoided failure"),
@@ -59,6 +61,9 @@ pub(super) fn title(name: &str) -> String {
     }
     if let Some((name, phase @ ("before" | "during" | "after"))) = name.rsplit_once('.') {
         return format!("{}, {phase}", title(name));
+    }
+    if let Some(name) = name.strip_suffix(".held_out") {
+        return format!("held-out {}", title(name));
     }
     let known = TITLES.iter().find(|(known, _)| *known == name);
     known.map_or_else(|| name.replace(['_', '.'], " "), |(_, title)| (*title).into())
@@ -142,7 +147,7 @@ pub(super) fn plus_minus(name: &str, interval: Option<&Interval>) -> String {
     match interval {
         Some(i) if i.n > 1 => {
             let unit = unit(name, i.mean);
-            format!("{} ± {}{}", scaled(i.mean, unit), scaled(i.high - i.mean, unit), unit.1)
+            format!("{} ± {}{}", scaled(i.mean, unit), scaled(i.margin(), unit), unit.1)
         }
         Some(i) => value(name, i.mean),
         None => "–".into(),

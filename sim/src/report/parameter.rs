@@ -10,12 +10,13 @@ use crate::{
 const MIN_LOG_RATIO: f64 = 100.0;
 
 /// The names of keys, by their table and their last part.
-const NAMES: [(&str, &str, &str); 28] = [
+const NAMES: [(&str, &str, &str); 29] = [
     ("run", "duration", "length of the run"),
     ("run", "settle", "idle time at the end"),
     ("site", "nodes", "nodes"),
     ("site", "agents", "agents per node"),
     ("site", "known", "initial peers"),
+    ("site", "misrate", "share of wrong grades"),
     ("links", "latency", "one-way delay"),
     ("links", "loss", "message loss"),
     ("links", "rate", "bandwidth"),
@@ -55,6 +56,7 @@ pub(super) fn name(path: &str, scenario: &Scenario) -> String {
             format!("{name} of the {}", fault.map_or("fault", |fault| labels::fault(&fault.kind)))
         }
         ("site", []) => format!("{name} at each site"),
+        ("site", [item, "mix"]) => format!("share of {key} tasks at {item}"),
         ("site", [item]) => {
             let site = index.and_then(|index| scenario.sites.get(index));
             format!("{name} at {}", site.map_or(*item, |site| site.name.as_str()))

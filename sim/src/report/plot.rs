@@ -6,6 +6,7 @@ use super::{
     legend::{self, Sample},
     number,
     scale::{Scale, ticks},
+    setting::Clock,
     svg::{Anchor, RIGHT, Svg},
     timeline::Timeline,
 };
@@ -115,7 +116,11 @@ impl Chart<'_> {
     /// What the points and the marks around them stand for.
     fn method(&self) -> String {
         let means = if self.seeds == 1 { "One seed".to_owned() } else { format!("Means of {} seeds", self.seeds) };
-        let windows = if self.marks == Marks::WindowBars { ", in windows of time" } else { "" };
+        let windows = match (self.marks, self.timeline.map(|timeline| timeline.clock)) {
+            (Marks::WindowBars, Some(Clock::Tasks)) => ", in windows of tasks",
+            (Marks::WindowBars, _) => ", in windows of time",
+            _ => "",
+        };
         let intervals = match self.marks {
             _ if self.seeds == 1 => "",
             Marks::Band => " Bands are 95% confidence intervals.",

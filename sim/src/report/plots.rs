@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{measure::summary::Band, results::StudyResults, scenario::Scenario};
 
-const PERCENT: f64 = 100.0;
+pub(super) const PERCENT: f64 = 100.0;
 const ELAPSED: &str = "time since the start";
 
 /// A plot, and the name of its file without the extension.
@@ -96,7 +96,7 @@ pub(super) fn all(study: &StudyResults, scenario: &Scenario) -> Vec<Plot> {
 }
 
 /// The curve with this name of each column that has one.
-fn curves<'a>(columns: &[Column<'a>], name: &str) -> Vec<(Column<'a>, &'a Band)> {
+pub(super) fn curves<'a>(columns: &[Column<'a>], name: &str) -> Vec<(Column<'a>, &'a Band)> {
     columns.iter().filter_map(|column| Some((*column, column.curve(name)?))).collect()
 }
 

@@ -15,7 +15,8 @@ const BASE_COLOURS: [Colour; 8] = [
 ];
 
 /// One for each arm and baseline. The arms' colours are Okabe and Ito's.
-const LINE_COLOURS: [Colour; 9] = [
+const LINE_COLOURS: [Colour; 10] = [
+    ("none", "#77777d", "#9a9aa2"),
     ("isolated", "#c4520a", "#f08a4b"),
     ("central", "#b0568c", "#e09cc6"),
     ("folklore", "#0072b2", "#62b8f0"),
@@ -53,6 +54,7 @@ const RULES: &str = "
 .plot .cached{stroke-dasharray:4 4}
 .plot .direct{stroke-dasharray:14 3}
 .plot .undefended{stroke-dasharray:12 3 2 3 2 3}
+.plot .none{stroke-width:1}
 .plot .clean{stroke-width:1}
 .plot .awake{fill:var(--soft);opacity:.45}
 .plot .step{stroke:var(--folklore);stroke-width:1.2}

@@ -16,22 +16,32 @@ use crate::{
     sweep::{SweepPoint, SweepResults},
 };
 
+pub(super) const CLOSING: &str = "<p class=\"soft\">Lines are means over the seeds, bars and brackets 95% intervals \
+    (Student's t). Each value links to its full report.</p>\n</body></html>\n";
+
 /// Writes `report.html`, `sweep.svg`, `sweep.csv` and `sweep.json`, and each value's own report in a subdirectory.
 pub fn write(directory: &Path, sweep: &SweepResults) -> io::Result<()> {
+    write_beside(directory, sweep, &[sweep]).map(drop)
+}
+
+/// Like [`write()`], with a vertical axis that fits `all` sweeps. Returns the plot.
+pub(super) fn write_beside(directory: &Path, sweep: &SweepResults, all: &[&SweepResults]) -> io::Result<String> {
     std::fs::create_dir_all(directory)?;
     let mut name = sweep.parameter.clone();
     for point in &sweep.points {
         let results = &point.results.results;
         let study = Study::parse(&results.scenario, &results.file).map_err(io::Error::other)?;
-        super::write_study(&directory.join(subdirectory(point)), &point.results, &study.scenario)?;
+        super::write_study(&directory.join(subdirectory(&point.value)), &point.results, &study.scenario)?;
         name = parameter::name(&sweep.parameter, &study.scenario);
     }
     let put = |file: &str, text: &str| std::fs::write(directory.join(file), text);
-    let plot = plot(sweep, &name);
+    let plot = plot(sweep, &name, all);
     put("sweep.json", &serde_json::to_string(sweep).map_err(io::Error::other)?)?;
     put("sweep.csv", &csv::sweep(sweep))?;
     put("sweep.svg", &standalone(&plot))?;
-    put("report.html", &page(sweep, &plot))
+    let opening = html::opening(scenario_name(sweep), &conclusion::of_sweep(sweep));
+    put("report.html", &(opening + &section(sweep, &plot, "") + CLOSING))?;
+    Ok(plot)
 }
 
 /// The conclusion, the table and the expectations that failed, for a terminal.
@@ -50,8 +60,8 @@ pub fn summary(sweep: &SweepResults) -> String {
 }
 
 /// Names the value with characters that are safe in a path and a link.
-fn subdirectory(point: &SweepPoint) -> String {
-    format!("at-{}", point.value.replace(|c: char| !c.is_ascii_alphanumeric() && !".-".contains(c), "_"))
+pub(super) fn subdirectory(value: &str) -> String {
+    format!("at-{}", value.replace(|c: char| !c.is_ascii_alphanumeric() && !".-".contains(c), "_"))
 }
 
 /// The arms and baselines that have the metric at any value.
@@ -86,10 +96,11 @@ fn verdicts(sweep: &SweepResults) -> Vec<Verdict> {
 }
 
 /// `name` is the parameter in plain words.
-fn plot(sweep: &SweepResults, name: &str) -> String {
+fn plot(sweep: &SweepResults, name: &str, all: &[&SweepResults]) -> String {
     let (figure, columns) = (&sweep.figure, columns(sweep));
-    let means = |column| sweep.points.iter().map(move |point| mean(point, column, figure));
-    let largest = columns.iter().flat_map(means).flatten().map(|it| it.mean).fold(0.0, f64::max);
+    let all_columns = all.iter().flat_map(|sweep| &sweep.points).flat_map(|point| Column::all(&point.results));
+    let intervals: Vec<&Interval> = all_columns.filter_map(|column| column.mean(figure)).collect();
+    let largest = intervals.iter().map(|it| it.mean).fold(0.0, f64::max);
     let (divisor, suffix) = labels::unit(figure, largest);
     let (x, factor) = parameter::axis(name, &sweep.points);
     let mut series = Vec::new();
@@ -105,7 +116,7 @@ fn plot(sweep: &SweepResults, name: &str) -> String {
         title: &labels::capitalised(&title),
         y: &if suffix.is_empty() { title.clone() } else { format!("{title} ({})", suffix.trim()) },
         x,
-        most: None,
+        most: Some(intervals.iter().map(|it| it.high / divisor).fold(0.0, f64::max)),
         series,
         marks: Marks::Bars,
         seeds: sweep.points.iter().map(|point| point.results.results.seeds.len()).min().unwrap_or(1),
@@ -114,23 +125,26 @@ fn plot(sweep: &SweepResults, name: &str) -> String {
     chart.picture()
 }
 
-fn page(sweep: &SweepResults, plot: &str) -> String {
+pub(super) fn scenario_name(sweep: &SweepResults) -> &str {
+    sweep.points.first().map_or("sweep", |point| &point.results.results.scenario)
+}
+
+/// The plot, the verdicts and the table. `prefix` leads from the page to the sweep's directory.
+pub(super) fn section(sweep: &SweepResults, plot: &str, prefix: &str) -> String {
     let (figure, columns) = (&sweep.figure, columns(sweep));
-    let name = sweep.points.first().map_or("sweep", |point| &point.results.results.scenario);
-    let mut page = html::opening(name, &conclusion::of_sweep(sweep));
+    let mut page = String::new();
     html::legend(&mut page, &columns);
-    let _ = writeln!(page, "<figure id=\"sweep\">{plot}</figure>");
+    let _ = writeln!(page, "<figure id=\"{prefix}sweep\">{plot}</figure>");
     html::verdicts(&mut page, &verdicts(sweep));
     html::table_head(&mut page, &sweep.parameter, &columns);
     for point in &sweep.points {
-        let (link, value) = (subdirectory(point), escaped(&point.value));
-        let _ = write!(page, "<tr class=\"line\"><td><a href=\"{link}/report.html\">{value}</a></td>");
+        let (link, value) = (subdirectory(&point.value), escaped(&point.value));
+        let _ = write!(page, "<tr class=\"line\"><td><a href=\"{prefix}{link}/report.html\">{value}</a></td>");
         for column in &columns {
             let cell = mean(point, column, figure).map_or_else(|| "–".into(), |it| html::with_interval(figure, it));
             let _ = write!(page, "<td>{cell}</td>");
         }
         page.push_str("</tr>\n");
     }
-    page + "</table></div>\n<p class=\"soft\">Lines are means over the seeds, bars and brackets 95% intervals \
-            (Student's t). Each value links to its full report.</p>\n</body></html>\n"
+    page + "</table></div>\n"
 }

@@ -12,7 +12,18 @@ use crate::results::{StudyResults, Verdict};
 /// Lines of prose are wrapped at this many characters.
 const WIDTH: usize = 100;
 /// Figures that are shown where a run has them.
-const SHOWN: [&str; 39] = [
+const SHOWN: [&str; 52] = [
+    "pass_rate",
+    "pass_rate.before",
+    "pass_rate.during",
+    "pass_rate.after",
+    "pass_rate.held_out",
+    "score",
+    "score.held_out",
+    "lessons.at_the_end",
+    "lessons.waiting_for_review",
+    "agent.crashed",
+    "agent.hung",
     "trials.passed",
     "trials.passed.late",
     "trials.stopped.harmful",
@@ -37,10 +48,12 @@ const SHOWN: [&str; 39] = [
     "outdated.p50_s",
     "outdated.max_s",
     "staleness.p95_s",
+    "converge.heals",
     "converge.first_s",
     "converge.first_useful_s",
     "converge.all_s",
     "converge.equal_s",
+    "converge.mean_s",
     "bytes_per_delivery",
     "duplicates_per_delivery",
     "wire.rate",

@@ -3,9 +3,13 @@
 use super::{
     labels,
     scale::{Scale, short_time},
+    setting::Clock,
     svg::{Anchor, MARGIN, RIGHT, Svg, text_width},
 };
-use crate::scenario::{Fault, FaultKind, Scenario, Shift};
+use crate::scenario::{
+    Fault, FaultKind, Scenario, Shift,
+    cuts::{Span, merged},
+};
 
 /// Most rows that are drawn; the others are counted.
 const MAX_ROWS: usize = 8;
@@ -16,9 +20,6 @@ const MAX_NAMED_SITES: usize = 3;
 const ROW_HEIGHT: f64 = 25.0;
 const BAR_HEIGHT: f64 = 6.0;
 
-/// A start and an end, in milliseconds.
-type Span = (u64, u64);
-
 /// A shift, or the faults of one kind at the same sites.
 struct Row {
     label: String,
@@ -27,6 +28,7 @@ struct Row {
 }
 
 pub(super) struct Timeline {
+    pub clock: Clock,
     rows: Vec<Row>,
     /// When links are cut anywhere.
     cuts: Vec<Span>,
@@ -53,7 +55,16 @@ impl Timeline {
                 None => rows.push(Row { label, class: class(&fault.kind), spans }),
             }
         }
-        Self { rows, cuts: merged(cuts) }
+        Self { clock: Clock::Milliseconds, rows, cuts: merged(cuts) }
+    }
+
+    /// Partitions whose spans count tasks.
+    pub fn of_tasks(cuts: Vec<Span>) -> Self {
+        let mut rows = Vec::new();
+        if !cuts.is_empty() {
+            rows.push(Row { label: "partition".into(), class: "cut", spans: cuts.clone() });
+        }
+        Self { clock: Clock::Tasks, rows, cuts: merged(cuts) }
     }
 
     /// Adds the rows at the bottom of the picture. A label stands above its first bar.
@@ -62,7 +73,10 @@ impl Timeline {
             let y = svg.grow(ROW_HEIGHT) + ROW_HEIGHT - BAR_HEIGHT;
             for &(from, to) in spans {
                 let left = x.at(from as f64);
-                let about = format!("{label} from {} to {}", short_time(from), short_time(to));
+                let about = match self.clock {
+                    Clock::Milliseconds => format!("{label} from {} to {}", short_time(from), short_time(to)),
+                    Clock::Tasks => format!("{label} from task {} to {to}", from + 1),
+                };
                 svg.rect((left, y), ((x.at(to as f64) - left).max(3.0), BAR_HEIGHT), class, &about);
             }
             let first_ms = spans.iter().map(|(from, _)| *from).min().unwrap_or(0);
@@ -124,17 +138,4 @@ fn periodic(from_ms: u64, for_ms: u64, period_ms: u64, end_ms: u64) -> Vec<Span>
     }
     let starts = (0..).map(|n| from_ms + n * period_ms).take_while(|at| *at < end_ms);
     starts.map(|at| (at, (at + for_ms).min(end_ms))).collect()
-}
-
-/// The same times in as few spans as possible.
-fn merged(mut spans: Vec<Span>) -> Vec<Span> {
-    spans.sort_unstable();
-    let mut merged: Vec<Span> = Vec::new();
-    for (from, to) in spans {
-        match merged.last_mut() {
-            Some(last) if from <= last.1 => last.1 = last.1.max(to),
-            _ => merged.push((from, to)),
-        }
-    }
-    merged
 }

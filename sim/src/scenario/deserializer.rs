@@ -119,6 +119,10 @@ impl<'de> Deserializer<'de> for Input<'_> {
     }
 
     fn deserialize_struct<V: Visitor<'de>>(self, _: &str, _: &[&str], visitor: V) -> Result<V::Value, Mismatch> {
+        self.deserialize_map(visitor)
+    }
+
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Mismatch> {
         if self.0.is_table() { self.deserialize_any(visitor) } else { expected("a table") }
     }
 
@@ -128,7 +132,7 @@ impl<'de> Deserializer<'de> for Input<'_> {
 
     serde::forward_to_deserialize_any! {
         i8 i16 i32 i64 u8 u16 u32 u64 f32 char str bytes byte_buf unit unit_struct newtype_struct tuple tuple_struct
-        map enum identifier ignored_any
+        enum identifier ignored_any
     }
 }
 

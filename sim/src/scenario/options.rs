@@ -1,6 +1,6 @@
 //! The settings of a scenario file that [`Scenario`](super::Scenario) has no fields for.
 
-use std::path::PathBuf;
+use std::{collections::BTreeMap, path::PathBuf};
 
 use crate::plant::{MailboxBug, PolicyBug};
 
@@ -12,6 +12,8 @@ pub struct Options {
     pub central_cache: bool,
     /// `[agents]`.
     pub agents: Behaviour,
+    /// The sites whose agents differ from the others, by name.
+    pub sites: BTreeMap<String, SiteBehaviour>,
     /// `[bank]`.
     pub bank: BankSetup,
     /// `[[policy]]`.
@@ -31,6 +33,15 @@ pub struct Options {
 }
 
 impl Options {
+    /// The share of wrong ratings and grades at a site, per million.
+    pub(crate) fn misrate_ppm(&self, site: &str) -> u32 {
+        self.sites.get(site).and_then(|site| site.misrate_ppm).unwrap_or(self.agents.misrate_ppm)
+    }
+
+    pub(crate) fn has_mix(&self) -> bool {
+        self.sites.values().any(|site| !site.mix.is_empty())
+    }
+
     pub(crate) fn is_mailbox(&self, node: usize) -> bool {
         self.mailbox.is_some_and(|mailbox| mailbox.host == node)
     }
@@ -135,7 +146,7 @@ pub struct Behaviour {
     pub follow_ppm: u32,
     /// How often it rates a lesson that it followed, by the attempt's outcome.
     pub rate_ppm: u32,
-    /// How often that rating is the wrong one.
+    /// How often that rating, or the grade of a run in trials, is the wrong one.
     pub misrate_ppm: u32,
     /// Share of followed lessons that the agent replaces by a correction, per million.
     pub amend_ppm: u32,
@@ -145,6 +156,16 @@ impl Default for Behaviour {
     fn default() -> Self {
         Self { follow_ppm: 1_000_000, rate_ppm: 0, misrate_ppm: 0, amend_ppm: 0 }
     }
+}
+
+/// How the agents of one site differ from the others.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SiteBehaviour {
+    /// The share of the site's tasks for each named domain or family, per million. The other families share the rest.
+    pub mix: BTreeMap<String, u32>,
+    /// Overrides [`Behaviour::misrate_ppm`].
+    pub misrate_ppm: Option<u32>,
 }
 
 /// The bank at the start of a run. The first node owns it.

@@ -2,15 +2,15 @@
 
 mod fault;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::bank::MAX_POLICY_KEYS;
 use toml::Value;
 
 use super::{
     Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, FaultKind, Giving, LinkRules,
-    LinkSpec, MAX_NODES, MailboxSetup, Measure, Options, PolicyChange, Run, Scenario, Shift, Site, Study, Tactic,
-    TrialSetup, Workload,
+    LinkSpec, MAX_NODES, MailboxSetup, Measure, Options, PolicyChange, Run, Scenario, Shift, Site, SiteBehaviour,
+    Study, Tactic, TrialSetup, Workload,
     defaults::{self, COLLUSION, MAILBOX, MEASURE, SITE, TRIALS, WORKLOAD},
     nodes,
     place::{Place, Result},
@@ -35,6 +35,7 @@ pub(super) fn study(name: &str, file: schema::File, root: &Place<'_>) -> Result<
     }
     let central_cache = run_table.central_cache.unwrap_or(false);
     let discovery = run_table.discovery.unwrap_or(false);
+    let site_behaviours = site_behaviours(&file.site, &root.key("site"))?;
     let sites = sites(file.site, &root.key("site"))?;
     let run = run(run_table, &root.key("run"), &sites)?;
     let scenario = Scenario {
@@ -51,6 +52,7 @@ pub(super) fn study(name: &str, file: schema::File, root: &Place<'_>) -> Result<
     let options = Options {
         central_cache,
         agents: agents(file.agents),
+        sites: site_behaviours,
         bank: bank(file.bank, &root.key("bank"), &scenario.sites)?,
         changes: root.key("policy").each(file.policy, |table, place| policy(table, place, &scenario))?,
         collusion: file.collusion.map(|table| collusion(table, &root.key("collusion"))).transpose()?,
@@ -84,6 +86,16 @@ fn sites(tables: Vec<schema::Site>, place: &Place<'_>) -> Result<Vec<Site>> {
             uplinks: table.uplinks.map_or(SITE.uplinks, |it| it.0),
         })
     })
+}
+
+fn site_behaviours(tables: &[schema::Site], place: &Place<'_>) -> Result<BTreeMap<String, SiteBehaviour>> {
+    let all = place.each(tables, |table, place| {
+        let mix: BTreeMap<_, _> = table.mix.iter().flatten().map(|(name, share)| (name.clone(), share.0)).collect();
+        let total_ppm: u64 = mix.values().copied().map(u64::from).sum();
+        place.key("mix").require(total_ppm <= 1_000_000, "shares that add up to at most 100%")?;
+        Ok((table.name.clone(), SiteBehaviour { mix, misrate_ppm: table.misrate.as_ref().map(|it| it.0) }))
+    })?;
+    Ok(all.into_iter().filter(|(_, site)| *site != SiteBehaviour::default()).collect())
 }
 
 fn is_plain(name: &str) -> bool {

@@ -2,7 +2,7 @@
 //!
 //! `read.rs` applies the defaults and checks what depends on other keys. `write.rs` is its inverse.
 
-use std::path::PathBuf;
+use std::{collections::BTreeMap, path::PathBuf};
 
 use serde::Deserialize;
 
@@ -76,6 +76,8 @@ pub(super) struct Site {
     pub known: Option<NodeCount<0>>,
     pub gateways: Option<NodeCount<0>>,
     pub uplinks: Option<NodeCount<0>>,
+    pub mix: Option<BTreeMap<String, Share>>,
+    pub misrate: Option<Share>,
 }
 
 #[derive(Default, Deserialize)]

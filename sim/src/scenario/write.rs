@@ -2,6 +2,8 @@
 
 mod syntax;
 
+use std::collections::BTreeMap;
+
 use self::syntax::{Table, duration, list, name, node_set, number, plain, quoted, share, signed_duration, site_name};
 use super::{
     Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, Fault, FaultKind, Giving,
@@ -16,7 +18,7 @@ pub(super) fn study(Study { scenario, options }: &Study) -> String {
     let sites = &scenario.sites;
     let mut text = Table::default().changed("about", scenario.about.as_str(), "", quoted).lines();
     text += &run(&scenario.run, options, sites).section("[run]");
-    text.extend(sites.iter().map(|it| site(it).section("[[site]]")));
+    text.extend(sites.iter().map(|it| site(it, options).section("[[site]]")));
     text += &links(&scenario.links, sites);
     text.extend(scenario.faults.iter().map(|it| fault(it, sites).section("[[fault]]")));
     text += &workload(&scenario.workload).section_unless_empty("[workload]");
@@ -58,7 +60,8 @@ fn plant(plant: Plant, sites: &[Site]) -> Table {
     }
 }
 
-fn site(site: &Site) -> Table {
+fn site(site: &Site, options: &Options) -> Table {
+    let behaviour = options.sites.get(&site.name).cloned().unwrap_or_default();
     Table::default()
         .key("name", quoted(&site.name))
         .key("nodes", site.nodes)
@@ -66,6 +69,12 @@ fn site(site: &Site) -> Table {
         .changed("known", site.known, SITE.known, plain)
         .changed("gateways", site.gateways, SITE.gateways, plain)
         .changed("uplinks", site.uplinks, SITE.uplinks, plain)
+        .changed("mix", &behaviour.mix, &BTreeMap::new(), mix)
+        .optional("misrate", behaviour.misrate_ppm.map(share))
+}
+
+fn mix(shares: &BTreeMap<String, u32>) -> String {
+    shares.iter().fold(Table::default(), |table, (name, ppm)| table.key(&quoted(name), share(*ppm))).inline()
 }
 
 fn links(links: &LinkRules, sites: &[Site]) -> String {

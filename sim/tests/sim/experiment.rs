@@ -100,7 +100,7 @@ fn the_same_seed_is_the_same_run_and_another_seed_another() {
     assert_eq!(format!("{:016x}", first.digest), DIGEST, "what a seed means has changed: record it anew");
 }
 
-const DIGEST: &str = "b1cbbc432a79de54";
+const DIGEST: &str = "da87ca02f8f3a945";
 
 /// One fault of each kind, in a world that must come out of it equal.
 #[test]

@@ -40,6 +40,9 @@ fn a_bad_sweep_is_refused_before_anything_runs() {
         (&["run.seeds.max=1,2"], "a value of type integer has no key `max`"),
         (&["agents.follow=0.5,1", "--follow", "0.7"], "give the same scenario"),
         (&["shift.for=1h,2h", "--figure", "speed"], "no metric named speed"),
+        (&["shift.for=1h,2h", "--sweep", "shift.for=3h,4h"], "two different parameters"),
+        (&["shift.for=1h,2h", "--sweep", "agents.follow=0,1", "--sweep", "agents.rate=0,1"], "at most twice"),
+        (&["shift.for=1h,2h", "--sweep", "shift.every=1h,2h"], "not \"2h\" (with shift.every = 1h)"),
         (&["shift.for=1h,2h", "--real"], "cannot be used with"),
     ] {
         let (code, _, stderr) = run(&[&["run", "time-zones", "--sweep"], args].concat());
@@ -95,4 +98,24 @@ fn a_sweep_names_the_values_at_which_an_expectation_fails() {
     let (code, stdout, _) = run(&["run", &file, "--arm", "folklore", "--seeds", "1", "--sweep", "fault.for=1m,4m"]);
     let failed: Vec<&str> = stdout.lines().filter(|line| line.starts_with("FAILED")).collect();
     assert!(code == 1 && failed.len() == 1 && failed[0].contains("(fault.for = 4m)"), "{stdout}");
+}
+
+#[test]
+fn two_sweeps_run_every_pair_of_values() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = written(directory.path(), "small.toml", SMALL);
+    let out = directory.path().join("out");
+    let json = |more: &[&str]| {
+        let common = ["run", &file, "--arm", "central", "--seeds", "1", "--json", "--sweep", "fault.for=1m,4m"];
+        serde_json::from_str::<Value>(&run(&[&common, more].concat()).1).unwrap()
+    };
+    let grid = json(&["--sweep", "agents.follow=1,0.5", "--out", out.to_str().unwrap()]);
+    assert_eq!(grid["sweeps"][0]["sweep"], json(&["--follow", "0.5"]));
+    assert_eq!(grid["sweeps"][1]["sweep"], json(&[]));
+
+    let read = |name: &str| std::fs::read_to_string(out.join(name)).unwrap();
+    let is_row = |line: &str| line.starts_with("fault.for,4m,240,cached,") && line.ends_with(",agents.follow,0.5,0.5");
+    assert!(read("sweep.csv").lines().any(is_row));
+    let link = "at-0.5/at-4m/report.html";
+    assert!(read("report.html").contains(link) && out.join(link).is_file());
 }

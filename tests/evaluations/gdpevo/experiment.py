@@ -92,7 +92,7 @@ def run_arm(half: Half, arm: str, source: Chat | Path, program: str, variant: st
                 logger.warning(
                     "a replay was repeated, which can change the lessons; for exact figures, delete %s", folder
                 )
-            counts = survey_lessons(folder, program) | {"failed_jobs": journal[-1]["failed_jobs"]}
+            counts = survey_lessons(folder, program) | {"failed_jobs": journal[-1]["learning"]["failed_jobs"]}
             write_whole(folder / LEARNING, json.dumps(counts))
 
 

@@ -80,9 +80,9 @@ pub(crate) struct RunArgs {
     /// Repeat the run for each value of one numeric parameter, named by its path in the scenario file.
     ///
     /// Examples: `agents.follow=0.5,0.7,1`, `links.between.loss=0%,5%,20%`, `site.a.nodes=2,4,8` (a site by its name),
-    /// `fault.0.for=1h,4h,8h` (the first fault), `shift.for=6h,8h,10h` (every shift).
+    /// `fault.0.for=1h,4h,8h` (the first fault), `shift.for=6h,8h,10h` (every shift). Give it twice for every pair of values.
     #[arg(long, value_name = "PATH=VALUES", conflicts_with = "real")]
-    pub sweep: Option<Sweep>,
+    pub sweep: Vec<Sweep>,
     /// The metric that --sweep plots (see `figures`) [default: repeat_failure_rate].
     #[arg(long, value_name = "METRIC", requires = "sweep")]
     pub figure: Option<String>,
@@ -96,6 +96,8 @@ pub(crate) struct RunArgs {
     #[arg(long)]
     pub threads: Option<usize>,
     /// Run each seed on real `folklore` processes too, over emulated links: up to 15 nodes, in real time.
+    ///
+    /// A scenario with an `[agent]` runs only on real processes, and starts that program for each task.
     #[arg(long)]
     pub real: bool,
     /// The `folklore` executable for --real [default: FOLKLORE_PROGRAM, then next to folklore-sim, then PATH].
@@ -165,7 +167,7 @@ pub(crate) struct ReplayArgs {
     /// Inject a known bug.
     #[arg(long)]
     pub plant: Option<PlantName>,
-    /// Write the event log to this file, one event per line.
+    /// Write the event log to this file, as JSON Lines.
     #[arg(long)]
     pub events: Option<PathBuf>,
     /// Print as JSON.

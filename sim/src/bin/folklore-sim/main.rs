@@ -4,6 +4,7 @@ mod args;
 mod compare;
 mod find;
 mod list;
+mod own_agent;
 mod query_only;
 mod replay;
 mod run;
@@ -41,7 +42,11 @@ impl fmt::Display for Failure {
 
 fn main() -> ExitCode {
     let done = match Args::parse().verb {
-        Verb::Run(args) => args.sweep.as_ref().map_or_else(|| run::run(&args), |sweep| sweep::sweep(&args, sweep)),
+        Verb::Run(args) => match own_agent::try_run(&args) {
+            Some(done) => done,
+            None if args.sweep.is_empty() => run::run(&args),
+            None => sweep::sweep(&args),
+        },
         Verb::Scenarios(args) => list::scenarios(&args),
         Verb::Figures => list::figures(),
         Verb::Swarm(args) => swarm::swarm(&args),

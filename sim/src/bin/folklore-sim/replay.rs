@@ -3,16 +3,25 @@
 use std::io::{BufWriter, Write};
 
 use folklore_sim::{Arm, Observed, Observer, runner, swarm};
+use serde::Serialize;
 
 use crate::{Failure, args::ReplayArgs, find, say};
 
-/// Writes every event as a line.
+#[derive(Serialize)]
+struct Event {
+    at_ms: u64,
+    #[serde(flatten)]
+    what: Observed,
+}
+
+/// Writes every event as a line of JSON.
 struct Lines(Option<BufWriter<std::fs::File>>, Result<(), std::io::Error>);
 
 impl Observer for Lines {
     fn see(&mut self, at_ms: u64, what: Observed) {
         if let (Some(file), Ok(())) = (&mut self.0, &self.1) {
-            self.1 = writeln!(file, "{:>10.3} {what:?}", at_ms as f64 / 1000.0);
+            let line = serde_json::to_string(&Event { at_ms, what }).map_err(std::io::Error::other);
+            self.1 = line.and_then(|line| writeln!(file, "{line}"));
         }
     }
 }

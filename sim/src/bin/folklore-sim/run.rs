@@ -10,7 +10,7 @@ use std::{
 };
 
 use folklore_sim::{
-    Arm, Study, StudyResults, baseline,
+    Arm, Study, StudyResults, agents, baseline,
     measure::summary::RunRow,
     real::{self, RealError},
     report,
@@ -122,7 +122,7 @@ pub(crate) fn print<T: Serialize>(
 
 /// Set by Ctrl-C: once to stop in good order, twice at once. Where there are processes to end, always in good order, which
 /// takes a moment, and by SIGTERM and SIGHUP too.
-fn stop_flag(real: bool) -> io::Result<Arc<AtomicBool>> {
+pub(crate) fn stop_flag(real: bool) -> io::Result<Arc<AtomicBool>> {
     use signal_hook::{consts, flag};
     let stop = Arc::new(AtomicBool::new(false));
     if !real {
@@ -150,7 +150,7 @@ fn program(args: &RunArgs, study: &Study) -> Result<PathBuf, Failure> {
     if study.options != supported {
         return Err(Failure::Usage(
             "--real: --follow, [run] discovery, [contacts], [agents], [bank], [trials], [mailbox], [[shift]], \
-             [[policy]] and [collusion] are only simulated"
+             [[policy]], [collusion] and a site's mix and misrate are only simulated"
                 .into(),
         ));
     }
@@ -185,6 +185,7 @@ pub(crate) fn overridden(mut study: Study, args: &RunArgs) -> Result<Study, Fail
     if let Some(tasks) = scenario.workload.tasks.as_ref().filter(|tasks| !tasks.is_file()) {
         return Err(Failure::NotFound(format!("task file not found: {}", tasks.display())));
     }
+    agents::check_mixes(&study).map_err(|error| Failure::Usage(error.to_string()))?;
     Ok(study)
 }
 
