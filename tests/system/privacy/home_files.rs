@@ -142,11 +142,12 @@ fn post(node: &Node, route: &str, request: Value) {
 fn serve_a_fleet(node: &Node) {
     post(node, "bank/create", json!({"name": "desk"}));
     node.json(["bank", "policy", "desk", "--customer-data", "no", "--examples", "on"]);
-    for name in ["passed", "failed"] {
+    for name in ["passed", "scored", "failed"] {
         post(node, "begin", json!({"name": name, "task": format!("Route the {name} ticket"), "bank": "desk"}));
         post(node, "step", json!({"run": format!("{name}@1"), "n": 1, "action": "route(team=billing)"}));
     }
     post(node, "end", json!({"run": "passed@1", "outcome": "success"}));
+    post(node, "end", json!({"run": "scored@1", "score": 0.4, "pass_mark": 1}));
     post(
         node,
         "end",
