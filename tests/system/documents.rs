@@ -159,6 +159,13 @@ fn documented_commands_print_what_the_pages_show() {
     }
 }
 
+/// An experiment starts Python for each task, and a version manager's shim would more than double that cost.
+fn python_interpreter() -> PathBuf {
+    let mut python = Command::new("python3");
+    python.args(["-c", "import sys; print(sys.executable)"]);
+    finish(python, None).ok().stdout.trim().into()
+}
+
 /// Runs one page's commands with a temporary `HOME` and compares their output.
 fn run_session(steps: &[Step]) {
     let dir = tempfile::Builder::new().prefix("folklore-readme-").tempdir().expect("a temporary directory");
@@ -168,6 +175,7 @@ fn run_session(steps: &[Step]) {
     symlink(program(), dir.path().join("bin/folklore")).expect("a link");
     if steps.iter().any(|step| step.command.starts_with("folklore-sim")) {
         symlink(simulator(), dir.path().join("bin/folklore-sim")).expect("a link");
+        symlink(python_interpreter(), dir.path().join("bin/python3")).expect("a link");
     }
     for samples in ["node/data/demo", "docs/examples"] {
         copy(&workspace().join(samples), &dir.path().join(samples));
