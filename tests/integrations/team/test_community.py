@@ -200,7 +200,8 @@ def test_lessons_stay_text_on_the_page(server, url, curator):
     assert set(re.findall(r"<(\w+)", lessons)) <= {"h3", "p", "br", "code", "pre", "ul", "ol", "li"}
     assert lessons.count("<h3>") == len(curator.titles())
     assert lessons.count("Use __init__ and *.rs") == len(contents)
-    assert lessons.count("&lt;img src=x&gt;") == "".join(contents).count("<img src=x>")
+    visible = re.sub("</?code>", "", lessons)
+    assert visible.count("&lt;img src=x&gt;") == "".join(contents).count("<img src=x>")
 
 
 def test_a_repository_with_branches_gets_a_page_only_on_request(server, url, curator):
