@@ -148,6 +148,7 @@ const EXAMPLES: &[(&str, &str)] = &[
         folklore bank join https://example.com/acme/rust-tips.git",
     ),
     ("bank publish", "folklore bank publish rust-tips git@example.com:acme/rust-tips.git"),
+    ("bank discover", "folklore bank discover"),
     ("bank use", "folklore bank use support"),
     ("bank list", "folklore bank list"),
     ("bank leave", "folklore bank leave support"),
