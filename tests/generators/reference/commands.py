@@ -19,6 +19,8 @@ ENTRY = re.compile(r"(?: {2}| {6}(?=--))(?P<name>\S+(?: \S+)*)(?: {2,}(?P<descri
 VALUE_LIST = re.compile(r" (?=Possible values:|- [\w-]+: )")
 GLOBAL_OPTIONS = "Global options"  # the last list of every help
 NOT_OF_INTEREST = ("help", "-h, --help", "-V, --version")
+# Fewer options than this are quicker to read again than to look up under another command.
+MIN_SHARED_OPTIONS = 3
 
 Entries = dict[str, str]  # the description of each command, argument or option
 
@@ -72,15 +74,43 @@ def entry_table(head: str, entries: Entries) -> str:
     return markdown.table([head, "meaning"], rows)
 
 
+def link(command: str) -> str:
+    return f"[`{command}`](#folklore-{command.replace(' ', '-')})"
+
+
 def command_table(parents: list[str], entries: Entries) -> str:
-    rows = []
-    for name, summary in entries.items():
-        words = [*parents, name]
-        rows.append([f"[`{' '.join(words)}`](#folklore-{'-'.join(words)})", markdown.escape(summary)])
+    rows = [[link(" ".join([*parents, name])), markdown.escape(summary)] for name, summary in entries.items()]
     return markdown.table(["command", "purpose"], rows)
 
 
-def describe(program: Program, words: list[str]) -> Iterator[str]:
+class ParameterTables:
+    """Writes each command's arguments and options. For a group that an earlier table has, it links to that table."""
+
+    def __init__(self) -> None:
+        self._written: dict[str, Entries] = {}  # by command
+
+    def blocks(self, command: str, parameters: Entries) -> Iterator[str]:
+        earlier, shared = self._most_shared(parameters)
+        own = {name: text for name, text in parameters.items() if name not in shared}
+        self._written[command] = own
+        if own:
+            yield entry_table("argument or option", own)
+        if shared:
+            names = ", ".join(f"`{name}`" for name in shared)
+            yield f"These options are as in {link(earlier)}: {names}."
+
+    def _most_shared(self, parameters: Entries) -> tuple[str, list[str]]:
+        """The earlier command with the most equal options, and their names. The list is empty if they are too few."""
+        options = {name: text for name, text in parameters.items() if name.startswith("-")}
+        best: tuple[str, list[str]] = ("", [])
+        for command, written in self._written.items():
+            shared = [name for name, text in options.items() if written.get(name) == text]
+            if len(shared) >= MIN_SHARED_OPTIONS and len(shared) > len(best[1]):
+                best = (command, shared)
+        return best
+
+
+def describe(program: Program, words: list[str], tables: ParameterTables) -> Iterator[str]:
     """Yield the blocks about one command, and then those about its subcommands."""
     described = parse(program.output(*words, "--help"))
     parameters = described.lists.get("Arguments", {}) | described.lists.get("Options", {})
@@ -91,23 +121,23 @@ def describe(program: Program, words: list[str]) -> Iterator[str]:
     yield f"{'#' * (len(words) + 2)} folklore {' '.join(words)}"
     yield markdown.escape(described.summary).removesuffix(".") + "."
     yield f"```text\n{described.usage}\n```"
-    if parameters:
-        yield entry_table("argument or option", parameters)
+    yield from tables.blocks(" ".join(words), parameters)
     if described.remarks:
         yield f"```text\n{described.remarks.strip()}\n```"
     if subcommands:
         yield command_table(words, subcommands)
     for name in subcommands:
-        yield from describe(program, [*words, name])
+        yield from describe(program, [*words, name], tables)
 
 
 def render(program: Program) -> str:
     groups = parse(program.output("--help")).lists
     global_options = groups.pop(GLOBAL_OPTIONS)
 
+    tables = ParameterTables()
     blocks = [INTRODUCTION, "## Options of every command", entry_table("option", global_options)]
     for heading, commands in groups.items():
         blocks += [f"## {heading}", command_table([], commands)]
         for name in commands:
-            blocks += describe(program, [name])
+            blocks += describe(program, [name], tables)
     return markdown.page("Commands", blocks)

@@ -51,6 +51,21 @@ def test_descriptions_are_read_in_both_layouts(options: str) -> None:
     assert parsed.remarks.strip() == "Examples:\n  folklore write"
 
 
+def test_equal_options_link_to_the_table_that_describes_them() -> None:
+    tables = commands.ParameterTables()
+    shared = {"--a": "First", "--b": "Second", "--c": "Third"}
+    (table,) = tables.blocks("fleet init", shared | {"--name": "The new name"})
+    assert "First" in table
+
+    table, reference = tables.blocks("fleet join", shared | {"--name": "The local name"})
+    assert "The local name" in table and "First" not in table
+    assert reference == "These options are as in [`fleet init`](#folklore-fleet-init): `--a`, `--b`, `--c`."
+    assert list(tables.blocks("fleet set", shared)) == [reference]
+
+    (table,) = tables.blocks("list", {"--a": "First"})
+    assert "First" in table
+
+
 def test_the_index_links_to_every_page() -> None:
     docs = ROOT / "docs"
     pages = {page.relative_to(docs).as_posix() for page in docs.glob("*/*.md")}
