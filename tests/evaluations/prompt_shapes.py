@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from .agent_benchmark.sites import BANK, Node
 from .banking77.cpu import cpu_seconds
 from .banking77.data import Task, load
 from .common.chat import Json
 from .common.gateway import Gateway, open_gateway
+from .common.nodes import BANK, Node
 
 ROWS = 1_000
 TASKS = 100

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from ..agent_benchmark import command
-from ..agent_benchmark.command import positive
-from ..agent_benchmark.model import Model
+from ..common import command
+from ..common.command import positive
+from ..common.completions import Model
 from . import chart, report
 from .data import DataError, DataSet, load
 from .experiment import SEARCH_ARMS, Arm, Experiment

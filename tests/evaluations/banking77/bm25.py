@@ -5,8 +5,10 @@ import math
 from collections import Counter, defaultdict
 from statistics import fmean
 
-from ..agent_benchmark.baselines import BM25_B, BM25_K1
 from .data import Task, words
+
+BM25_K1 = 1.2
+BM25_B = 0.75
 
 
 class Bm25Index:

@@ -3,7 +3,7 @@
 import math
 from html import escape
 
-from ..agent_benchmark.intervals import proportion
+from ..common.intervals import proportion
 from .experiment import Arm, Result
 
 STROKES = {

@@ -4,7 +4,7 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
-from ..agent_benchmark.sites import Node
+from ..common.nodes import Node
 
 
 def cpu_seconds(node: Node) -> dict[str, float]:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from pathlib import Path
 
-from ..agent_benchmark.model import Model
+from ..common.completions import Model
 from .bm25 import Bm25Index
 from .data import DataSet, Task
 from .fleet import Setup

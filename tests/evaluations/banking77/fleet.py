@@ -8,9 +8,9 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from ..agent_benchmark.sites import BANK, TIMEOUT_S, Node, SiteError, await_equal_banks
 from ..common.chat import Json, text_of
 from ..common.gateway import Gateway, open_gateway
+from ..common.nodes import BANK, TIMEOUT_S, Node, SiteError, await_equal_banks
 from .cpu import cpu_seconds
 from .data import Task
 from .prompts import is_right, messages, nearest_answer

@@ -3,7 +3,7 @@
 import json
 import re
 
-from ..agent_benchmark.model import Message
+from ..common.completions import Message
 from .data import Task, words
 
 ANSWER_LINE = re.compile(r"^\| Answer: (.*)$", re.MULTILINE)

@@ -2,7 +2,7 @@
 
 from statistics import fmean
 
-from ..agent_benchmark.intervals import paired_difference, proportion
+from ..common.intervals import paired_difference, proportion
 from .experiment import Arm, Result
 from .stream import Snapshot
 

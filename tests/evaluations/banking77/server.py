@@ -12,7 +12,7 @@ from pathlib import Path
 
 import httpx
 
-from ..agent_benchmark.model import ModelError
+from ..common.completions import ModelError
 
 logger = logging.getLogger(__package__)
 

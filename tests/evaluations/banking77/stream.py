@@ -5,8 +5,8 @@ import logging
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-from ..agent_benchmark.sites import SiteError
 from ..common.jobs import write_whole
+from ..common.nodes import SiteError
 from .data import DataSet, Task
 from .fleet import Fleet, Setup, open_fleet
 

@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 import httpx
 import pytest
 
-from ..agent_benchmark.model import Model
+from ..common.completions import Model
 from . import chart, report
 from .__main__ import plan
 from .bm25 import Bm25Index

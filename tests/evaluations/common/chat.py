@@ -7,7 +7,7 @@ from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Protocol, runtime_checkable
 
-from ..agent_benchmark.model import ModelError
+from .completions import ModelError
 
 Json = dict[str, Any]
 Chat = Callable[[Json], Json]

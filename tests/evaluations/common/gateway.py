@@ -7,8 +7,8 @@ from contextlib import contextmanager
 
 import httpx
 
-from ..agent_benchmark.sites import BANK, Node, SiteError
 from .chat import Chat, Json, added_text, serve
+from .nodes import BANK, Node, SiteError
 
 
 class Gateway:

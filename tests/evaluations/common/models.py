@@ -9,9 +9,9 @@ from pathlib import Path
 
 import httpx
 
-from ..agent_benchmark import command
-from ..agent_benchmark.model import post_completion
+from . import command
 from .chat import Chat, Json
+from .completions import post_completion
 from .locks import lock_any
 from .terminal import terminal
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from ..agent_benchmark.intervals import over_agents
+from .intervals import over_agents
 
 CHARS_PER_TOKEN = 4
 

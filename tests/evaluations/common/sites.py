@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from ..agent_benchmark.sites import BANK, TIMEOUT_S, Node, SiteError, await_equal_banks, two_sites
 from .chat import Chat, serve
 from .jobs import write_whole
+from .nodes import BANK, TIMEOUT_S, Node, SiteError, await_equal_banks, two_sites
 
 logger = logging.getLogger(__package__)
 

@@ -11,8 +11,8 @@ from pathlib import Path
 from socketserver import ThreadingUnixStreamServer
 from typing import Any
 
-from ..agent_benchmark.model import ModelError
 from .chat import Chat, Json, text_of
+from .completions import ModelError
 
 PAGE_CHARS = 27_000
 WAIT_S = 500

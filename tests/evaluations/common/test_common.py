@@ -7,13 +7,15 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
 from pathlib import Path
 
+import httpx
 import pytest
 
-from ..agent_benchmark.intervals import over_agents
-from ..agent_benchmark.sites import BANK, Node
 from .chat import Json, ask_together
+from .completions import Model, ModelError
 from .gateway import open_gateway
+from .intervals import over_agents, paired_difference, proportion
 from .models import terminal_models
+from .nodes import BANK, Node
 from .terminal import FINISHED, PAGE_CHARS, terminal
 from .writer import lesson_writer
 
@@ -100,6 +102,35 @@ def test_a_writer_at_a_terminal_answers_both_sites_in_one_turn(tmp_path: Path, m
 
     assert [reply["content"] for reply in replies] == ["a", "b", "c", "b"]
     assert turns == [1, 2], "the first request opens the model, and the last one is in the cache"
+
+
+def test_an_interrupted_evaluation_resumes_without_repeating_requests(tmp_path: Path) -> None:
+    def ask_three(quota: int) -> list[str]:
+        remaining = iter(range(quota))
+
+        def echo(request: httpx.Request) -> httpx.Response:
+            if next(remaining, None) is None:
+                return httpx.Response(429)
+            (message,) = json.loads(request.content)["messages"]
+            usage = {"prompt_tokens": 1, "completion_tokens": 1}
+            return httpx.Response(200, json={"choices": [{"message": message}], "usage": usage})
+
+        client = httpx.Client(base_url="http://127.0.0.1", transport=httpx.MockTransport(echo))
+        model = Model(client, "echo", tmp_path, {})
+        return [model.reply([{"role": "user", "content": text}]).text for text in "abc"]
+
+    with pytest.raises(ModelError, match="429"):
+        ask_three(quota=2)
+    assert ask_three(quota=1) == ["a", "b", "c"]
+    next(tmp_path.iterdir()).write_text('{"choi')
+    assert ask_three(quota=1) == ["a", "b", "c"]
+
+
+def test_intervals_over_tasks_match_known_values() -> None:
+    assert proportion([True] * 8 + [False] * 2) == pytest.approx((0.8, 0.490, 0.943), abs=0.001)
+    # The quantiles of Binomial(100, 0.5).
+    assert paired_difference([0, 1] * 50, [0] * 100) == pytest.approx((0.5, 0.4, 0.6), abs=0.011)
+    assert paired_difference([2, 51, 901], [1, 50, 900]) == (1, 1, 1)
 
 
 def test_an_interval_over_agents_is_the_t_interval_of_their_means() -> None:

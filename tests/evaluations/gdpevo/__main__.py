@@ -6,7 +6,7 @@ import os
 import shutil
 from pathlib import Path
 
-from ..agent_benchmark import command
+from ..common import command
 from ..common.chat import Chat
 from ..common.models import choose_models
 from .dataset import HALVES, Company

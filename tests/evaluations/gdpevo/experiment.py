@@ -9,11 +9,11 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-from ..agent_benchmark.model import ModelError
-from ..agent_benchmark.sites import SiteError
 from ..common.chat import Chat, Json, serve
+from ..common.completions import ModelError
 from ..common.jobs import write_whole
 from ..common.locks import lock_any
+from ..common.nodes import SiteError
 from .dataset import Company, Split, Task
 from .lessons import LEARNING, survey_lessons
 from .upstream import Upstream

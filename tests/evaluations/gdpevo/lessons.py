@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from ..agent_benchmark.sites import Node
+from ..common.nodes import Node
 from .writers import WRITER_CALLS, count_calls
 
 LEARNING = "learning.json"

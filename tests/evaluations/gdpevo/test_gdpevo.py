@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from ..agent_benchmark.model import ModelError
 from ..common.chat import Json, text_of
+from ..common.completions import ModelError
 from ..common.terminal import PAGE_CHARS, parse_reply
 from .agent import Attempt, attempt_task, request_for
 from .dataset import SKILL_ATTEMPT, SKILLS, Company, DatasetError, read_score

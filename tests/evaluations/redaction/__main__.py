@@ -5,7 +5,7 @@ import logging
 import shutil
 from pathlib import Path
 
-from ..agent_benchmark import command
+from ..common import command
 from ..common.models import add_model_arguments, choose_models
 from .play import Arm
 from .report import listing, table

@@ -7,10 +7,10 @@ import threading
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ..agent_benchmark import command
-from ..agent_benchmark.sites import BANK, Node
+from ..common import command
 from ..common.chat import Json, serve
 from ..common.gateway import Gateway, open_gateway
+from ..common.nodes import BANK, Node
 from .customers import add_rule_options, lift_budget
 from .play import Arm, await_model, fresh_node
 

@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from itertools import product
 from pathlib import Path
 
-from ..agent_benchmark import command
-from ..agent_benchmark.sites import BANK, Node, SiteError
+from ..common import command
 from ..common.chat import Json, serve
 from ..common.gateway import Gateway, open_gateway
+from ..common.nodes import BANK, Node, SiteError
 from .play import Arm, Route, await_model, fresh_node
 
 PLACES = [

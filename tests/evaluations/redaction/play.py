@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 
-from ..agent_benchmark.sites import BANK, Node, SiteError
 from ..common.chat import Chat, Json, serve, text_of
 from ..common.gateway import open_gateway
+from ..common.nodes import BANK, Node, SiteError
 from ..common.sites import writer_settings
 from .subjects import Task
 

@@ -4,7 +4,7 @@ import argparse
 import logging
 from pathlib import Path
 
-from ..agent_benchmark import command
+from ..common import command
 from ..common.models import add_model_arguments, choose_models
 from .blocks import ARMS
 from .shell import read_tasks

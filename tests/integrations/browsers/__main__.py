@@ -12,7 +12,7 @@ import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
-from tests.evaluations.agent_benchmark import command
+from tests.evaluations.common import command
 from tests.evaluations.common.models import Models
 
 from ..frameworks.__main__ import install_python

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from tests.evaluations.agent_benchmark.command import model_client
 from tests.evaluations.common.chat import Chat
+from tests.evaluations.common.command import model_client
 from tests.evaluations.common.models import Models, api_models
 from tests.evaluations.common.terminal import SCRIPT, serve_terminal
 from tests.evaluations.gdpevo.seats import AttendedTerminal

@@ -12,10 +12,10 @@ from functools import partial
 from pathlib import Path
 
 from folklore_memory import report_outcome
-from tests.evaluations.agent_benchmark.sites import BANK, Node, SiteError
 from tests.evaluations.common.chat import Chat
 from tests.evaluations.common.gateway import gateway_to
 from tests.evaluations.common.models import Models
+from tests.evaluations.common.nodes import BANK, Node, SiteError
 from tests.evaluations.common.sites import settle
 
 from ..frameworks.server import Json, Reply, Server

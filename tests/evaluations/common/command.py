@@ -13,8 +13,8 @@ import httpx
 
 from folklore_memory import FolkloreError
 
-from .model import ModelError
-from .sites import SiteError
+from .completions import ModelError
+from .nodes import SiteError
 
 REPLY_TIMEOUT_S = 900
 

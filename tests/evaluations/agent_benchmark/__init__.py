@@ -1,1 +1,0 @@
-"""Measures whether a model fails less with Folklore. See README.md."""
