@@ -58,7 +58,8 @@ def test_equal_options_link_to_the_table_that_describes_them() -> None:
     assert "First" in table
 
     table, reference = tables.blocks("fleet join", shared | {"--name": "The local name"})
-    assert "The local name" in table and "First" not in table
+    assert "The local name" in table
+    assert "First" not in table
     assert reference == "These options are as in [`fleet init`](#folklore-fleet-init): `--a`, `--b`, `--c`."
     assert list(tables.blocks("fleet set", shared)) == [reference]
 
