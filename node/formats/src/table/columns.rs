@@ -61,7 +61,9 @@ impl Columns {
     }
 
     pub fn find(names: &[String]) -> Result<Self, Problem> {
-        let find = |known: &str| position(names, known);
+        // Any row may be tried as the header. Without this, each known name would scan a long cell's punctuation again.
+        let letters: Vec<String> = names.iter().map(|name| name.matches(char::is_alphanumeric).collect()).collect();
+        let find = |known: &str| position(&letters, known);
         let mut expected = find(EXPECTED);
         let mut answer = find(ANSWERS);
         let meanings: Vec<Meaning> = names.iter().map(|name| Meaning::of(name)).collect();
