@@ -18,7 +18,7 @@ use std::{
     process::Command,
 };
 
-use folklore_tests::{Node, PATIENCE, command::finish, folklore, node::text, program::workspace, until};
+use folklore_tests::{Node, PATIENCE, command::finish, files, folklore, node::text, program::workspace, until};
 use serde_json::{Value, json};
 
 /// The first release that has hooks, tokens, invitations, bundles, backups and an MCP server.
@@ -253,7 +253,7 @@ fn open_and_use_home(release: &str) {
 }
 
 fn has_compressed_packs(node: &Node) -> bool {
-    fs::read(node.data().join("store/bank/db")).unwrap().windows(4).any(|it| it == b"FLZ\x01")
+    files::find(&fs::read(node.data().join("store/bank/db")).unwrap(), b"FLZ\x01").is_some()
 }
 
 #[test]

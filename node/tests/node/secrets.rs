@@ -159,7 +159,7 @@ async fn a_secret_that_invisible_characters_split_is_redacted_as_it_will_be_kept
     for file in searched {
         let bytes = std::fs::read(&file).unwrap();
         for part in [key.as_bytes(), &key.as_bytes()[9..]] {
-            assert!(!bytes.windows(part.len()).any(|window| window == part), "{}", file.display());
+            assert_eq!(folklore_tests::files::find(&bytes, part), None, "{}", file.display());
         }
     }
 }

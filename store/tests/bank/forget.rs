@@ -40,7 +40,7 @@ fn look_for(dir: &Path, wanted: &[u8]) -> io::Result<Vec<String>> {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
             found.extend(look_for(&entry.path(), wanted)?);
-        } else if fs::read(entry.path())?.windows(wanted.len()).any(|window| window == wanted) {
+        } else if folklore_tests::files::find(&fs::read(entry.path())?, wanted).is_some() {
             found.push(entry.path().display().to_string());
         }
     }
