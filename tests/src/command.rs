@@ -72,6 +72,17 @@ pub fn folklore<S: AsRef<OsStr>>(args: impl IntoIterator<Item = S>) -> Command {
     command
 }
 
+/// The command for the home in `data`, on a pseudo-terminal. All that it prints arrives on stdout.
+#[cfg(unix)]
+pub fn on_terminal(data: &Path) -> Command {
+    let mut python = Command::new("python3");
+    python.args(["-c", "import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)"]);
+    python.arg(program()).arg("--data").arg(data);
+    bare(&mut python);
+    python.env("PATH", std::env::var_os("PATH").unwrap_or_default());
+    python
+}
+
 /// Clears a command's environment, except for what the dynamic loader and Windows need, and extends the program's
 /// deadlines. A reply that a busy machine delays would otherwise look like no reply.
 pub fn bare(command: &mut Command) {

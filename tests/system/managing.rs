@@ -78,6 +78,19 @@ fn a_rule_is_taught_injected_edited_and_removed_right_after_installing() {
 }
 
 #[test]
+fn editing_a_replaced_lesson_names_its_current_version() {
+    let node = Node::started("a");
+    let first = text(&node.json(["teach", "--all-projects", "Deploy on Mondays."])["id"]);
+    let second = text(&node.json(["edit", &first, "Deploy on Tuesdays."])["id"]);
+    let current = text(&node.json(["edit", &second, "Deploy on Thursdays."])["id"]);
+    let refusal = || run(&node, &["edit", &first, "Deploy by hand."]).code(4).stderr;
+    assert!(refusal().contains(&format!("run 'folklore edit {current}'")), "{}", refusal());
+
+    node.json(["remove", &current]);
+    assert!(refusal().contains("see 'folklore list'"), "{}", refusal());
+}
+
+#[test]
 fn commands_restart_a_killed_daemon_but_not_one_that_the_user_stopped() {
     let mut node = Node::started("data");
     let bank = text(&node.json(["bank", "create", "team"])["id"]);
@@ -264,4 +277,21 @@ fn help_opens_with_the_everyday_commands_and_omits_none() {
     for name in names {
         assert_eq!(help.matches(&format!("\n  {name}  ")).count(), 1, "{name}");
     }
+}
+
+#[test]
+#[cfg(unix)]
+fn a_lesson_from_an_agents_terminal_is_not_credited_to_a_person() {
+    let node = Node::started("a");
+    let teach_and_show = |subject: &str, variables: &[(&str, &str)]| {
+        let mut teach = folklore_tests::command::on_terminal(node.data());
+        teach.args(["teach", "--all-projects", "--when", &format!("{subject} table is missing")]);
+        teach.arg(format!("Run make {subject} first.")).envs(variables.iter().copied());
+        finish(teach, Some("")).ok();
+        run(&node, &["show", &listed_id(&node, subject)]).ok().stdout
+    };
+    let typed = teach_and_show("tariff", &[]);
+    assert!(typed.contains("A person wrote it"), "{typed}");
+    let by_agent = teach_and_show("postcode", &[("GEMINI_CLI", "1")]);
+    assert!(by_agent.contains("An agent wrote it"), "{by_agent}");
 }

@@ -176,9 +176,10 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
     if text.is_empty() {
         return Err(ApiError::bad_request("the rule is empty: say what agents should do"));
     }
-    // The invitation tells agents to teach with phrases, and an agent's shell has no terminal.
+    // The invitation tells agents to teach with phrases, and an agent's shell rarely has a terminal.
     let has_phrases = !args.when.is_empty() || args.decision;
-    let is_by_person = prompt::is_interactive(context) || (has_phrases && is_publishing_script(&args, context).await?);
+    let is_typed = prompt::is_interactive(context) && !is_agents_shell();
+    let is_by_person = is_typed || (has_phrases && is_publishing_script(&args, context).await?);
     let named = match &args.project {
         Some(name) => Some(known_project(name, context).await?),
         None if args.all_projects => None,

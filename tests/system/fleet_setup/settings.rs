@@ -51,15 +51,13 @@ fn a_daemon_in_the_foreground_is_left_to_its_user() {
 #[test]
 #[cfg(unix)]
 fn on_a_terminal_the_first_start_asks_for_what_the_options_leave_out() {
-    use folklore_tests::{command::finish, program::program};
+    use folklore_tests::command::{finish, on_terminal};
 
-    const TERMINAL: &str = "import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)";
     let node = Node::unmade("a");
     let at_terminal = |replies: &str| {
-        let mut python = std::process::Command::new("python3");
-        python.args(["-c", TERMINAL]).arg(program()).arg("--data").arg(node.data()).args(["fleet", "init"]);
-        python.env("HF_HUB_OFFLINE", "1");
-        finish(python, Some(replies)).ok().stdout
+        let mut command = on_terminal(node.data());
+        command.args(["fleet", "init"]);
+        finish(command, Some(replies)).ok().stdout
     };
     let printed = at_terminal("nonsense\nhttp://127.0.0.1:1\nMixed-Case\n\ny\ny\n");
     assert_eq!(printed.matches("Which model server").count(), 2, "{printed}");

@@ -99,15 +99,13 @@ fn an_owners_undo_spares_what_a_member_teaches_and_says_what_members_have() {
 #[test]
 #[cfg(unix)]
 fn only_a_large_import_into_a_shared_bank_asks_and_only_at_a_terminal() {
-    const TERMINAL: &str = "import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)";
     let node = Node::started("a");
     node.json(["bank", "create", "team"]);
     node.json(["bank", "invite", "team", "--name", "laptop"]);
     let at_terminal = |count: usize, args: &[&str], reply: &str| {
-        let mut python = std::process::Command::new("python3");
-        python.args(["-c", TERMINAL]).arg(folklore_tests::program::program()).arg("--data").arg(node.data());
-        python.arg("import").arg(lessons_file(&node, 0..count)).args(args);
-        let ran = finish(python, Some(reply));
+        let mut command = folklore_tests::command::on_terminal(node.data());
+        command.arg("import").arg(lessons_file(&node, 0..count)).args(args);
+        let ran = finish(command, Some(reply));
         (ran.stdout.contains("[y/N]"), ran.code, node.json(["list", "--bank", "team"])["total"].as_u64())
     };
     assert_eq!(at_terminal(60, &[], "n\n"), (false, Some(0), Some(0)));

@@ -59,9 +59,10 @@ impl Lessons {
                 Some(old) if !target.standing.withdrawn => old,
                 _ if *is_copy => continue,
                 _ => {
-                    return Err(ApiError::not_found(format!(
-                        "lesson {id} was removed or replaced: see 'folklore list'"
-                    )));
+                    return Err(ApiError::not_found(match self.replaced_by(bank.id, *id) {
+                        Some(current) => format!("lesson {id} was replaced: run 'folklore edit {current}'"),
+                        None => format!("lesson {id} was removed or replaced: see 'folklore list'"),
+                    }));
                 }
             };
             if is_example(old) {
