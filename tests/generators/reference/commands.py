@@ -78,8 +78,8 @@ def link(command: str) -> str:
     return f"[`{command}`](#folklore-{command.replace(' ', '-')})"
 
 
-def command_table(parents: list[str], entries: Entries) -> str:
-    rows = [[link(" ".join([*parents, name])), markdown.escape(summary)] for name, summary in entries.items()]
+def command_table(entries: Entries) -> str:
+    rows = [[link(name), markdown.escape(summary)] for name, summary in entries.items()]
     return markdown.table(["command", "purpose"], rows)
 
 
@@ -112,20 +112,24 @@ class ParameterTables:
 
 def describe(program: Program, words: list[str], tables: ParameterTables) -> Iterator[str]:
     """Yield the blocks about one command, and then those about its subcommands."""
+    command = " ".join(words)
     described = parse(program.output(*words, "--help"))
     parameters = described.lists.get("Arguments", {}) | described.lists.get("Options", {})
     subcommands = described.lists.get("Commands", {})
     if unknown := described.lists.keys() - {"Options", "Arguments", "Commands", GLOBAL_OPTIONS}:
-        raise ValueError(f"the help of {' '.join(words)} has sections that the page would lose: {unknown}")
+        raise ValueError(f"the help of {command} has sections that the page would lose: {unknown}")
 
-    yield f"{'#' * (len(words) + 2)} folklore {' '.join(words)}"
+    yield f"{'#' * (len(words) + 2)} folklore {command}"
     yield markdown.escape(described.summary).removesuffix(".") + "."
-    yield f"```text\n{described.usage}\n```"
-    yield from tables.blocks(" ".join(words), parameters)
+    # Without arguments, the usage would only repeat the heading.
+    if described.usage.removesuffix(" <COMMAND>") != f"folklore {command} [OPTIONS]":
+        yield f"```text\n{described.usage}\n```"
+    yield from tables.blocks(command, parameters)
     if described.remarks:
         yield f"```text\n{described.remarks.strip()}\n```"
     if subcommands:
-        yield command_table(words, subcommands)
+        links = ", ".join(link(f"{command} {name}") for name in subcommands)
+        yield f"Subcommands: {links}."
     for name in subcommands:
         yield from describe(program, [*words, name], tables)
 
@@ -137,7 +141,7 @@ def render(program: Program) -> str:
     tables = ParameterTables()
     blocks = [INTRODUCTION, "## Options of every command", entry_table("option", global_options)]
     for heading, commands in groups.items():
-        blocks += [f"## {heading}", command_table([], commands)]
+        blocks += [f"## {heading}", command_table(commands)]
         for name in commands:
             blocks += describe(program, [name], tables)
     return markdown.page("Commands", blocks)
