@@ -4,6 +4,7 @@ That tool sees one crate at a time, so an item that moved to another crate and i
 changes to it go unseen. Each crate is therefore given to it with the items of its sibling crates inlined.
 """
 
+import gc
 import json
 import os
 import subprocess
@@ -128,6 +129,8 @@ def check_the_check() -> None:
 
 
 def main() -> int:
+    # The JSON has millions of objects and no cycles, so the collector would only scan them again and again.
+    gc.disable()
     check_the_check()
     released, current = (Workspace(Path(directory)) for directory in sys.argv[1:])
     if not released.crates:
