@@ -1,4 +1,4 @@
-"""Counts the fixes that one framework learns and another is given. See docs/internals/frameworks.md.
+"""Counts the fixes that one framework learns and another is given. See README.md.
 
 The frameworks, the gateway and the daemon are real, and the model is a script.
 """

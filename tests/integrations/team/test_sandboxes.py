@@ -1,4 +1,8 @@
-"""The recipes in the guide to sandboxes, under imitations of each service's restrictions."""
+"""The recipes in the guide to sandboxes, under imitations of each service's restrictions.
+
+The agents are scripted. The restrictions are those that a service documents, such as a cached home or pushes to only
+one branch.
+"""
 
 import re
 import shutil
