@@ -90,6 +90,8 @@ pub(crate) fn encoded_len<T: Serialize>(value: &T) -> usize {
 struct Appending<'a>(&'a mut Vec<u8>);
 
 impl bincode::enc::write::Writer for Appending<'_> {
+    // Ids and signatures arrive a byte at a time, and each would otherwise be a call of `memcpy`.
+    #[inline]
     fn write(&mut self, bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
         self.0.extend_from_slice(bytes);
         Ok(())
@@ -128,6 +130,7 @@ fn encodes_to<T: Serialize>(value: &T, bytes: &[u8]) -> bool {
 struct Expected<'a>(&'a [u8]);
 
 impl bincode::enc::write::Writer for Expected<'_> {
+    #[inline]
     fn write(&mut self, bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
         self.0 = self.0.strip_prefix(bytes).ok_or(bincode::error::EncodeError::UnexpectedEnd)?;
         Ok(())
