@@ -111,7 +111,7 @@ class Experiment:
         labels = self.data.labels
 
         def attempt(task: Task, block: str) -> bool:
-            return is_right(task, model.reply(messages(labels, task.text + block)).text)
+            return is_right(task, model.reply(messages(labels, task.text + block)))
 
         with ThreadPoolExecutor(PARALLEL_REQUESTS) as pool:
             return list(pool.map(attempt, self.data.test, blocks))

@@ -3,7 +3,6 @@
 import hashlib
 import json
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -18,13 +17,6 @@ class ModelError(Exception):
     """The endpoint gave no usable reply."""
 
 
-@dataclass(frozen=True)
-class Reply:
-    text: str
-    prompt_tokens: int
-    output_tokens: int
-
-
 class Model:
     """`overrides` replaces fields of each request, and removes those that it sets to None."""
 
@@ -35,10 +27,9 @@ class Model:
         self._fields = {key: value for key, value in fields.items() if value is not None}
         cache.mkdir(parents=True, exist_ok=True)
 
-    def reply(self, messages: list[Message]) -> Reply:
+    def reply(self, messages: list[Message]) -> str:
         completion = self.complete({"messages": messages})
-        text, usage = completion["choices"][0]["message"].get("content"), completion["usage"]
-        return Reply(text or "", usage["prompt_tokens"], usage["completion_tokens"])
+        return completion["choices"][0]["message"].get("content") or ""
 
     def complete(self, request: dict[str, Any]) -> Any:
         """The endpoint's whole answer, which has a message and token counts."""

@@ -117,7 +117,7 @@ def test_an_interrupted_evaluation_resumes_without_repeating_requests(tmp_path: 
 
         client = httpx.Client(base_url="http://127.0.0.1", transport=httpx.MockTransport(echo))
         model = Model(client, "echo", tmp_path, {})
-        return [model.reply([{"role": "user", "content": text}]).text for text in "abc"]
+        return [model.reply([{"role": "user", "content": text}]) for text in "abc"]
 
     with pytest.raises(ModelError, match="429"):
         ask_three(quota=2)
