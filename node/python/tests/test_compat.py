@@ -51,7 +51,7 @@ def accepts_old_calls(old: list[str], new: list[str]) -> bool:
     )
 
 
-@pytest.mark.parametrize("release", ["e15f5ba", "624cd1d", "054bd1e", "657bd4d", "1c6277c", "afba5ee"])
+@pytest.mark.parametrize("release", ["e15f5ba", "624cd1d", "054bd1e", "657bd4d", "1c6277c", "afba5ee", "a364124"])
 def test_released_names_and_parameters_remain(release: str) -> None:
     recorded = dict(map(json.loads, (FIXTURES / release / "python.jsonl").read_text().splitlines()))
     current = dict(public_api())

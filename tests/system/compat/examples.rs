@@ -4,17 +4,17 @@ use std::fs;
 
 use folklore_tests::{Node, files::files, node::text};
 
-use super::{EXAMPLES_RELEASE, assert_same_answers, fixtures, unpack};
+use super::{RELEASES_WITH_EXAMPLES, assert_same_answers, fixtures, unpack};
 
-fn site() -> Node {
+fn site(release: &str) -> Node {
     let node = Node::unmade("site");
-    unpack(EXAMPLES_RELEASE, "examples.tar.gz", node.scratch());
+    unpack(release, "examples.tar.gz", node.scratch());
     node
 }
 
-fn restored_site() -> Node {
+fn restored_site(release: &str) -> Node {
     let node = Node::unmade("restored");
-    node.json(["restore", fixtures().join(EXAMPLES_RELEASE).join("examples.backup").to_str().unwrap()]);
+    node.json(["restore", fixtures().join(release).join("examples.backup").to_str().unwrap()]);
     node
 }
 
@@ -29,64 +29,74 @@ fn example_count(node: &Node) -> u64 {
 
 #[test]
 fn the_site_and_its_backup_open_whole_and_give_their_examples() {
-    for mut node in [site(), restored_site()] {
-        node.up();
-        assert_same_answers(EXAMPLES_RELEASE, "examples-site.jsonl", &node, |_| true);
-        // The second start reads what this build wrote when it closed the home.
-        node.stop();
-        node.up();
-        assert_same_answers(EXAMPLES_RELEASE, "examples-site.jsonl", &node, |_| true);
-        assert!(is_given(&node, "Why was I charged twice?", "billing"));
-        assert!(is_given(&node, "Why does the kiln not heat?", "warranty"));
-        assert!(is_given(&node, "Where is my parcel?", "shipping"));
+    for release in RELEASES_WITH_EXAMPLES {
+        for mut node in [site(release), restored_site(release)] {
+            node.up();
+            assert_same_answers(release, "examples-site.jsonl", &node, |_| true);
+            // The second start reads what this build wrote when it closed the home.
+            node.stop();
+            node.up();
+            assert_same_answers(release, "examples-site.jsonl", &node, |_| true);
+            assert!(is_given(&node, "Why was I charged twice?", "billing"));
+            assert!(is_given(&node, "Why does the kiln not heat?", "warranty"));
+            assert!(is_given(&node, "Where is my parcel?", "shipping"));
+        }
     }
 }
 
 #[test]
 fn new_grades_change_released_examples_but_do_not_revive_a_removed_one() {
-    let mut node = site();
-    node.up();
-    node.json(["end", "regraded", "--outcome", "failure", "--expected", "electrics"]);
-    assert!(is_given(&node, "My kiln does not heat up.", "electrics"));
-    assert_eq!(example_count(&node), 4);
-    node.json(["end", "passed", "--outcome", "failure"]);
-    assert_eq!(example_count(&node), 3);
+    for release in RELEASES_WITH_EXAMPLES {
+        let mut node = site(release);
+        node.up();
+        node.json(["end", "regraded", "--outcome", "failure", "--expected", "electrics"]);
+        assert!(is_given(&node, "My kiln does not heat up.", "electrics"));
+        assert_eq!(example_count(&node), 4);
+        node.json(["end", "passed", "--outcome", "failure"]);
+        assert_eq!(example_count(&node), 3);
 
-    let run = text(&node.json(["begin", "Do you sell aprons?"])["run"]);
-    node.run_with(["step", &run], r#"{"n": 1, "action": "respond: billing"}"#).ok();
-    node.json(["end", &run, "--outcome", "failure", "--expected", "sales"]);
-    assert_eq!(example_count(&node), 3);
+        let run = text(&node.json(["begin", "Do you sell aprons?"])["run"]);
+        node.run_with(["step", &run], r#"{"n": 1, "action": "respond: billing"}"#).ok();
+        node.json(["end", &run, "--outcome", "failure", "--expected", "sales"]);
+        assert_eq!(example_count(&node), 3);
+    }
 }
 
 #[test]
 fn importing_the_table_again_adds_nothing() {
-    let mut node = site();
-    node.up();
-    let released = node.json(["list", "--examples"]);
-    node.json(["import", node.scratch().join("table.csv").to_str().unwrap()]);
-    assert_eq!(node.json(["list", "--examples"]), released);
+    for release in RELEASES_WITH_EXAMPLES {
+        let mut node = site(release);
+        node.up();
+        let released = node.json(["list", "--examples"]);
+        node.json(["import", node.scratch().join("table.csv").to_str().unwrap()]);
+        assert_eq!(node.json(["list", "--examples"]), released);
+    }
 }
 
 #[test]
 fn the_released_imports_can_be_undone() {
-    for mut node in [site(), restored_site()] {
-        node.up();
-        assert_eq!(node.json(["import", "--undo"])["withdrawn"], 2);
-        assert_eq!(example_count(&node), 2);
-        assert_eq!(node.json(["list", "--examples", "parcel"])["total"], 0);
-        assert_eq!(node.json(["import", "--undo", "1"])["runs"], 1);
+    for release in RELEASES_WITH_EXAMPLES {
+        for mut node in [site(release), restored_site(release)] {
+            node.up();
+            assert_eq!(node.json(["import", "--undo"])["withdrawn"], 2);
+            assert_eq!(example_count(&node), 2);
+            assert_eq!(node.json(["list", "--examples", "parcel"])["total"], 0);
+            assert_eq!(node.json(["import", "--undo", "1"])["runs"], 1);
+        }
     }
 }
 
 #[test]
 fn a_released_checksum_reveals_a_change_that_leaves_valid_json() {
-    let node = site();
-    let report = || node.run(["doctor", "--verify"]).stdout;
-    assert!(!report().contains("checksum mismatch"));
-    let log = files(&node.data().join("imports")).unwrap().remove(0);
-    let mut bytes = fs::read(&log).unwrap();
-    let digit = bytes.iter_mut().find(|byte| byte.is_ascii_digit()).unwrap();
-    *digit = if *digit == b'1' { b'2' } else { b'1' };
-    fs::write(&log, bytes).unwrap();
-    assert!(report().contains("checksum mismatch"), "{}", report());
+    for release in RELEASES_WITH_EXAMPLES {
+        let node = site(release);
+        let report = || node.run(["doctor", "--verify"]).stdout;
+        assert!(!report().contains("checksum mismatch"));
+        let log = files(&node.data().join("imports")).unwrap().remove(0);
+        let mut bytes = fs::read(&log).unwrap();
+        let digit = bytes.iter_mut().find(|byte| byte.is_ascii_digit()).unwrap();
+        *digit = if *digit == b'1' { b'2' } else { b'1' };
+        fs::write(&log, bytes).unwrap();
+        assert!(report().contains("checksum mismatch"), "{}", report());
+    }
 }

@@ -5,7 +5,10 @@ use std::fs;
 use folklore_tests::{Node, PATIENCE, model::Model, node::text, until};
 use serde_json::{Value, json};
 
-use super::{FLEET_RELEASE, RELEASES_WITH_FLEETS, assert_same_answers, dial, fixtures, recorded, strings, unpack};
+use super::{
+    EXAMPLES_RELEASE, FLEET_RELEASE, RELEASES_WITH_FLEETS, assert_same_answers, dial, fixtures, recorded, strings,
+    unpack,
+};
 
 fn fact(release: &str, name: &str) -> Value {
     recorded(release, "fleet.jsonl")[0][name].take()
@@ -32,11 +35,16 @@ fn connected_sites(release: &str) -> (Node, Node) {
 
 fn owner_with_model(release: &str, model: &Model) -> Node {
     let mut owner = site(release, "owner");
-    let file = owner.data().join("folklore.toml");
+    start_with_model(&mut owner, model);
+    owner
+}
+
+/// Starts a site with `model` in place of the unreachable one in its settings.
+pub(super) fn start_with_model(site: &mut Node, model: &Model) {
+    let file = site.data().join("folklore.toml");
     let reachable = format!("url = \"http://{}\"", model.address);
     fs::write(&file, fs::read_to_string(&file).unwrap().replace(r#"url = "http://127.0.0.1:0""#, &reachable)).unwrap();
-    owner.up();
-    owner
+    site.up();
 }
 
 fn context(node: &Node, query: &str) -> String {
@@ -125,7 +133,7 @@ fn a_stopped_lesson_stays_stopped_and_a_waiting_one_is_shared_once_it_is_approve
 }
 
 #[test]
-fn a_new_lesson_that_repeats_a_customers_uncommon_word_still_waits() {
+fn a_new_lesson_that_repeats_a_customers_uncommon_word_follows_the_released_rule() {
     const CORRECTION: &str = "Send such an order to the third group.";
     let model = Model::scripted(|request| {
         let mut operations = Vec::new();
@@ -147,7 +155,10 @@ fn a_new_lesson_that_repeats_a_customers_uncommon_word_still_waits() {
 
         let review = owner.json(["review"]);
         let waiting = review["lessons"].as_array().unwrap();
-        assert!(waiting.iter().any(|lesson| lesson["private_words"] == json!(["blanket"])), "{release}: {review}");
-        assert!(!context(&owner, task).contains("blanket"), "{release}");
+        let is_waiting = waiting.iter().any(|lesson| lesson["private_words"] == json!(["blanket"]));
+        // Later fleets remove only what identifies a customer.
+        let is_strict = [FLEET_RELEASE, EXAMPLES_RELEASE].contains(&release);
+        assert_eq!(is_waiting, is_strict, "{release}: {review}");
+        assert_eq!(context(&owner, task).contains("blanket"), !is_strict, "{release}");
     }
 }
