@@ -8,6 +8,8 @@ from pathlib import Path
 
 logger = logging.getLogger(__package__)
 
+ROOT = Path(__file__).resolve().parents[3]
+
 
 def side_by_side(jobs: list[Callable[[], None]]) -> None:
     """Finish all jobs, and then raise the first error. Unlike a thread pool's, these threads do not outlast Ctrl-C."""
@@ -17,7 +19,8 @@ def side_by_side(jobs: list[Callable[[], None]]) -> None:
         try:
             job()
         except Exception as error:
-            logger.exception("a batch has stopped")
+            if threading.main_thread().is_alive():  # After Ctrl-C, every job fails.
+                logger.exception("a batch has stopped")
             errors.put(error)
 
     threads = [threading.Thread(target=run, args=(job,), daemon=True) for job in jobs]
@@ -38,4 +41,12 @@ def write_whole(path: Path, text: str) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     draft = path.with_suffix(".draft")
     draft.write_text(text)
+    draft.replace(path)
+
+
+def write_script(path: Path, text: str) -> None:
+    """Replace the file instead of rewriting it, because a shell may still be reading it."""
+    draft = path.with_suffix(".draft")
+    draft.write_text(text)
+    draft.chmod(0o755)
     draft.replace(path)

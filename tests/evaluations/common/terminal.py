@@ -13,6 +13,7 @@ from typing import Any
 
 from .chat import Chat, Json, text_of
 from .completions import ModelError
+from .jobs import write_script
 
 PAGE_CHARS = 27_000
 WAIT_S = 500
@@ -228,11 +229,3 @@ def serve_terminal(session: Terminal, script: Path, template: str) -> Iterator[N
             session.close()
             server.shutdown()
             socket.unlink()
-
-
-def write_script(path: Path, text: str) -> None:
-    """Replace the file instead of rewriting it, because a shell may still be reading it."""
-    draft = path.with_suffix(".draft")
-    draft.write_text(text)
-    draft.chmod(0o755)
-    draft.replace(path)

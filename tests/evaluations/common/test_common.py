@@ -2,22 +2,19 @@ import json
 import os
 import subprocess
 import threading
-from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import nullcontext
 from pathlib import Path
 
 import httpx
 import pytest
 
-from .chat import Json, ask_together
+from .chat import ask_together
 from .completions import Model, ModelError
 from .gateway import open_gateway
 from .intervals import over_agents, paired_difference, proportion
 from .models import terminal_models
 from .nodes import BANK, Node
 from .terminal import FINISHED, PAGE_CHARS, terminal
-from .writer import lesson_writer
 
 
 def test_a_terminal_takes_a_reply_only_after_its_last_page(tmp_path_factory: pytest.TempPathFactory) -> None:
@@ -82,26 +79,6 @@ def test_commands_that_share_a_folder_share_its_limit_of_terminals(tmp_path_fact
 
     with ThreadPoolExecutor(6) as pool:
         assert list(pool.map(count_open_scripts, "abcdef")) == [2] * 6
-
-
-def test_a_writer_at_a_terminal_answers_both_sites_in_one_turn(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(f"{__package__}.writer.GATHER_S", None)
-    turns = []
-
-    class Echo:
-        def __call__(self, request: Json) -> Json:
-            return dict(request["messages"][0])
-
-        def reply_to_each(self, requests: Sequence[Json]) -> list[Json]:
-            turns.append(len(requests))
-            return [self(request) for request in requests]
-
-    requests = [{"messages": [{"role": "user", "content": text}]} for text in "abc"]
-    with lesson_writer(lambda label: nullcontext(Echo()), tmp_path, sites=2) as writer, ThreadPoolExecutor() as pool:
-        replies = [writer(requests[0]), *pool.map(writer, requests[1:]), writer(requests[1])]
-
-    assert [reply["content"] for reply in replies] == ["a", "b", "c", "b"]
-    assert turns == [1, 2], "the first request opens the model, and the last one is in the cache"
 
 
 def test_an_interrupted_evaluation_resumes_without_repeating_requests(tmp_path: Path) -> None:

@@ -1,90 +1,81 @@
-"""The model that the daemons ask for lessons. Prompts and answers are kept, to resume and to trace a miss."""
+"""The model that the daemons ask for lessons. Every benchmark reaches a writer at a terminal through `desk_writers`."""
 
 import hashlib
 import json
+import logging
 import threading
 from collections.abc import Iterator
-from concurrent.futures import Future
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 
-from .chat import Chat, GroupChat, Json, ask_together
+from .chat import Chat, Json, text_of
+from .completions import ModelError
+from .desk import Call
+from .desk_client import SCREENER, WRITER, open_desk
+from .jobs import write_whole
 from .models import Models
 
-# A model at a terminal keeps all that it has read, so a fresh one takes over after this much.
-WRITER_CHARS = 700_000
-# How long a request waits for those of the other sites. A turn at a terminal takes far longer.
-GATHER_S = 1.5
+logger = logging.getLogger(__package__)
 
 
-class Writer:
-    """One model serves all sites. At a terminal, it answers their requests in one turn."""
+def is_model_check(request: Json) -> bool:
+    """`fleet init` tries its model once."""
+    return text_of(request["messages"][-1]) == "Reply with OK."
 
-    def __init__(self, models: Models, cache: Path, label: str, sites: int, max_chars: int) -> None:
-        self._models = models
-        self._cache = cache
-        self._label = label
-        self._sites = sites
-        self._max_chars = max_chars
-        self._model: Chat | None = None
-        self._open_model = ExitStack()
-        self._chars_read = 0
-        self._one_turn = threading.Lock()
-        self._arrived = threading.Condition()
-        self._waiting: list[tuple[Json, Future[Json]]] = []
 
-    def __call__(self, request: Json) -> Json:
-        prompt = json.dumps(request["messages"])
-        entry = self._cache / f"{hashlib.sha256(prompt.encode()).hexdigest()[:16]}.json"
-        if entry.exists():
-            return dict(json.loads(entry.read_text())[-1])
-        reply: Future[Json] = Future()
-        with self._arrived:
-            self._waiting.append((request, reply))
-            self._arrived.notify_all()
-        with self._one_turn:
-            if not reply.done():
-                self._answer_waiting()
-        entry.write_text(json.dumps([*request["messages"], reply.result()], indent=1))
-        return reply.result()
+def is_screening(request: Json) -> bool:
+    """A site asks whether the lessons of other sites are dangerous."""
+    instructions = text_of(request["messages"][0])
+    return '"verdicts"' in instructions and '"operations"' not in instructions
 
-    def close(self) -> None:
-        self._open_model.close()
 
-    def _answer_waiting(self) -> None:
-        with self._arrived:
-            if isinstance(self._model, GroupChat):
-                self._arrived.wait_for(lambda: len(self._waiting) >= self._sites, GATHER_S)
-            waiting = self._waiting
-            self._waiting = []
+def is_objection(request: Json) -> bool:
+    return any(message["role"] == "assistant" for message in request["messages"])
+
+
+def desk_writers(folder: Path, objections_to: str = WRITER) -> Models:
+    """Given a project, opens a writer whose every call goes to a model that has had no call about that project."""
+    desk = open_desk(folder)
+    logger.info("`%s` says when to give a fresh model `%s start`", folder / "status", folder / "ROLE")
+
+    @contextmanager
+    def open_writer(project: str) -> Iterator[Chat]:
+        closed = threading.Event()
+
+        def chat(request: Json) -> Json:
+            if is_screening(request):
+                # A screener writes no lesson, so its memory cannot improve one.
+                call = Call(SCREENER, None, _render(request))
+            else:
+                call = Call(objections_to if is_objection(request) else WRITER, project, _render(request))
+            reply = desk.ask(call, closed)
+            if reply is None:
+                raise ModelError(f"the writer of {project} was closed before a model replied")
+            return {"role": "assistant", "content": reply}
+
         try:
-            replies = self._ask([request for request, _ in waiting])
-        except Exception as error:
-            for _, future in waiting:
-                future.set_exception(error)
-            return
-        for (_, future), reply in zip(waiting, replies, strict=True):
-            future.set_result(reply)
+            yield chat
+        finally:
+            closed.set()
 
-    def _ask(self, requests: list[Json]) -> list[Json]:
-        messages = [message for request in requests for message in request["messages"]]
-        are_new_conversations = all(message["role"] != "assistant" for message in messages)
-        if self._model is None or (self._chars_read > self._max_chars and are_new_conversations):
-            self._open_model.close()
-            self._model = self._open_model.enter_context(self._models(self._label))
-            self._chars_read = 0
-        self._chars_read += len(json.dumps(messages))
-        return ask_together(self._model, requests)
+    return open_writer
 
 
-@contextmanager
-def lesson_writer(
-    models: Models, cache: Path, label: str = "writer", sites: int = 1, max_chars: int = WRITER_CHARS
-) -> Iterator[Chat]:
-    """The model is opened at the first request that `cache` cannot answer."""
-    cache.mkdir(parents=True, exist_ok=True)
-    writer = Writer(models, cache, label, sites, max_chars)
-    try:
-        yield writer
-    finally:
-        writer.close()
+def cached(model: Chat, cache: Path) -> Chat:
+    """Keeps prompts and answers, to resume and to trace a miss."""
+
+    def chat(request: Json) -> Json:
+        prompt = json.dumps(request["messages"])
+        entry = cache / f"{hashlib.sha256(prompt.encode()).hexdigest()[:16]}.json"
+        if not entry.exists():
+            write_whole(entry, json.dumps([*request["messages"], model(request)], indent=1))
+        return dict(json.loads(entry.read_text())[-1])
+
+    return chat
+
+
+def _render(request: Json) -> str:
+    parts = [f"[{message['role']}]\n{text_of(message)}" for message in request["messages"]]
+    if schema := request.get("response_format"):
+        parts.append(f"[format of your reply]\n{json.dumps(schema)}")
+    return "\n\n".join(parts)

@@ -6,7 +6,9 @@ import shutil
 from pathlib import Path
 
 from ..common import command
+from ..common.desk_client import REVISER
 from ..common.models import add_model_arguments, choose_models
+from ..common.writer import desk_writers
 from .play import Arm
 from .report import listing, table
 from .subjects import SUBJECTS
@@ -31,7 +33,12 @@ def main() -> None:
         arms.append(Arm("baseline", arguments.baseline, is_baseline=True))
     cases = cases_of({name: read(arguments.data, TASKS_PER_SUBJECT) for name, read in SUBJECTS.items()})
 
-    results = run_trial(cases, arms, choose_models(arguments), arguments.output / "answers", arguments.together)
+    if arguments.terminals:
+        # A writer that saw objections would learn which words to avoid.
+        writers = desk_writers(arguments.terminals.resolve(), objections_to=REVISER)
+    else:
+        writers = choose_models(arguments)
+    results = run_trial(cases, arms, writers, arguments.output / "answers", arguments.together)
     (arguments.output / "lessons.md").write_text(listing(results), encoding="utf-8")
     (arguments.output / "report.md").write_text(table(results), encoding="utf-8")
     print(table(results), end="")

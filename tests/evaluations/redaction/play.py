@@ -13,6 +13,7 @@ from ..common.chat import Chat, Json, serve, text_of
 from ..common.gateway import open_gateway
 from ..common.nodes import BANK, Node, SiteError
 from ..common.sites import writer_settings
+from ..common.writer import is_objection
 from .subjects import Task
 
 REFERENCE = re.compile(r"\[REDACTED:prompt-[^\]]*\]")
@@ -73,10 +74,6 @@ class Result:
     exchanges: list[Exchange]
     stored: list[StoredLesson]
     waiting: list[WaitingLesson]
-
-
-def is_objection(request: Json) -> bool:
-    return any(message["role"] == "assistant" for message in request["messages"])
 
 
 def play(case: Case, arm: Arm, writer: Chat, stopping: threading.Event) -> Result:

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from ..common.chat import Json, text_of
-from .play import Arm, Case, Exchange, Result, Route, StoredLesson, is_objection
+from ..common.writer import is_objection
+from .play import Arm, Case, Exchange, Result, Route, StoredLesson
 from .report import Fate, fates, listing, table
 from .subjects import Task
 from .trial import cases_of, run_trial

@@ -9,6 +9,7 @@ from tests.evaluations.common.chat import Chat
 from tests.evaluations.common.command import model_client
 from tests.evaluations.common.models import Models, api_models
 from tests.evaluations.common.terminal import SCRIPT, serve_terminal
+from tests.evaluations.common.writer import desk_writers
 from tests.evaluations.gdpevo.seats import AttendedTerminal
 
 from ..frameworks.server import Json, Reply
@@ -51,13 +52,16 @@ def terminals(folder: Path) -> Models:
 
     @contextmanager
     def open_model(role: str) -> Iterator[Chat]:
+        if role == WRITER:
+            print(f"`{folder / 'status'}` says when to give a fresh model `{folder / WRITER} start`", flush=True)
+            with desk_writers(folder)("shop") as writer:
+                yield writer
+            return
         script = folder / role
         terminal = AttendedTerminal(script)
         with serve_terminal(terminal, script, SCRIPT):
             print(f"Give a fresh model `{script} start`", flush=True)
-            # The writer has nothing to do until a run has ended.
-            if role != WRITER:
-                terminal.await_model()
+            terminal.await_model()
             yield terminal
 
     return open_model
