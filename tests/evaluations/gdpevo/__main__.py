@@ -9,8 +9,9 @@ from pathlib import Path
 from ..common import command
 from ..common.chat import Chat
 from ..common.models import choose_models
+from ..common.runner import simulator_beside
 from .dataset import HALVES, Company
-from .experiment import FLEET_OPTIONS, NO_MEMORY, SKILLS, TRAINING, Half, run_arm, simulator_beside
+from .experiment import FLEET_OPTIONS, NO_MEMORY, SKILLS, TRAINING, Trial, run_arm
 from .report import write_report
 
 ARMS = (TRAINING, *NO_MEMORY, *SKILLS, *FLEET_OPTIONS)
@@ -46,25 +47,29 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
-def run_arms(arguments: argparse.Namespace, halves: list[Half], source: Chat | Path) -> None:
-    for half in halves:
-        half.check()
-        for arm in arguments.arms:
-            run_arm(half, arm, source, arguments.program, arguments.name)
+def run_arms(arguments: argparse.Namespace, trials: list[Trial], source: Chat | Path) -> None:
+    for trial in trials:
+        trial.check()
+    for arm in arguments.arms:
+        run_arm(trials, arm, source, arguments.program, arguments.name)
 
 
 def main() -> None:
     arguments = parse_arguments()
     output = arguments.output.resolve()
     checkout = arguments.checkout.resolve()
-    halves = [Half(output / name, [Company(checkout, group) for group in groups]) for name, groups in HALVES.items()]
-    chosen = [half for half in halves if half.folder.name in arguments.halves]
+    trials = [
+        Trial(output / half / f"{group:02}", Company(checkout, group))
+        for half, groups in HALVES.items()
+        for group in groups
+    ]
+    chosen = [trial for trial in trials if trial.half in arguments.halves]
     if arguments.terminals:
         run_arms(arguments, chosen, arguments.terminals.resolve())
     elif arguments.url:
         with choose_models(arguments)("agents and writers") as model:
             run_arms(arguments, chosen, model)
-    print(write_report(output, halves), end="")
+    print(write_report(output, trials), end="")
 
 
 if __name__ == "__main__":

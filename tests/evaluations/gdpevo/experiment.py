@@ -1,27 +1,27 @@
-"""Each arm of each half is one scenario for `folklore-sim`, in OUTPUT/HALF/ARM."""
+"""Each arm of each company is one scenario for `folklore-sim`, in OUTPUT/HALF/COMPANY/ARM."""
 
 import json
 import logging
-import os
-import subprocess
 import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from ..common.chat import Chat, Json, serve
-from ..common.completions import ModelError
-from ..common.jobs import write_whole
+from ..common.jobs import side_by_side, write_whole
 from ..common.locks import lock_any
-from ..common.nodes import SiteError
-from .dataset import Company, Split, Task
+from ..common.models import Models
+from ..common.runner import Runner
+from ..common.writer import desk_writers
+from .dataset import Company, Task
 from .lessons import LEARNING, survey_lessons
+from .pool import SeatPool
 from .upstream import Upstream
 from .workspace import company_server
 
 logger = logging.getLogger(__package__)
 
-ROOT = Path(__file__).resolve().parents[3]
 TRAINING = "training"
 NO_MEMORY = ("none-1", "none-2")
 SKILLS = ("skills", "skills-whole")
@@ -41,13 +41,18 @@ model = "writer"
 
 
 @dataclass(frozen=True)
-class Half:
-    folder: Path
-    companies: list[Company]
+class Trial:
+    """All arms of one company. It has its own fleet, so companies can run side by side."""
 
-    def rounds(self, split: Split) -> list[tuple[Task, ...]]:
-        """A round has one task of each company, so its agent learns nothing about a company from its context."""
-        return list(zip(*(company.tasks(split) for company in self.companies), strict=True))
+    folder: Path
+    company: Company
+
+    @property
+    def half(self) -> str:
+        return self.folder.parent.name
+
+    def scored_tasks(self, arm: str) -> list[Task]:
+        return self.company.tasks("train" if arm == TRAINING else "test")
 
     def attempt_file(self, arm: str, task: Task) -> Path:
         return self.folder / arm / "attempts" / f"{task.name}.json"
@@ -58,36 +63,51 @@ class Half:
         return [json.loads(line) for file in files for line in file.read_bytes().split(b"\n")[:-1]]
 
     def check(self) -> None:
-        """Checks once that each server starts and that each right answer scores 1."""
+        """Checks once that the server starts and that each right answer scores 1."""
         marker = self.folder / "checked"
         with lock_any([self.folder / "lock"]):
             if marker.exists():
                 return
-            for company in self.companies:
-                with company_server(company):
-                    for task in company.tasks("train") + company.tasks("test"):
-                        task.check_grader()
+            with company_server(self.company):
+                for task in self.company.tasks("train") + self.company.tasks("test"):
+                    task.check_grader()
             marker.touch()
 
 
-def run_arm(half: Half, arm: str, source: Chat | Path, program: str, variant: str | None = None) -> None:
+def run_arm(trials: list[Trial], arm: str, source: Chat | Path, program: str, variant: str | None = None) -> None:
     """`source` is a model, or a folder for terminals. A Folklore arm is stored as `variant`, if that is given."""
-    learns = arm in FLEET_OPTIONS
-    name = variant if learns and variant else arm
-    folder = half.folder / name
-    if learns:
-        run_arm(half, TRAINING, source, program)
+    name = arm
+    if arm in FLEET_OPTIONS:
+        name = variant or arm
+        run_arm(trials, TRAINING, source, program)
+    with ExitStack() as cleanup:
+        agents, writers = _agents_and_writers(source, name, cleanup)
+
+        def run(trial: Trial) -> None:
+            with agents(trial.company.name) as agent, writers(trial.company.name) as writer:
+                _run_company(trial, arm, Upstream(agent, writer, trial.folder / name), program)
+            logger.info("%s: %s is done", name, trial.company.name)
+
+        side_by_side([partial(run, trial) for trial in trials])
+
+
+def _agents_and_writers(source: Chat | Path, label: str, cleanup: ExitStack) -> tuple[Models, Models]:
+    if isinstance(source, Path):
+        return SeatPool(source, label, cleanup).agent, desk_writers(source)
+    model = nullcontext(source)
+    return lambda company: model, lambda company: model
+
+
+def _run_company(trial: Trial, arm: str, upstream: Upstream, program: str) -> None:
+    folder = upstream.folder
     with lock_any([folder / "lock"]), ExitStack() as cleanup:
         if (folder / LEARNING).exists():
             return
-        upstream = Upstream(source, folder, cleanup)
-        if learns:
-            upstream.await_writer()
         runner = Runner(upstream)
-        _write_scenario(half, arm, folder, cleanup.enter_context(serve(runner.ask)))
-        runner.run(program, folder)
-        if learns:
-            journal = half.journal(name)
+        _write_scenario(trial, arm, folder, cleanup.enter_context(serve(runner.ask)))
+        runner.run(program, folder / "gdpevo.toml")
+        if arm in FLEET_OPTIONS:
+            journal = trial.journal(folder.name)
             if any(entry["restarts"] and not entry["is_held_out"] for entry in journal):
                 logger.warning(
                     "a replay was repeated, which can change the lessons; for exact figures, delete %s", folder
@@ -96,62 +116,19 @@ def run_arm(half: Half, arm: str, source: Chat | Path, program: str, variant: st
             write_whole(folder / LEARNING, json.dumps(counts))
 
 
-class Runner:
-    """Interrupts `folklore-sim` when the model fails. It repeats an interrupted task, but not one that has crashed."""
-
-    _process: subprocess.Popen[bytes]
-
-    def __init__(self, model: Chat) -> None:
-        self._model = model
-        self._error: ModelError | None = None
-
-    def ask(self, request: Json) -> Json:
-        try:
-            return self._model(request)
-        except ModelError as error:
-            self._error = error
-            self._stop()
-            raise
-
-    def run(self, program: str, folder: Path) -> None:
-        command = [simulator_beside(program), "run", str(folder / "gdpevo.toml"), "--real"]
-        command += ["--program", program, "--out", str(folder)]
-        summary = folder / "summary.txt"
-        with summary.open("w") as output:
-            self._process = subprocess.Popen(command, stdout=output, env=os.environ | {"PYTHONPATH": str(ROOT)})
-        try:
-            status = self._process.wait()
-        finally:
-            self._stop()
-        if self._error:
-            raise self._error
-        if status:
-            raise SiteError(f"folklore-sim exited with {status} in {folder}\n{summary.read_text()}")
-
-    def _stop(self) -> None:
-        self._process.terminate()
-        self._process.wait()
-
-
-def simulator_beside(program: str) -> str:
-    return str(Path(program).with_name("folklore-sim"))
-
-
-def _write_scenario(half: Half, arm: str, folder: Path, url: str) -> None:
+def _write_scenario(trial: Trial, arm: str, folder: Path, url: str) -> None:
     lines = []
     memory = "none"
     cut = ""
     if arm in FLEET_OPTIONS:
-        lines = [_line(task, site="a", learn=True) for company in half.companies for task in company.tasks("train")]
+        lines = [_line(task, site="a", learn=True) for task in trial.company.tasks("train")]
         memory = "folklore"
         cut = f'{{ kind = "drop-partition", at = "0 tasks", for = "{len(lines)} tasks" }}'
-    for number, tasks in enumerate(half.rounds("train" if arm == TRAINING else "test"), 1):
-        for task in tasks:
-            skill = task.company.skill(whole=arm == "skills-whole") if arm in SKILLS else ""
-            lines.append(_line(task, site="b", learn=False, round=number, skill=skill))
+    skill = trial.company.skill(whole=arm == "skills-whole") if arm in SKILLS else ""
+    lines += [_line(task, site="b", learn=False, skill=skill) for task in trial.scored_tasks(arm)]
     (folder / "tasks.jsonl").write_text("".join(lines))
 
-    command = json.dumps([sys.executable, "-m", "tests.evaluations.gdpevo.program", str(half.companies[0].checkout)])
+    command = json.dumps([sys.executable, "-m", "tests.evaluations.gdpevo.program", str(trial.company.checkout)])
     scenario = SCENARIO.format(memory=memory, command=command, cut=cut, url=url, options=FLEET_OPTIONS.get(arm, ""))
     (folder / "gdpevo.toml").write_text(scenario)
 

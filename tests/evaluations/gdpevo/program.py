@@ -54,7 +54,7 @@ def train(client: httpx.Client, task: Task, run: str) -> Json:
 
 
 def solve(client: httpx.Client, task: Task, run: str, line: Json) -> Json:
-    attempt = attempt_task(task, partial(ask, client, f"seat/{line['round']}", run), line["skill"])
+    attempt = attempt_task(task, partial(ask, client, "agent", run), line["skill"])
     forwarded = json.loads(Path(FORWARDED).read_text())
     attempt.added += added_text(attempt.messages[: len(forwarded)], forwarded)
     attempt.save(Path("attempts", f"{task.name}.json"))

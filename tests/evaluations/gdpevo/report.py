@@ -11,7 +11,7 @@ from ..common.chat import Json
 from ..common.jobs import write_whole
 from ..common.locks import lock_any
 from ..common.report import CHARS_PER_TOKEN, markdown
-from .experiment import NO_MEMORY, SKILLS, TRAINING, Half
+from .experiment import NO_MEMORY, SKILLS, TRAINING, Trial
 from .lessons import LEARNING
 
 SCORE_COLUMNS = ["arm", "tasks", "score, %", "lead over no memory, ± two standard errors", "added tokens", "ungraded"]
@@ -62,11 +62,14 @@ def paired_lead(scores: dict[str, float], controls: list[dict[str, float]]) -> L
     return Lead(fmean(differences), 2 * stdev(differences) / math.sqrt(len(tasks)), len(tasks))
 
 
-def write_report(output: Path, halves: list[Half]) -> str:
+def write_report(output: Path, trials: list[Trial]) -> str:
     """Writes report.md and report.json, and returns the former."""
-    sections = {half.folder.name: [half] for half in halves if half.folder.exists()}
+    sections: dict[str, list[Trial]] = {}
+    for trial in trials:
+        if trial.folder.exists():
+            sections.setdefault(trial.half, []).append(trial)
     if len(sections) > 1:
-        sections["all"] = halves
+        sections["all"] = trials
     parts = []
     figures = {}
     with lock_any([output / "lock"]):
@@ -84,17 +87,16 @@ def write_report(output: Path, halves: list[Half]) -> str:
     return text
 
 
-def _results(halves: list[Half]) -> dict[str, Result]:
-    controls = [_scores(_attempts(halves, arm)) for arm in NO_MEMORY]
+def _results(trials: list[Trial]) -> dict[str, Result]:
+    controls = [_scores(_attempts(trials, arm)) for arm in NO_MEMORY]
     results = {}
-    for arm in _arms_with(halves, "attempts"):
-        attempts = _attempts(halves, arm)
+    for arm in _arms_with(trials, "runs"):
+        attempts = _attempts(trials, arm)
         if not attempts:
             continue
         scores = _scores(attempts)
-        rounds = [tasks for half in halves for tasks in half.rounds("train" if arm == TRAINING else "test")]
         results[arm] = Result(
-            planned_tasks=sum(map(len, rounds)),
+            planned_tasks=sum(len(trial.scored_tasks(arm)) for trial in trials),
             percent=100 * fmean(scores.values()),
             lead=None if arm in NO_MEMORY else paired_lead(scores, controls),
             added_tokens=fmean(attempt["added_chars"] for attempt in attempts.values()) / CHARS_PER_TOKEN,
@@ -104,25 +106,25 @@ def _results(halves: list[Half]) -> dict[str, Result]:
     return results
 
 
-def _learning(halves: list[Half]) -> dict[str, Counter[str]]:
+def _learning(trials: list[Trial]) -> dict[str, Counter[str]]:
     totals: dict[str, Counter[str]] = {}
-    for arm in _arms_with(halves, LEARNING):
+    for arm in _arms_with(trials, LEARNING):
         totals[arm] = Counter()
-        for half in halves:
-            totals[arm].update(json.loads((half.folder / arm / LEARNING).read_text()))
+        for trial in trials:
+            totals[arm].update(json.loads((trial.folder / arm / LEARNING).read_text()))
     return totals
 
 
-def _arms_with(halves: list[Half], file: str) -> list[str]:
-    """The arms that have this file in every half, with the baselines first."""
-    found = sorted(path.name for path in halves[0].folder.iterdir())
+def _arms_with(trials: list[Trial], file: str) -> list[str]:
+    """The arms that have this file for every company, with the baselines first."""
+    found = sorted(path.name for path in trials[0].folder.iterdir())
     arms = dict.fromkeys([TRAINING, *NO_MEMORY, *SKILLS, *found])
-    return [arm for arm in arms if all((half.folder / arm / file).exists() for half in halves)]
+    return [arm for arm in arms if all((trial.folder / arm / file).exists() for trial in trials)]
 
 
-def _attempts(halves: list[Half], arm: str) -> dict[str, Json]:
+def _attempts(trials: list[Trial], arm: str) -> dict[str, Json]:
     """What the agent reported for each task, without the replays."""
-    entries = [entry for half in halves for entry in half.journal(arm)]
+    entries = [entry for trial in trials for entry in trial.journal(arm)]
     reports = [entry["report"] for entry in entries if entry["is_held_out"] and entry["status"] == "graded"]
     return {report["task"]: report for report in reports}
 

@@ -29,16 +29,16 @@ class AttendedTerminal(Terminal):
 
     def __init__(self, script: Path) -> None:
         super().__init__(script)
-        self._is_taken = False
+        self.is_taken = False
 
     def await_model(self) -> None:
         """A run or a call that began before its model came could time out."""
         with self._changed:
-            self._changed.wait_for(lambda: self._is_taken or self._closed)
+            self._changed.wait_for(lambda: self.is_taken or self._closed)
 
     def command(self, arguments: list[str]) -> str:
         with self._changed:
-            self._is_taken = True
+            self.is_taken = True
             self._changed.notify_all()
             return self._respond(arguments)
 
@@ -94,15 +94,14 @@ def _render(message: Json) -> str:
     return "\n".join([f"[{message['role']}]", *calls, text_of(message)])
 
 
-def reserve_script(folder: Path, record: Path) -> Path:
-    """A free number in `folder`. It is kept in `record`, so that an agent can go on after a restart."""
+def reserve_script(folder: Path) -> Path:
+    """A free number in `folder`."""
     folder.mkdir(parents=True, exist_ok=True)
-    while not record.exists():
+    while True:
         script = folder / str(1000 + secrets.randbelow(9000))
         with suppress(FileExistsError):
             script.touch(exist_ok=False)
-            record.write_text(f"{script.name}\n")
-    return folder / record.read_text().strip()
+            return script
 
 
 @contextmanager

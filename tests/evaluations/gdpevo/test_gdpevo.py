@@ -1,7 +1,9 @@
 import json
 import os
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -11,7 +13,8 @@ from ..common.completions import ModelError
 from ..common.terminal import PAGE_CHARS, parse_reply
 from .agent import Attempt, attempt_task, request_for
 from .dataset import SKILL_ATTEMPT, SKILLS, Company, DatasetError, read_score
-from .experiment import NO_MEMORY, TRAINING, Half, run_arm
+from .experiment import NO_MEMORY, TRAINING, Trial, run_arm
+from .pool import SeatPool
 from .report import paired_lead, write_report
 from .seats import open_seat
 
@@ -33,7 +36,7 @@ GRADER = """grep -q reserve "$1" && echo '{"score": 4, "max_score": 4}' || echo 
 
 
 @pytest.fixture
-def half(tmp_path: Path) -> Half:
+def trial(tmp_path: Path) -> Trial:
     """One invented company in GDPevo's layout. Its API counts its visits in a file."""
     company = Company(tmp_path / "checkout", 1)
     files = {
@@ -51,7 +54,7 @@ def half(tmp_path: Path) -> Half:
     for path, text in files.items():
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
-    return Half(tmp_path / "out" / "tuning", [company])
+    return Trial(tmp_path / "out" / "tuning" / "01", company)
 
 
 def scripted_model(request: Json) -> Json:
@@ -75,29 +78,29 @@ def absent_model(request: Json) -> Json:
     raise ModelError("no reply")
 
 
-def test_lessons_cross_the_partition_and_raise_the_score(half: Half, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lessons_cross_the_partition_and_raise_the_score(trial: Trial, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FOLKLORE_RECALL_RERANK", "false")
     program = os.environ["FOLKLORE_PROGRAM"]
 
-    half.check()
+    trial.check()
     for arm in (*NO_MEMORY, "skills", "folklore"):
-        run_arm(half, arm, scripted_model, program)
-        run_arm(half, arm, absent_model, program)
-    report = write_report(half.folder.parent, [half])
+        run_arm([trial], arm, scripted_model, program)
+        run_arm([trial], arm, absent_model, program)
+    report = write_report(trial.folder.parents[1], [trial])
 
     assert "| none-1 | 2 of 2 | 25.0 |  | 0 | 0 |" in report
     for arm in ("skills", "folklore"):
         assert f"| {arm} | 2 of 2 | 100.0 | +75.0 ± 0.0 |" in report
-    figures = json.loads((half.folder.parent / "report.json").read_text())["tuning"]
+    figures = json.loads((trial.folder.parents[1] / "report.json").read_text())["tuning"]
     assert figures["arms"]["folklore"]["added_tokens"] > len(LESSON) / 4
     counts = {key: count for key, count in figures["learning"]["folklore"].items() if count}
     assert counts == {"drafts": 3, "at_b": 1, "calls": 3, "second_calls": 1}
-    assert f"{LESSON} Do so each time." in (half.folder / "folklore" / "lessons.md").read_text()
-    added = Attempt.read(half.attempt_file("folklore", half.companies[0].tasks("test")[0])).added
+    assert f"{LESSON} Do so each time." in (trial.folder / "folklore" / "lessons.md").read_text()
+    added = Attempt.read(trial.attempt_file("folklore", trial.company.tasks("test")[0])).added
     assert "Record:" not in added, "attempts without memory count for no lesson"
 
 
-def test_attempts_resume_after_a_model_error_and_share_no_state_of_the_api(half: Half) -> None:
+def test_attempts_resume_after_a_model_error_and_share_no_state_of_the_api(trial: Trial) -> None:
     program = os.environ["FOLKLORE_PROGRAM"]
 
     def fails_in_the_second_task(request: Json) -> Json:
@@ -106,28 +109,28 @@ def test_attempts_resume_after_a_model_error_and_share_no_state_of_the_api(half:
         return scripted_model(request)
 
     with pytest.raises(ModelError):
-        run_arm(half, TRAINING, fails_in_the_second_task, program)
-    run_arm(half, TRAINING, scripted_model, program)
+        run_arm([trial], TRAINING, fails_in_the_second_task, program)
+    run_arm([trial], TRAINING, scripted_model, program)
 
-    assert [entry["restarts"] for entry in half.journal(TRAINING)] == [0, 1]
-    for task in half.companies[0].tasks("train"):
-        assert Attempt.read(half.attempt_file(TRAINING, task)).messages[-2]["content"] == "visit 1"
+    assert [entry["restarts"] for entry in trial.journal(TRAINING)] == [0, 1]
+    for task in trial.company.tasks("train"):
+        assert Attempt.read(trial.attempt_file(TRAINING, task)).messages[-2]["content"] == "visit 1"
 
 
-def test_a_grader_that_fails_the_right_answer_is_refused(half: Half) -> None:
-    (half.companies[0].folder / "test_tasks/002/output/answer.json").write_text("{}")
+def test_a_grader_that_fails_the_right_answer_is_refused(trial: Trial) -> None:
+    (trial.company.folder / "test_tasks/002/output/answer.json").write_text("{}")
     with pytest.raises(DatasetError, match=r"gives the right answer 0\.25"):
-        half.check()
+        trial.check()
 
 
 def type_at(script: Path, command: str, stdin: str = "") -> str:
     return subprocess.run([script, command], input=stdin, capture_output=True, text=True, check=True, timeout=60).stdout
 
 
-def test_a_seat_pages_prompts_and_cuts_outputs(half: Half, tmp_path: Path) -> None:
+def test_a_seat_pages_prompts_and_cuts_outputs(trial: Trial, tmp_path: Path) -> None:
     script = tmp_path / "17"
     with ThreadPoolExecutor() as pool, open_seat(script) as seat:
-        pool.submit(attempt_task, half.companies[0].tasks("test")[0], seat, "x" * PAGE_CHARS + LESSON)
+        pool.submit(attempt_task, trial.company.tasks("test")[0], seat, "x" * PAGE_CHARS + LESSON)
         assert "[continued" in type_at(script, "start")
         assert "Not sent" in type_at(script, "answer", "{}")
         assert LESSON in type_at(script, "more")
@@ -148,6 +151,28 @@ def test_a_seat_shows_text_that_is_added_to_an_earlier_message(tmp_path: Path) -
         pool.submit(converse)
         type_at(script, "start")
         assert LESSON in type_at(script, "python", "pass")
+
+
+def test_a_seat_gets_one_task_of_each_company(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    scripts = [tmp_path / "1", tmp_path / "2"]
+    unused = iter(scripts)
+    monkeypatch.setattr(f"{__package__}.pool.SEATS", len(scripts))
+    monkeypatch.setattr(f"{__package__}.pool.reserve_script", lambda folder: next(unused))
+
+    def answer_with_own_name(script: Path) -> None:
+        while not script.exists():
+            time.sleep(0.01)
+        shown = type_at(script, "start")
+        while "===== Task" in shown:
+            shown = type_at(script, "answer", json.dumps({"seat": script.name}))
+
+    request = request_for([{"role": "user", "content": "A task."}])
+    with ThreadPoolExecutor() as threads, ExitStack() as cleanup:
+        threads.map(answer_with_own_name, scripts)
+        seats = SeatPool(tmp_path, "arm", cleanup)
+        for company in ("pottery", "bakery"):
+            with seats.agent(company) as agent:
+                assert agent(request) != agent(request)
 
 
 @pytest.mark.parametrize(

@@ -7,15 +7,15 @@ from pathlib import Path
 
 from ..common.chat import Chat, Json, text_of
 from ..common.jobs import write_whole
+from ..common.writer import is_model_check, is_screening
 from .agent import json_object_in
 
 WRITER_CALLS = "calls"
-MODEL_CHECK = "Reply with OK."
 
 
 def ask_writer(model: Chat, request: Json, folder: Path) -> Json:
     messages = request["messages"]
-    if text_of(messages[-1]) == MODEL_CHECK:
+    if is_model_check(request):
         return {"role": "assistant", "content": "OK"}
     prompt = next(text_of(message) for message in messages if message["role"] == "user")
     conversation = hashlib.sha256(prompt.encode()).hexdigest()[:12]
@@ -29,7 +29,7 @@ def count_calls(folder: Path) -> dict[str, int]:
     counts = {"drafts": 0, "calls": 0, "second_calls": 0}
     for path in folder.glob("*.json"):
         messages = json.loads(path.read_text())
-        if '"verdicts"' in text_of(messages[0]):
+        if is_screening({"messages": messages}):
             continue
         replies = [text_of(message) for message in messages if message["role"] == "assistant"]
         counts["drafts"] += max(map(_count_drafts, replies))
