@@ -1,0 +1,1 @@
+"""Hidden policies and SOP-Bench, learned from graded runs."""
