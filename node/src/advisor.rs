@@ -87,12 +87,13 @@ pub(crate) struct Advisor<'a> {
 
 impl<'a> Advisor<'a> {
     pub fn new(episodes: &'a Episodes, ingest: &'a Ingest, audience: Audience<'a>) -> Self {
+        let budget = BUDGET + if audience.is_fleet { ingest.library().extra_room } else { 0 };
         Self {
             episodes,
             ingest,
             audience,
             run: None,
-            budget: BUDGET,
+            budget,
             search_room: 0,
             has_repository: true,
             counts_usage: true,

@@ -9,6 +9,9 @@ use serde_json::{Map, Value};
 
 use super::{Answer, ApiError, EndRequest, EndResponse, InBank, checked_correction, schema, supersede::take_field};
 
+/// Introduces the expected answer in a correction. Kept runs have it, so never reword it.
+pub(crate) const EXPECTED_ANSWER: &str = "The expected answer is: ";
+
 /// The words for each outcome, its own name first.
 pub(crate) fn outcome_words() -> [(Outcome, Vec<&'static str>); 4] {
     [
@@ -77,6 +80,11 @@ impl From<Outcome> for Grade {
     }
 }
 
+/// A correction, which may be empty, followed by the expected answer.
+pub(crate) fn with_expected(correction: &str, expected: &str) -> String {
+    elide(format!("{correction}\n{EXPECTED_ANSWER}{expected}").trim_start(), MAX_CORRECTION_BYTES)
+}
+
 impl Grade {
     /// The names of the fields, for a route that ignores all others.
     pub const FIELDS: [&str; 8] =
@@ -126,9 +134,7 @@ impl Grade {
         if let Some(expected) = &self.expected
             && self.outcome != Outcome::Success
         {
-            let correction = self.correction.take().unwrap_or_default();
-            let text = format!("{correction}\nThe expected answer is: {expected}");
-            self.correction = Some(elide(text.trim_start(), MAX_CORRECTION_BYTES));
+            self.correction = Some(with_expected(self.correction.as_deref().unwrap_or_default(), expected));
         }
     }
 

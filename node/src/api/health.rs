@@ -47,7 +47,7 @@ pub(crate) struct ModelLoad {
     pub dropped_jobs: Incidents,
     /// The corrections that are kept on disk until the queue, which is full of corrections, has room.
     pub overflow_corrections: u64,
-    /// The scored tasks that wait for further attempts, and have no job yet.
+    /// The graded tasks that wait for further runs to share a call with, and have no job yet.
     #[serde(default)]
     pub held_tasks: u64,
     /// Why the lessons of other nodes wait for the model's verdict. Null unless screening is paused.
@@ -70,7 +70,9 @@ impl ModelLoad {
 
     pub fn describe_held(&self) -> Option<String> {
         let count = self.held_tasks;
-        (count > 0).then(|| format!("{count}, which the model reads once no further attempt comes"))
+        (count > 0).then(|| {
+            format!("{count}, which wait for further runs to share a call; 'folklore jobs retry attempts' ends that")
+        })
     }
 
     pub fn describe_screening(&self) -> Option<String> {

@@ -44,6 +44,9 @@ pub(crate) struct RunReport {
     /// Whether that model reads only a sample of the runs that pass without an error.
     #[serde(default)]
     pub samples_passes: bool,
+    /// Whether it has no job yet, because it waits for further runs to share a call with.
+    #[serde(default)]
+    pub awaits_runs: bool,
     /// The jobs about it that are waiting, running or failed. A job that is done leaves the queue.
     pub jobs: Vec<JobView>,
     /// What keeps waiting jobs from running, if it has any job.

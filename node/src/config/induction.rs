@@ -6,7 +6,7 @@ use std::{fmt::Display, ops::RangeInclusive, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::tuning::{InductionSettings, MAX_CONCURRENCY, Tuning};
+pub(crate) use self::tuning::{FLEET_WINDOW, InductionSettings, MAX_CONCURRENCY, Tuning};
 use crate::service::{
     ChatConfig, ChatModel, ChatProvider, Endpoint, Secret,
     chat::{MAX_ANSWER_TOKENS, check_model_name},

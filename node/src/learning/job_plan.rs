@@ -7,16 +7,11 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::run::Run;
 
-use super::induction::{
-    Ask, Plan, Work,
-    obstacle::has_obstacle,
-    reflection::{Source, Transcript},
-    trace,
-};
+use super::induction::{Ask, Plan, Work, trace};
 use crate::privacy::{readers::PRIVATE_TAG, run_policy::RunKind, sanitize::Strictness};
 
 /// The models that may read a run.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Models {
     pub induction: Option<Plan>,
     pub reflection: Option<Plan>,
@@ -84,7 +79,7 @@ pub(crate) enum ReflectionKind {
     Correction,
     Guess,
     Routine,
-    /// One reflection in place of all routine jobs, if the run is of [`interest`].
+    /// One reflection in place of all routine jobs, if the run is of interest.
     Selective,
 }
 
@@ -97,8 +92,8 @@ pub(crate) struct JobPlan {
     pub extracts: bool,
     /// The run is contrasted with the other runs of its task.
     pub contrasts: bool,
-    /// If the run is a scored attempt, one reflection on its task's attempts replaces its guess or its selective one.
-    pub compares_attempts: bool,
+    /// A graded run may be kept as evidence, and read together with others.
+    pub keeps_evidence: bool,
 }
 
 impl JobPlan {
@@ -125,7 +120,7 @@ pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
     }
     let extracts = run.is_graded() && models.induction.is_none() && !is_corrected;
     let contrasts = extracts || (run.is_graded() && !run.is_conversation && !run.is_late);
-    let mut plan = JobPlan { extracts, contrasts, compares_attempts: models.samples, ..JobPlan::default() };
+    let mut plan = JobPlan { extracts, contrasts, keeps_evidence: models.samples, ..JobPlan::default() };
 
     if is_corrected || (run.outcome == Some(Outcome::Failure) && run.is_under_trials && !run.is_private) {
         let kind = if is_corrected { ReflectionKind::Correction } else { ReflectionKind::Guess };
@@ -167,40 +162,6 @@ fn asks(run: &RunFacts, model: &Plan, is_requested: bool) -> Vec<Ask> {
         asks.push(Ask::Procedures);
     }
     asks
-}
-
-/// Whether a planned reflection is worth its call, given the steps that no earlier one has read.
-pub(crate) fn is_worth_reflection(source: &Source, unread: &Transcript) -> bool {
-    // Behind the gateway, a tool's result may have lost its error flag.
-    !unread.is_trivial(source.is_unattended)
-        || (RunKind::of_agent(&source.agent) == RunKind::Gateway && unread.may_have_unmarked_failure())
-}
-
-/// What a model can expect to learn from a run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Interest {
-    /// It is not read.
-    Trivial,
-    /// It is read if it falls into the sample.
-    Routine,
-    /// It is always read.
-    Instructive,
-}
-
-/// Decides about a [selective](ReflectionKind::Selective) reflection, given the steps that no earlier one has covered.
-pub(crate) fn interest(source: &Source, unread: &Transcript) -> Interest {
-    if matches!(source.outcome, Outcome::Failure | Outcome::Partial) || has_obstacle(&unread.steps) {
-        return Interest::Instructive;
-    }
-    // A member of the team may state a rule in any conversation, and states it only once.
-    if !source.is_unattended && is_worth_reflection(source, unread) {
-        return Interest::Instructive;
-    }
-    if source.outcome == Outcome::Success || is_worth_reflection(source, unread) {
-        Interest::Routine
-    } else {
-        Interest::Trivial
-    }
 }
 
 /// Whether induction gets a second call to reword a lesson that has a caller's data. Otherwise the lesson waits for a

@@ -7,7 +7,7 @@ use folklore_protocol::RunDigest;
 use serde::{Deserialize, Serialize};
 
 /// A run or conversation on this node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum SourceId {
     /// A finished run, by its storage key.
     Run(RunDigest),

@@ -81,7 +81,7 @@ impl Contexts {
         let bank = audience.bank;
         let run_id = run.as_ref().map(|run| run.key.id.clone());
         let mut advisor = Advisor::new(&self.episodes, &self.ingest, audience);
-        advisor.budget = request.budget.unwrap_or(recall::BUDGET);
+        advisor.budget = request.budget.unwrap_or(advisor.budget);
         advisor.search_room = search_room;
         advisor.counts_usage = run.is_none() || request.candidates.is_none();
         advisor.run = if is_declaration { None } else { run };

@@ -11,11 +11,12 @@ use folklore_protocol::LessonId;
 use folklore_store::{example::is_example, run::digest_hex, runs::log::Lease};
 
 use self::{phrase::Phrase, search::Found};
-use super::Services;
+use super::{Services, lost_rules};
 use crate::{
     api::{Answer, ApiError, ErasureReport, ErasureRequest, TextHolder},
     conversations::Conversations,
     privacy::sanitize::{brief, redacted},
+    recall::rules::Loss,
 };
 
 /// Words that select more runs, conversations, examples and lessons need a confirmation.
@@ -33,7 +34,10 @@ pub(crate) fn erase(
     }
     let phrase = request.words.as_deref().map(Phrase::parse).transpose()?;
     let mut found = select(services, conversations, request, phrase.as_ref())?;
-    let learned = services.history.lessons_from(&found.runs)?;
+    let _paused = services.reflections.pause();
+    let mut learned = services.history.lessons_from(&found.runs)?;
+    learned.extend(lost_rules::later_versions(&services.ingest, &learned)?);
+    learned.retain(|id| services.banks.store.has_lesson(id));
     if request.lessons {
         found.lessons.extend(&learned);
     }
@@ -50,6 +54,9 @@ pub(crate) fn erase(
     if let Some(phrase) = &phrase {
         // First, because a waiting trace may become a conversation at any moment.
         conversations.telemetry.erase_matching(|trace| phrase.is_in_fields(trace))?;
+    }
+    if request.lessons {
+        lost_rules::withdraw(&services.ingest, &learned, Loss::Erased)?;
     }
     services.lessons.erase_all(&Vec::from_iter(found.lessons), &mut report)?;
     report.left.extend(services.history.erase_selection(conversations, &found.runs)?);

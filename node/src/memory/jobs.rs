@@ -24,12 +24,11 @@ use crate::{
         episodes::Episodes,
         induction::{
             Ask, Induction, Plan, Subject, Work,
-            reflection::{Digest, Operation, Reflection},
-            worker::{Completion, JobHost, JobOutput, ReflectionOutput},
+            worker::{Completion, JobHost, JobOutput, LessonChecks, ModelCalls, ModelError, ReflectionOutput, or_none},
         },
         ingest::{Backend, Ingest},
         job_plan::rewords_callers_data,
-        reflections::Reflections,
+        reflections::{Answered, Digest, Operation, Reflection, Reflections},
     },
     privacy::sanitize::{Caller, Supplied, brief},
 };
@@ -89,8 +88,8 @@ impl Jobs {
         let induction = &self.induction;
         api::ModelLoad {
             dropped_jobs: induction.dropped_jobs(),
-            overflow_corrections: self.reflections.overflow_count(),
-            held_tasks: self.reflections.held_tasks(),
+            overflow_corrections: self.reflections.queue.overflow_count(),
+            held_tasks: self.reflections.intake.held_tasks(),
             screening_paused: induction.screening_pause(),
         }
     }
@@ -145,7 +144,7 @@ impl Jobs {
 
     pub fn retry(&self, request: &api::JobRequest) -> Answer<api::JobResponse> {
         if request.id == api::HELD_TASKS {
-            return self.reflections.release_held_tasks().map(|()| api::JobResponse::default());
+            return self.reflections.intake.release_all().map(|()| api::JobResponse::default());
         }
         let mut ids = self.resolve(&request.id)?;
         let held = self.induction.held_imports();
@@ -169,7 +168,7 @@ impl Jobs {
         let Ok(work) = self.induction.work_of(&job) else { return Ok(()) };
         let free = Work { import: None, ..work };
         let bytes = Work::subject(&job.work).map_or_else(|| free.to_bytes(), |subject| free.to_bytes_about(&subject));
-        self.reflections.queue_jobs(free.bank, vec![bytes.clone()], Vec::new())?;
+        self.reflections.queue.queue_jobs(free.bank, vec![bytes.clone()], Vec::new())?;
         jobs.drop_job(id)?;
         *id = JobId::of(&bytes);
         Ok(())
@@ -219,7 +218,30 @@ impl Jobs {
     }
 }
 
+impl LessonChecks for Arc<Jobs> {
+    fn injected_lesson(&self, id: &str) -> Option<LessonDraft> {
+        self.ingest.injected_lesson(id)
+    }
+
+    async fn damaged_drafts(&self, bank: BankId, runs: Vec<Run>, drafts: Vec<Draft>) -> Answer<Vec<String>> {
+        let find = move |this: &Jobs| {
+            let mut supplied = Supplied::default();
+            if rewords_callers_data(&runs, this.ingest.library().strictness(&bank)) {
+                supplied = this.ingest.supplied(&bank, &runs);
+            } else {
+                runs.iter().for_each(|run| supplied.read(Caller::Team, &run.task, &run.steps));
+            }
+            let supplied = supplied.induced_from(&runs);
+            Ok(drafts.iter().filter_map(|draft| Some(this.ingest.damage(&bank, draft, &supplied)?.text)).collect())
+        };
+        self.pool.run(self, find).await
+    }
+}
+
 impl JobHost for Arc<Jobs> {
+    type Reflection = Reflection;
+    type Answered = Answered;
+
     async fn check_may_write(&self, bank: BankId) -> Answer<()> {
         self.pool.run(self, move |this| Ok(this.ingest.check_may_write(&bank)?)).await
     }
@@ -250,30 +272,26 @@ impl JobHost for Arc<Jobs> {
         Ok((runs, any_remote))
     }
 
-    fn injected_lesson(&self, id: &str) -> Option<LessonDraft> {
-        self.ingest.injected_lesson(id)
-    }
-
-    async fn damaged_drafts(&self, bank: BankId, runs: Vec<Run>, drafts: Vec<Draft>) -> Answer<Vec<String>> {
-        let find = move |this: &Jobs| {
-            let mut supplied = Supplied::default();
-            if rewords_callers_data(&runs, this.ingest.library().strictness(&bank)) {
-                supplied = this.ingest.supplied(&bank, &runs);
-            } else {
-                runs.iter().for_each(|run| supplied.read(Caller::Team, &run.task, &run.steps));
+    async fn reflect(&self, reflection: &Reflection, calls: &ModelCalls<'_>) -> Result<Answered, ModelError> {
+        let damaged = |digest: Digest, operations: Vec<Operation>| async move {
+            let find = move |this: &Jobs| {
+                let found =
+                    operations.iter().filter_map(|it| this.reflections.committer.damage(&digest, it).transpose());
+                found.map(|damage| Ok(damage?.text)).collect()
+            };
+            or_none(self.pool.run(self, find).await)
+        };
+        let answer = reflection.ask(calls, damaged).await;
+        if matches!(answer, Err(ModelError::NoLesson(_))) {
+            let reflection = reflection.clone();
+            let bytes = calls.work.prompt_bytes as usize;
+            if let Err(error) =
+                self.pool.run(self, move |this| this.reflections.fail_together(&reflection, bytes)).await
+            {
+                tracing::warn!(%error, "cannot drop the jobs that have shared a failed call");
             }
-            let supplied = supplied.induced_from(&runs);
-            Ok(drafts.iter().filter_map(|draft| Some(this.ingest.damage(&bank, draft, &supplied)?.text)).collect())
-        };
-        self.pool.run(self, find).await
-    }
-
-    async fn damaged_notes(&self, digest: Digest, operations: Vec<Operation>) -> Answer<Vec<String>> {
-        let find = move |this: &Jobs| {
-            let found = operations.iter().filter_map(|it| this.reflections.damage(&digest, it).transpose());
-            found.map(|damage| Ok(damage?.text)).collect()
-        };
-        self.pool.run(self, find).await
+        }
+        answer
     }
 
     async fn complete(&self, id: JobId, output: JobOutput) -> Answer<Completion> {
@@ -281,10 +299,18 @@ impl JobHost for Arc<Jobs> {
     }
 
     async fn load_reflection(&self, subject: Subject) -> Answer<Option<Reflection>> {
+        loop {
+            let subject = subject.clone();
+            let delay = self.pool.run(self, move |this| this.reflections.delay(&subject)).await?;
+            if delay.is_zero() {
+                break;
+            }
+            tokio::time::sleep(delay).await;
+        }
         self.pool.run(self, move |this| this.reflections.load(&subject)).await
     }
 
-    async fn complete_reflection(&self, id: JobId, output: ReflectionOutput) -> Answer<Completion> {
+    async fn complete_reflection(&self, id: JobId, output: ReflectionOutput<Answered>) -> Answer<Completion> {
         self.pool.run(self, move |this| this.reflections.complete(&id, &output)).await
     }
 

@@ -39,9 +39,9 @@ impl RunErasure {
                     left.extend(ingest.usage().erase_runs(&banks.home, stored.map(|(run, _)| run)));
                 }
                 (Eraser::Episodes, _) => conversations.iter().try_for_each(|name| episodes.erase_conversation(name))?,
-                (Eraser::Reflections, Cause::Undone { .. }) => reflections.erase_recorded_attempts(runs)?,
+                (Eraser::Reflections, Cause::Undone { .. }) => reflections.erase_finished(runs)?,
                 (Eraser::Reflections, Cause::Dropped) => {
-                    reflections.erase_recorded_attempts(runs)?;
+                    reflections.erase_finished(runs)?;
                     conversations.iter().try_for_each(|name| reflections.erase_conversation(name))?;
                 }
                 (Eraser::WaitingLessons | Eraser::Database, _) if runs.is_empty() => {}

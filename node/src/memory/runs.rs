@@ -74,6 +74,7 @@ impl Runs {
         let begun = self.begin_tagged(begin, key, work)?;
         if let Some(text) = operator {
             self.ingest.note_operator(bank.id, &text);
+            self.reflections.note_system_prompt(&begun.name, text.prompt());
         }
         Ok(begun)
     }
@@ -367,7 +368,7 @@ impl Runs {
         let trial = TrialRun { key: RunKey::new(&digest_hex(&digest), bank, &run.agent, ""), given: &given };
         let mut conversation = Conversation::of_recorded(*bank, run, Some(name), &self.ingest);
         conversation.digest.source.score = score;
-        self.reflections.queue_planned_reflection(plan, conversation, &trial)
+        self.reflections.intake.queue_planned(plan, conversation, &trial)
     }
 
     fn plan(&self, bank: &BankId, facts: RunFacts) -> JobPlan {
@@ -382,7 +383,7 @@ impl Runs {
         let mut conversation = Conversation::of_recorded(info.bank, run, Some(&info.name), &self.ingest);
         conversation.digest.source.began_ms = info.began_ms;
         conversation.digest.source.score = score;
-        self.reflections.queue_planned_reflection(plan, conversation, &TrialRun::of(info))
+        self.reflections.intake.queue_planned(plan, conversation, &TrialRun::of(info))
     }
 
     pub fn resume(&self, request: &api::ResumeRequest) -> Answer<api::ResumeResponse> {

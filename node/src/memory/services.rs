@@ -116,7 +116,8 @@ impl Shared {
         let approvals = Approvals::new(parts.home.dir(), ingest.library().clone(), accepts_curators);
         let episodes = Episodes::open(parts.home.dir(), ingest.clone(), approvals.clone());
         let reflections = Reflections::open(parts.home.dir(), ingest.clone(), induction.clone(), episodes.clone());
-        induction.reassign_jobs(|job| reflections.correction_plan().is_some() && reflections.is_about_own_run(job));
+        induction
+            .reassign_jobs(|job| reflections.correction_plan().is_some() && reflections.queue.is_about_own_run(job));
         let mailboxes = Arc::new(Mailboxes::new(&parts.home, ingest.clone(), approvals.clone(), parts.network.clone()));
         Self {
             reranker: Arc::new(Reranker::new(parts.home.config().reranking(parts.home.reranks_by_default()))),

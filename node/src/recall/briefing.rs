@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// The size of a briefing's lessons in characters. With its frame and remarks, that is about 470 tokens.
-pub(super) const BRIEFING_CHARS: usize = 1_450;
+const BRIEFING_CHARS: usize = 1_450;
 /// The part of that size which is reserved for pitfalls, if there are any.
 const PITFALL_CHARS: usize = BRIEFING_CHARS / 2;
 /// The part for unconfirmed lessons with phrases, in a project with many lessons: about one of the usual length.
@@ -44,6 +44,11 @@ const GENERAL_RULE_CHARS: usize = 1_000;
 const MAX_LISTED_RULES: usize = 100;
 
 impl Selector<'_> {
+    /// The characters for the lessons of one task.
+    pub(super) fn room(&self) -> usize {
+        BRIEFING_CHARS + if self.eligibility.audience.is_fleet { self.library.extra_room } else { 0 }
+    }
+
     /// Selects the project's pins, its rules, the lessons for the task, and what has mattered most often. The lessons
     /// for the task are those that have a phrase in it, or else its best `matches`. A fleet's task gets its nearest.
     ///
@@ -58,7 +63,7 @@ impl Selector<'_> {
         used += self.fill(&mut rules, (BRIEFING_CHARS - reserved).saturating_sub(used));
         let before = self.selection.injected.len();
         if self.eligibility.audience.is_fleet {
-            self.brief_fleet(task, &mut pitfalls, BRIEFING_CHARS.saturating_sub(used));
+            self.brief_fleet(task, &mut pitfalls, self.room().saturating_sub(used));
         } else if !self.take_triggered_by_task(task) {
             self.take(matches, self.eligibility.audience.matches);
         }
@@ -66,7 +71,7 @@ impl Selector<'_> {
         used += known.map(|it| compact::size(it.lesson.fields())).sum::<usize>();
         let notes = self.of_project(Section::Notes, CANDIDATES).into_iter().map(|it| it.candidate).collect();
         for mut candidates in [pitfalls, rules, notes] {
-            used += self.fill(&mut candidates, BRIEFING_CHARS.saturating_sub(used));
+            used += self.fill(&mut candidates, self.room().saturating_sub(used));
         }
         self.take_general_rules();
     }

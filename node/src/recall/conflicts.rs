@@ -6,7 +6,7 @@
 use folklore_protocol::{BankId, History, Lesson, LessonId, Record, Voice};
 use folklore_store::sameness::Profile;
 
-use super::{Candidate, Library, Selector};
+use super::{Candidate, Library, Selector, rules::were_compared};
 use crate::{
     api::{TimeMs, short_id},
     banks::views::to_author,
@@ -58,7 +58,9 @@ impl Selector<'_> {
                 others().find(|it| candidate.lesson.tags.contains(&exception_tag(&it.lesson.id())))
             {
                 format!("Replaces {} where it applies.", labels(&[wider]))
-            } else if let Some(other) = others().find(|other| may_conflict(&candidate.lesson, &other.lesson)) {
+            } else if let Some(other) = others()
+                .find(|other| !were_compared(candidate, other) && may_conflict(&candidate.lesson, &other.lesson))
+            {
                 let is_later = |one, other| self.eligibility.is_later(one, other);
                 let order = match (is_later(candidate, other), is_later(other, candidate)) {
                     (true, _) => ", which the same author wrote earlier",

@@ -31,6 +31,8 @@ use crate::{
 
 /// The lessons that are read to find those with a phrase in one text.
 const MAX_EXAMINED: usize = 256;
+/// With a briefing's size, that makes 6,000.
+const RULES_EXTRA_CHARS: usize = 4_550;
 const MAX_KNOWN_WARNINGS: usize = 16_384;
 
 /// The stored lessons and their indexes. Cheap to clone.
@@ -51,6 +53,8 @@ pub(crate) struct Library {
     pub templates: Arc<Templates>,
     /// The setting `bank.share_results`.
     pub(super) shares_public_results: bool,
+    /// The characters that a fleet's task has for lessons beyond a briefing's, so that it gets several rules whole.
+    pub extra_room: usize,
     /// Whether each lesson's text may be a warning about harm.
     pub(super) warnings: Arc<Memo<LessonId, bool>>,
     pub(super) answer_scans: AnswerScans,
@@ -58,6 +62,7 @@ pub(crate) struct Library {
 
 impl Library {
     pub fn new(home: &Home, me: AuthorId, store: Store, catalogue: Arc<Catalogue>, engine: EngineHandle) -> Self {
+        let has_wide_window = home.config().induction.as_ref().is_ok_and(|it| it.tuning.window() > 1);
         let sightings = Arc::new(LessonSightings::new(store.clone()));
         Self {
             me,
@@ -72,6 +77,7 @@ impl Library {
             ledger: Arc::new(RunLedger::open(home.dir())),
             templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),
             shares_public_results: home.config().bank.share_results,
+            extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),
             answer_scans: AnswerScans::default(),
         }

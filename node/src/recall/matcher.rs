@@ -36,7 +36,6 @@ use folklore_store::catalogue::{Query, Wish};
 use self::search::Matches;
 pub(crate) use self::{activity::Activity, phrases::Place};
 use super::{
-    briefing::BRIEFING_CHARS,
     eligibility::Eligibility,
     network_recall::{Plan, Policy, RERANK_EXPLICIT, RERANK_UNASKED},
     results::Recipients,
@@ -76,7 +75,7 @@ impl Selector<'_> {
             if may_ask {
                 self.ask_for_nearest(prompt, false);
             }
-            self.take_nearest_later(prompt, BRIEFING_CHARS);
+            self.take_nearest_later(prompt, self.room());
             return self.finish();
         }
         let asked = may_ask.then(|| self.task_matches(prompt, false));
@@ -95,7 +94,7 @@ impl Selector<'_> {
     pub fn for_query(mut self, query: &str) -> Selection {
         if self.eligibility.audience.is_fleet {
             self.ask_for_nearest(query, false);
-            self.take_nearest(query, BRIEFING_CHARS);
+            self.take_nearest(query, self.room());
             return self.finish();
         }
         let matches = self.task_matches(query, false);

@@ -47,6 +47,7 @@ mod result_index;
 pub(crate) mod results;
 pub(crate) mod review;
 mod rivals;
+pub(crate) mod rules;
 mod scoping;
 mod selection;
 mod selector;

@@ -147,14 +147,7 @@ impl Library {
 
     /// Whether a model or the extractor wrote a lesson that is neither a person's word nor a warning about harm.
     fn is_open_to_trials(&self, lesson: &Lesson, standing: &Standing) -> bool {
-        // A model's lesson from a grader's correction has the decision tag, but it is not a user's decision.
-        let is_decision = lesson.tags.has(DECISION) && !lesson.tags.has(ONE_SUBJECT_TAG);
-        let may_be_users = |evidence: &Evidence| {
-            !is_automatic(evidence)
-                || evidence.induced_by == TIDY_AUTHOR
-                || (evidence.judged_by == FROM_CONVERSATION && lesson.kind != LessonKind::Pitfall)
-        };
-        if lesson.tags.has(CORRECTION) || is_decision || standing.evidence.iter().any(may_be_users) {
+        if may_be_persons_word(lesson, standing) {
             return false;
         }
         let is_marked = lesson.tags.iter().any(|tag| tag == SAFETY_TAG || danger::is_hold_tag(tag));
@@ -187,6 +180,18 @@ impl Library {
     pub fn bank_info(&self, bank: &BankId) -> Option<BankInfo> {
         self.store.banks().into_iter().find(|info| info.id == *bank)
     }
+}
+
+/// Whether a person wrote a lesson, or a model may have recorded in it what a person said.
+pub(crate) fn may_be_persons_word(lesson: &Lesson, standing: &Standing) -> bool {
+    // A model's lesson from a grader's correction has the decision tag, but it is not a user's decision.
+    let is_decision = lesson.tags.has(DECISION) && !lesson.tags.has(ONE_SUBJECT_TAG);
+    let may_be_users = |evidence: &Evidence| {
+        !is_automatic(evidence)
+            || evidence.induced_by == TIDY_AUTHOR
+            || (evidence.judged_by == FROM_CONVERSATION && lesson.kind != LessonKind::Pitfall)
+    };
+    lesson.tags.has(CORRECTION) || is_decision || standing.evidence.iter().any(may_be_users)
 }
 
 impl Candidate {

@@ -170,6 +170,9 @@ impl Review {
         let conflict = party.as_ref().map(|party| self.describe_conflict(bank, id, party));
         let mut reasons = Vec::from_iter(danger.map(|held| held.reason));
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
+        if self.library.is_in_disagreement(&bank.id, id) {
+            reasons.push("the sites' graders disagree, so each site keeps its own version until you decide".into());
+        }
         reasons.extend(conflict.as_ref().map(conflict_reason));
         reasons.extend(results.as_ref().and_then(reliance::record));
         reasons.extend(leftover.as_ref().map(Leftover::reason));

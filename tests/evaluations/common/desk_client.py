@@ -21,13 +21,13 @@ PAGE_CHARS = 27_000
 # A model keeps all that it has read, so a fresh one takes over after this much.
 MAX_TOTAL_CHARS = 450_000
 POLL_S = 1.0
-IDLE_S = 150
+IDLE_S = 40
 # An idle model makes room sooner while calls wait for a fresh one.
-IDLE_WITH_BACKLOG_S = 45
+IDLE_WITH_BACKLOG_S = 5
 FINISHED = "You are done. Do not run this program again."
 USAGE = """\
 You are the assistant in a series of unrelated requests. Read each in full, and write its reply yourself, from that
-request alone. A command may wait three minutes. Never run `start` again; `{command} show` repeats the current request.
+request alone. A command may wait a minute. Never run `start` again; `{command} show` repeats the current request.
 
 """
 REPLY_USAGE = """\

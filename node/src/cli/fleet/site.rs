@@ -13,7 +13,7 @@ use crate::{
         up::home_config,
         words::short_hash,
     },
-    config::{Change, Config, TomlEdit, home::Home},
+    config::{Change, Config, TomlEdit, home::Home, induction::FLEET_WINDOW},
     interfaces::client::{detach, typed},
 };
 
@@ -33,7 +33,11 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
         // It matters only with a model, and a new model restarts the daemon anyway.
         changes.push(Change::Set("hooks.evaluations", true.into()));
     }
-    if starts_sampling(&config, is_new, args.model_options(&config)?.is_some()) {
+    let names_model = args.model_options(&config)?.is_some();
+    if widens_window(&config, is_new, names_model) {
+        changes.push(Change::Set("induction.window", FLEET_WINDOW.into()));
+    }
+    if starts_sampling(&config, is_new, names_model) {
         changes.push(Change::Set("induction.sample", true.into()));
     }
     let needs_restart = TomlEdit::prepare(&dir, &for_daemon)?.changes_values();
@@ -89,6 +93,12 @@ fn starts_sampling(config: &Config, is_new: bool, names_model: bool) -> bool {
     let Ok(induction) = &config.induction else { return false };
     let had_model = induction.options.provider.is_some();
     induction.tuning.sample.is_none() && if had_model { is_new } else { names_model }
+}
+
+/// A new site needs the setting even without a model, to give its agents other sites' rules whole.
+fn widens_window(config: &Config, is_new: bool, names_model: bool) -> bool {
+    let Ok(induction) = &config.induction else { return false };
+    induction.tuning.window.is_none() && (is_new || (names_model && induction.options.provider.is_none()))
 }
 
 /// Makes a bank the default, and the gateway's.

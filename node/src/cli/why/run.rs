@@ -38,6 +38,9 @@ pub(super) fn model(run: &RunReport) -> String {
         (None, _) => "The daemon has no model, so only the rules learn, and corrections are not kept.\n\
             To add one: folklore fleet set --model NAME"
             .to_owned(),
+        (Some(model), _) if run.awaits_runs => {
+            format!("{model} will read the run together with further ones.\nTo do so now: folklore jobs retry attempts")
+        }
         (Some(model), None) => format!("{model} gets the run once it has ended."),
         (Some(model), Some(Outcome::Success)) if run.samples_passes => format!(
             "{model} has no work left on this run.\n\

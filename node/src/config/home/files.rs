@@ -324,10 +324,10 @@ pub(crate) const FILES: &[HomeFile] = &[
         &["episodes/attempts"],
         Document,
         ErasedBy(Eraser::Reflections),
-        "scored runs, to be compared with further attempts",
+        "graded runs that the model compares, with the fixed text of their system prompts",
     )
     .erased_by("`runs drop`, `import --undo`")
-    .expires("with their conversation, or after 7 days"),
+    .expires("with their run, when full, or after 30 days (7 with `induction.window = 1`)"),
     copied(
         &["episodes/waiting"],
         Document,

@@ -25,6 +25,9 @@ use crate::{
 
 /// The most jobs that run at once at one service.
 pub(crate) const MAX_CONCURRENCY: usize = 16;
+/// The window of a new site.
+pub(crate) const FLEET_WINDOW: u32 = 100;
+const MAX_WINDOW: usize = 200;
 /// Kept low, because hosted services limit the request rate.
 const HOSTED_CONCURRENCY: usize = 4;
 /// Holds the instructions, a few steps and an answer.
@@ -43,8 +46,8 @@ impl InductionSettings {
     pub fn from_fields(mut fields: Map<String, Value>) -> Result<Self, InductionError> {
         let tuning: Tuning = deserialize(&fields)?;
         tuning.check()?;
-        // The `fleet` commands save this key also where only the daemon's environment names the model.
-        if tuning.sample.is_some() && fields.len() == 1 {
+        // The `fleet` commands save these keys also where only the daemon's environment names the model.
+        if !fields.is_empty() && fields.keys().all(|key| key == "sample" || key == "window") {
             return Ok(Self { options: InductionOptions::default(), tuning });
         }
         // Only unknown keys remain, which `InductionOptions` rejects by name.
@@ -95,6 +98,11 @@ section! {
         /// ones. It needs reflection. The `fleet` commands set it for a new site, and with a site's first model.
         #[setting(shown_default = false)]
         pub(crate) sample: Option<bool>,
+        /// The graded runs of an agent that the model reads together, up to 200. Above 1, it works out
+        /// [rules](../concepts/rules.md), gets the system prompt's fixed text, and merges other sites' rules, and `sample`
+        /// is on unless you set it. The `fleet` commands set 100 for a new site, and with a site's first model.
+        #[setting(shown_default = 1)]
+        pub(crate) window: Option<usize>,
         /// After an unanswered request for a lesson, a conversation that is idle for this many seconds is reflected on
         /// at once.
         #[setting(shown_default = DEFAULT_EPISODE_WAIT_S)]
@@ -171,7 +179,12 @@ impl Tuning {
         if self.client_env.iter().any(|entry| entry.is_empty() || entry.starts_with('=') || entry.contains('\0')) {
             return Err(InductionError::Range { key: "client_env", allowed: "a list of NAME or NAME=VALUE".into() });
         }
+        check_range("window", self.window, 1..=MAX_WINDOW)?;
         check_range("concurrency", self.concurrency, 1..=MAX_CONCURRENCY)
+    }
+
+    pub(crate) fn window(&self) -> usize {
+        self.window.unwrap_or(1)
     }
 
     /// How long an episode is left to its agent. `None` if reflection is off.

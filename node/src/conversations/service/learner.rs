@@ -19,10 +19,9 @@ use crate::{
     },
     learning::{
         episodes::Episodes,
-        induction::reflection::{Digest, Source},
         ingest::Ingest,
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
-        reflections::{Conversation, Reflections},
+        reflections::{Conversation, Digest, Reflections, Source},
     },
     privacy::run_policy::RunPolicy,
     recall::results::TrialRun,
@@ -130,8 +129,8 @@ impl Learner {
 
     fn delete(&self, id: &str) -> Answer<()> {
         self.episodes.erase_conversation(id)?;
-        self.reflections.erase_corrections(id)?;
-        logged("expire a scored attempt", self.reflections.expire_attempt(id));
+        self.reflections.intake.corrections.erase(id)?;
+        logged("expire a graded run", self.reflections.expire_conversation(id));
         logged("count a conversation", self.counters.save_final_counts(id));
         self.journals.with(id, |journal| Ok(journal.delete()?))?;
         Ok(self.journals.sync_deletions()?)
@@ -192,7 +191,7 @@ impl Learner {
         }
         self.routing.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
         let given: Vec<LessonId> = given.into_iter().map(|(_, lesson)| lesson).collect();
-        self.reflections.queue_planned_reflection(plan, conversation, &TrialRun { key, given: &given }).map(drop)
+        self.reflections.intake.queue_planned(plan, conversation, &TrialRun { key, given: &given }).map(drop)
     }
 
     /// The whole conversation, even if it has ended. It gets no ordinary reflection after this call.
@@ -200,9 +199,7 @@ impl Learner {
         let found = self.journals.read(id, |session| self.to_reflect_on(id, session, Some(end)))?.transpose()?;
         if let Some(conversation) = &found {
             self.routing.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
-            self.reflections.exclude_from_comparisons(conversation)?;
-            self.reflections.skip(conversation)?;
-            self.reflections.skip_guess(conversation)?;
+            self.reflections.intake.skip(conversation)?;
         }
         Ok(found)
     }
@@ -245,10 +242,11 @@ impl Learner {
         let before_ms = self.ingest.now_ms().saturating_sub(wait.as_millis() as u64);
         for episode in self.episodes.unanswered(before_ms)? {
             let id = &episode.conversation;
-            let is_due = idle.contains(id) && !self.reflections.was_hastened(&episode.id);
+            let is_due = idle.contains(id) && !self.reflections.queue.was_hastened(&episode.id);
             if is_due && self.journals.with(id, |journal| Ok(journal.session().unlearned == 0))? {
-                let queued =
-                    self.reflect_at(id, false).and_then(|()| self.reflections.note_hastened(episode.bank, &episode.id));
+                let queued = self
+                    .reflect_at(id, false)
+                    .and_then(|()| self.reflections.queue.note_hastened(episode.bank, &episode.id));
                 logged("queue a reflection", queued);
             }
         }

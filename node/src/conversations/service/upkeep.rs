@@ -52,7 +52,7 @@ impl Conversations {
                 replayed
             });
             if replayed.is_ok() {
-                let max_sleep = due.max_sleep().min(self.reflections.next_release().unwrap_or(Duration::MAX));
+                let max_sleep = due.max_sleep().min(self.reflections.intake.next_release().unwrap_or(Duration::MAX));
                 stop.run_until_cancelled(pacer.next_round(max_sleep)).await;
             } else {
                 logged("replay queued events", replayed);
@@ -73,7 +73,7 @@ impl Conversations {
             logged("find unanswered episodes", self.learner.reflect_on_unanswered(wait));
             due.episodes = Some(Instant::now() + (wait / 2).min(MAX_EPISODE_INTERVAL));
         }
-        logged("queue a task's attempts", self.reflections.release_due_tasks());
+        logged("queue the held runs", self.reflections.intake.release_due());
         if Instant::now() >= due.sweep {
             logged("apply retention", self.sweep(stop));
             due.sweep = Instant::now() + self.settings.check_interval();
@@ -104,10 +104,8 @@ impl Conversations {
         }
         logged("apply retention to receipts", self.receipts.sweep_receipts());
         logged("save the counts of the sample", self.reflections.save_sample());
-        logged("delete unused digests", self.reflections.sweep());
+        logged("delete old digests, corrections and graded runs", self.reflections.sweep());
         logged("store the lessons that a declaration releases", self.episodes.release_declared());
-        logged("delete old corrections", self.reflections.sweep_corrections());
-        logged("delete old attempts", self.reflections.sweep_attempts());
         self.episodes.sweep().and_then(|()| self.episodes.save())
     }
 }

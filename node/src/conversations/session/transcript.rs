@@ -3,7 +3,7 @@
 use folklore_store::run::Step;
 
 use super::{OwnedStep, PROMPT_ACTION, Session};
-use crate::learning::induction::reflection::Transcript;
+use crate::learning::reflections::Transcript;
 
 impl Session {
     /// Whether the assistant said this since the step before the last.

@@ -145,7 +145,7 @@ impl Episodes {
     }
 
     /// Whether agents can be given the lesson. One that waits for a person must not displace another.
-    pub(super) fn is_usable(&self, id: &LessonId, bank: &BankId) -> bool {
+    pub fn is_usable(&self, id: &LessonId, bank: &BankId) -> bool {
         let catalogue = self.0.ingest.catalogue();
         let state = catalogue.standing(id, Some(&self.0.ingest.shard_of(bank, id))).map(|(_, state, _)| state);
         !matches!(state, None | Some(LessonState::Withdrawn | LessonState::Quarantined))

@@ -19,7 +19,7 @@ use crate::{
     api::{Answer, ApiError, ClosestLesson, SupersedeResponse, TeachResponse},
     banks::shards::Shards,
     privacy::sanitize::{Supplied, is_automatic},
-    recall::{Candidate, Selector, kind_of_work::Fit, redacted, results::FROM_CORRECTION, triggers},
+    recall::{Candidate, Selector, kind_of_work::Fit, redacted, results::FROM_CORRECTION, rules::RULE_TAG, triggers},
     scope::{Scope, TEAM_TAG},
 };
 
@@ -44,6 +44,8 @@ pub(crate) struct ProjectLesson {
     pub bank: BankId,
     /// The lessons that the author says it replaces.
     pub supersedes: Vec<Replaced>,
+    /// Further ones, for which its tags have no room. It inherits nothing from them.
+    pub untagged: Vec<Replaced>,
     /// The private values of the work that it came from.
     pub supplied: Supplied,
     /// The lessons that the same conversation has added or confirmed before. A copy does not count again.
@@ -71,6 +73,7 @@ impl ProjectLesson {
             projects,
             bank,
             supersedes: Vec::new(),
+            untagged: Vec::new(),
             supplied: Supplied::default(),
             counted: Vec::new(),
         }
@@ -210,7 +213,9 @@ impl Episodes {
             && Fit::of(&lesson.fields.tags, &known.lesson.tags) == Fit::Other;
         let adds_something =
             is_for_further_agent || !new_phrases.is_empty() || lesson.fields.tags.iter().any(is_new_mark);
-        if adds_something && known.lesson.content == lesson.fields.content {
+        // The writer of a rule may replace neither a person's lesson nor a pinned one.
+        let may_amend = !lesson.fields.tags.has(RULE_TAG) || self.0.ingest.library().is_plain_rule(known);
+        if may_amend && adds_something && known.lesson.content == lesson.fields.content {
             // The same words with another phrase, mark or agent can only be meant to add that.
             lesson.supersedes.push(Replaced { id: known.lesson.id(), bank: known.bank });
             return self.add(lesson);
@@ -229,10 +234,19 @@ impl Episodes {
             return None;
         }
         let project = lesson.projects.first()?;
-        // A user may well return to an earlier decision, so only facts count.
+        // A user may well return to an earlier decision, so only facts and rules count.
+        let role = if lesson.fields.tags.has(RULE_TAG) { RULE_TAG } else { FACT };
         Shards::of(ingest.store(), &lesson.bank).ids().iter().find_map(|shard| {
-            let withdrawn = catalogue.withdrawn_tagged_ids(shard, &[project, FACT]).into_iter().rev();
-            let removed = withdrawn.filter(|id| !ingest.was_retracted(shard, id)).take(MAX_REMOVED);
+            let withdrawn = catalogue.withdrawn_tagged_ids(shard, &[project, role]).into_iter().rev();
+            // The earlier version of a rule that went with one of its runs may be learned again.
+            let is_orphan = |id: &LessonId| {
+                let claims = catalogue.claims(shard, id).unwrap_or_default();
+                claims.iter().any(|it| it.claim().successor().is_some())
+                    && catalogue.current_versions(shard, id).is_empty()
+            };
+            let removed = withdrawn
+                .filter(|id| !(ingest.was_retracted(shard, id) || (role == RULE_TAG && is_orphan(id))))
+                .take(MAX_REMOVED);
             removed.filter_map(|id| catalogue.lesson(&id).ok()?).find(|known| repeats(lesson, known))
         })
     }
@@ -253,9 +267,10 @@ impl Episodes {
     }
 
     fn add(&self, lesson: ProjectLesson) -> Answer<SupersedeResponse> {
-        let ProjectLesson { mut fields, evidence, projects, bank, supersedes, mut supplied, stated, .. } = lesson;
+        let ProjectLesson { mut fields, evidence, projects, bank, supersedes, untagged, mut supplied, stated, .. } =
+            lesson;
         let ingest = &self.0.ingest;
-        for replaced in supersedes.iter().filter(|old| ingest.is_same_bank(&bank, &old.bank)) {
+        for replaced in supersedes.iter().chain(&untagged).filter(|old| ingest.is_same_bank(&bank, &old.bank)) {
             if let Some(old) = ingest.catalogue().lesson(&replaced.id)? {
                 supplied.read_published(&old.content);
                 supplied.read_published(&old.applies_when);
@@ -267,13 +282,17 @@ impl Episodes {
         let is_by_model = is_automatic(&evidence);
         let mut successor = self.successor(bank, Draft { fields, evidence }, &stated, &supersedes)?;
         complete(&mut successor.draft.fields, is_by_model, ingest.now_ms());
-        self.replace(successor, |draft| {
+        let response = self.replace(successor, |draft| {
             Ok(if is_by_model {
                 ingest.teach_from(&bank, draft, supplied)?
             } else {
                 ingest.teach(&bank, draft.fields, draft.evidence)?
             })
-        })
+        })?;
+        if let Some(id) = response.stored_id().filter(|_| !untagged.is_empty()) {
+            self.retire_all(&bank, &untagged, id)?;
+        }
+        Ok(response)
     }
 
     /// Adds to a response the rivals of its lesson, the versions that replace it, and the rules that it may contradict.

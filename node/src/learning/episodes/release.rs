@@ -1,5 +1,6 @@
 //! Stores a lesson that has waited for a person, or for its bank's declaration about customers' data.
 
+use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
 
 use super::{Episodes, ProjectLesson, Replaced};
@@ -7,6 +8,7 @@ use crate::{
     api::{Answer, ApiError},
     learning::ingest::{Placement, Relation, WaitingLesson},
     privacy::sanitize::{Strictness, Supplied},
+    recall::rules::RULE_TAG,
 };
 
 impl Episodes {
@@ -17,10 +19,11 @@ impl Episodes {
         ingest.check_may_write(&bank)?;
         let taught = match waiting.placement.clone() {
             None => ingest.teach_from(&bank, waiting.draft(), Supplied::approved())?,
-            Some(Placement { projects, scope, replaces }) => {
+            Some(Placement { projects, scope, replaces, merges }) => {
                 let mut lesson = ProjectLesson::new(bank, projects, "", waiting.evidence.clone());
                 lesson.fields = waiting.fields.clone();
                 lesson.supersedes = Vec::from_iter(replaces.map(|(id, bank)| Replaced { id, bank }));
+                lesson.untagged = merges.into_iter().map(|id| Replaced { id, bank }).collect();
                 lesson.stated.scope = scope;
                 lesson.supplied = Supplied::approved();
                 self.teach_project(lesson)?.taught
@@ -28,7 +31,14 @@ impl Episodes {
         };
         let id = taught.merged_into.as_ref().unwrap_or(&taught.id).parse::<LessonId>();
         let id = id.map_err(|_| ApiError::failed("the stored lesson has no valid id"))?;
-        if taught.new && waiting.placement.is_some() {
+        if taught.new && waiting.fields.tags.has(RULE_TAG) {
+            ingest.sources().link_rule(
+                &bank,
+                &id,
+                &Vec::from_iter(waiting.sources.iter().map(|run| vec![*run])),
+                &[],
+            )?;
+        } else if taught.new && waiting.placement.is_some() {
             ingest.sources().link(&bank, &id, &waiting.sources, Relation::Wrote)?;
         }
         ingest.waiting().remove(&waiting.id())?;

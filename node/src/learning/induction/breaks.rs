@@ -4,7 +4,7 @@
 const MAX_WORD_CHARS: usize = 80;
 
 /// Whether a character is of a script that puts no spaces between words: Thai to Myanmar, Khmer, or the CJK scripts.
-pub(super) fn is_unspaced(c: char) -> bool {
+pub(crate) fn is_unspaced(c: char) -> bool {
     matches!(c, '\u{0E00}'..='\u{109F}' | '\u{1780}'..='\u{17FF}' | '\u{2E80}'..)
 }
 

@@ -16,7 +16,7 @@
 //! The same queue serves reflection, which reads a finished conversation and needs no label.
 
 pub mod answer;
-mod breaks;
+pub(super) mod breaks;
 pub mod budget;
 pub mod check;
 pub mod compared;
@@ -25,7 +25,6 @@ pub(crate) mod obstacle;
 mod placeholder;
 pub mod prompt;
 pub(crate) mod quotation;
-pub(crate) mod reflection;
 pub mod render;
 mod schema;
 pub(crate) mod trace;

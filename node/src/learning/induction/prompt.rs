@@ -199,7 +199,7 @@ pub fn objection(problems: &[String]) -> String {
 }
 
 /// The objection to an answer's `problems`, and to its lessons that redaction would leave as `damaged`.
-pub(super) fn objections(problems: &[String], damaged: &[String]) -> String {
+pub(crate) fn objections(problems: &[String], damaged: &[String]) -> String {
     let mut parts = Vec::new();
     if !problems.is_empty() {
         parts.push(objection(problems));
@@ -218,7 +218,7 @@ const DO_WITHOUT: &str = "Redaction removes what may be a secret or a customer's
     any agent gets it.";
 
 /// Follows [`DO_WITHOUT`] for a model that may clear a word.
-pub(super) const CLEAR_TERMS: &str = " A word that you add to \"terms\" needs no review. If a removed word was under \
+pub(crate) const CLEAR_TERMS: &str = " A word that you add to \"terms\" needs no review. If a removed word was under \
     \"terms\" already, the conversation has it as a name, an id or a secret, so do without it.";
 
 /// The prompt with which an agent reviews its own run before its final answer (sequential test-time scaling).

@@ -33,7 +33,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 pub(crate) use self::{
-    calls::read_lessons,
+    calls::{LessonChecks, ModelCalls, ModelError, or_none, read_lessons},
     host::{Completion, JobHost, JobOutput, ReflectionOutput},
     question::{QuestionError, ask},
     scheduler::run,
@@ -224,9 +224,14 @@ impl Induction {
         self.configured.calls_an_hour.is_some() || self.configured.tokens_an_hour.is_some()
     }
 
-    /// The value of `induction.sample`.
+    /// The value of `induction.sample`. A wide window implies it.
     pub(crate) fn sample_setting(&self) -> Option<bool> {
-        self.tuning.sample
+        if self.tuning.sample.is_none() && self.tuning.window() > 1 { Some(true) } else { self.tuning.sample }
+    }
+
+    /// The value of `induction.window`.
+    pub(crate) fn window_setting(&self) -> Option<usize> {
+        self.tuning.window
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

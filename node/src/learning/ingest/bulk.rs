@@ -76,8 +76,8 @@ pub(crate) struct Bulk<'a> {
     overruled: Vec<api::Overruled>,
     /// Whether a label table repeated a known label, which suggests that an earlier import was interrupted.
     repeats_labels: bool,
-    /// The storage keys of the runs that have a correction.
-    corrected: BTreeSet<RunDigest>,
+    /// The storage keys of the runs that only a reflection reads.
+    reflected: BTreeSet<RunDigest>,
     /// The expected answer of the next run.
     expected: Option<String>,
     /// The runs that may give examples after the next flush, each with its storage key and its expected answer.
@@ -116,7 +116,7 @@ impl<'a> Bulk<'a> {
             relabels: Vec::new(),
             overruled: Vec::new(),
             repeats_labels: false,
-            corrected: BTreeSet::new(),
+            reflected: BTreeSet::new(),
             expected: None,
             graded: Vec::new(),
             queued_runs: None,
@@ -189,9 +189,9 @@ impl<'a> Bulk<'a> {
         rejected
     }
 
-    /// Says that the model reads the run with this digest together with its correction, and in no other job.
-    pub fn note_corrected(&mut self, run: &RunDigest) {
-        self.corrected.insert(run_in_bank(&self.bank, run));
+    /// Says that a reflection reads the run with this digest together with its grade, and no other job does.
+    pub fn note_reflected(&mut self, run: &RunDigest) {
+        self.reflected.insert(run_in_bank(&self.bank, run));
     }
 
     /// Gives the next run its expected answer.
@@ -327,7 +327,7 @@ impl<'a> Bulk<'a> {
     }
 
     fn plan(&self, digest: &RunDigest, run: &Run) -> JobPlan {
-        let facts = RunFacts { is_corrected: self.corrected.contains(digest), ..RunFacts::of(run) };
+        let facts = RunFacts { is_corrected: self.reflected.contains(digest), ..RunFacts::of(run) };
         plan_jobs(&facts, &self.backend.plan().map(Models::requested).unwrap_or_default())
     }
 
@@ -454,6 +454,8 @@ impl<'a> Bulk<'a> {
                 pipeline.contrast_task(task)?;
             } else if let Some(work) = plan.and_then(|plan| pipeline.contrast_job(task, plan))
                 && !waiting.contains(&work.runs)
+                && !(self.ingest.induction.window_setting() > Some(1)
+                    && work.runs.iter().all(|run| self.reflected.contains(run)))
                 && (relabelled.contains(task)
                     || pipeline.log.is_some_and(|log| log.restores(&work.runs))
                     || !pipeline.was_done(&work))

@@ -59,7 +59,7 @@ pub(crate) use self::{
     pipeline::{Pipeline, Report},
     prepare::Rejected,
     provenance::Provenance,
-    retraction::{CORRECTED, OUTDATED, UNDONE},
+    retraction::{CORRECTED, OUTDATED, RETIRED, UNDONE},
     sources::{LessonSources, Relation},
     transcripts::is_continued,
     waiting::{Placement, WaitingLesson, WaitingLessons},

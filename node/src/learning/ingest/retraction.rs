@@ -4,9 +4,12 @@
 pub(super) const RETRACTED_SINGLE: &str = "Its run was held to be a ";
 pub(super) const RETRACTED_CONTRAST: &str = "One of its runs was held to be a ";
 pub(crate) const CORRECTED: &str = "Its run was corrected later.";
+pub(crate) const RETIRED: &str = "Later runs contradict it.";
 pub(crate) const UNDONE: &str = "Its import was undone.";
 pub(crate) const OUTDATED: &str = "The note that it was imported from no longer says so.";
 
 pub(super) fn is_retraction(reason: &str) -> bool {
-    [RETRACTED_SINGLE, RETRACTED_CONTRAST, CORRECTED, UNDONE, OUTDATED].iter().any(|prefix| reason.starts_with(prefix))
+    [RETRACTED_SINGLE, RETRACTED_CONTRAST, CORRECTED, RETIRED, UNDONE, OUTDATED]
+        .iter()
+        .any(|prefix| reason.starts_with(prefix))
 }

@@ -2,17 +2,22 @@
 //!
 //! The links are settings of the store. They hold only hashes, and are never replicated.
 
-use folklore_protocol::{BankId, Claim, LessonId, RunDigest, canonical};
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{BankId, Claim, History, LessonId, RunDigest, canonical};
 use folklore_store::{bank::MAX_SETTING_BYTES, jobs::Settings};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{error::Result, writer::Ingest};
-use crate::{learning::source_id::SourceId, privacy::sanitize::is_automatic, recall::Recipients};
+use crate::{
+    learning::source_id::SourceId,
+    privacy::sanitize::is_automatic,
+    recall::{Recipients, rules::RULE_TAG},
+};
 
 /// The confirmations of a lesson that get a link. Later ones show only in its published count.
 const MAX_CONFIRMATIONS: usize = 24;
 /// The lessons that are listed for one source. The oldest give way.
-const MAX_LESSONS: usize = 256;
+const MAX_LESSONS: usize = 1_000;
 /// The ids under which one source is known.
 const MAX_IDS: usize = 8;
 
@@ -35,7 +40,7 @@ struct Link {
     /// One source has several ids if it is a conversation that was also stored as a run.
     ids: Vec<SourceId>,
     relation: Relation,
-    /// The source was corrected or relabelled, and no longer supports the lesson.
+    /// The source does not support the lesson: it was corrected or relabelled, or only read beside those that do.
     is_taken_back: bool,
 }
 
@@ -61,9 +66,23 @@ impl LessonSources<'_> {
             }
             if let Some(link) = links.iter_mut().find(|link| link.is_of(ids)) {
                 link.is_taken_back = false;
-            } else if links.len() <= MAX_CONFIRMATIONS {
+            } else if links.iter().filter(|link| link.relation == Relation::Confirmed).count() < MAX_CONFIRMATIONS {
                 links.push(Link::new(ids, relation));
             }
+        })
+    }
+
+    /// Links a new rule to the runs that support it, and to the `others` that its writer has read.
+    pub fn link_rule(
+        &self,
+        bank: &BankId,
+        rule: &LessonId,
+        supporters: &[Vec<SourceId>],
+        others: &[Vec<SourceId>],
+    ) -> Result<()> {
+        self.update(bank, rule, |links| {
+            *links = supporters.iter().map(|ids| Link::new(ids, Relation::Wrote)).collect();
+            links.extend(others.iter().map(|ids| Link { is_taken_back: true, ..Link::new(ids, Relation::Wrote) }));
         })
     }
 
@@ -135,7 +154,12 @@ impl LessonSources<'_> {
         // A member withdraws only its own claim, but a curator withdraws the lesson for all of its authors.
         let overrules_others = standing.authors.iter().any(|author| *author != me)
             && catalogue.roster(bank).is_some_and(|roster| roster.role(&me).curator);
+        // A rule also rests on the runs behind its earlier versions, which may be another site's.
+        let has_earlier_runs = catalogue
+            .lesson(lesson)?
+            .is_some_and(|it| it.tags.has(RULE_TAG) && it.tags.iter().any(|tag| History::is_tag(tag)));
         Ok(standing.helped > 0
+            || has_earlier_runs
             || standing.endorsed > 0
             || is_taught_by_person
             || overrules_others

@@ -51,6 +51,9 @@ pub(crate) struct Placement {
     pub scope: StatedScope,
     /// The lesson that it replaces, and that lesson's bank.
     pub replaces: Option<(LessonId, BankId)>,
+    /// The further lessons of its bank that it replaces.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub merges: Vec<LessonId>,
 }
 
 impl WaitingLesson {

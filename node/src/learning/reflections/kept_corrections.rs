@@ -13,11 +13,14 @@ use folklore_protocol::BankId;
 use folklore_store::run::Run;
 use serde::{Deserialize, Serialize};
 
-use super::{Conversation, Reflections, short_hash};
+use super::{
+    Conversation,
+    digest::{Correction, Remark},
+    short_hash,
+};
 use crate::{
     config::private_files::{self as files, FileError},
     integrity,
-    learning::induction::reflection::{Correction, Remark},
 };
 
 /// The directory in a home.
@@ -77,19 +80,18 @@ impl RunCorrections {
     }
 }
 
-#[derive(Clone)]
-pub(super) struct KeptCorrections(PathBuf);
+pub(crate) struct KeptCorrections(PathBuf);
 
 impl KeptCorrections {
     pub fn new(home: &Path) -> Self {
         Self(home.join(DIR))
     }
 
-    pub fn get(&self, conversation: &Conversation) -> Result<Option<RunCorrections>, FileError> {
+    pub(super) fn get(&self, conversation: &Conversation) -> Result<Option<RunCorrections>, FileError> {
         read(&self.path(conversation))
     }
 
-    pub fn put(&self, conversation: &Conversation, corrections: &RunCorrections) -> Result<(), FileError> {
+    pub(super) fn put(&self, conversation: &Conversation, corrections: &RunCorrections) -> Result<(), FileError> {
         files::replace_json(&self.path(conversation), corrections)
     }
 
@@ -147,19 +149,17 @@ impl KeptCorrections {
         }
         Ok(texts)
     }
-}
 
-impl Reflections {
     /// The kept corrections of the conversation with this id, oldest first.
-    pub fn corrections_of_conversation(&self, id: &str) -> Result<Vec<String>, FileError> {
+    pub fn of_conversation(&self, id: &str) -> Result<Vec<String>, FileError> {
         let prefix = short_hash(id);
-        self.kept.texts(|name| name.starts_with(&prefix))
+        self.texts(|name| name.starts_with(&prefix))
     }
 
     /// The kept corrections of a finished run, oldest first.
-    pub fn corrections_of_run(&self, bank: BankId, run: &Run) -> Result<Vec<String>, FileError> {
+    pub fn of_run(&self, bank: BankId, run: &Run) -> Result<Vec<String>, FileError> {
         let suffix = name_suffix(&Conversation::of_any_run(bank, run, 0));
-        self.kept.texts(|name| name.ends_with(&suffix))
+        self.texts(|name| name.ends_with(&suffix))
     }
 }
 

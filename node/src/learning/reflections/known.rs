@@ -1,19 +1,22 @@
 //! Chooses the existing lessons that a reflection is shown, and what it may do to each.
 
-use std::cmp::Reverse;
+mod rules;
+
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
 use folklore_protocol::{BankId, Claim, LessonId, canonical::shorten, results::Finding};
 use folklore_store::{catalogue::RemoteHits, sameness::Wording};
 
 use super::{
-    Reflections,
+    digest::{Digest, Inquiry, Source},
     ledger::{self, Ledger},
+    writer::{FormerVersion, KnownLesson, LESSON_LIMITS, Replaceable},
 };
 use crate::{
     api::OtherBanks,
     banks::{engine::local_bank, shards::Shards},
-    learning::induction::reflection::{Digest, Inquiry, KnownLesson, Reflection, Replaceable, Source},
+    learning::{episodes::Episodes, ingest::Ingest},
     privacy::{
         readers::{self, Readers},
         sanitize::is_automatic,
@@ -21,7 +24,8 @@ use crate::{
     recall::{
         Audience, Candidate, Recipients, redacted,
         reliance::{self, FROM_VERDICT},
-        support,
+        rules::RULE_TAG,
+        support, triggers,
     },
 };
 
@@ -38,26 +42,31 @@ pub(super) struct FirstTaught {
     pub is_own: bool,
 }
 
-impl Reflections {
-    /// Adds the nearest, the given and the most confirmed lessons. They are all of the digest's bank, so that no text
+pub(super) struct KnownLessons {
+    pub ingest: Ingest,
+    pub episodes: Episodes,
+}
+
+impl KnownLessons {
+    /// The nearest, the given and the most confirmed lessons. They are all of the digest's bank, so that no text
     /// of another bank can reach this one's readers.
-    pub fn prepare(&self, digest: Digest) -> Reflection {
-        self.prepare_among(digest, &RemoteHits::default())
+    pub fn stored(&self, digest: &Digest) -> Vec<KnownLesson> {
+        self.choose(digest, &RemoteHits::default())
     }
 
-    /// Like [`Self::prepare`], but asks the holders if the bank is query-only. Blocks.
-    pub(super) fn prepare_with_holders(&self, digest: Digest) -> Reflection {
+    /// Like [`Self::stored`], but asks the holders if the bank is query-only. Blocks.
+    pub(super) fn with_holders(&self, digest: &Digest) -> Vec<KnownLesson> {
         let Source { bank, projects, .. } = &digest.source;
-        let texts = self.queries_for_holders(&digest);
+        let texts = self.queries_for_holders(digest);
         let gathered = self.ingest.library().ask_for_closest(bank, projects.first(), &texts, NEAREST_PER_QUERY);
         if let Some(note) = gathered.note() {
             tracing::warn!("a reflection got {note}");
         }
-        let reflection = self.prepare_among(digest, &gathered.hits);
+        let known = self.choose(digest, &gathered.hits);
         // The model's answer names lessons by their ids.
-        let shown: Vec<LessonId> = reflection.known.iter().map(|lesson| lesson.id).collect();
+        let shown: Vec<LessonId> = known.iter().map(|lesson| lesson.id).collect();
         self.ingest.catalogue().cache_used(&gathered.hits, &shown);
-        reflection
+        known
     }
 
     /// Holders see no more of a conversation than its hooks may send, and strangers no more of a run than its recalls.
@@ -76,8 +85,7 @@ impl Reflections {
         }
     }
 
-    fn prepare_among(&self, mut digest: Digest, remote: &RemoteHits) -> Reflection {
-        digest.source.task_wording = self.task_wording(&digest.source);
+    fn choose(&self, digest: &Digest, remote: &RemoteHits) -> Vec<KnownLesson> {
         let source = &digest.source;
         let mut shown: Vec<Candidate> = Vec::new();
         let mut show = |candidates: Vec<Candidate>, limit: usize| {
@@ -88,22 +96,46 @@ impl Reflections {
                 }
             }
         };
+        let asked = source.inquiry.as_ref().map_or(&[][..], Inquiry::lessons);
+        let (asked_rules, other_rules) =
+            self.rules_of_agent(digest).into_iter().partition(|it| asked.contains(&it.lesson.id()));
+        show(asked_rules, asked.len());
         show(self.among(source, source.earlier_lessons().iter().copied()), MAX_GIVEN);
         show(self.among(source, source.shared_lessons().iter().copied()), MAX_GIVEN);
-        show(self.among(source, source.inquiry.iter().flat_map(Inquiry::suspects).copied()), MAX_GIVEN);
+        show(self.among(source, asked.iter().copied()), MAX_GIVEN);
         show(self.among(source, source.attempts_lessons.iter().copied()), MAX_GIVEN);
-        show(self.nearest(&digest, remote), MAX_NEAREST);
+        show(self.nearest(digest, remote), MAX_NEAREST);
         show(self.given(source), MAX_GIVEN);
+        show(other_rules, MAX_NEAREST);
         show(self.most_confirmed(source, remote), MAX_CONFIRMED);
-        let describe = |candidate: &Candidate| KnownLesson {
-            id: candidate.lesson.id(),
-            content: redacted(&candidate.lesson).content,
-            replaceable: self.replaceable(source, candidate),
-            awaits_report: self.awaits_report(source, &candidate.lesson.id()),
-            record: self.record_to_show(source, candidate),
+        shown.retain(|it| !self.ingest.store().is_forgotten(&it.lesson.id()));
+        let may_go_back = source.writes_rules && !source.is_merge();
+        let former =
+            if may_go_back { self.former_versions(&source.bank, source.projects.first()) } else { BTreeMap::new() };
+        shown.iter().map(|it| self.describe(source, it, former.get(&it.lesson.id()))).collect()
+    }
+
+    fn describe(&self, source: &Source, candidate: &Candidate, former: Option<&LessonId>) -> KnownLesson {
+        let Candidate { lesson, standing, bank } = candidate;
+        let replaceable = self.replaceable(source, candidate);
+        let is_own = standing.authors.contains(&self.ingest.author());
+        let former = match former {
+            Some(id) if !is_own && replaceable == Replaceable::Yes => self.ingest.catalogue().lesson(id).ok().flatten(),
+            _ => None,
         };
-        let known = shown.iter().map(describe).collect();
-        Reflection { digest, known }
+        KnownLesson {
+            id: lesson.id(),
+            content: redacted(lesson).content,
+            replaceable,
+            awaits_report: self.awaits_report(source, &lesson.id()),
+            record: self.record_to_show(source, candidate),
+            is_shown: true,
+            is_own,
+            has_rivals: !self.ingest.catalogue().rivals(bank, &lesson.id()).is_empty(),
+            support: standing.evidence.iter().map(|it| it.attempts).fold(1, u32::max),
+            phrases: triggers::phrases(lesson).map(str::to_owned).collect(),
+            former: former.map(|it| FormerVersion { id: it.id(), content: redacted(&it).content }),
+        }
     }
 
     /// The local bank also has personal notes and the lessons of other projects and forks. A model could repeat them in
@@ -149,7 +181,7 @@ impl Reflections {
     /// Whether verdicts alone justify replacing a lesson. One failure does so only for a guess that has mostly failed.
     fn is_refuted(&self, inquiry: &Inquiry, Candidate { lesson, standing, bank }: &Candidate) -> bool {
         let (library, id) = (self.ingest.library(), lesson.id());
-        if !inquiry.suspects().contains(&id) || !library.may_withhold(bank, &id, Recipients::OtherNodes) {
+        if !inquiry.lessons().contains(&id) || !library.may_withhold(bank, &id, Recipients::OtherNodes) {
             return false;
         }
         if matches!(inquiry, Inquiry::Revision { .. }) {
@@ -181,14 +213,22 @@ impl Reflections {
 
     fn replaceable(&self, source: &Source, candidate: &Candidate) -> Replaceable {
         let Candidate { lesson, standing, bank } = candidate;
-        if source.earlier_lessons().contains(&lesson.id()) {
+        if source.earlier_lessons().contains(&lesson.id()) && !source.writes_rules {
             return Replaceable::Yes;
         }
         let shares_project = lesson.tags.projects().any(|project| source.projects.contains(project));
         let has_same_scope = shares_project || (!lesson.tags.has_project() && source.projects.is_empty());
+        if source.writes_rules {
+            return if has_same_scope && self.may_rewrite(source, candidate) {
+                Replaceable::Yes
+            } else {
+                Replaceable::No
+            };
+        }
+        let is_too_long = lesson.tags.has(RULE_TAG) && lesson.content.chars().count() > LESSON_LIMITS.chars;
         // An undo could not take back what an import did to another member's lesson.
         let is_irreversible = source.import_stamp_ms.is_some() && standing.authors != [self.ingest.author()];
-        if !has_same_scope || is_irreversible {
+        if !has_same_scope || is_irreversible || is_too_long {
             return Replaceable::No;
         }
         if let Some(inquiry) = &source.inquiry {
@@ -234,7 +274,8 @@ impl Reflections {
 /// The texts whose nearest lessons a reflection is shown, the most important first.
 fn queries(digest: &Digest) -> Vec<String> {
     let correction = digest.source.correction.iter().flat_map(|it| it.remarks().rev()).map(|remark| &remark.text);
-    bounded(correction.chain(&digest.transcript.queries()))
+    let further = digest.source.others.iter().filter(|run| !run.place.is_earlier).map(|run| &run.transcript.task);
+    bounded(correction.chain(&digest.transcript.queries()).chain(further))
 }
 
 fn bounded<'a>(queries: impl Iterator<Item = &'a String>) -> Vec<String> {

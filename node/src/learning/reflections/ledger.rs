@@ -74,14 +74,39 @@ pub(super) fn guessed(bank: &BankId, transcript: &str) -> Key {
     key(&format!("guessed {bank} {transcript}"))
 }
 
-/// Set while no job has the attempt with this file name: the time until which it waits for others, in milliseconds.
-pub(super) fn held(attempt: &str) -> Key {
-    key(&format!("held {attempt}"))
+/// The state of the kept run with this file name, until the writer has read it.
+pub(super) fn held(file: &str) -> Key {
+    key(&format!("held {file}"))
 }
 
 /// Set once a lesson is queued for its revision.
 pub(super) fn revised(bank: &BankId, lesson: &LessonId) -> Key {
     key(&format!("revised {bank} {lesson}"))
+}
+
+/// Set once two rules are queued for a merge.
+pub(super) fn merged([one, other]: &[LessonId; 2]) -> Key {
+    key(&format!("merged {one} {other}"))
+}
+
+/// Set if the rule that one of this node's is merged into needs no verification, or has had it.
+pub(super) fn verified(own: &LessonId) -> Key {
+    key(&format!("verified {own}"))
+}
+
+/// Set once a run counts in the support of a rule.
+pub(super) fn supports(source: &SourceId) -> Key {
+    key(&format!("supports {source}"))
+}
+
+/// Set once the remaining runs of a rule that went with another run are queued.
+pub(super) fn relearned(lesson: &LessonId) -> Key {
+    key(&format!("relearned {lesson}"))
+}
+
+/// When a rule last went with one of its runs, in milliseconds.
+pub(super) fn last_loss() -> Key {
+    key("last loss")
 }
 
 /// Set once an unanswered episode has had its conversation reflected on early.
@@ -97,11 +122,13 @@ fn key(text: &str) -> Key {
 pub(super) struct Ledger<'a> {
     store: &'a Store,
     changed: BTreeMap<String, Vec<u8>>,
+    /// The earlier value for each change, which the undo of an import restores.
+    pub before: Vec<(Key, u64)>,
 }
 
 impl<'a> Ledger<'a> {
     pub fn new(store: &'a Store) -> Self {
-        Self { store, changed: BTreeMap::new() }
+        Self { store, changed: BTreeMap::new(), before: Vec::new() }
     }
 
     /// Zero for an unknown key.
@@ -113,6 +140,7 @@ impl<'a> Ledger<'a> {
 
     /// Zero removes the entry.
     pub fn set(&mut self, key: &Key, value: u64) {
+        self.before.push((*key, self.get(key)));
         let mut entries = self.bucket(key).as_chunks::<ENTRY_BYTES>().0.to_vec();
         entries.retain(|entry| !entry.starts_with(key));
         entries.drain(..entries.len().saturating_sub(BUCKET_ENTRIES - 1));

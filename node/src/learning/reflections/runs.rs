@@ -3,14 +3,15 @@
 use folklore_protocol::BankId;
 use folklore_store::run::{Run, digest_hex};
 
-use super::Conversation;
+use super::{
+    Conversation,
+    digest::{Digest, Source},
+    transcript::Transcript,
+};
 use crate::{
     banks::archive::run_in_bank,
     formats::session_id,
-    learning::{
-        induction::reflection::{Digest, Source, Transcript},
-        ingest::Ingest,
-    },
+    learning::ingest::Ingest,
     privacy::{
         run_policy::{BankUse, RunPolicy},
         sanitize::{Strictness, mask_message, mask_step},

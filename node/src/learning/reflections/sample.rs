@@ -10,9 +10,10 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
+use super::digest::Digest;
 use crate::{
     config::private_files::FileError,
-    learning::induction::{obstacle::tool_of, reflection::Digest},
+    learning::induction::obstacle::tool_of,
     stats::counts_file::{CountsFile, short_hash},
 };
 

@@ -5,29 +5,15 @@ use std::collections::BTreeMap;
 use folklore_protocol::{Claim, LessonId};
 
 use super::{
-    Conversation, Reflections,
+    Conversation,
+    digest::{Digest, Source},
     ledger::{self, Ledger},
+    writer::Operation,
 };
 use crate::{
     api::Answer,
-    banks::archive::run_in_bank,
-    learning::{
-        induction::reflection::{Digest, Operation, Source},
-        ingest::{CORRECTED, Relation, SourceId, is_label_free},
-    },
+    learning::ingest::{CORRECTED, Ingest, Relation, is_label_free},
 };
-
-/// The run or conversation that a digest is of, and then its other stored runs or the attempts that it is compared with.
-pub(super) fn source_ids(source: &Source) -> Vec<SourceId> {
-    let main = main_id(source);
-    let runs = source.correction.iter().flat_map(|correction| correction.runs.iter().rev());
-    let others = runs.map(|run| SourceId::Run(run_in_bank(&source.bank, run))).filter(|id| *id != main);
-    std::iter::once(main).chain(others).chain(source.other_attempts.iter().map(|other| other.id)).collect()
-}
-
-pub(super) fn main_id(source: &Source) -> SourceId {
-    source.run.map_or_else(|| SourceId::conversation(&source.conversation), SourceId::Run)
-}
 
 /// Notes a conversation that is about to be read for the first time. Call it before its steps count as covered.
 pub(super) fn note_reading(ledger: &mut Ledger<'_>, conversation: &Conversation) {
@@ -35,77 +21,110 @@ pub(super) fn note_reading(ledger: &mut Ledger<'_>, conversation: &Conversation)
     let is_covered = ledger.get(&ledger::covered(&source.bank, &conversation.identity)) != 0;
     let is_followed = source.run.is_some() && ledger.get(&ledger::followed(&source.bank, &source.session)) != 0;
     if !is_covered && !is_followed {
-        ledger.set(&ledger::linked(&main_id(source)), 1);
+        ledger.set(&ledger::linked(&source.id()), 1);
     }
 }
 
-impl Reflections {
-    /// Lists in a corrected digest the current lessons that its run wrote or confirmed.
-    pub(super) fn with_earlier_lessons(&self, mut digest: Digest) -> Answer<Digest> {
-        let lessons = self.lessons_of_corrected(&digest)?;
-        let ids = source_ids(&digest.source);
-        let Source { bank, correction: Some(correction), .. } = &mut digest.source else { return Ok(digest) };
-        let catalogue = self.ingest.catalogue();
-        let sources = self.ingest.sources();
-        for (id, relation) in lessons {
-            // The fix of an error holds whatever the right answer was.
-            if !catalogue.teaches(&self.ingest.shard_of(bank, &id), &id)
-                || catalogue.lesson(&id)?.is_none_or(|lesson| is_label_free(&lesson))
-            {
-                continue;
-            }
-            if relation == Relation::Wrote {
-                sources.ensure_writer(bank, &id, &ids)?;
-            }
-            if sources.has_other_support(bank, &id, &ids)? {
-                correction.shared_lessons.push(id);
-            } else {
-                correction.earlier_lessons.push(id);
-            }
+/// Lists in a corrected digest the current lessons that its run wrote or confirmed.
+pub(super) fn with_earlier_lessons(ingest: &Ingest, mut digest: Digest) -> Answer<Digest> {
+    let lessons = lessons_of_corrected(ingest, &digest)?;
+    let ids = digest.source.ids();
+    let Source { bank, correction: Some(correction), .. } = &mut digest.source else { return Ok(digest) };
+    let catalogue = ingest.catalogue();
+    let sources = ingest.sources();
+    for (id, relation) in lessons {
+        // The fix of an error holds whatever the right answer was.
+        if !catalogue.teaches(&ingest.shard_of(bank, &id), &id)
+            || catalogue.lesson(&id)?.is_none_or(|lesson| is_label_free(&lesson))
+        {
+            continue;
         }
-        Ok(digest)
+        if relation == Relation::Wrote {
+            sources.ensure_writer(bank, &id, &ids)?;
+        }
+        if sources.has_other_support(bank, &id, &ids)? {
+            correction.shared_lessons.push(id);
+        } else {
+            correction.earlier_lessons.push(id);
+        }
     }
+    Ok(digest)
+}
 
-    fn lessons_of_corrected(&self, Digest { source, transcript }: &Digest) -> Answer<BTreeMap<LessonId, Relation>> {
-        let mut lessons = BTreeMap::new();
-        let Some(correction) = &source.correction else { return Ok(lessons) };
-        for id in source_ids(source) {
-            let linked = self.ingest.sources().lessons_of(&id).into_iter().filter(|it| it.bank == source.bank);
-            lessons.extend(linked.map(|it| (it.lesson, it.relation)));
-        }
-        let provenance = self.ingest.provenance(source.bank);
-        for run in &correction.runs {
-            lessons.extend(provenance.lessons_of_stored(run)?.into_iter().map(|id| (id, Relation::Wrote)));
-        }
-        // An earlier release made no links, and hooks may have had the same session read under another id.
-        let ledger = Ledger::new(self.ingest.store());
-        if ledger.get(&ledger::linked(&main_id(source))) == 0 {
-            for id in provenance.uncited()? {
-                if ledger.get(&ledger::written(&source.bank, &source.session, &transcript.task, &id)) != 0 {
-                    lessons.insert(id, Relation::Wrote);
-                }
-            }
-        }
-        Ok(lessons)
+fn lessons_of_corrected(
+    ingest: &Ingest,
+    Digest { source, transcript }: &Digest,
+) -> Answer<BTreeMap<LessonId, Relation>> {
+    let mut lessons = BTreeMap::new();
+    let Some(correction) = &source.correction else { return Ok(lessons) };
+    for id in source.ids() {
+        let linked = ingest.sources().lessons_of(&id).into_iter().filter(|it| it.bank == source.bank);
+        lessons.extend(linked.map(|it| (it.lesson, it.relation)));
     }
-
-    /// Takes back the corrected run's support for each lesson that the model has neither confirmed nor replaced, and
-    /// retracts those that have no other.
-    pub(super) fn take_back_support(&self, source: &Source, operations: &[Operation]) -> Answer<()> {
-        let ids = source_ids(source);
-        let sources = self.ingest.sources();
-        let mut retractions = Vec::new();
-        for id in source.earlier_lessons().iter().chain(source.shared_lessons()) {
-            let is_kept = operations.iter().any(|operation| operation.subject() == Some(*id));
-            if is_kept || !self.ingest.catalogue().teaches(&self.ingest.shard_of(&source.bank, id), id) {
-                continue;
-            }
-            sources.take_back(&source.bank, id, &ids)?;
-            // A lesson may have gained support while the model was answering.
-            if source.earlier_lessons().contains(id) && !sources.has_other_support(&source.bank, id, &ids)? {
-                retractions.push(Claim::Withdrawn { lesson_id: *id, reason: CORRECTED.into() });
+    let provenance = ingest.provenance(source.bank);
+    for run in &correction.runs {
+        lessons.extend(provenance.lessons_of_stored(run)?.into_iter().map(|id| (id, Relation::Wrote)));
+    }
+    // An earlier release made no links, and hooks may have had the same session read under another id.
+    let ledger = Ledger::new(ingest.store());
+    if ledger.get(&ledger::linked(&source.id())) == 0 {
+        for id in provenance.uncited()? {
+            if ledger.get(&ledger::written(&source.bank, &source.session, &transcript.task, &id)) != 0 {
+                lessons.insert(id, Relation::Wrote);
             }
         }
-        Ok(self.ingest.claim(&source.bank, retractions)?)
+    }
+    Ok(lessons)
+}
+
+/// Takes back the corrected run's support for each lesson that the model has neither confirmed nor replaced, and
+/// retracts those that have no other.
+pub(super) fn take_back_support(ingest: &Ingest, source: &Source, operations: &[Operation]) -> Answer<()> {
+    let ids = source.ids();
+    let sources = ingest.sources();
+    let mut retractions = Vec::new();
+    for id in source.earlier_lessons().iter().chain(source.shared_lessons()) {
+        let is_kept = operations.iter().any(|operation| operation.subjects().contains(id));
+        if is_kept || !ingest.catalogue().teaches(&ingest.shard_of(&source.bank, id), id) {
+            continue;
+        }
+        sources.take_back(&source.bank, id, &ids)?;
+        // A lesson may have gained support while the model was answering.
+        if source.earlier_lessons().contains(id) && !sources.has_other_support(&source.bank, id, &ids)? {
+            retractions.push(Claim::Withdrawn { lesson_id: *id, reason: CORRECTED.into() });
+        }
+    }
+    Ok(ingest.claim(&source.bank, retractions)?)
+}
+
+/// Takes back a run's support for its lessons, and withdraws those that have no other.
+pub(super) fn retract_lessons_of(ingest: &Ingest, source: &Source) -> Answer<()> {
+    let bank = &source.bank;
+    let ids = source.ids();
+    let sources = ingest.sources();
+    let catalogue = ingest.catalogue();
+    ingest.waiting().erase(&ids)?;
+    for linked in ids.iter().flat_map(|id| sources.lessons_of(id)).filter(|linked| linked.bank == *bank) {
+        let lesson_id = linked.lesson;
+        if !catalogue.teaches(&ingest.shard_of(bank, &lesson_id), &lesson_id)
+            || catalogue.lesson(&lesson_id)?.is_none_or(|lesson| is_label_free(&lesson))
+        {
+            continue;
+        }
+        sources.take_back(bank, &lesson_id, &ids)?;
+        if !sources.has_other_support(bank, &lesson_id, &ids)? {
+            ingest.claim(bank, vec![Claim::Withdrawn { lesson_id, reason: CORRECTED.into() }])?;
+        }
+    }
+    Ok(())
+}
+
+/// Lists in a comparison the lessons that were written from its attempts before.
+pub(super) fn note_attempts_lessons(ingest: &Ingest, source: &mut Source) {
+    if source.is_comparison() && !source.writes_rules {
+        let linked = source.ids().into_iter().flat_map(|id| ingest.sources().lessons_of(&id));
+        let written = linked.filter(|it| it.bank == source.bank && it.relation == Relation::Wrote);
+        source.attempts_lessons = written.map(|it| it.lesson).collect();
+        source.ended_ms = ingest.now_ms();
     }
 }

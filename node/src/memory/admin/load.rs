@@ -6,6 +6,7 @@ use folklore_store::jobs::MAX_JOBS;
 use super::Admin;
 use crate::{
     api::{Answer, Check, Incidents, LoadHealth, NetworkHealth, TimeMs},
+    config::induction::FLEET_WINDOW,
     conversations::{DropCause, Losses, Spool},
     learning::reflections::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
 };
@@ -74,6 +75,22 @@ impl Admin {
                 &format!(". {passes} of {graded} graded runs here passed, so it saves up to {percent} % of the calls");
         }
         Some(Check::new("model cost", true, detail))
+    }
+
+    /// Names `induction.window`, at a fleet's site that has a model and has not decided.
+    pub(super) fn check_window(&self) -> Option<Check> {
+        let library = self.jobs.ingest.library();
+        let serves_fleet = self.banks.home.config().gateway.is_set_up()
+            || self.banks.all().iter().any(|bank| library.is_fleet_bank(&bank.id));
+        if !serves_fleet || self.induction.window_setting().is_some() || self.jobs.reflections.plan().is_none() {
+            return None;
+        }
+        let detail = format!(
+            "the model reads one graded run at a time, which cannot show a limit. With induction.window = \
+             {FLEET_WINDOW} and a restart, it works out rules from many runs, and merges them with other sites'. It \
+             is then also sent earlier runs, and the fixed text of system prompts"
+        );
+        Some(Check::new("rules", true, detail))
     }
 
     fn losses(&self) -> Losses {

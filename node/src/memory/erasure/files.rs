@@ -70,7 +70,7 @@ pub(super) fn erase(services: &Services, phrase: &Phrase) -> Answer<Vec<String>>
             ));
         }
     }
-    services.reflections.drop_jobs_in(&doomed)?;
+    services.reflections.erase_files(&doomed)?;
     for path in &doomed {
         private_files::remove(path)?;
     }

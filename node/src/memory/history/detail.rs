@@ -88,7 +88,7 @@ impl History {
         detail.answer = shown.answer.as_deref().map(shown_text);
         detail.given_examples = self.shown_examples(&shown.given_examples)?;
         detail.lessons = self.lessons_of(&detail.run, None)?;
-        detail.grade.corrections = self.reflections.corrections_of_conversation(&detail.run.id)?;
+        detail.grade.corrections = self.reflections.intake.corrections.of_conversation(&detail.run.id)?;
         let Some(row) = row else { return Ok(detail) };
         if detail.run.outcome.is_some() {
             // A model may have judged the stored run.
@@ -113,7 +113,7 @@ impl History {
         let made = self.finder.ingest.run_examples(digest);
         detail.grade.expected = made.expected.as_deref().map(shown_text);
         detail.examples = self.shown_examples(&made.examples)?;
-        detail.grade.corrections.extend(self.reflections.corrections_of_run(bank.id, run)?);
+        detail.grade.corrections.extend(self.reflections.intake.corrections.of_run(bank.id, run)?);
         detail.lessons.extend(self.lessons_of(&detail.run, Some((*digest, run)))?);
         detail.lessons.sort_unstable();
         detail.lessons.dedup();

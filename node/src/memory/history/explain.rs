@@ -192,7 +192,7 @@ impl History {
             sources.push(SourceId::Run(*key));
             lessons.extend(self.lesson_ids(&summary, Some((*key, run)))?);
         }
-        let reflections = names.iter().flat_map(|name| self.reflections.jobs_of(name));
+        let reflections = names.iter().flat_map(|name| self.reflections.queue.jobs_of(name));
         let reflections: Vec<String> = reflections.map(|id| id.to_string()).collect();
         let digests: Vec<String> = stored.iter().map(|(key, _)| digest_hex(key)).collect();
         let api::JobsResponse { mut jobs, error, .. } = self.jobs.list();
@@ -207,6 +207,7 @@ impl History {
             bank: self.shareable_bank(&summary).as_ref().map(Into::into),
             model: self.reflections.correction_plan().map(|plan| plan.target.describe()),
             samples_passes: self.reflections.models().samples,
+            awaits_runs: self.reflections.intake.is_held(&sources),
             queue_error: error.filter(|_| !jobs.is_empty()),
             jobs,
             given: Vec::new(),

@@ -125,14 +125,27 @@ impl<'a> ImportedConversations<'a> {
         }
     }
 
-    /// Returns the digest of the run as it is stored.
-    pub fn add_corrected(&mut self, run: &Run, corrections: &[String]) -> RunDigest {
+    /// Whether the writer reads a run beside its agent's other graded runs, in place of an induction.
+    pub fn is_evidence(&self, run: &Run) -> bool {
+        let facts = RunFacts::of(run);
+        self.jobs.reflections.writes_rules()
+            && facts.is_graded()
+            && !facts.is_reasoning_trace
+            && Conversation::of_any_run(self.bank, run, 0).digest.source.is_comparable()
+    }
+
+    /// For a run that has corrections or [is evidence](Self::is_evidence). Returns its digest as it is stored.
+    pub fn add_graded(&mut self, run: &Run, corrections: &[String]) -> RunDigest {
         let mut run = run.clone();
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let digest = run.digest();
         if !self.file.opted_out {
             let mut conversation = Conversation::of_any_run(self.bank, &run, self.file.modified_ms);
             conversation.correct(corrections, run.outcome.reason.as_deref(), vec![digest], self.strictness());
+            if corrections.is_empty() {
+                conversation.explain_outcome(run.outcome.reason.as_deref().unwrap_or_default(), self.strictness());
+                conversation.digest.source.replaces_induction = true;
+            }
             self.push(conversation);
         }
         digest
@@ -140,7 +153,9 @@ impl<'a> ImportedConversations<'a> {
 
     fn push(&mut self, mut conversation: Conversation) {
         self.add_context(&mut conversation);
-        if self.jobs.reflections.pending(&self.plan, &conversation).is_empty() {
+        // A run that was read before may have a new grade.
+        let is_graded = conversation.digest.source.replaces_induction;
+        if !is_graded && self.jobs.reflections.intake.pending(&self.plan, &conversation).is_empty() {
             return;
         }
         conversation.mask(self.strictness());
@@ -170,14 +185,14 @@ impl<'a> ImportedConversations<'a> {
         if !self.estimated.insert(conversation.identity.clone()) {
             return;
         }
-        for digest in self.jobs.reflections.pending(&self.plan, conversation) {
+        for digest in self.jobs.reflections.intake.pending(&self.plan, conversation) {
             self.queued += 1;
             self.tokens += digest.transcript.estimated_tokens(self.plan.prompt_bytes);
             if self.first_prompt.is_some() {
                 continue;
             }
-            let prompt = self.jobs.reflections.prepare(digest).prompt(self.plan.prompt_bytes, u64::MAX);
-            self.first_prompt = prompt.map(|prompt| prompt.outgoing()).map(|prompt| api::PromptView {
+            let prompt = self.jobs.reflections.preview(digest).fit(self.plan.prompt_bytes, u64::MAX);
+            self.first_prompt = prompt.map(|(prompt, _)| prompt.outgoing()).map(|prompt| api::PromptView {
                 ask: Ask::Lessons,
                 runs: Vec::new(),
                 estimated_tokens: prompt.tokens(),
@@ -205,15 +220,20 @@ impl<'a> ImportedConversations<'a> {
             )?;
         }
         self.jobs.episodes.save()?;
-        for corrected in self.batch.extract_if(.., |it| it.digest.source.correction.is_some()) {
-            let task = brief(&corrected.digest.transcript.task);
-            let queued = self.jobs.reflections.queue_corrected(&self.plan, corrected)?;
+        for graded in self.batch.extract_if(.., |it| it.digest.source.learns_from_grade()) {
+            if graded.digest.source.correction.is_none() {
+                self.queued += self.jobs.reflections.intake.queue_graded(&self.plan, graded, None, true)?;
+                continue;
+            }
+            let task = brief(&graded.digest.transcript.task);
+            let queued = self.jobs.reflections.intake.queue_corrected(&self.plan, graded)?;
             self.queued += queued.jobs;
             if let Some(warning) = queued.warning {
                 notes.add(api::NoteKind::PassedOver, &warning, &task);
             }
         }
-        self.queued += self.jobs.reflections.queue(&self.plan, self.bank, std::mem::take(&mut self.batch))?;
+        self.queued +=
+            self.jobs.reflections.intake.queue_routine(&self.plan, self.bank, std::mem::take(&mut self.batch))?;
         Ok(())
     }
 

@@ -20,7 +20,11 @@ use crate::{
         ingest::{Entry, ImportHistory, OUTDATED, Reflected, UNDONE},
         reflections::imported_conversation,
     },
-    memory::run_erasure::{Cause, RunErasure},
+    memory::{
+        lost_rules,
+        run_erasure::{Cause, RunErasure},
+    },
+    recall::rules::Loss,
 };
 
 /// An interrupted import stops at its next batch, which an undo waits for.
@@ -111,6 +115,7 @@ impl Importer {
             examples.extend(self.revert_records(&entry, bank, &work, &mut done)?);
             done.shared |= banks.is_shared(bank)?;
         }
+        lost_rules::withdraw(&self.ingest, work.reflected.keys(), Loss::Undone)?;
         let withdrawn = self.ingest.undo_examples(&bank.id, &runs, &examples)?;
         done.withdrawn += withdrawn as u64;
         done.kept += (examples.len() - withdrawn) as u64;

@@ -90,7 +90,7 @@ impl Jobs {
         }
         if let (Some(mut conversation), Some(correction), Some(model)) = (corrected, correction, models.author()) {
             conversation.correct(&[correction], reason.as_deref(), runs, self.ingest.library().strictness(&bank));
-            let queued = self.reflections.queue_corrected(model, conversation)?;
+            let queued = self.reflections.intake.queue_corrected(model, conversation)?;
             ended.queued = Some(queued.jobs);
             ended.warning = queued.warning;
         }

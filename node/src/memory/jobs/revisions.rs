@@ -2,6 +2,9 @@
 //!
 //! Only that node revises a lesson, so a bank gets one revision and no rivals. It needs no durable queue: the lessons
 //! with bad results that have had no revision are its queue.
+//!
+//! With a wide window, no run leaves its site. Each site at which a rule has failed may then revise it, and their
+//! revisions are merged.
 
 use std::{
     collections::BTreeMap,
@@ -19,7 +22,6 @@ use crate::{
     activity::Pacer,
     api::Answer,
     banks::archive,
-    learning::induction::Plan,
     privacy::readers::PRIVATE_TAG,
     recall::{Recipients, results::BankView},
     timing,
@@ -42,12 +44,12 @@ struct Due {
 impl Jobs {
     /// Returns at once if this node has no model. Otherwise runs until `stop` is cancelled.
     pub(crate) async fn revise_lessons(self: Arc<Self>, stop: CancellationToken) {
-        if let Some(plan) = self.reflections.correction_plan() {
-            stop.run_until_cancelled(self.revise_forever(plan)).await;
+        if self.reflections.correction_plan().is_some() {
+            stop.run_until_cancelled(self.revise_forever()).await;
         }
     }
 
-    async fn revise_forever(self: &Arc<Self>, plan: Plan) {
+    async fn revise_forever(self: &Arc<Self>) {
         let mut pacer = Pacer::new(ROUND_INTERVAL);
         let mut attempts: BTreeMap<(LessonId, Vec<(RunDigest, AuthorId)>), Instant> = BTreeMap::new();
         loop {
@@ -62,7 +64,7 @@ impl Jobs {
                     continue;
                 }
                 attempts.insert(attempt, Instant::now());
-                match self.revise(&plan, due).await {
+                match self.revise(due).await {
                     Ok(0) => tracing::info!(%lesson, "a lesson's revision waits for a run that failed with it"),
                     Ok(_) => tracing::info!(%lesson, "a lesson with bad results goes back to the model"),
                     Err(error) => tracing::warn!(%lesson, %error, "cannot queue a lesson's revision"),
@@ -79,9 +81,10 @@ impl Jobs {
             for (id, evaluation) in library.troubled(&bank.id)? {
                 let standing = catalogue.standing(&id, Some(&bank.id));
                 let is_own = standing.is_some_and(|(.., standing)| standing.authors.first() == Some(&self.banks.me));
-                if is_own
+                let is_rule = self.reflections.writes_rules() && library.rule(&bank.id, &id).is_some();
+                if (is_own || is_rule)
                     && evaluation.finding.is_bad()
-                    && !self.reflections.was_revised(&bank.id, &id)
+                    && !self.reflections.intake.was_revised(&bank.id, &id)
                     && library.may_withhold(&bank.id, &id, Recipients::OtherNodes)
                     && let Some(lesson) = catalogue.lesson(&id)?
                 {
@@ -96,6 +99,9 @@ impl Jobs {
         let (library, me) = (self.ingest.library(), self.banks.me);
         let own = library.ledger.totals(&(bank.id, *lesson)).unwrap_or_default().failed_runs;
         let mut failures: Vec<_> = own.into_iter().map(|run| (run, me)).collect();
+        if self.reflections.writes_rules() {
+            return Ok(failures);
+        }
         let of_others = |view: BankView<'_>| {
             let members = view.results().by_member(lesson, view.roster).into_iter().filter(|(member, _)| *member != me);
             members.flat_map(|(member, it)| it.failed_runs.iter().map(move |run| (*run, member))).collect::<Vec<_>>()
@@ -105,9 +111,9 @@ impl Jobs {
     }
 
     /// Returns the number of jobs, which is 0 if none of the runs can be had.
-    async fn revise(self: &Arc<Self>, plan: &Plan, Due { bank, lesson, failures }: Due) -> Answer<u64> {
+    async fn revise(self: &Arc<Self>, Due { bank, lesson, failures }: Due) -> Answer<u64> {
         let (own, of_others): (Vec<_>, Vec<_>) = failures.into_iter().partition(|(_, member)| *member == self.banks.me);
-        let (bank_id, plan) = (bank.id, plan.clone());
+        let bank_id = bank.id;
         let wanted = of_others.into_iter().take(MAX_RUNS).map(|(run, member)| (run, vec![member])).collect();
         let fetched = self.remote.fetch_runs(&bank, wanted).await?;
         let queue = move |this: &Self| {
@@ -116,7 +122,7 @@ impl Jobs {
             let stored = stored.filter(|(_, task_key)| task_key.starts_with(&archive::task_in_bank(&bank_id, "")));
             let runs = stored.map(|(run, _)| run).chain(fetched.into_iter().map(|fetched| fetched.run));
             let runs: Vec<Run> = runs.filter(|run| !run.tags.has(PRIVATE_TAG)).take(MAX_RUNS).collect();
-            this.reflections.queue_revision(&plan, bank_id, &lesson, &runs)
+            this.reflections.intake.queue_revision(bank_id, &lesson, &runs)
         };
         self.pool.run(self, queue).await
     }

@@ -181,6 +181,7 @@ impl Lessons {
         self.add_review_tags(&mut lesson);
         let author = if is_by_agent(&lesson) { AGENT } else { PERSON };
         let taught = self.episodes.teach_project(ProjectLesson {
+            untagged: Vec::new(),
             counted: Vec::new(),
             fields: lesson.draft(),
             when,

@@ -53,7 +53,7 @@ impl Runs {
         if is_new && response.known {
             let (bank, run) = self.visible_run(&digest)?;
             let plan = self.plan(&bank.id, RunFacts { is_regraded: true, is_late: true, ..RunFacts::of(&run) });
-            if plan.compares_attempts {
+            if plan.keeps_evidence {
                 response.queued += self.queue_late_reflection(&plan, &bank.id, &response.name, &run, Some(score))?;
             }
             response.known = false;
@@ -92,8 +92,7 @@ impl Runs {
             conversation.correct(&[correction], reason.as_deref(), vec![run.digest()], strictness);
             // A model's verdict must not contradict the correction.
             conversation.digest.source.outcome = request.outcome;
-            self.reflections.exclude_from_comparisons(&conversation)?;
-            let queued = self.reflections.queue_corrected(&plan, conversation)?;
+            let queued = self.reflections.intake.queue_corrected(&plan, conversation)?;
             response.queued += queued.jobs;
             response.no_lesson.extend(queued.warning.map(|reason| api::NoLesson { run: run.source, reason }));
             response.known &= response.queued == 0;

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use folklore_protocol::{Assessment, BankId, Basis, Lesson, LessonId, State};
 use folklore_store::catalogue::Catalogue;
 
+use crate::recall::{Candidate, rules};
+
 /// The rivals, the latest rules of one project, or the latest lessons for one phrase, that are compared with each other.
 pub(super) const MAX_COMPARED: usize = 64;
 
@@ -34,6 +36,14 @@ impl<'a> Contenders<'a> {
 
     pub fn has(&mut self, id: &LessonId) -> bool {
         self.get(id).is_some()
+    }
+
+    pub fn were_compared(&mut self, one: &LessonId, other: &LessonId) -> bool {
+        let mut candidate = |id| {
+            let (bank, _, standing) = self.catalogue.standing(id, Some(self.bank))?;
+            Some(Candidate { lesson: self.get(id)?, bank, standing })
+        };
+        candidate(one).zip(candidate(other)).is_some_and(|(one, other)| rules::were_compared(&one, &other))
     }
 
     pub fn is_endorsed(&self, id: &LessonId) -> bool {

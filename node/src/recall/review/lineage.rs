@@ -13,6 +13,7 @@ use parking_lot::{Mutex, MutexGuard};
 use crate::{
     api::{Answer, short_id},
     banks::{service::Banks, shards::Shards},
+    recall::rules::Loss,
     scope::exception_tag,
 };
 
@@ -22,6 +23,8 @@ pub(crate) struct Lineage(Mutex<Edges>);
 
 #[derive(Default)]
 struct Edges {
+    /// The rules that were withdrawn with one of their runs.
+    lost: BTreeSet<(BankId, LessonId, Loss)>,
     records_read: BTreeMap<BankId, usize>,
     successors: BTreeMap<LessonId, BTreeSet<LessonId>>,
     predecessors: BTreeMap<LessonId, BTreeSet<LessonId>>,
@@ -41,6 +44,12 @@ impl Lineage {
             let new = banks.store.record_ids_after(&bank.id, read);
             for id in &new {
                 let Some(record) = banks.store.record(id)? else { continue };
+                // Any member of a private bank may replace a rule, but a public bank's guests may not.
+                if let Some((rule, loss)) = record.claim().lesson_id().zip(Loss::of(record.claim()))
+                    && (!bank.is_public() || record.author() == banks.me)
+                {
+                    edges.lost.insert((bank.id, rule, loss));
+                }
                 if let Some((old, new)) = record.claim().lesson_id().zip(record.claim().successor()) {
                     edges.successors.entry(old).or_default().insert(new);
                     edges.predecessors.entry(new).or_default().insert(old);
@@ -53,6 +62,10 @@ impl Lineage {
 }
 
 impl Versions<'_> {
+    pub fn lost(&self) -> &BTreeSet<(BankId, LessonId, Loss)> {
+        &self.edges.lost
+    }
+
     /// The rewordings, corrections, exceptions and merges that descend from a lesson. One that `is_end` is left out,
     /// with its own descendants.
     pub fn later(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use folklore_store::run::Run;
+use folklore_protocol::{BankId, LessonDraft};
+use folklore_store::{learn::Draft, run::Run};
 
-use super::{Induction, host::JobHost, model::Model};
+use super::{Induction, model::Model};
 use crate::{
     api::Answer,
     config::induction::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
@@ -12,9 +13,7 @@ use crate::{
         Ask, Work, answer,
         budget::Budget,
         check::{self, Checked},
-        prompt,
-        reflection::{Operation, Reflection},
-        schema,
+        prompt, schema,
     },
     service::{
         CallError, Cause, ChatModel, Patience,
@@ -24,7 +23,7 @@ use crate::{
 };
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ModelError {
+pub(crate) enum ModelError {
     #[error("the model budget is exhausted")]
     OverBudget,
     #[error(transparent)]
@@ -60,9 +59,23 @@ impl ModelError {
     }
 }
 
-pub(super) struct ModelCalls<'a> {
+/// What the checks of an induction's answer need from the node.
+pub(crate) trait LessonChecks: Sync {
+    /// Looks up an entry of a run's `injected` list.
+    fn injected_lesson(&self, id: &str) -> Option<LessonDraft>;
+
+    /// The text that agents would get, for each of a model's lessons that redaction would damage.
+    fn damaged_drafts(
+        &self,
+        bank: BankId,
+        runs: Vec<Run>,
+        drafts: Vec<Draft>,
+    ) -> impl Future<Output = Answer<Vec<String>>> + Send;
+}
+
+pub(crate) struct ModelCalls<'a> {
     pub induction: &'a Induction,
-    pub model: &'a Model,
+    pub(super) model: &'a Model,
     pub work: &'a Work,
     /// Whether the calls may use the part of the budget that is kept for corrections.
     pub is_correction: bool,
@@ -86,7 +99,7 @@ impl ModelCalls<'_> {
 
     /// Asks for lessons, and keeps the better answer if an objection was needed. The prompt has `shown`, which is all
     /// of `runs` or a part.
-    pub async fn lessons(&self, runs: &[Run], shown: &[Run], host: &impl JobHost) -> Result<Checked, ModelError> {
+    pub async fn lessons(&self, runs: &[Run], shown: &[Run], host: &impl LessonChecks) -> Result<Checked, ModelError> {
         let shown: Vec<&Run> = shown.iter().collect();
         let all_runs = runs;
         let runs: Vec<&Run> = runs.iter().collect();
@@ -113,45 +126,6 @@ impl ModelCalls<'_> {
         Ok(best)
     }
 
-    /// Asks what to keep of a conversation. A second call is made only if no operation of the answer is usable, if one
-    /// is refused that no later conversation would teach again, or if redaction would damage a lesson.
-    /// A routine run of the sample never gets one, because later runs will show the same.
-    pub async fn reflect(&self, reflection: &Reflection, host: &impl JobHost) -> Result<Vec<Operation>, ModelError> {
-        let fit = |room| Some((reflection.prompt(self.work.prompt_bytes as usize, room)?, reflection.schemas()));
-        let first = self.ask_fitted(fit, &[]).await?;
-        let mut checked = reflection.check(&first);
-        if reflection.digest.source.sampled_kinds.is_some() {
-            if !checked.problems.is_empty() {
-                tracing::warn!(invalid = checked.problems.len(), "leaving out invalid operations about a routine run");
-            }
-            return Ok(checked.into_operations());
-        }
-        let damaged = or_none(host.damaged_notes(reflection.digest.clone(), checked.operations.clone()).await);
-        if !checked.is_usable() || checked.loses_statement || !damaged.is_empty() {
-            let mut objection = prompt::objections(&checked.problems, &damaged);
-            if reflection.digest.source.judges_words && !damaged.is_empty() {
-                objection += prompt::CLEAR_TERMS;
-            }
-            let second = self.ask_fitted(fit, &[Reply { answered: &first, objection: &objection }]).await;
-            match second.map(|answer| reflection.check(&answer)) {
-                Ok(second) if second.operations.len() >= checked.operations.len() => checked.replace_by(second),
-                Err(failure) if !checked.is_usable() => return Err(failure),
-                // The valid part of the first answer is kept.
-                _ => {}
-            }
-        }
-        if !checked.is_usable() {
-            return Err(ModelError::NoLesson(checked.problems));
-        }
-        if !checked.problems.is_empty() {
-            tracing::warn!(
-                invalid = checked.problems.len(),
-                "leaving out operations that the conversation does not support"
-            );
-        }
-        Ok(checked.into_operations())
-    }
-
     async fn ask(&self, ask: Ask, runs: &[&Run], replies: &[Reply<'_>]) -> Result<String, ModelError> {
         let fit = |room| {
             let shown = prompt::fitted(ask, runs, self.work.prompt_bytes as usize, room)?;
@@ -162,9 +136,9 @@ impl ModelCalls<'_> {
     }
 
     /// Sends the prompt that `fit` makes for a number of tokens, lowering that until the context window holds it.
-    async fn ask_fitted(
+    pub async fn ask_fitted(
         &self,
-        fit: impl Fn(u64) -> Option<(Prompt, Schemas)>,
+        mut fit: impl FnMut(u64) -> Option<(Prompt, Schemas)>,
         replies: &[Reply<'_>],
     ) -> Result<String, ModelError> {
         let history: u64 =
@@ -288,7 +262,7 @@ impl ModelCalls<'_> {
 }
 
 /// A failed check costs only the model's second try, because the commit checks again.
-fn or_none(damaged: Answer<Vec<String>>) -> Vec<String> {
+pub(crate) fn or_none(damaged: Answer<Vec<String>>) -> Vec<String> {
     damaged
         .inspect_err(|error| tracing::warn!(%error, "cannot check what redaction takes from a lesson"))
         .unwrap_or_default()

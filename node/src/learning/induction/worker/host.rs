@@ -2,15 +2,13 @@
 
 use std::path::PathBuf;
 
-use folklore_protocol::{BankId, LessonDraft, Outcome};
+use folklore_protocol::{BankId, Outcome};
 use folklore_store::{jobs::JobId, learn::Draft, run::Run};
 
+use super::calls::{LessonChecks, ModelCalls, ModelError};
 use crate::{
     api::Answer,
-    learning::induction::{
-        Subject, Work,
-        reflection::{Digest, Operation, Reflection},
-    },
+    learning::induction::{Subject, Work},
 };
 
 /// A model's output. A job on an unlabelled run yields a verdict first, and lessons on its second pass.
@@ -25,62 +23,50 @@ pub(crate) struct JobOutput {
 
 /// A model's reflection.
 #[derive(Clone)]
-pub(crate) struct ReflectionOutput {
+pub(crate) struct ReflectionOutput<A> {
     pub subject: Subject,
     pub bank: BankId,
     /// `None` if there was nothing to ask about.
-    pub digest: Option<Digest>,
-    pub operations: Vec<Operation>,
-    pub author: String,
-    pub answered_ms: u64,
+    pub answer: Option<A>,
 }
 
 /// A job's next state after its output was submitted.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Completion {
     Done,
-    /// A run's label is new or changed, so the job must run again.
+    /// What the model has read has changed, so the job must run again.
     Requeue,
     /// The job fails for this reason.
     Fail(String),
 }
 
 /// Storage and network access for the worker.
-pub(crate) trait JobHost: Send + Sync + 'static {
+pub(crate) trait JobHost: LessonChecks + Send + 'static {
+    type Reflection: Send + Sync;
+    type Answered: Clone + Send + Sync;
+
     fn check_may_write(&self, bank: BankId) -> impl Future<Output = Answer<()>> + Send;
 
     /// A job's runs in order, and whether any came from a peer. Only an `Unavailable` error is worth retrying.
     fn load_runs(&self, work: &Work) -> impl Future<Output = Answer<(Vec<Run>, bool)>> + Send;
 
-    /// Looks up an entry of a run's `injected` list.
-    fn injected_lesson(&self, id: &str) -> Option<LessonDraft>;
-
-    /// The text that agents would get, for each of a model's lessons that redaction would damage.
-    fn damaged_drafts(
-        &self,
-        bank: BankId,
-        runs: Vec<Run>,
-        drafts: Vec<Draft>,
-    ) -> impl Future<Output = Answer<Vec<String>>> + Send;
-
-    /// Like [`Self::damaged_drafts`], for a reflection.
-    fn damaged_notes(
-        &self,
-        digest: Digest,
-        operations: Vec<Operation>,
-    ) -> impl Future<Output = Answer<Vec<String>>> + Send;
-
     /// Commits a job's output atomically with its removal from the queue.
     fn complete(&self, id: JobId, output: JobOutput) -> impl Future<Output = Answer<Completion>> + Send;
 
     /// What a job reflects on. `None` if the job has become pointless.
-    fn load_reflection(&self, subject: Subject) -> impl Future<Output = Answer<Option<Reflection>>> + Send;
+    fn load_reflection(&self, subject: Subject) -> impl Future<Output = Answer<Option<Self::Reflection>>> + Send;
+
+    fn reflect(
+        &self,
+        reflection: &Self::Reflection,
+        calls: &ModelCalls<'_>,
+    ) -> impl Future<Output = Result<Self::Answered, ModelError>> + Send;
 
     /// Commits a reflection's operations, and then removes its job from the queue.
     fn complete_reflection(
         &self,
         id: JobId,
-        output: ReflectionOutput,
+        output: ReflectionOutput<Self::Answered>,
     ) -> impl Future<Output = Answer<Completion>> + Send;
 
     /// Commits what the rules extract from the runs of a job that the model failed. Returns the number of lessons.

@@ -23,7 +23,7 @@ use super::{
     slots::Slots,
 };
 use crate::{
-    api::{ErrorCode, TimeMs},
+    api::ErrorCode,
     config::induction::{DEFAULT_CALLS_AN_HOUR, MAX_CONCURRENCY},
     learning::induction::{Ask, Subject, Work, check::Checked, trace},
     service::{CallError, Cause, call::half_random, headless::ClientError},
@@ -50,14 +50,14 @@ const MAX_RUNNING: usize = 2 * MAX_CONCURRENCY;
 /// An import that is allowed this many calls of a self-hosted server is a *bulk import*, which keeps that server busy.
 const MIN_BULK_CALLS: u64 = DEFAULT_CALLS_AN_HOUR as u64;
 
-enum Output {
+enum Output<H: JobHost> {
     Runs(Box<JobOutput>),
-    Reflection(Box<ReflectionOutput>),
+    Reflection(Box<ReflectionOutput<H::Answered>>),
 }
 
 /// The result of one attempt at a job.
-enum JobResult {
-    Output(Output),
+enum JobResult<H: JobHost> {
+    Output(Output<H>),
     Deferred(Deferred),
     /// Not retried automatically.
     Failed(String),
@@ -214,7 +214,7 @@ impl<H: JobHost> Scheduler<H> {
 
     /// Commits a job's output or failure, retrying until one succeeds. The job stays taken meanwhile, so the model is
     /// not called again.
-    async fn commit(&self, id: JobId, mut output: Option<Output>, mut reason: Option<String>) {
+    async fn commit(&self, id: JobId, mut output: Option<Output<H>>, mut reason: Option<String>) {
         let mut pause = INITIAL_COMMIT_BACKOFF;
         let mut attempts = 0_u32;
         loop {
@@ -295,7 +295,7 @@ impl<H: JobHost> Scheduler<H> {
         state.backoffs.insert(key, Backoff { since, until: now + half_random(pause).max(at_least), pause, error });
     }
 
-    async fn perform(&self, job: &Job) -> JobResult {
+    async fn perform(&self, job: &Job) -> JobResult<H> {
         let work = match self.induction.work_of(job) {
             Ok(work) => work,
             Err(error) => return JobResult::Failed(format!("the job cannot be decoded: {error}")),
@@ -336,7 +336,7 @@ impl<H: JobHost> Scheduler<H> {
     }
 
     /// Defers a job whose remote runs are unavailable, or fails it after [`MAX_REMOTE_WAIT`].
-    fn await_remote_runs(&self, job: JobId, error: String) -> JobResult {
+    fn await_remote_runs(&self, job: JobId, error: String) -> JobResult<H> {
         let key = BackoffKey::Job(job);
         if self.induction.state().backoffs.get(&key).is_some_and(|backoff| backoff.since.elapsed() > MAX_REMOTE_WAIT) {
             return JobResult::Failed(format!("{error}, for days: 'folklore jobs retry' when that has changed"));
@@ -344,12 +344,12 @@ impl<H: JobHost> Scheduler<H> {
         JobResult::Deferred(Deferred::Backoff(key, error, Duration::ZERO))
     }
 
-    async fn reflect(&self, job: &Job, work: &Work, subject: Subject) -> JobResult {
+    async fn reflect(&self, job: &Job, work: &Work, subject: Subject) -> JobResult<H> {
         let reflection = match self.host.load_reflection(subject.clone()).await {
             Ok(reflection) => reflection,
             Err(error) => return JobResult::Failed(error.message),
         };
-        let mut operations = Vec::new();
+        let mut answer = None;
         if let Some(reflection) = &reflection {
             let model = match self.open(work) {
                 Ok(model) => model,
@@ -357,20 +357,13 @@ impl<H: JobHost> Scheduler<H> {
             };
             let is_correction = Work::is_correction(&job.work);
             let calls = ModelCalls { induction: &self.induction, model: &model, work, is_correction };
-            match calls.reflect(reflection, &self.host).await {
-                Ok(valid) => operations = valid,
+            match self.host.reflect(reflection, &calls).await {
+                Ok(valid) => answer = Some(valid),
                 Err(failure) => return self.classify(job, work, failure, model.retry_delay()),
             }
             self.record_success(job, work);
         }
-        JobResult::Output(Output::Reflection(Box::new(ReflectionOutput {
-            subject,
-            bank: work.bank,
-            digest: reflection.map(|reflection| reflection.digest),
-            operations,
-            author: work.target.name(),
-            answered_ms: TimeMs::now().0,
-        })))
+        JobResult::Output(Output::Reflection(Box::new(ReflectionOutput { subject, bank: work.bank, answer })))
     }
 
     fn open(&self, work: &Work) -> Result<Model, Deferred> {
@@ -384,7 +377,7 @@ impl<H: JobHost> Scheduler<H> {
     }
 
     /// Makes the model calls for a job about runs.
-    async fn ask(&self, job: &Job, work: Work, runs: &mut [Run]) -> JobResult {
+    async fn ask(&self, job: &Job, work: Work, runs: &mut [Run]) -> JobResult<H> {
         let model = match self.open(&work) {
             Ok(model) => model,
             Err(deferred) => return JobResult::Deferred(deferred),
@@ -439,7 +432,7 @@ impl<H: JobHost> Scheduler<H> {
         JobResult::Output(Output::Runs(Box::new(JobOutput { work, drafts, judged, outcomes })))
     }
 
-    fn classify(&self, job: &Job, work: &Work, failure: ModelError, delay: Duration) -> JobResult {
+    fn classify(&self, job: &Job, work: &Work, failure: ModelError, delay: Duration) -> JobResult<H> {
         use ModelError::{Call, Client, NoLesson, NoVerdict, OverBudget, TimedOut, TooLong};
         let is_final = match (&failure, failure.cause()) {
             (OverBudget, _) => return JobResult::Deferred(Deferred::Budget),

@@ -3,25 +3,24 @@
 use folklore_fixes::tags::{DECISION, TEMPORARY, Tags};
 use folklore_protocol::{LessonDraft, LessonId, LessonKind};
 
+use super::Committer;
 use crate::{
     api::Answer,
-    learning::{
-        induction::reflection::{Digest, Note, NoteKind, Source},
-        reflections::Reflections,
+    learning::reflections::{
+        digest::{Digest, Source},
+        writer::{Note, NoteKind},
     },
-    privacy::sanitize::WordJudgement,
     recall::{
         kind_of_work::{Fit, tool_tags},
         results::SAFETY_TAG,
         triggers,
     },
-    scope::StatedScope,
 };
 
 /// A draft gets no more tags than this here. The others are needed for its project, its role and its history.
 const MAX_DRAFT_TAGS: usize = 8;
 
-impl Reflections {
+impl Committer {
     /// Tags a fleet's lesson with its run's kind of work, and the tools that it names.
     pub(super) fn tag_for_fleet(&self, Digest { source, transcript }: &Digest, lesson: &mut LessonDraft) {
         if !source.serves_callers || !self.ingest.library().is_fleet_bank(&source.bank) {
@@ -40,19 +39,21 @@ impl Reflections {
         if source.correction.is_none() || !catalogue.teaches(&self.ingest.shard_of(&source.bank, id), id) {
             return Ok(None);
         }
+        if source.writes_rules && !self.known.is_writers_lesson(&source.bank, id) {
+            return Ok(None);
+        }
         let lesson = catalogue.lesson(id)?.filter(|lesson| Fit::of(&source.work, &lesson.tags) == Fit::Other);
         Ok(lesson.map(|lesson| Note {
             kind: if lesson.kind == LessonKind::Pitfall { NoteKind::Pitfall } else { NoteKind::Convention },
             text: lesson.content.clone(),
             when: triggers::phrases(&lesson).map(str::to_owned).collect(),
-            task: String::new(),
+            title: lesson.title.clone(),
+            replaces: vec![*id],
             always: !lesson.tags.has(DECISION),
             temporary: lesson.tags.has(TEMPORARY),
             risky: lesson.tags.has("risky"),
             safety: lesson.tags.has(SAFETY_TAG),
-            personal: false,
-            scope: StatedScope::default(),
-            judgement: WordJudgement::default(),
+            ..Note::default()
         }))
     }
 }

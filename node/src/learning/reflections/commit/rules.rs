@@ -1,0 +1,124 @@
+//! What a rule has beyond any other lesson: its tags, its support, and its links to many runs.
+
+use std::collections::BTreeMap;
+
+use folklore_protocol::{Evidence, LessonId, claim::MAX_INJECTED};
+
+use super::Committer;
+use crate::{
+    api::Answer,
+    banks::archive::run_in_bank,
+    learning::{
+        episodes::{ProjectLesson, Role},
+        ingest::SourceId,
+        reflections::{
+            digest::{Digest, Inquiry, ShownRun},
+            ledger::{self, Ledger},
+            writer::{Answered, Note, Operation},
+        },
+    },
+    recall::rules::{DISAGREEMENT_TAG, MERGED_TAG, RULE_TAG, relearned_tag},
+};
+
+/// The replaced rules that a new one has tags for. The others get only a claim.
+const MAX_TAGGED: usize = 3;
+
+impl Committer {
+    pub(super) fn make_rule(&self, lesson: &mut ProjectLesson, answer: &Answered, note: &Note) {
+        let library = self.ingest.library();
+        lesson.stated.role = Some(Role::of(&lesson.fields.tags).unwrap_or(Role::Fact));
+        let tags = &mut lesson.fields.tags;
+        tags.push(RULE_TAG.into());
+        if note.replaces.len() > 1 {
+            tags.push(MERGED_TAG.into());
+        }
+        if note.disagrees || note.replaces.iter().any(|old| library.is_in_disagreement(&lesson.bank, old)) {
+            tags.push(DISAGREEMENT_TAG.into());
+        }
+        match Ledger::new(self.ingest.store()).get(&ledger::last_loss()) {
+            0 => {}
+            at_ms => tags.push(relearned_tag(at_ms)),
+        }
+        lesson.untagged = lesson.supersedes.split_off(lesson.supersedes.len().min(MAX_TAGGED));
+        lesson.evidence.attempts = self.support(answer, note);
+        lesson.evidence.injected = kept_apart(answer).take(MAX_INJECTED).collect();
+    }
+
+    /// A lower bound. A run counts for one rule only, and rivals have their ancestor's runs in common.
+    fn support(&self, Answered { shown, .. }: &Answered, note: &Note) -> u32 {
+        let source = &shown.digest.source;
+        let old = shown.known.iter().filter(|known| note.replaces.contains(&known.id));
+        let (rivals, others): (Vec<_>, Vec<_>) = old.partition(|known| known.has_rivals);
+        let most = rivals.iter().map(|it| it.support).max().unwrap_or(0);
+        let inherited = others.iter().map(|it| it.support).fold(most, u32::saturating_add);
+        let mut supporters = shown.digest.runs();
+        supporters.retain(|run| note.rests_on(source, run));
+        if matches!(source.inquiry, Some(Inquiry::Relearning { .. })) {
+            return inherited.max(supporters.len() as u32).max(1);
+        }
+        let ledger = Ledger::new(self.ingest.store());
+        let uncounted = supporters.iter().filter(|run| ledger.get(&ledger::supports(&run.id)) == 0);
+        inherited.saturating_add(uncounted.count() as u32).max(1)
+    }
+
+    /// Links a rule to every run that its writer has read, because its words may come from any of them.
+    pub(super) fn link_rule(&self, digest: &Digest, note: &Note, rule: &LessonId) -> Answer<()> {
+        let source = &digest.source;
+        let mut supporters = Vec::new();
+        let mut others = Vec::new();
+        for (run, ids) in self.ids_of_runs(digest) {
+            if note.rests_on(source, &run) { supporters.push(ids) } else { others.push(ids) }
+        }
+        self.ingest.sources().link_rule(&source.bank, rule, &supporters, &others)?;
+        let ledger = Ledger::new(self.ingest.store());
+        let keys = supporters.iter().map(|ids| ledger::supports(&ids[0])).filter(|key| ledger.get(key) == 0);
+        let mut entries = Vec::from_iter(keys.map(|key| (key, 1)));
+        if !digest.has_run() {
+            // Only new grades lead to a verification, so that the sites' calls come to an end.
+            entries.push((ledger::verified(rule), 1));
+        }
+        self.record(source, entries)
+    }
+
+    /// Each run with its ids. A conversation has also those of its finished runs, which outlast it.
+    pub(super) fn ids_of_runs(&self, digest: &Digest) -> Vec<(ShownRun, Vec<SourceId>)> {
+        let ended = self.ingest.usage().ended.newest_first();
+        let stored = BTreeMap::from_iter(ended.iter().rev().filter_map(|it| Some((it.id.as_str(), it.digest?))));
+        let with_ids = |run: ShownRun| {
+            let mut ids = vec![run.id];
+            if matches!(run.id, SourceId::Conversation(_)) {
+                ids.extend(stored.get(run.conversation.as_str()).copied().map(SourceId::Run));
+                let cited = run.correction.iter().flat_map(|it| it.runs.iter().rev().take(2));
+                ids.extend(cited.map(|it| SourceId::Run(run_in_bank(&digest.source.bank, it))));
+                ids.dedup();
+            }
+            (run, ids)
+        };
+        digest.runs().into_iter().map(with_ids).collect()
+    }
+
+    /// Tells the other sites which rules a merge has left beside this node's, so that they need no call about them.
+    pub(super) fn note_kept_apart(&self, answer: &Answered) -> Answer<()> {
+        let source = &answer.shown.digest.source;
+        let asked = source.inquiry.as_ref().map_or(&[][..], Inquiry::lessons);
+        let left = Vec::from_iter(kept_apart(answer).filter(|id| asked.contains(id)));
+        for rule in left.iter().filter_map(|id| self.ingest.library().rule(&source.bank, id)) {
+            let mut teachings = rule.standing.authors.iter().zip(&rule.standing.evidence);
+            let Some((_, own)) = teachings.find(|(author, _)| **author == self.ingest.author()) else { continue };
+            let new = Vec::from_iter(left.iter().filter(|id| **id != rule.lesson.id() && !own.injected.contains(id)));
+            if !new.is_empty() {
+                let mut injected = Vec::from_iter(new.into_iter().chain(&own.injected).copied().take(MAX_INJECTED));
+                injected.sort();
+                self.ingest.report_again(&rule.bank, &rule.lesson, Evidence { injected, ..own.clone() })?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The lessons that the writer has read whole, and has not replaced.
+fn kept_apart(Answered { shown, operations, .. }: &Answered) -> impl Iterator<Item = LessonId> {
+    let is_replaced =
+        |id: &LessonId| operations.iter().any(|it| matches!(it, Operation::Write(note) if note.replaces.contains(id)));
+    shown.known.iter().filter(|known| known.is_shown).map(|known| known.id).filter(move |id| !is_replaced(id))
+}

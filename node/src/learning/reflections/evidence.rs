@@ -1,0 +1,302 @@
+//! The graded runs that a site keeps for its writer to compare.
+//!
+//! Each is a private file outside the store, where no peer can reach. The ledger has the state of those that are not
+//! read yet, so a restart loses none. With `induction.window = 1`, only scored attempts are kept.
+
+mod agent;
+mod entry;
+mod pace;
+mod retries;
+mod system_prompts;
+mod window;
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use folklore_protocol::Outcome;
+
+use self::agent::Agent;
+pub(super) use self::{
+    entry::{Entry, State},
+    system_prompts::SystemPrompts,
+};
+use super::{
+    Conversation,
+    digest::{Digest, MAX_ATTEMPTS, Source},
+    ledger::{self, Ledger},
+};
+use crate::{
+    api::Answer,
+    config::private_files as files,
+    learning::ingest::{Ingest, SourceId},
+};
+
+/// The directory in a home.
+const DIR: &str = "episodes/attempts";
+/// The settled failures that are kept of one agent, and as many passes.
+const MAX_RUNS_OF_AGENT: usize = 500;
+const MAX_RUNS: usize = 4_096;
+const MAX_BYTES: u64 = 256 * 1024 * 1024;
+const DAY_MS: u64 = 24 * 3600 * 1000;
+
+/// How soon the writer needs a run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Urgency {
+    /// It only serves for comparison.
+    Never,
+    Paced,
+    Now,
+}
+
+pub(super) struct Evidence {
+    dir: PathBuf,
+    ingest: Ingest,
+    window: usize,
+    agents: Vec<Agent>,
+    /// The runs that were lately erased or graded again, and when. An answer that rests on one is discarded.
+    revoked: Vec<(SourceId, u64)>,
+    last_graded_ms: u64,
+}
+
+impl Evidence {
+    pub fn open(home: &Path, ingest: Ingest, window: usize) -> Self {
+        let mut evidence =
+            Self { dir: home.join(DIR), ingest, window, agents: Vec::new(), revoked: Vec::new(), last_graded_ms: 0 };
+        let names =
+            files::list(&evidence.dir).inspect_err(|error| tracing::warn!(%error, "cannot list the graded runs"));
+        for name in names.unwrap_or_default() {
+            if let Err(error) = evidence.load(&name) {
+                tracing::warn!(%error, "leaving out a graded run");
+            }
+        }
+        evidence.agents.iter_mut().for_each(|agent| agent.runs.sort_by_key(|run| run.graded_ms));
+        evidence
+    }
+
+    fn load(&mut self, name: &str) -> Answer<()> {
+        let path = self.dir.join(name);
+        let Some(run) = entry::read(&path)? else { return Ok(()) };
+        let mut entry = Entry::new(path, &run);
+        let state = Ledger::new(self.ingest.store()).get(&entry.key());
+        entry.state = State::decode(state, self.ingest.now_ms() + retries::MAX_HOLD_MS);
+        self.last_graded_ms = self.last_graded_ms.max(entry.graded_ms);
+        self.agent_mut(&run.digest.source).runs.push(entry);
+        Ok(())
+    }
+
+    /// Whether a graded run is read beside other tasks' runs. A coding agent's conversations have little in common.
+    pub fn writes_rules(&self, source: &Source) -> bool {
+        self.window > 1 && source.is_comparable()
+    }
+
+    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.agents.iter().flat_map(|agent| &agent.runs)
+    }
+
+    /// The other runs of the same task, if it has scores.
+    pub fn attempts_beside(&self, run: &Conversation) -> Vec<&Entry> {
+        let source = &run.digest.source;
+        let task = entry::task_of(run);
+        let others = self.entries().filter(|it| it.task == task && it.id != source.id() && !it.is_corrected);
+        others.filter(|it| it.rank.score.or(source.score).is_some()).collect()
+    }
+
+    /// Each agent that the configured model has any of these runs of.
+    pub fn agents_with(&self, runs: &[SourceId]) -> Vec<Source> {
+        let agents = self.agents.iter().filter(|agent| agent.runs.iter().any(|it| runs.contains(&it.id)));
+        agents.map(|agent| agent.source.clone()).filter(|source| source.model.is_none()).collect()
+    }
+
+    /// Durably keeps a run in place of its earlier grade. The caller writes `ledger`, and queues the run if its state
+    /// says so. `prompt` is its system prompt without secrets.
+    pub fn add(
+        &mut self,
+        run: &mut Conversation,
+        prompt: Option<String>,
+        urgency: Urgency,
+        ledger: &mut Ledger<'_>,
+    ) -> Answer<State> {
+        let now_ms = self.ingest.now_ms();
+        let source = &mut run.digest.source;
+        let is_paced = self.writes_rules(source);
+        self.last_graded_ms = now_ms.max(self.last_graded_ms + 1);
+        source.graded_ms = self.last_graded_ms;
+        if let Some(prompt) = prompt.filter(|_| is_paced) {
+            source.instructions = self.agent_mut(source).fixed_text.of(&source.conversation, &prompt);
+        }
+        let mut entry = Entry::create(&self.dir, run)?;
+        let earlier = self.take(|it| it.id == entry.id);
+        for old in &earlier {
+            self.revoked.push((old.id, now_ms));
+            if old.path != entry.path {
+                files::remove(&old.path)?;
+            }
+        }
+        let key = entry.key();
+        let agent = self.agent_mut(&run.digest.source);
+        if earlier.is_empty() {
+            agent.note_attempt(&entry);
+        }
+        if urgency == Urgency::Now {
+            entry.state = State::Queued;
+        }
+        agent.runs.push(entry);
+        if urgency == Urgency::Paced {
+            agent.schedule(is_paced, now_ms);
+        }
+        let state = agent.runs.last().map_or(State::Settled, |it| it.state);
+        if state == State::Queued {
+            agent.pace.note_call(now_ms);
+        }
+        if ledger.get(&key) != state.encode() {
+            ledger.set(&key, state.encode());
+        }
+        Ok(state)
+    }
+
+    /// Has `queue` durably queue each held run that `is_due`, and those that will share its call. `queue` also gets
+    /// the run's key in the ledger.
+    pub fn release(
+        &mut self,
+        is_due: impl Fn(&Entry) -> bool,
+        queue: impl Fn(Conversation, ledger::Key) -> Answer<()>,
+    ) -> Answer<()> {
+        /// When a release that has failed is tried again.
+        const RETRY_MS: u64 = 60_000;
+        let now_ms = self.ingest.now_ms();
+        for agent in &mut self.agents {
+            let tasks = BTreeSet::from_iter(agent.runs.iter().filter(|it| is_due(it)).map(|it| it.task.clone()));
+            let shares_call = |it: &Entry| if self.window > 1 { !tasks.is_empty() } else { tasks.contains(&it.task) };
+            let mut held =
+                Vec::from_iter(agent.runs.iter_mut().filter(|it| it.state.held_until().is_some() && shares_call(it)));
+            held.iter_mut().for_each(|it| it.state = State::Held { until_ms: now_ms + RETRY_MS });
+            for kept in held.into_iter().rev() {
+                if let Some(run) = entry::read(&kept.path)? {
+                    queue(run, kept.key())?;
+                }
+                kept.state = State::Queued;
+                agent.pace.note_call(now_ms);
+            }
+        }
+        Ok(())
+    }
+
+    /// How long a run's job should wait for further grades before it starts. A correction in words does not.
+    pub fn rest_of_burst(&self, source: &Source) -> Duration {
+        let may_wait = self.writes_rules(source) && source.correction.as_ref().is_none_or(|it| !it.is_in_words());
+        match self.agent_of(source).and_then(|agent| agent.runs.last()) {
+            Some(latest) if may_wait => pace::rest_of_burst(source.graded_ms, latest.graded_ms, self.ingest.now_ms()),
+            _ => Duration::ZERO,
+        }
+    }
+
+    /// Settles the new runs that the writer has read, and returns their keys in the ledger.
+    pub fn note_read(&mut self, digest: &Digest, has_changed: bool) -> Vec<ledger::Key> {
+        let grades = digest.source.new_grades();
+        let mut keys = Vec::new();
+        for agent in self.agents.iter_mut().filter(|agent| agent.runs.iter().any(|it| grades.contains(&it.graded_ms))) {
+            let mut has_failure = false;
+            for run in agent.runs.iter_mut().filter(|it| grades.contains(&it.graded_ms)) {
+                run.state = State::Settled;
+                has_failure |= run.is_failure;
+                keys.push(run.key());
+            }
+            agent.pace.note_call(self.ingest.now_ms());
+            if has_failure || has_changed {
+                agent.pace.note_answer(has_changed);
+            }
+        }
+        keys
+    }
+
+    /// Whether any of the other runs in a prompt has been erased or graded again since it was read.
+    pub fn has_revoked(&self, source: &Source, loaded_ms: u64) -> bool {
+        self.revoked.iter().any(|(id, at_ms)| *at_ms >= loaded_ms && source.others.iter().any(|run| run.id == *id))
+    }
+
+    /// Deletes these runs, also if their files are damaged, and discards the answers that they are being read for.
+    pub fn erase(&mut self, ids: &[SourceId]) -> Answer<()> {
+        let endings = BTreeSet::from_iter(ids.iter().map(|id| format!("{id}.json")));
+        let is_erased = |name: &str| name.split_once('-').is_some_and(|(_, ending)| endings.contains(ending));
+        self.revoked.extend(ids.iter().map(|id| (*id, self.ingest.now_ms())));
+        self.take(|it| ids.contains(&it.id));
+        for name in files::list(&self.dir)?.iter().filter(|name| is_erased(name)) {
+            files::remove(&self.dir.join(name))?;
+        }
+        Ok(())
+    }
+
+    /// Deletes runs that have expired. An answer that rests on one still counts.
+    pub fn expire(&mut self, is_expired: impl Fn(&Entry) -> bool) -> Answer<()> {
+        for run in self.entries().filter(|it| is_expired(it)) {
+            files::remove(&run.path)?;
+        }
+        self.take(is_expired);
+        Ok(())
+    }
+
+    /// Deletes the runs beyond the limits, and those whose bank or recorded run is gone. Unread ones expire only by age.
+    pub fn sweep(&mut self) -> Answer<()> {
+        let now_ms = self.ingest.now_ms();
+        let max_age_ms = if self.window > 1 { 30 * DAY_MS } else { 7 * DAY_MS };
+        let mut expired = BTreeSet::new();
+        let mut settled = Vec::new();
+        for agent in &self.agents {
+            let has_bank = self.ingest.library().bank_info(&agent.source.bank).is_some();
+            let mut counts = BTreeMap::<bool, usize>::new();
+            for run in agent.runs.iter().rev() {
+                if !has_bank || !self.is_stored(run) || now_ms.saturating_sub(run.graded_ms) > max_age_ms {
+                    expired.insert(run.path.clone());
+                } else if run.state == State::Settled {
+                    let newer = counts.entry(run.rank.outcome == Outcome::Success).or_default();
+                    settled.push((*newer, run));
+                    *newer += 1;
+                }
+            }
+        }
+        // A busy agent's old runs go before a quiet one's.
+        settled.sort_by_key(|(newer, run)| (*newer, Reverse(run.graded_ms)));
+        let mut bytes = 0;
+        for (position, (newer, run)) in settled.into_iter().enumerate() {
+            bytes += run.bytes;
+            if position >= MAX_RUNS || bytes > MAX_BYTES || (self.window > 1 && newer >= MAX_RUNS_OF_AGENT) {
+                expired.insert(run.path.clone());
+            }
+        }
+        self.revoked.retain(|(_, at_ms)| now_ms.saturating_sub(*at_ms) < DAY_MS);
+        self.agents.retain(|agent| !agent.runs.is_empty());
+        self.expire(|it| expired.contains(&it.path))
+    }
+
+    fn is_stored(&self, run: &Entry) -> bool {
+        match &run.id {
+            SourceId::Run(key) => self.ingest.store().run_outcome(key).is_some(),
+            SourceId::Conversation(_) => true,
+        }
+    }
+
+    fn take(&mut self, is_wanted: impl Fn(&Entry) -> bool) -> Vec<Entry> {
+        self.agents.iter_mut().flat_map(|agent| agent.runs.extract_if(.., |it| is_wanted(it))).collect()
+    }
+
+    fn agent_of(&self, source: &Source) -> Option<&Agent> {
+        let id = source.id();
+        let owner = self
+            .agents
+            .iter()
+            .find(|agent| agent.source.model == source.model && agent.runs.iter().any(|it| it.id == id));
+        owner.or_else(|| self.agents.iter().find(|agent| agent.has_done(source)))
+    }
+
+    fn agent_mut(&mut self, source: &Source) -> &mut Agent {
+        let position = self.agents.iter().position(|agent| agent.has_done(source)).unwrap_or_else(|| {
+            self.agents.push(Agent::new(source));
+            self.agents.len() - 1
+        });
+        &mut self.agents[position]
+    }
+}

@@ -1,0 +1,84 @@
+//! The kept runs of one agent in one project.
+
+use folklore_protocol::Outcome;
+use folklore_store::example::agent::may_be_same;
+
+use super::{
+    entry::{Entry, State},
+    pace::Pace,
+    retries::Retries,
+    system_prompts::FixedText,
+};
+use crate::{
+    learning::reflections::digest::Source,
+    privacy::{run_policy::RunPolicy, sanitize::GATEWAY_AGENT},
+};
+
+pub(in crate::learning::reflections) struct Agent {
+    /// Has the bank, the project and the agent, and nothing of any run.
+    pub source: Source,
+    /// Oldest first.
+    pub runs: Vec<Entry>,
+    pub(super) pace: Pace,
+    pub(super) fixed_text: FixedText,
+    retries: Retries,
+}
+
+impl Agent {
+    pub fn new(of: &Source) -> Self {
+        let policy = RunPolicy::of_conversation(of.projects.clone(), false, true);
+        let source = Source {
+            work: Vec::from_iter(of.work.first().cloned()),
+            model: of.model.clone(),
+            ..Source::new(String::new(), of.agent.clone(), of.bank, policy, 0)
+        };
+        Self {
+            source,
+            runs: Vec::new(),
+            pace: Pace::default(),
+            fixed_text: FixedText::default(),
+            retries: Retries::default(),
+        }
+    }
+
+    /// Whether the lessons of `source` are for this agent.
+    pub fn gets_lessons_of(&self, source: &Source) -> bool {
+        let own = &self.source;
+        let is_same_project = own.bank == source.bank && own.projects.first() == source.projects.first();
+        is_same_project && own.model == source.model && may_be_same(&own.work, &source.work)
+    }
+
+    /// Whether `source` is a run of this agent. Behind a gateway, an agent has no name of its own.
+    pub fn has_done(&self, source: &Source) -> bool {
+        let own = &self.source;
+        let is_unnamed = !own.work.is_empty() && (own.agent == GATEWAY_AGENT || source.agent == GATEWAY_AGENT);
+        self.gets_lessons_of(source)
+            && own.work.is_empty() == source.work.is_empty()
+            && (is_unnamed || own.agent == source.agent)
+    }
+
+    /// Sets the state of the latest run, which is worth a call. It `is_paced` unless only its task is read with it.
+    pub(super) fn schedule(&mut self, is_paced: bool, now_ms: u64) {
+        let Some((run, before)) = self.runs.split_last_mut() else { return };
+        let mut hold_ms = if is_paced { self.pace.hold_ms(run, before, now_ms) } else { 0 };
+        if !run.is_corrected && before.iter().chain([&*run]).any(|it| it.task == run.task && it.rank.score.is_some()) {
+            hold_ms = hold_ms.max(self.retries.hold_ms(&run.task));
+        }
+        run.state = if hold_ms == 0 { State::Queued } else { State::Held { until_ms: now_ms + hold_ms } };
+        let mut held =
+            Vec::from_iter(before.iter_mut().filter(|it| it.task == run.task && it.state.held_until().is_some()));
+        // Each attempt lets the task wait for another, until they fill a comparison.
+        if hold_ms > 0 && held.len() + 1 < super::MAX_ATTEMPTS {
+            held.iter_mut().for_each(|attempt| attempt.state = run.state);
+        }
+    }
+
+    /// Notes how soon a run has followed the previous attempt at its task. Call it before the run is added.
+    pub(super) fn note_attempt(&mut self, run: &Entry) {
+        let previous = self.runs.iter().rfind(|it| it.task == run.task && it.rank.score.or(run.rank.score).is_some());
+        // A first attempt that passes does not show whether its agent tries again.
+        if previous.is_some() || (run.rank.score.is_some() && run.rank.outcome != Outcome::Success) {
+            self.retries.note(&run.task, previous.map(|it| run.graded_ms.saturating_sub(it.graded_ms)));
+        }
+    }
+}

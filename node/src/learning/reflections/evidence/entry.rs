@@ -1,0 +1,162 @@
+//! One kept run: its private file, and what is known of it without reading that.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use folklore_protocol::{LessonId, Outcome};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    api::is_same_score,
+    config::private_files::{self as files, FileError},
+    integrity,
+    learning::{
+        induction::obstacle::{has_obstacle, tool_of},
+        ingest::SourceId,
+        reflections::{
+            Conversation,
+            digest::{Digest, Inquiry, Rank, Source},
+            ledger, short_hash,
+            terms::Terms,
+        },
+    },
+};
+
+/// The contents of a file, which is named `TASK-SOURCE.json`.
+#[derive(Serialize, Deserialize)]
+struct KeptRun {
+    run: Conversation,
+    graded_ms: u64,
+    /// Release 0.1.4 kept a guess's lessons here.
+    #[serde(default, skip_serializing)]
+    guess: Option<Vec<LessonId>>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::learning::reflections) enum State {
+    /// The writer has read it, or need not. It serves for comparison.
+    Settled,
+    /// It waits for other runs to share a call with.
+    Held {
+        until_ms: u64,
+    },
+    Queued,
+}
+
+impl State {
+    /// Its value in the ledger.
+    pub fn encode(self) -> u64 {
+        match self {
+            Self::Settled => 0,
+            Self::Held { until_ms } => until_ms,
+            Self::Queued => u64::MAX,
+        }
+    }
+
+    pub fn decode(value: u64, latest_ms: u64) -> Self {
+        match value {
+            0 => Self::Settled,
+            u64::MAX => Self::Queued,
+            until_ms => Self::Held { until_ms: until_ms.min(latest_ms) },
+        }
+    }
+
+    pub fn held_until(self) -> Option<u64> {
+        if let Self::Held { until_ms } = self { Some(until_ms) } else { None }
+    }
+}
+
+pub(in crate::learning::reflections) struct Entry {
+    pub id: SourceId,
+    pub path: PathBuf,
+    pub bytes: u64,
+    /// See [`task_of`].
+    pub task: String,
+    pub rank: Rank,
+    pub graded_ms: u64,
+    pub import_stamp_ms: Option<u64>,
+    pub is_corrected: bool,
+    /// It has failed, was corrected, or met an obstacle.
+    pub is_failure: bool,
+    pub terms: Terms,
+    pub state: State,
+}
+
+impl Entry {
+    pub fn new(path: PathBuf, run: &Conversation) -> Self {
+        let Digest { source, transcript } = &run.digest;
+        let queries = transcript.queries();
+        let corrections = source.corrections().flat_map(|it| it.texts());
+        let tools = transcript.steps.iter().filter_map(tool_of);
+        let is_corrected = source.correction.is_some();
+        Self {
+            id: source.id(),
+            bytes: fs::metadata(&path).map_or(0, |file| file.len()),
+            path,
+            task: task_of(run),
+            rank: source.rank(),
+            graded_ms: source.graded_ms,
+            import_stamp_ms: source.import_stamp_ms,
+            is_corrected,
+            is_failure: is_corrected || source.outcome != Outcome::Success || has_obstacle(&transcript.steps),
+            terms: Terms::of(queries.iter().map(String::as_str).chain(tools).chain(corrections)),
+            state: State::Settled,
+        }
+    }
+
+    /// Durably writes a run's file into `dir`.
+    pub fn create(dir: &Path, run: &Conversation) -> Result<Self, FileError> {
+        let source = &run.digest.source;
+        let path = dir.join(format!("{}-{}.json", task_of(run), source.id()));
+        files::replace_json(&path, &KeptRun { run: run.clone(), graded_ms: source.graded_ms, guess: None })?;
+        Ok(Self::new(path, run))
+    }
+
+    /// Where the ledger has its state.
+    pub fn key(&self) -> ledger::Key {
+        ledger::held(&self.path.file_name().unwrap_or_default().to_string_lossy())
+    }
+
+    /// Whether the same run now has another grade. Only a pass takes back the correction of a failure.
+    pub fn is_regraded_by(&self, source: &Source) -> bool {
+        if self.is_corrected {
+            return matches!(self.rank.outcome, Outcome::Failure | Outcome::Partial)
+                && source.outcome == Outcome::Success;
+        }
+        let has_new_score = source.score.is_some() && !is_same_score(source.score, self.rank.score);
+        source.outcome != Outcome::Unknown && (source.outcome != self.rank.outcome || has_new_score)
+    }
+}
+
+/// `None` for a file that is gone or damaged. `doctor` reports the damage.
+pub(super) fn read(path: &Path) -> Result<Option<Conversation>, FileError> {
+    let Some(bytes) = files::at(path, || files::optional(fs::read(path)))? else { return Ok(None) };
+    let KeptRun { mut run, graded_ms, guess } = match integrity::decode(path, &bytes) {
+        Ok(kept) => kept,
+        Err(error) => {
+            tracing::warn!(path = %path.display(), %error, "leaving out a damaged run");
+            return Ok(None);
+        }
+    };
+    let source = &mut run.digest.source;
+    source.graded_ms = graded_ms;
+    source.replaces_induction = true;
+    if let Some(given) = guess {
+        source.inquiry = Some(Inquiry::Guess { given });
+    }
+    Ok(Some(run))
+}
+
+/// A hash that the attempts at one task share.
+pub(super) fn task_of(run: &Conversation) -> String {
+    let Digest { source, transcript } = &run.digest;
+    // A first prompt may be just a greeting, which many tasks share.
+    let task = run.task_key.clone().unwrap_or_else(|| transcript.opening_prompts().join("\0"));
+    // Runs without any prompt have nothing in common.
+    let task = if task.is_empty() { &run.identity } else { &task };
+    // Attempts may hand over to different agents later.
+    let work = source.work.first().map_or("", String::as_str);
+    short_hash(&format!("{} {work} {}\0{}\0{task}", source.bank, source.agent, source.projects.join(" ")))
+}

@@ -1,0 +1,52 @@
+//! Finds the fixed text of an agent's system prompt. Only that is stored, because the rest may be about a caller.
+
+use std::{
+    collections::{BTreeSet, VecDeque},
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+
+use crate::learning::reflections::transcript::shortened;
+
+const MAX_PROMPT_BYTES: usize = 8_000;
+const MAX_RUNS: usize = 4_096;
+/// A sentence is fixed if all these latest graded runs of its agent have had it.
+const COMPARED_RUNS: usize = 8;
+
+/// The system prompts of the latest runs, by their names. They wait in memory for the runs' grades.
+#[derive(Default)]
+pub(crate) struct SystemPrompts(Mutex<VecDeque<(String, Arc<str>)>>);
+
+impl SystemPrompts {
+    pub fn note(&self, run: &str, prompt: &str) {
+        let prompt = shortened(prompt, MAX_PROMPT_BYTES);
+        let mut recent = self.0.lock();
+        let equal = recent.iter().take(COMPARED_RUNS).find(|(_, other)| **other == prompt);
+        let prompt = equal.map_or_else(|| prompt.into(), |(_, other)| Arc::clone(other));
+        recent.truncate(MAX_RUNS - 1);
+        recent.push_front((run.to_owned(), prompt));
+    }
+
+    pub fn of(&self, run: &str) -> Option<Arc<str>> {
+        self.0.lock().iter().find(|(name, _)| name == run).map(|(_, prompt)| Arc::clone(prompt))
+    }
+}
+
+/// The hashes of the sentences in an agent's latest system prompts, by the names of their runs.
+#[derive(Default)]
+pub(super) struct FixedText(VecDeque<(String, BTreeSet<[u8; 32]>)>);
+
+impl FixedText {
+    /// Notes a run's prompt, and returns its fixed sentences. A first prompt has none.
+    pub fn of(&mut self, run: &str, prompt: &str) -> String {
+        let hash = |sentence: &str| *blake3::hash(sentence.trim().as_bytes()).as_bytes();
+        let sentences = || prompt.split_inclusive(['\n', '。']).flat_map(|line| line.split_inclusive(". "));
+        self.0.retain(|(name, _)| name != run);
+        self.0.truncate(COMPARED_RUNS - 1);
+        let is_fixed = |it: &&str| !self.0.is_empty() && self.0.iter().all(|(_, other)| other.contains(&hash(it)));
+        let fixed: String = sentences().filter(is_fixed).collect();
+        self.0.push_front((run.to_owned(), sentences().map(hash).collect()));
+        fixed.trim().to_owned()
+    }
+}

@@ -1,0 +1,144 @@
+//! Chooses the kept runs that a job reads beside its own.
+
+use std::cmp::Reverse;
+
+use folklore_protocol::Outcome;
+
+use super::{
+    Evidence, MAX_ATTEMPTS,
+    entry::{self, Entry, State},
+};
+use crate::{
+    api::Answer,
+    learning::reflections::{
+        digest::{Digest, Inquiry, Place, ShownRun, Source},
+        terms::{Frequencies, Terms},
+    },
+};
+
+impl Evidence {
+    /// Adds the other runs to a digest, the most important first.
+    pub fn fill_window(&self, digest: &mut Digest) -> Answer<()> {
+        let has_run = digest.has_run();
+        let source = &mut digest.source;
+        source.writes_rules = self.writes_rules(source) && (source.graded_ms != 0 || !has_run);
+        source.place = Place { number: 1, graded_ms: source.graded_ms, ..Place::default() };
+        let mut agent = self.agent_of(source);
+        if !has_run {
+            agent = agent.or_else(|| self.agents.iter().find(|it| it.gets_lessons_of(source)));
+        }
+        let Some(agent) = agent.filter(|_| source.writes_rules || source.graded_ms != 0) else { return Ok(()) };
+        let own = agent.runs.iter().find(|it| it.id == source.id());
+        let mut others = Vec::from_iter(agent.runs.iter().filter(|it| it.id != source.id() && self.may_share_call(it)));
+        let mut chosen = own.map(|own| take_attempts(own, &mut others)).unwrap_or_default();
+        if source.writes_rules {
+            let (unread, settled): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.state != State::Settled);
+            let attempts = chosen.len();
+            if has_run {
+                chosen.extend(unread.into_iter().take(self.window - 1 - settled.len().min(self.window / 2)));
+            }
+            let lessons = self.terms_of_lessons(source)?;
+            let wanted = Vec::from_iter(own.iter().chain(&chosen).map(|it| &it.terms).chain(&lessons));
+            chosen.extend(by_relevance(settled, &wanted));
+            if let Some(Inquiry::Relearning { runs }) = &source.inquiry {
+                chosen.sort_by_key(|it| !runs.contains(&it.id));
+            }
+            chosen.truncate((self.window - usize::from(has_run)).max(attempts));
+        } else if own.is_some_and(|own| is_ordinary_pass(own, &chosen)) {
+            chosen.clear();
+        }
+        attach(source, own, &chosen)
+    }
+
+    /// The correction of a run that has taught something needs its own call, which may take that back.
+    fn may_share_call(&self, run: &Entry) -> bool {
+        let is_new_correction = run.is_corrected && run.state != State::Settled;
+        self.is_stored(run) && (!is_new_correction || self.ingest.sources().lessons_of(&run.id).is_empty())
+    }
+
+    fn terms_of_lessons(&self, source: &Source) -> Answer<Vec<Terms>> {
+        let mut terms = Vec::new();
+        for id in source.inquiry.iter().flat_map(Inquiry::lessons) {
+            terms.extend(self.ingest.catalogue().lesson(id)?.map(|lesson| Terms::of([lesson.text().as_str()])));
+        }
+        Ok(terms)
+    }
+}
+
+/// Whether a pass lies within the range of the attempts that were read before, so that comparing it shows nothing.
+fn is_ordinary_pass(run: &Entry, attempts: &[&Entry]) -> bool {
+    run.rank.outcome == Outcome::Success
+        && attempts.iter().all(|it| it.state == State::Settled)
+        && attempts.iter().any(|it| run.rank.compare(&it.rank).is_le())
+        && attempts.iter().any(|it| run.rank.compare(&it.rank).is_ge())
+}
+
+/// Equal prompts alone do not make attempts, because each case may be in a tool's result.
+fn are_attempts(one: &Entry, other: &Entry) -> bool {
+    one.task == other.task && one.rank.score.or(other.rank.score).is_some() && !one.is_corrected && !other.is_corrected
+}
+
+/// Takes out attempts at the task of `own`: the best, the worst, the unread ones, and then the latest.
+fn take_attempts<'e>(own: &Entry, others: &mut Vec<&'e Entry>) -> Vec<&'e Entry> {
+    let mut attempts = Vec::from_iter(others.iter().copied().filter(|it| are_attempts(own, it)));
+    attempts.sort_by(|one, other| one.rank.compare(&other.rank));
+    let extremes = [attempts.first(), attempts.last()].map(|it| it.map(|it| it.id));
+    attempts.sort_by_key(|it| (!extremes.contains(&Some(it.id)), it.state == State::Settled, Reverse(it.graded_ms)));
+    attempts.truncate(MAX_ATTEMPTS - 1);
+    others.retain(|other| attempts.iter().all(|attempt| attempt.id != other.id));
+    attempts
+}
+
+/// In turn the most similar failure, the most similar pass and the latest run. A limit shows only between failures and
+/// passes, and a change of policy only in the latest runs.
+fn by_relevance<'e>(mut runs: Vec<&'e Entry>, wanted: &[&Terms]) -> Vec<&'e Entry> {
+    let frequencies = Frequencies::of(runs.iter().map(|it| &it.terms));
+    runs.reverse();
+    let latest = runs.clone();
+    runs.sort_by_cached_key(|run| Reverse(wanted.iter().map(|it| frequencies.similarity(it, &run.terms)).max()));
+    let (failures, passes): (Vec<_>, Vec<_>) = runs.into_iter().partition(|it| it.is_failure);
+    let mut ordered: Vec<&Entry> = Vec::new();
+    for rank in 0..latest.len() {
+        for run in [&failures, &passes, &latest].into_iter().filter_map(|list| list.get(rank)) {
+            if ordered.iter().all(|other| other.graded_ms != run.graded_ms) {
+                ordered.push(run);
+            }
+        }
+    }
+    ordered
+}
+
+/// Reads the chosen runs into `source`, which then has the strictest privacy of any of them.
+fn attach(source: &mut Source, own: Option<&Entry>, chosen: &[&Entry]) -> Answer<()> {
+    let mut grades = Vec::from_iter(chosen.iter().map(|it| it.graded_ms).chain([source.graded_ms]));
+    grades.retain(|graded_ms| *graded_ms != 0);
+    let number = |graded_ms: u64| grades.iter().filter(|other| **other <= graded_ms).count();
+    let task = |run: &Entry| {
+        let attempts = chosen.iter().chain(&own).filter(|it| it.id != run.id && are_attempts(run, it));
+        attempts.map(|it| number(it.graded_ms.min(run.graded_ms))).min()
+    };
+    source.place.number = number(source.graded_ms);
+    source.place.task = own.and_then(task);
+    let mut instructions_ms = if source.instructions.is_empty() { 0 } else { source.graded_ms };
+    for kept in chosen {
+        let Some(mut digest) = entry::read(&kept.path)?.map(|run| run.digest) else { continue };
+        let theirs = &mut digest.source;
+        let is_earlier = kept.state == State::Settled;
+        theirs.place =
+            Place { number: number(kept.graded_ms), task: task(kept), is_earlier, graded_ms: kept.graded_ms };
+        source.began_ms = source.began_ms.min(theirs.began_ms);
+        source.serves_callers |= theirs.serves_callers;
+        source.drops_personal |= theirs.drops_personal;
+        source.is_control |= theirs.is_control;
+        if source.writes_rules && !theirs.instructions.is_empty() && kept.graded_ms > instructions_ms {
+            source.instructions.clone_from(&theirs.instructions);
+            instructions_ms = kept.graded_ms;
+        }
+        // Attempts with different scores show what is better, so the writer need not guess.
+        if own.is_some_and(|own| are_attempts(own, kept) && own.rank.compare(&kept.rank).is_ne()) {
+            source.inquiry = None;
+        }
+        source.others.push(ShownRun::of(digest));
+    }
+    Ok(())
+}

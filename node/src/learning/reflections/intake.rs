@@ -1,0 +1,187 @@
+//! Decides what becomes of a run that has ended or was graded: a job now, a job later, or only a place in the evidence.
+
+mod corrections;
+mod grades;
+mod inquiries;
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use folklore_protocol::BankId;
+use parking_lot::Mutex;
+
+use super::{
+    Conversation,
+    digest::Digest,
+    evidence::{Entry, Evidence, State, SystemPrompts, Urgency},
+    interest::is_worth_reflection,
+    kept_corrections::KeptCorrections,
+    ledger::{self, Ledger},
+    queue::{Queue, digest_id},
+    sample::Sample,
+    support,
+};
+use crate::{
+    api::Answer,
+    learning::{
+        induction::Plan,
+        ingest::{Ingest, Reflected, SourceId},
+        job_plan::{JobPlan, ReflectionKind},
+    },
+    recall::results::TrialRun,
+};
+
+pub(crate) struct Intake {
+    pub(super) ingest: Ingest,
+    pub(super) queue: Arc<Queue>,
+    /// Taken before [`Queue::updating`].
+    pub(super) evidence: Mutex<Evidence>,
+    pub(super) system_prompts: SystemPrompts,
+    pub(super) sample: Sample,
+    pub corrections: KeptCorrections,
+    /// The configured model.
+    pub(super) author: Option<Plan>,
+}
+
+impl Intake {
+    /// Durably queues the guess or the reflection of a plan. A correction is left to the caller, who has its text.
+    pub fn queue_planned(&self, plan: &JobPlan, run: Conversation, trial: &TrialRun<'_>) -> Answer<u64> {
+        match &plan.reflection {
+            Some((ReflectionKind::Guess, model)) => self.queue_graded(model, run, Some(trial), plan.keeps_evidence),
+            Some((ReflectionKind::Selective, model)) => self.queue_graded(model, run, None, plan.keeps_evidence),
+            Some((ReflectionKind::Routine, model)) => self.queue_routine(model, run.digest.source.bank, vec![run]),
+            Some((ReflectionKind::Correction, _)) | None => Ok(0),
+        }
+    }
+
+    /// Durably queues what is new and not trivial in each conversation. Returns the number of jobs.
+    pub fn queue_routine(&self, plan: &Plan, bank: BankId, conversations: Vec<Conversation>) -> Answer<u64> {
+        let _updating = self.queue.updating.lock();
+        let mut ledger = Ledger::new(self.ingest.store());
+        let mut jobs = Vec::new();
+        let is_import = conversations.iter().any(|it| it.digest.source.import_stamp_ms.is_some());
+        for conversation in conversations {
+            let key = ledger::covered(&bank, &conversation.identity);
+            let before = ledger.get(&key);
+            let digests = new_parts(&ledger, plan, &conversation);
+            if digests.is_empty() {
+                continue;
+            }
+            support::note_reading(&mut ledger, &conversation);
+            let source = &conversation.digest.source;
+            match source.import_stamp_ms {
+                Some(stamp_ms) => self.queue.import_history().note(stamp_ms, &Reflected::Ledger { key, before })?,
+                None => ledger.set(&ledger::followed(&bank, &source.session), 1),
+            }
+            ledger.set(&key, conversation.steps.max(1) as u64);
+            for digest in digests {
+                let id = digest_id(plan, &conversation.identity, &digest);
+                jobs.push(self.queue.save_digest(plan, id, &digest)?);
+            }
+        }
+        let count = jobs.len() as u64;
+        if count == 0 {
+            Ok(0)
+        } else if is_import {
+            self.queue.queue_jobs(bank, jobs, ledger.into_settings()).map(|()| count)
+        } else {
+            self.queue.queue_run_jobs(bank, jobs, ledger.into_settings())
+        }
+    }
+
+    /// The digests that [`Self::queue_routine`] would queue.
+    pub fn pending(&self, plan: &Plan, conversation: &Conversation) -> Vec<Digest> {
+        new_parts(&Ledger::new(self.ingest.store()), plan, conversation)
+    }
+
+    /// Adds a run to the evidence. Only the configured model's runs wait, because a release knows no other model.
+    fn keep(
+        &self,
+        evidence: &mut Evidence,
+        plan: &Plan,
+        run: &mut Conversation,
+        mut urgency: Urgency,
+        ledger: &mut Ledger<'_>,
+    ) -> Answer<State> {
+        let source = &mut run.digest.source;
+        if self.author.as_ref().is_none_or(|author| author.target != plan.target) {
+            source.model = Some(format!("{} {}", plan.target.url, plan.target.name()));
+        }
+        if urgency == Urgency::Paced && (source.model.is_some() || source.import_stamp_ms.is_some()) {
+            urgency = Urgency::Now;
+        }
+        let strictness = self.ingest.library().strictness(&source.bank);
+        let prompt =
+            self.system_prompts.of(&source.conversation).map(|it| corrections::without_secrets(&it, strictness));
+        evidence.add(run, prompt, urgency, ledger)
+    }
+
+    /// The number of tasks whose runs are held.
+    pub fn held_tasks(&self) -> u64 {
+        let evidence = self.evidence.lock();
+        BTreeSet::from_iter(evidence.entries().filter(|it| it.state.held_until().is_some()).map(|it| &it.task)).len()
+            as u64
+    }
+
+    pub fn has_evidence(&self) -> bool {
+        self.evidence.lock().entries().next().is_some()
+    }
+
+    pub fn is_held(&self, ids: &[SourceId]) -> bool {
+        self.evidence.lock().entries().any(|it| it.state.held_until().is_some() && ids.contains(&it.id))
+    }
+
+    /// The time until [`Self::release_due`] may have work. Never blocks.
+    pub fn next_release(&self) -> Option<Duration> {
+        self.author.as_ref()?;
+        let Some(evidence) = self.evidence.try_lock() else { return Some(Duration::ZERO) };
+        let due_ms = evidence.entries().filter_map(|it| it.state.held_until()).min()?;
+        Some(Duration::from_millis(due_ms.saturating_sub(self.ingest.now_ms())))
+    }
+
+    /// Queues the held runs that have waited long enough.
+    pub fn release_due(&self) -> Answer<()> {
+        let now_ms = self.ingest.now_ms();
+        self.release(&mut self.evidence.lock(), |it| it.state.held_until().is_some_and(|until_ms| until_ms <= now_ms))
+    }
+
+    /// Queues all held runs, for a caller who knows that no further one comes.
+    pub fn release_all(&self) -> Answer<()> {
+        self.release(&mut self.evidence.lock(), |_| true)
+    }
+
+    /// Without a model, the runs stay held until the daemon starts with one again.
+    pub(super) fn release(&self, evidence: &mut Evidence, is_due: impl Fn(&Entry) -> bool) -> Answer<()> {
+        let Some(plan) = &self.author else { return Ok(()) };
+        evidence.release(is_due, |run, key| {
+            let _updating = self.queue.updating.lock();
+            let mut ledger = Ledger::new(self.ingest.store());
+            ledger.set(&key, State::Queued.encode());
+            self.queue.submit(plan, &run, ledger).map(drop)
+        })
+    }
+}
+
+/// A trivial remainder stays uncovered, and is part of the digest if the conversation goes on.
+fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &Conversation) -> Vec<Digest> {
+    let Digest { source, transcript } = &conversation.digest;
+    if let Some(correction) = &source.correction {
+        let is_new = ledger.get(&ledger::corrected(&source.bank, &conversation.identity))
+            != corrections::fingerprint(correction);
+        return if is_new { vec![conversation.digest.clone()] } else { Vec::new() };
+    }
+    let covered = ledger.get(&ledger::covered(&source.bank, &conversation.identity)) as usize;
+    let is_followed =
+        source.import_stamp_ms.is_some() && ledger.get(&ledger::followed(&source.bank, &source.session)) != 0;
+    if is_followed || covered >= conversation.steps.max(1) {
+        return Vec::new();
+    }
+    let mut new = transcript.clone().after(covered);
+    if !source.learns_from_grade() && !is_worth_reflection(source, &new) {
+        return Vec::new();
+    }
+    // All of a caller's data is needed to keep it out of the lessons.
+    if !source.serves_callers {
+        new.shorten_outputs();
+    }
+    new.parts(plan.prompt_bytes).into_iter().map(|transcript| Digest { source: source.clone(), transcript }).collect()
+}

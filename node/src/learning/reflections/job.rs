@@ -1,0 +1,179 @@
+//! Connects the model worker to reflection: loads what a job reads, and commits the writer's answer.
+
+use std::time::Duration;
+
+use folklore_protocol::LessonId;
+use folklore_store::jobs::{JobId, Settings};
+
+use super::{
+    Reflections,
+    digest::{Digest, Inquiry, Source},
+    support,
+    transcript::Transcript,
+    writer::{Answered, Operation, Reflection},
+};
+use crate::{
+    api::{Answer, ErrorCode},
+    config::private_files as files,
+    learning::{
+        episodes::{Episode, State},
+        induction::{
+            Subject,
+            worker::{Completion, ReflectionOutput},
+        },
+    },
+    privacy::{run_policy::RunPolicy, sanitize::Caller},
+};
+
+impl Reflections {
+    /// How long a job should still wait, so that a burst of grades shares its call.
+    pub fn delay(&self, subject: &Subject) -> Answer<Duration> {
+        match subject {
+            Subject::Digest(id) if self.writes_rules() => {
+                let source = self.queue.read(id)?.source;
+                Ok(self.intake.evidence.lock().rest_of_burst(&source))
+            }
+            _ => Ok(Duration::ZERO),
+        }
+    }
+
+    /// What a job reflects on. `None` if it has become pointless.
+    pub fn load(&self, subject: &Subject) -> Answer<Option<Reflection>> {
+        let erasing = self.erasing.read();
+        let loaded_ms = self.ingest.now_ms();
+        let digest = match subject {
+            Subject::Digest(id) => Some(self.queue.read(id)?),
+            Subject::Episode(id) => self.open_episode(id)?.map(digest_of_episode),
+        };
+        let Some(mut digest) = digest else { return Ok(None) };
+        if let Some(Inquiry::Verification { lessons }) = &mut digest.source.inquiry {
+            *lessons = self.known.latest_of_others(&digest.source.bank, lessons);
+            if lessons.is_empty() {
+                return Ok(None);
+            }
+        }
+        self.intake.evidence.lock().fill_window(&mut digest)?;
+        drop(erasing);
+        let mut digest = self.with_labels(support::with_earlier_lessons(&self.ingest, digest)?);
+        let source = &mut digest.source;
+        support::note_attempts_lessons(&self.ingest, source);
+        source.judges_words = self.committer.removes_only_identifiers(source);
+        source.task_wording = self.committer.task_wording(source);
+        if source.writes_rules && source.new_grades().len() > 1 {
+            // A report is about one conversation.
+            source.unreported.clear();
+        }
+        let has_subject = if source.is_merge() { self.known.has_open_pair(source) } else { !source.others.is_empty() };
+        if !digest.has_run() && (!digest.source.writes_rules || !has_subject) {
+            return Ok(None);
+        }
+        Ok(Some(Reflection { known: self.known.with_holders(&digest), digest, loaded_ms }))
+    }
+
+    /// The reflection on one digest by itself, for a dry run.
+    pub fn preview(&self, mut digest: Digest) -> Reflection {
+        digest.source.task_wording = self.committer.task_wording(&digest.source);
+        Reflection { known: self.known.stored(&digest), digest, loaded_ms: self.ingest.now_ms() }
+    }
+
+    /// Commits nothing if the job was dropped while the model was answering, or if what it has read is outdated.
+    ///
+    /// The operations are committed before the job is removed. Each can be repeated without counting twice.
+    pub fn complete(&self, job: &JobId, output: &ReflectionOutput<Answered>) -> Answer<Completion> {
+        // An undo must find either the job or its lessons.
+        let _running = self.ingest.imports.running.read();
+        let _erasing = self.erasing.read();
+        if output.answer.as_ref().is_some_and(|answer| self.is_outdated(answer)) {
+            return Ok(Completion::Requeue);
+        }
+        let commit = |mut settings: Settings| -> Answer<()> {
+            let written = output.answer.as_ref().map_or(Ok(Vec::new()), |answer| self.apply(answer))?;
+            if let Subject::Episode(id) = &output.subject
+                && let Some(episode) = self.open_episode(id)?
+            {
+                self.known.episodes.close(episode, written.first().copied())?;
+            }
+            settings.push(self.queue.induction.spending());
+            self.queue.write(output.bank, &settings)
+        };
+        let committed = match self.queue.induction.jobs.done(job, commit) {
+            Err(error) if matches!(error.code, ErrorCode::BadRequest | ErrorCode::Refused) => {
+                return Ok(Completion::Fail(error.message));
+            }
+            committed => committed?,
+        };
+        if let Subject::Digest(id) = &output.subject {
+            files::remove(&self.queue.path(id))?;
+        }
+        if let (Some(()), Some(answer)) = (committed, &output.answer) {
+            self.queue.drop_shared(&answer.shown.digest.source)?;
+        }
+        Ok(Completion::Done)
+    }
+
+    /// Lets a job that fails stand for all runs of its call, whose own jobs would repeat that call. They stay unread.
+    pub fn fail_together(&self, reflection: &Reflection, prompt_bytes: usize) -> Answer<()> {
+        let shown = reflection.fit(prompt_bytes, u64::MAX);
+        shown.map_or(Ok(()), |(_, shown)| self.queue.drop_shared(&shown.digest.source))
+    }
+
+    fn is_outdated(&self, Answered { shown, operations, .. }: &Answered) -> bool {
+        let source = &shown.digest.source;
+        let changed = operations.iter().filter(|it| match it {
+            Operation::Write(note) => !note.disagrees,
+            other => matches!(other, Operation::Retire(_)),
+        });
+        let has_lost_lesson = || {
+            changed.flat_map(Operation::subjects).any(|id| !self.known.is_open_to_change(&source.bank, id))
+                || shown.known.iter().any(|known| self.ingest.store().is_forgotten(&known.id))
+        };
+        self.intake.evidence.lock().has_revoked(source, shown.loaded_ms) || (source.writes_rules && has_lost_lesson())
+    }
+
+    /// Returns the lessons that were written.
+    fn apply(&self, answer: &Answered) -> Answer<Vec<LessonId>> {
+        let digest = &answer.shown.digest;
+        let written = self.committer.apply(answer)?;
+        if !written.is_empty() && digest.source.is_sample() {
+            digest.source.sampled_kinds.iter().for_each(|kinds| self.intake.sample.note_lesson(kinds));
+        }
+        let mut evidence = self.intake.evidence.lock();
+        let keys = evidence.note_read(digest, !written.is_empty());
+        self.queue.update(digest.source.bank, keys.into_iter().map(|key| (key, 0)))?;
+        Ok(written)
+    }
+
+    /// Unmasks the labels in the corrections and in the agent's answers. What a user calls a password stays masked.
+    fn with_labels(&self, mut digest: Digest) -> Digest {
+        let Digest { source, transcript } = &mut digest;
+        let others = source.others.iter_mut().map(|run| (&mut run.correction, &mut run.transcript));
+        for (correction, transcript) in others.chain([(&mut source.correction, transcript)]) {
+            let remarks = correction.iter_mut().flat_map(|it| it.earlier.iter_mut().chain([&mut it.latest]));
+            let corrections = remarks.flat_map(|remark| [&mut remark.text, &mut remark.reason]);
+            let answers = transcript.steps.iter_mut().filter(|step| !step.is_call()).map(|step| &mut step.action);
+            self.ingest.restore_labels(&source.bank, corrections.chain(answers));
+        }
+        self.ingest.restore_labels(&source.bank, std::iter::once(&mut source.instructions));
+        digest
+    }
+
+    fn open_episode(&self, id: &str) -> Answer<Option<Episode>> {
+        match self.known.episodes.find(id) {
+            Err(error) if error.code == ErrorCode::NotFound => Ok(None),
+            found => Ok(Some(found?).filter(|episode| episode.state == State::Open)),
+        }
+    }
+}
+
+/// Earlier releases queued a job for each episode. Such a job reflects on the episode's steps.
+fn digest_of_episode(episode: Episode) -> Digest {
+    let has_caller = RunPolicy::caller(false, &episode.agent, &episode.steps) != Caller::Team;
+    let policy = RunPolicy::of_conversation(episode.projects, false, has_caller);
+    let source = Source {
+        // An episode does not say who its user was.
+        is_unattended: true,
+        drops_personal: true,
+        ..Source::new(episode.conversation, episode.agent, episode.bank, policy, episode.at_ms)
+    };
+    Digest { source, transcript: Transcript { steps: episode.steps, ..Transcript::default() } }
+}

@@ -1,0 +1,134 @@
+//! Finds an agent's rules, and decides which lessons a writer with a wide window may rewrite.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{BankId, LessonId};
+use folklore_store::example::agent::may_be_same;
+
+use super::KnownLessons;
+use crate::{
+    banks::shards::Shards,
+    learning::reflections::{
+        digest::{Digest, Inquiry, Source},
+        terms::{Frequencies, Terms},
+    },
+    recall::{
+        Candidate, Recipients,
+        results::may_be_persons_word,
+        rules::{RULE_TAG, were_compared},
+    },
+};
+
+/// The latest replaced rules of a project among which this node's own are looked for.
+const MAX_VERSIONS: usize = 256;
+
+impl KnownLessons {
+    /// The current rules with these tags that are not held for a person. Stopped ones are included.
+    pub fn rules(&self, bank: &BankId, tags: &[&str]) -> Vec<Candidate> {
+        let ids = self.ingest.catalogue().tagged_ids(&[tags, &[RULE_TAG]].concat());
+        let rules = ids.iter().filter_map(|id| self.ingest.library().rule(bank, id));
+        rules.filter(|rule| self.episodes.approvals().holds(&rule.lesson).is_none()).collect()
+    }
+
+    /// The most like the new runs first. A search would leave out a rule that another one covers.
+    pub(super) fn rules_of_agent(&self, digest: &Digest) -> Vec<Candidate> {
+        let source = &digest.source;
+        if !source.writes_rules {
+            return Vec::new();
+        }
+        let project = source.projects.first().map(String::as_str);
+        let mut rules = self.rules(&source.bank, project.as_slice());
+        rules.retain(|it| {
+            it.lesson.tags.has_project() == project.is_some() && may_be_same(&source.work, &it.lesson.tags)
+        });
+        let new = digest.transcripts().take(source.new_grades().len().max(2));
+        let wanted = Terms::of(new.map(|it| it.task.as_str()));
+        let frequencies = Frequencies::of([]);
+        rules
+            .sort_by_cached_key(|it| Reverse(frequencies.similarity(&wanted, &Terms::of([it.lesson.text().as_str()]))));
+        rules
+    }
+
+    /// Whether a lesson is neither pinned nor gone. Either may happen while the model is answering.
+    pub fn is_open_to_change(&self, bank: &BankId, id: &LessonId) -> bool {
+        let shard = self.ingest.shard_of(bank, id);
+        self.ingest.catalogue().standing(id, Some(&shard)).is_none_or(|(.., standing)| !standing.withdrawn)
+            && !self.ingest.library().is_pinned(&shard, id, Recipients::ThisNode)
+    }
+
+    /// Whether a stored lesson is neither pinned nor a person's word.
+    pub fn is_writers_lesson(&self, bank: &BankId, id: &LessonId) -> bool {
+        let stored = self.ingest.library().current(bank, id);
+        stored.is_some_and(|it| !may_be_persons_word(&it.lesson, &it.standing)) && self.is_open_to_change(bank, id)
+    }
+
+    pub(super) fn may_rewrite(&self, source: &Source, candidate: &Candidate) -> bool {
+        let Candidate { lesson, standing, bank } = candidate;
+        let library = self.ingest.library();
+        let is_own = standing.authors.contains(&self.ingest.author());
+        // Until a person decides, each site keeps to its own version.
+        let is_contested = library.is_in_disagreement(bank, &lesson.id()) && (!is_own || source.is_merge());
+        // A new version is not stopped, so it takes a failure or a revision to write one.
+        let stays_stopped = library.stops(candidate) && (source.is_merge() || source.is_sample());
+        // The undo of an import can have another site learn only a rule again.
+        let is_irreversible = source.import_stamp_ms.is_some() && !is_own && !lesson.tags.has(RULE_TAG);
+        let is_protected = may_be_persons_word(lesson, standing) || is_contested || stays_stopped || is_irreversible;
+        !is_protected && self.is_open_to_change(bank, &lesson.id())
+    }
+
+    /// Whether a rule may be merged with others.
+    pub fn is_mergeable(&self, rule: &Candidate) -> bool {
+        let library = self.ingest.library();
+        let id = rule.lesson.id();
+        library.is_plain_rule(rule) && !library.is_in_disagreement(&rule.bank, &id)
+    }
+
+    /// Whether two rules are rivals, or else no writer has seen both.
+    pub fn is_open_pair(&self, one: &Candidate, other: &Candidate) -> bool {
+        !were_compared(one, other)
+            || self.ingest.catalogue().rivals(&one.bank, &one.lesson.id()).contains(&other.lesson.id())
+    }
+
+    /// False if another site has dealt with the rules of a merge while its job was waiting.
+    pub fn has_open_pair(&self, source: &Source) -> bool {
+        let mergeable = |id| self.ingest.library().rule(&source.bank, id).filter(|rule| self.is_mergeable(rule));
+        let (pairs, _) = source.inquiry.as_ref().map_or(&[][..], Inquiry::lessons).as_chunks();
+        pairs
+            .iter()
+            .any(|[one, other]| mergeable(one).zip(mergeable(other)).is_some_and(|(a, b)| self.is_open_pair(&a, &b)))
+    }
+
+    /// The current versions of some rules, as far as other sites have written them and they are open to change.
+    pub fn latest_of_others(&self, bank: &BankId, rules: &[LessonId]) -> Vec<LessonId> {
+        let later =
+            rules.iter().flat_map(|id| self.ingest.catalogue().current_versions(&self.ingest.shard_of(bank, id), id));
+        let current = later.chain(rules.iter().copied()).filter_map(|id| self.ingest.library().rule(bank, &id));
+        let open = current.filter(|it| self.is_mergeable(it) && !it.standing.authors.contains(&self.ingest.author()));
+        open.map(|rule| rule.lesson.id()).collect()
+    }
+
+    /// For each of a project's current lessons, the latest of this node's rules that it has replaced.
+    pub fn former_versions(&self, bank: &BankId, project: Option<&String>) -> BTreeMap<LessonId, LessonId> {
+        let catalogue = self.ingest.catalogue();
+        let me = self.ingest.author();
+        let tags = Vec::from_iter(project.map(String::as_str).into_iter().chain([RULE_TAG]));
+        let mut former = BTreeMap::new();
+        for shard in Shards::of(self.ingest.store(), bank).ids() {
+            let is_own = |id: &LessonId| {
+                catalogue
+                    .claims(shard, id)
+                    .unwrap_or_default()
+                    .iter()
+                    .any(|it| it.author() == me && it.claim().body().is_some())
+            };
+            let replaced = catalogue.withdrawn_tagged_ids(shard, &tags).into_iter().rev();
+            for own in replaced.filter(|id| catalogue.has_spoken(shard, id, &me)).take(MAX_VERSIONS).filter(is_own) {
+                for current in catalogue.current_versions(shard, &own) {
+                    former.entry(current).or_insert(own);
+                }
+            }
+        }
+        former
+    }
+}

@@ -1,0 +1,265 @@
+//! The queued reflections. A job names a digest, which is a private file until the job is done or dropped.
+//!
+//! Like conversations, digests are outside the store, where no peer can reach.
+
+mod overflow;
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use folklore_protocol::BankId;
+use folklore_store::jobs::{Job, JobId, Jobs, QueueError, Queued, Settings};
+use parking_lot::Mutex;
+
+use super::{
+    Conversation,
+    digest::{Digest, Source},
+    ledger::{self, Ledger},
+    short_hash,
+};
+use crate::{
+    api::{Answer, ApiError},
+    config::private_files as files,
+    integrity,
+    learning::{
+        induction::{Ask, CORRECTION_SUFFIX, Induction, Plan, SAMPLE_SUFFIX, Subject, Work},
+        ingest::{ImportHistory, Ingest, IngestError, Reflected, SourceId},
+    },
+};
+
+/// The directory in a home.
+const DIR: &str = "episodes/digests";
+/// Release 0.1.4 ended the id of a digest like this if it had several attempts.
+const COMPARISON_SUFFIX: &str = "-attempts";
+
+pub(crate) struct Queue {
+    home: PathBuf,
+    ingest: Ingest,
+    pub(super) induction: Arc<Induction>,
+    /// Held while the ledger is changed, and from a digest's creation until its job is queued.
+    pub(super) updating: Mutex<()>,
+}
+
+impl Queue {
+    pub(super) fn new(home: &Path, ingest: Ingest, induction: Arc<Induction>) -> Self {
+        Self { home: home.to_owned(), ingest, induction, updating: Mutex::default() }
+    }
+
+    /// Durably queues a run, atomically with `ledger`. The caller holds `updating`.
+    ///
+    /// Returns the ids of its digests: none if there is no room, and several for a user's long conversation.
+    pub(super) fn submit(&self, plan: &Plan, run: &Conversation, ledger: Ledger<'_>) -> Answer<Vec<String>> {
+        let Digest { source, transcript } = &run.digest;
+        let is_whole = source.is_unattended || source.is_graders_case();
+        let parts = if is_whole { vec![transcript.clone()] } else { transcript.parts(plan.prompt_bytes) };
+        // The job for a new grade must not get the answer to the job that it replaces.
+        let corrections = source.correction.as_ref().map(|it| it.texts());
+        let name =
+            format!("{} {} {} {:?} {corrections:?}", run.identity, source.outcome, source.graded_ms, source.inquiry);
+        let suffix = match (&source.correction, &source.sampled_kinds) {
+            (Some(_), _) => CORRECTION_SUFFIX,
+            (None, Some(_)) => SAMPLE_SUFFIX,
+            (None, None) => "",
+        };
+        let mut ids = Vec::new();
+        let mut jobs = Vec::new();
+        for transcript in parts {
+            let digest = Digest { source: source.clone(), transcript };
+            let id = digest_id(plan, &name, &digest) + suffix;
+            jobs.push(self.save_digest(plan, id.clone(), &digest)?);
+            ids.push(id);
+        }
+        let settings = self.undoable(source.import_stamp_ms, ledger)?;
+        if source.import_stamp_ms.is_some() {
+            self.queue_jobs(source.bank, jobs, settings)?;
+        } else if self.queue_run_jobs(source.bank, jobs, settings.clone())? == 0 {
+            ids.iter().try_for_each(|id| files::remove(&self.path(id)).map(drop))?;
+            let overflows = source.correction.is_some() && self.put_overflow(run, &ids[0])?;
+            return if overflows { self.write(source.bank, &settings).map(|()| ids) } else { Ok(Vec::new()) };
+        }
+        if source.correction.is_some() {
+            self.remove_overflow(run)?;
+        }
+        Ok(ids)
+    }
+
+    /// The settings of a changed ledger. For an import, their earlier values are saved, so that an undo can restore them.
+    pub(super) fn undoable(&self, import_stamp_ms: Option<u64>, ledger: Ledger<'_>) -> Answer<Settings> {
+        if let Some(stamp_ms) = import_stamp_ms {
+            for &(key, before) in &ledger.before {
+                self.import_history().note(stamp_ms, &Reflected::Ledger { key, before })?;
+            }
+        }
+        Ok(ledger.into_settings())
+    }
+
+    /// Writes a digest's file, and returns the job that reads it.
+    pub(super) fn save_digest(&self, plan: &Plan, id: String, digest: &Digest) -> Answer<Vec<u8>> {
+        let path = self.path(&id);
+        files::replace_json(&path, digest)?;
+        Ok(plan.work(digest.source.bank, Ask::Lessons, Vec::new()).to_bytes_about(&Subject::Digest(id)))
+    }
+
+    /// Adds jobs to the queue, atomically with `settings`.
+    pub fn queue_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> Answer<()> {
+        let queue = if jobs.iter().all(|job| Work::is_correction(job)) { Jobs::queue_urgent } else { Jobs::queue };
+        let queued = queue(&self.induction.jobs, jobs, self.ingest.now_ms()).map_err(IngestError::from)?;
+        self.commit_queued(bank, queued, settings)
+    }
+
+    /// Like [`Self::queue_jobs`], for a run that has just ended: old routine jobs make room. Returns the number of
+    /// jobs, which is 0 if the queue is full of corrections. Nothing is written then.
+    pub(super) fn queue_run_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> Answer<u64> {
+        let count = jobs.len() as u64;
+        match self.induction.queue_making_room(jobs, self.ingest.now_ms()) {
+            Ok(queued) => self.commit_queued(bank, queued, settings).map(|()| count),
+            Err(QueueError::Full) => Ok(0),
+            Err(error) => Err(IngestError::from(error).into()),
+        }
+    }
+
+    fn commit_queued(&self, bank: BankId, queued: Queued, mut settings: Settings) -> Answer<()> {
+        settings.extend(queued.settings());
+        self.write(bank, &settings)?;
+        queued.keep();
+        self.induction.wake();
+        Ok(())
+    }
+
+    /// Whether [`Self::note_hastened`] was called for an episode.
+    pub fn was_hastened(&self, episode: &str) -> bool {
+        Ledger::new(self.ingest.store()).get(&ledger::hastened(episode)) != 0
+    }
+
+    /// Notes that an episode's conversation was queued before its end.
+    pub fn note_hastened(&self, bank: BankId, episode: &str) -> Answer<()> {
+        self.update(bank, [(ledger::hastened(episode), 1)])
+    }
+
+    /// The queued and failed jobs that read a conversation.
+    pub fn jobs_of(&self, conversation: &str) -> Vec<JobId> {
+        let name = short_hash(conversation);
+        self.digest_jobs().into_iter().filter(|(_, id)| conversation_in(id) == name).map(|(job, _)| job).collect()
+    }
+
+    /// Whether a job reads a run or a conversation of this node, and not of an import.
+    pub fn is_about_own_run(&self, job: &Job) -> bool {
+        match Work::subject(&job.work) {
+            Some(Subject::Digest(id)) => self.read(&id).is_ok_and(|digest| digest.source.import_stamp_ms.is_none()),
+            Some(Subject::Episode(_)) => true,
+            None => false,
+        }
+    }
+
+    /// The ids of the queued digests of the same run.
+    pub(super) fn waiting_digests(&self, digest: &Digest) -> Vec<String> {
+        let name = short_hash(&digest.source.conversation);
+        // A session's subagents have its name, and other tasks.
+        let is_same =
+            |other: Digest| other.source.bank == digest.source.bank && other.transcript.task == digest.transcript.task;
+        let ids = self.digest_jobs().into_iter().map(|(_, id)| id);
+        ids.filter(|id| conversation_in(id) == name && self.read(id).is_ok_and(is_same)).collect()
+    }
+
+    /// Drops the jobs of the other runs that a call has read.
+    pub(super) fn drop_shared(&self, source: &Source) -> Answer<()> {
+        let grades = source.new_grades();
+        let new = source.others.iter().filter(|run| grades.contains(&run.place.graded_ms));
+        let names = BTreeSet::from_iter(new.map(|run| short_hash(&run.conversation)));
+        if names.is_empty() {
+            return Ok(());
+        }
+        let is_read = |digest: Digest| grades.contains(&digest.source.graded_ms);
+        self.drop_digests(|id| names.contains(conversation_in(id)) && self.read(id).is_ok_and(is_read)).map(drop)
+    }
+
+    /// Drops the jobs of a conversation, and its correction that waits for room.
+    pub(super) fn erase(&self, conversation: &str) -> Answer<()> {
+        self.erase_overflow(conversation)?;
+        let name = short_hash(conversation);
+        self.drop_digests(|id| conversation_in(id) == name).map(drop)
+    }
+
+    /// Drops the comparisons that release 0.1.4 queued, if their digests hold copies of these runs.
+    pub(super) fn erase_from_comparisons(&self, runs: &[SourceId]) -> Answer<()> {
+        let has_run = |digest: Digest| digest.source.ids().iter().any(|id| runs.contains(id));
+        self.drop_digests(|id| id.ends_with(COMPARISON_SUFFIX) && self.read(id).is_ok_and(has_run)).map(drop)
+    }
+
+    /// A drop or a crash leaves such digests behind.
+    pub(super) fn delete_unused_digests(&self) -> Answer<()> {
+        let _updating = self.updating.lock();
+        let stored = files::list(&self.home.join(DIR))?;
+        if stored.is_empty() {
+            return Ok(());
+        }
+        // A job that is requeued under another id is listed before its predecessor goes.
+        let named: BTreeSet<String> = self.digest_jobs().into_iter().map(|(_, id)| id).collect();
+        for id in stored.iter().filter_map(|name| name.strip_suffix(".json")).filter(|id| !named.contains(*id)) {
+            files::remove(&self.path(id))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_digests(&self, is_unwanted: impl Fn(&str) -> bool) -> Answer<u64> {
+        let mut dropped = 0;
+        for (job, id) in self.digest_jobs().into_iter().filter(|(_, id)| is_unwanted(id)) {
+            dropped += u64::from(self.induction.jobs.drop_job(&job)?);
+            files::remove(&self.path(&id))?;
+        }
+        Ok(dropped)
+    }
+
+    fn digest_jobs(&self) -> Vec<(JobId, String)> {
+        let jobs = self.induction.jobs.list().into_iter();
+        jobs.filter_map(|(job, _)| match Work::subject(&job.work)? {
+            Subject::Digest(id) => Some((job.id(), id)),
+            Subject::Episode(_) => None,
+        })
+        .collect()
+    }
+
+    pub(super) fn read(&self, id: &str) -> Answer<Digest> {
+        let path = self.path(id);
+        let read = files::at(&path, || Ok(integrity::decode(&path, &fs::read(&path)?)?));
+        read.map_err(|error| ApiError::failed(format!("the conversation's digest is lost, so drop this job: {error}")))
+    }
+
+    pub(super) fn update(&self, bank: BankId, changes: impl IntoIterator<Item = (ledger::Key, u64)>) -> Answer<()> {
+        let _updating = self.updating.lock();
+        let mut ledger = Ledger::new(self.ingest.store());
+        for (key, value) in changes {
+            ledger.set(&key, value);
+        }
+        let settings = ledger.into_settings();
+        if settings.is_empty() { Ok(()) } else { self.write(bank, &settings) }
+    }
+
+    pub(super) fn write(&self, bank: BankId, settings: &Settings) -> Answer<()> {
+        Ok(self.ingest.write_settings(&bank, settings)?)
+    }
+
+    pub(super) fn import_history(&self) -> ImportHistory<'_> {
+        ImportHistory::new(&self.ingest, &self.home)
+    }
+
+    pub(super) fn path(&self, id: &str) -> PathBuf {
+        self.home.join(DIR).join(format!("{id}.json"))
+    }
+}
+
+/// The project, the conversation and the part. The worker runs one job of a project at a time.
+pub(super) fn digest_id(plan: &Plan, identity: &str, digest: &Digest) -> String {
+    let Source { bank, projects, conversation, .. } = &digest.source;
+    let project = format!("{bank} {}", projects.first().map_or("", String::as_str));
+    let part = format!("{identity} {} {}", digest.transcript.earlier_steps, plan.target.describe());
+    [&project, conversation, &part].map(|text| short_hash(text)).join("-")
+}
+
+fn conversation_in(digest_id: &str) -> &str {
+    digest_id.split('-').nth(1).unwrap_or_default()
+}

@@ -1,0 +1,55 @@
+//! Compares texts by their words. That only chooses what the writer reads together, and decides nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_protocol::canonical::shorten;
+use folklore_store::index::tokens::tokenize;
+
+const MAX_TEXT_BYTES: usize = 4_000;
+const MAX_TERMS: usize = 512;
+
+/// Short hashes of the stems of some texts. Numbers are left out, because they differ in every case.
+#[derive(Default)]
+pub(super) struct Terms(BTreeSet<u32>);
+
+impl Terms {
+    pub fn of<'t>(texts: impl IntoIterator<Item = &'t str>) -> Self {
+        let mut hashes = BTreeSet::new();
+        for token in texts.into_iter().flat_map(|text| tokenize(&shorten(text, MAX_TEXT_BYTES))) {
+            if hashes.len() == MAX_TERMS {
+                break;
+            }
+            if !token.term.contains(char::is_numeric) {
+                let [a, b, c, d, ..] = *blake3::hash(token.term.as_bytes()).as_bytes();
+                hashes.insert(u32::from_le_bytes([a, b, c, d]));
+            }
+        }
+        Self(hashes)
+    }
+}
+
+/// The number of texts that have each term.
+pub(super) struct Frequencies(BTreeMap<u32, u32>);
+
+impl Frequencies {
+    pub fn of<'t>(texts: impl IntoIterator<Item = &'t Terms>) -> Self {
+        let mut counts = BTreeMap::new();
+        for term in texts.into_iter().flat_map(|terms| &terms.0) {
+            *counts.entry(*term).or_default() += 1;
+        }
+        Self(counts)
+    }
+
+    /// A Jaccard similarity in thousandths, in which rare terms weigh more.
+    pub fn similarity(&self, one: &Terms, other: &Terms) -> u32 {
+        let weight = |term: &u32| 1.0 / f64::from(self.0.get(term).copied().unwrap_or(1)).sqrt();
+        let shared: f64 = one.0.intersection(&other.0).map(weight).sum();
+        let all: f64 = one.0.union(&other.0).map(weight).sum();
+        (1_000.0 * shared / all.max(f64::MIN_POSITIVE)) as u32
+    }
+
+    /// Whether a third of these terms are in none of the texts.
+    pub fn is_novel(&self, terms: &Terms) -> bool {
+        3 * terms.0.iter().filter(|term| !self.0.contains_key(term)).count() >= terms.0.len()
+    }
+}

@@ -1,0 +1,179 @@
+//! The writer's side of a reflection: its prompt, the call, and the checks of its answer. Nothing here touches the disk.
+
+mod call;
+mod check;
+mod instructions;
+mod prompt;
+mod rewrites;
+mod runs;
+mod schema;
+
+use std::collections::BTreeMap;
+
+use folklore_protocol::LessonId;
+use serde::Deserialize;
+
+use super::digest::{Digest, Inquiry, ShownRun, Source};
+use crate::{api::ReportVerdict, privacy::sanitize::WordJudgement, scope::StatedScope};
+
+/// What one answer may hold. The files in `prompts/` state the same numbers.
+pub(super) struct Limits {
+    operations: usize,
+    /// The length of a lesson that a model is told.
+    words: usize,
+    /// Well above `words`, even if many are the names of fields. Such a lesson still fits a block of any release.
+    pub chars: usize,
+}
+
+pub(super) const LESSON_LIMITS: Limits = Limits { operations: 3, words: 120, chars: 1_400 };
+const RULE_LIMITS: Limits = Limits { operations: 12, words: 300, chars: 3_000 };
+/// The length of a quotation, and of a lesson's task.
+const MAX_PASSAGE_CHARS: usize = 600;
+
+/// What a lesson has where its model copied a placeholder of the conversation.
+pub(crate) const MASK: &str = "<redacted>";
+
+/// The lists of an answer that report on lessons. For a lesson in several, the last one counts.
+const REPORT_LISTS: [(&str, ReportVerdict); 3] =
+    [("irrelevant", ReportVerdict::Irrelevant), ("helped", ReportVerdict::Helped), ("wrong", ReportVerdict::Wrong)];
+
+/// What a model reflects on.
+#[derive(Debug, Clone)]
+pub(crate) struct Reflection {
+    pub digest: Digest,
+    /// The most relevant first.
+    pub known: Vec<KnownLesson>,
+    /// When its runs and lessons were read.
+    pub loaded_ms: u64,
+}
+
+/// A model's answer, with what the model was shown.
+#[derive(Clone)]
+pub(crate) struct Answered {
+    pub shown: Reflection,
+    pub operations: Vec<Operation>,
+    pub author: String,
+    pub answered_ms: u64,
+}
+
+impl Reflection {
+    fn limits(&self) -> Limits {
+        if self.digest.source.writes_rules { RULE_LIMITS } else { LESSON_LIMITS }
+    }
+
+    /// Confirming a corrected run's earlier lessons must leave room for new ones, and so must each further correction.
+    fn max_operations(&self) -> usize {
+        let source = &self.digest.source;
+        let further = source.correction.as_ref().map_or(0, |correction| correction.earlier.len());
+        self.limits().operations + source.earlier_lessons().len() + further
+    }
+}
+
+/// An existing lesson that the model may confirm or replace.
+#[derive(Debug, Clone)]
+pub(crate) struct KnownLesson {
+    pub id: LessonId,
+    pub content: String,
+    pub replaceable: Replaceable,
+    /// The agent was given it, and the model is asked whether it mattered.
+    pub awaits_report: bool,
+    /// Its results, if they bear on the question.
+    pub record: Option<String>,
+    /// False if the prompt has no room for it. It keeps its label, so that a second call has the same ones.
+    pub is_shown: bool,
+    /// This node teaches it.
+    pub is_own: bool,
+    pub has_rivals: bool,
+    /// A lower bound on the runs behind it.
+    pub support: u32,
+    pub phrases: Vec<String>,
+    pub former: Option<FormerVersion>,
+}
+
+/// This node's last version of a rule that another site has replaced.
+#[derive(Debug, Clone)]
+pub(crate) struct FormerVersion {
+    pub id: LessonId,
+    pub content: String,
+}
+
+/// Whether a conversation may replace a lesson.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Replaceable {
+    Yes,
+    /// Only on the user's word.
+    ByUser,
+    /// The lesson is more recent than the conversation.
+    Newer,
+    No,
+}
+
+/// A validated part of a model's answer.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Operation {
+    Write(Box<Note>),
+    Confirm(LessonId),
+    Retire(LessonId),
+    Report(BTreeMap<LessonId, ReportVerdict>),
+    /// A lesson that the checks refused, as the model wrote it. It is only counted.
+    Invalid(String),
+}
+
+impl Operation {
+    /// The existing lessons that it is about.
+    pub fn subjects(&self) -> &[LessonId] {
+        match self {
+            Self::Write(note) => &note.replaces,
+            Self::Confirm(id) | Self::Retire(id) => std::slice::from_ref(id),
+            Self::Report(_) | Self::Invalid(_) => &[],
+        }
+    }
+}
+
+/// A lesson as the model wrote it.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Note {
+    pub replaces: Vec<LessonId>,
+    /// It goes back to this site's former version. It replaces only that, and so becomes a rival of the current one.
+    pub disagrees: bool,
+    /// The numbers of the runs that support it, if the model has named any.
+    pub runs: Vec<usize>,
+    /// Empty if the model gave none.
+    pub title: String,
+    pub kind: NoteKind,
+    pub text: String,
+    pub when: Vec<String>,
+    /// The conversation's task in general words. Empty unless the model was asked for it.
+    pub task: String,
+    pub always: bool,
+    pub temporary: bool,
+    pub risky: bool,
+    /// It warns against something that does harm.
+    pub safety: bool,
+    pub personal: bool,
+    pub scope: StatedScope,
+    /// What the model says about its words, and about those of the run's correction.
+    pub judgement: WordJudgement,
+}
+
+impl Note {
+    /// Whether a run supports it. Unless the model names some, those do that the job was queued for.
+    pub fn rests_on(&self, source: &Source, run: &ShownRun) -> bool {
+        match &source.inquiry {
+            _ if !self.runs.is_empty() => self.runs.contains(&run.place.number),
+            Some(Inquiry::Relearning { runs }) => runs.contains(&run.id),
+            _ => !run.place.is_earlier,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum NoteKind {
+    #[default]
+    Strategy,
+    #[serde(alias = "dead end", alias = "dead-end", alias = "dead_end")]
+    Pitfall,
+    Convention,
+    Decision,
+}

@@ -1,0 +1,233 @@
+//! Fits a reflection's runs and lessons into one prompt.
+//!
+//! The job's own run and the attempts at its task come first. Further new runs are added whole or wait for the next
+//! call. Earlier runs share the rest, and are shortened before they are left out.
+
+use folklore_protocol::Outcome;
+
+use super::{KnownLesson, Reflection, Replaceable, instructions, runs};
+use crate::{
+    learning::{
+        induction::render::{WHOLE, quoted},
+        reflections::{
+            digest::{Inquiry, MAX_ATTEMPTS, Place, ShownRun},
+            transcript::{DETAILS, Detail, PASSED_DETAIL, Transcript, corrected_details, shortened},
+        },
+    },
+    service::chat::{Prompt, estimate_tokens},
+};
+
+const INSTRUCTIONS_BYTES: usize = 6_000;
+/// The room for all existing lessons. One that does not fit is left out, because a model would replace it by a part.
+const LESSONS_BYTES: usize = 24_000;
+/// What an estimate adds for the instruction files and the existing lessons.
+const CONTEXT_TOKENS: u64 = 1_000;
+/// Earlier runs are shortened until so many fit. Shortening them further could cost the facts that decided them.
+const WANTED_EARLIER_RUNS: usize = 16;
+
+/// How much of each part a prompt shows.
+struct Layout {
+    new: Detail,
+    earlier: Detail,
+    instructions_bytes: usize,
+}
+
+impl Reflection {
+    /// The most detailed prompt within `bytes` of material and `tokens` in all, and the part of the reflection that it
+    /// shows. The correction of the job's own run is never shortened, and comes on top of `bytes`.
+    pub fn fit(&self, bytes: usize, tokens: u64) -> Option<(Prompt, Self)> {
+        let source = &self.digest.source;
+        let bytes = bytes.saturating_add(source.correction.as_ref().map_or(0, |it| runs::render_correction(it).len()));
+        let mut shown = self.clone();
+        let attempts = source.others.iter().take(MAX_ATTEMPTS - 1).take_while(|run| source.is_attempt(run)).count();
+        let optional = shown.digest.source.others.split_off(attempts);
+        for (level, detail) in self.details() {
+            // The context is shortened only once the conversation has lost its outputs.
+            let divisor = 1 << level.saturating_sub(2);
+            shown.limit_lessons(divisor);
+            let layout = Layout { new: detail, earlier: detail, instructions_bytes: INSTRUCTIONS_BYTES / divisor };
+            let prompt = shown.render(&layout);
+            let is_shortest = level + 1 == DETAILS.len();
+            if prompt.tokens() <= tokens && (is_shortest || prompt.user.len() <= bytes) {
+                return Some(shown.filled(optional, layout, prompt, bytes, tokens));
+            }
+        }
+        None
+    }
+
+    /// The details to try, each with its level among [`DETAILS`].
+    fn details(&self) -> Vec<(usize, Detail)> {
+        let source = &self.digest.source;
+        // The cause of a failure may be anywhere in an output, and a task without calls has nothing but its text.
+        let is_pass_with_calls = source.outcome == Outcome::Success && self.digest.transcript.has_calls();
+        let first = if source.is_comparison() {
+            corrected_details().into_iter().chain([DETAILS[0]]).map(Detail::with_long_answers).collect()
+        } else if source.is_graders_case() || (source.learns_from_grade() && !is_pass_with_calls) {
+            corrected_details().to_vec()
+        } else if source.learns_from_grade() {
+            vec![PASSED_DETAIL]
+        } else {
+            Vec::new()
+        };
+        first.into_iter().map(|detail| (0, detail)).chain(DETAILS.into_iter().enumerate()).collect()
+    }
+
+    fn limit_lessons(&mut self, divisor: usize) {
+        let count = self.known.len().div_ceil(divisor);
+        let mut room = LESSONS_BYTES / divisor;
+        for (position, known) in self.known.iter_mut().enumerate() {
+            let size = known.content.len() + known.former.as_ref().map_or(0, |former| former.content.len());
+            known.is_shown &= position < count && size <= room;
+            if known.is_shown {
+                room -= size;
+            }
+        }
+    }
+
+    /// Adds as many of the `optional` runs as fit. `bare` is the prompt without any.
+    fn filled(
+        self,
+        optional: Vec<ShownRun>,
+        mut layout: Layout,
+        bare: Prompt,
+        bytes: usize,
+        tokens: u64,
+    ) -> (Prompt, Self) {
+        let mut room = bytes.saturating_sub(bare.user.len());
+        loop {
+            let chosen = choose(&optional, room, &mut layout);
+            if chosen.is_empty() {
+                return (bare, self);
+            }
+            let mut filled = self.clone();
+            filled.digest.source.others.extend(chosen);
+            let prompt = filled.render(&layout);
+            if prompt.tokens() <= tokens && prompt.user.len() <= bytes {
+                return (prompt, filled);
+            }
+            room = room.min(prompt.user.len()) / 8 * 7;
+        }
+    }
+
+    fn render(&self, layout: &Layout) -> Prompt {
+        let source = &self.digest.source;
+        let mut user = String::new();
+        let instructions = shortened(&source.instructions, layout.instructions_bytes);
+        if !instructions.is_empty() {
+            let heading = if source.writes_rules { "THE AGENT'S SYSTEM PROMPT" } else { "INSTRUCTION FILES" };
+            user += &format!("{heading}\n{}\n", quoted(&instructions, WHOLE));
+        }
+        let mut new = self.digest.runs();
+        new.sort_by_key(|run| run.place.number);
+        let earlier: Vec<_> = new.extract_if(.., |run| run.place.is_earlier && !source.is_attempt(run)).collect();
+        if !earlier.is_empty() {
+            user += &format!("EARLIER RUNS\n{}", runs::render_several(&earlier, &layout.earlier, "RUN"));
+        }
+        user += "EXISTING LESSONS\n";
+        if self.known.is_empty() {
+            user += "none\n";
+        }
+        for (known, number) in self.known.iter().zip(1..).filter(|(known, _)| known.is_shown) {
+            user += &self.render_lesson(known, number);
+        }
+        user += &format!("\nCONVERSATION\n{}{}", self.render_new(new, &layout.new), self.question());
+        Prompt { system: self.system_prompt(), user }
+    }
+
+    fn render_new(&self, mut new: Vec<ShownRun>, detail: &Detail) -> String {
+        let source = &self.digest.source;
+        match &new[..] {
+            [] => "There is no new run.\n\n".into(),
+            [only] if source.others.is_empty() => runs::render_one(only, detail, source.shown_reason().is_some()),
+            _ if source.writes_rules => format!("The new runs:\n{}", runs::render_several(&new, detail, "RUN")),
+            _ => {
+                new.sort_by(|one, other| other.rank().compare(&one.rank()));
+                for (run, number) in new.iter_mut().zip(1..) {
+                    run.place = Place { number, ..Place::default() };
+                }
+                runs::render_several(&new, detail, "ATTEMPT")
+            }
+        }
+    }
+
+    fn render_lesson(&self, known: &KnownLesson, number: usize) -> String {
+        let source = &self.digest.source;
+        let limit = match known.replaceable {
+            _ if source.earlier_lessons().contains(&known.id) => " (before the correction)",
+            Replaceable::Yes if source.attempts_lessons.contains(&known.id) => {
+                " (from some of these attempts: replace it if the others show more)"
+            }
+            Replaceable::Yes => "",
+            Replaceable::ByUser => " (replace it only on the user's word)",
+            Replaceable::Newer => " (newer than this conversation: do not replace or contradict it)",
+            Replaceable::No => " (cannot be replaced)",
+        };
+        let mark = match source.inquiry.as_ref().filter(|inquiry| inquiry.lessons().contains(&known.id)) {
+            Some(Inquiry::Revision { .. }) => " (to revise)",
+            Some(Inquiry::Merge { .. }) => " (to merge)",
+            Some(Inquiry::Verification { .. }) => " (to verify)",
+            Some(_) => " (given)",
+            None if known.awaits_report => " (given)",
+            None => "",
+        };
+        let mut text = format!("L{number}{mark}{limit}:\n{}", quoted(&known.content, WHOLE));
+        if source.writes_rules && known.replaceable == Replaceable::Yes {
+            let site = if known.is_own { "this" } else { "another" };
+            text += &format!("Written at {site} site. Supporting runs: {} or more.\n", known.support);
+            if known.has_rivals {
+                text += "It shares an earlier version with another lesson.\n";
+            }
+        }
+        if let Some(record) = &known.record {
+            text += &format!("Record: {record}\n");
+        }
+        if let Some(former) = &known.former {
+            text += &format!("This site's version, which it replaced:\n{}", quoted(&former.content, WHOLE));
+        }
+        text
+    }
+}
+
+/// The runs that fit `room`. Sets the detail of the earlier ones.
+fn choose(runs: &[ShownRun], room: usize, layout: &mut Layout) -> Vec<ShownRun> {
+    let (earlier, new): (Vec<_>, Vec<_>) = runs.iter().partition(|run| run.place.is_earlier);
+    let whole = corrected_details()[0];
+    let reserved = earlier.iter().map(|run| runs::size(run, &whole)).sum::<usize>().min(room / 3);
+    let new: Vec<_> = new.into_iter().filter(|run| runs::size(run, &layout.new) == runs::size(run, &whole)).collect();
+    let (new, used) = fitting(&new, &whole, room - reserved);
+    let mut chosen = Vec::new();
+    for detail in corrected_details().into_iter().chain([DETAILS[0], DETAILS[1]]) {
+        let (fitted, _) = fitting(&earlier, &detail, room - used);
+        if fitted.len() > chosen.len() {
+            layout.earlier = detail;
+            chosen = fitted;
+        }
+        if chosen.len() >= earlier.len().min(WANTED_EARLIER_RUNS) {
+            break;
+        }
+    }
+    new.into_iter().chain(chosen).cloned().collect()
+}
+
+/// The first runs that fit `room`, and their size.
+fn fitting<'r>(runs: &[&'r ShownRun], detail: &Detail, room: usize) -> (Vec<&'r ShownRun>, usize) {
+    let mut chosen = Vec::new();
+    let mut used = 0;
+    for run in runs {
+        let size = runs::size(run, detail);
+        if used + size <= room {
+            used += size;
+            chosen.push(*run);
+        }
+    }
+    (chosen, used)
+}
+
+impl Transcript {
+    /// Roughly the tokens of its prompt.
+    pub fn estimated_tokens(&self, bytes: usize) -> u64 {
+        let fitting = DETAILS.iter().map(|detail| self.render(detail)).find(|text| text.len() <= bytes);
+        let conversation = fitting.map_or(bytes as u64 / 3, |text| estimate_tokens(&text));
+        estimate_tokens(instructions::CONVERSATION) + CONTEXT_TOKENS + conversation
+    }
+}

@@ -1,0 +1,99 @@
+//! Shows the writer runs with their grades. A long text that several of them share is shown once.
+
+use std::collections::BTreeMap;
+
+use folklore_protocol::Outcome;
+
+use crate::learning::{
+    induction::render::{WHOLE, quoted},
+    reflections::{
+        digest::{Correction, ShownRun},
+        transcript::{Detail, Voice, shortened},
+    },
+};
+
+/// A shorter text is easier to read than a reference to it.
+const MIN_SHARED_BYTES: usize = 80;
+const REASON_BYTES: usize = 4_000;
+/// What a text's label and quotation marks take, and a run's heading.
+const LABEL_BYTES: usize = 24;
+
+/// The only run of a prompt.
+pub(super) fn render_one(run: &ShownRun, detail: &Detail, shows_reason: bool) -> String {
+    let mut text = run.transcript.render(detail) + "\n";
+    text.extend(run.correction.as_ref().map(render_correction));
+    if shows_reason {
+        text += &format!("THE GRADER'S REASON\n{}\n", quoted(&shortened(&run.reason, REASON_BYTES), WHOLE));
+    }
+    if run.outcome != Outcome::Unknown {
+        text += &format!("The task's reported outcome: {}.\n", describe_grade(run));
+    }
+    text
+}
+
+/// `noun` begins the heading of each run.
+pub(super) fn render_several(runs: &[ShownRun], detail: &Detail, noun: &str) -> String {
+    let mut rendered = String::new();
+    let mut first_places: BTreeMap<&str, String> = BTreeMap::new();
+    for run in runs {
+        let task = run.place.task.map(|task| format!(" (an ATTEMPT at task {task})")).unwrap_or_default();
+        rendered += &format!("{noun} {}{task}: {}\n", run.place.number, describe_grade(run));
+        if run.transcript.earlier_steps > 0 {
+            rendered += &format!("[its first {} steps are not kept]\n", run.transcript.earlier_steps);
+        }
+        for ((voice, text), position) in run.transcript.texts().into_iter().zip(1..) {
+            let (label, shown) = detail.show(voice, text);
+            if let Some(place) = first_places.get(text) {
+                rendered += &format!("{label}: the same as {place}\n");
+            } else if shown.len() >= MIN_SHARED_BYTES {
+                let place = format!("{label} {}.{position}", run.place.number);
+                rendered += &format!("{place}:\n{}", quoted(&shown, WHOLE));
+                first_places.insert(text, place);
+            } else if !shown.is_empty() {
+                rendered += &format!("{label}:\n{}", quoted(&shown, WHOLE));
+            }
+        }
+        rendered += &render_remarks(run, detail);
+    }
+    rendered
+}
+
+/// About the bytes that [`render_several`] takes for a run that shares no text.
+pub(super) fn size(run: &ShownRun, detail: &Detail) -> usize {
+    let texts = run.transcript.texts().into_iter().map(|(voice, text)| LABEL_BYTES + detail.size(voice, text));
+    LABEL_BYTES + texts.sum::<usize>() + render_remarks(run, detail).len()
+}
+
+/// What the grader has said. Only an earlier run's correction is ever shortened.
+fn render_remarks(run: &ShownRun, detail: &Detail) -> String {
+    match &run.correction {
+        Some(correction) if run.place.is_earlier => {
+            let (label, text) = detail.show(Voice::Grader, correction.texts().join("\n").trim_end());
+            format!("{label}:\n{}\n", quoted(&text, WHOLE))
+        }
+        Some(correction) => render_correction(correction),
+        None if run.reason.is_empty() => "\n".into(),
+        None => format!("the grader's reason:\n{}\n", quoted(&shortened(&run.reason, REASON_BYTES / 2), WHOLE)),
+    }
+}
+
+pub(super) fn render_correction(correction: &Correction) -> String {
+    let count = correction.earlier.len() + 1;
+    let mut text = String::new();
+    for (remark, number) in correction.remarks().zip(1..) {
+        let position = if count == 1 { String::new() } else { format!(" {number} OF {count}") };
+        text += &format!("CORRECTION{position}\n{}", quoted(&remark.text, WHOLE));
+        if !remark.reason.is_empty() {
+            text += &format!("reason:\n{}", quoted(&remark.reason, WHOLE));
+        }
+        text += "\n";
+    }
+    text
+}
+
+fn describe_grade(run: &ShownRun) -> String {
+    match run.score {
+        Some(score) => format!("{}, with score {score}", run.outcome.as_str()),
+        None => run.outcome.as_str().to_owned(),
+    }
+}

@@ -1,0 +1,73 @@
+//! Watches the banks' records for rules that must be merged, or learned again.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use folklore_protocol::LessonId;
+use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
+
+use super::{Memory, Services, lost_rules::LostRules};
+use crate::{
+    activity::Pacer, api::Answer, banks::blocking::wait, learning::reflections::Merges, recall::rules::RULE_TAG, timing,
+};
+
+const ROUND_INTERVAL: Duration = Duration::from_millis(500);
+/// The longest sleep while a merge waits for its turn, and otherwise.
+const WAITING_INTERVAL: Duration = Duration::from_secs(2);
+const IDLE_INTERVAL: Duration = Duration::from_secs(600);
+/// How soon a change is noticed that brings no new rule, such as an approval.
+const RESCAN_INTERVAL: Duration = Duration::from_secs(30);
+
+struct Upkeep {
+    merges: Merges,
+    /// The stored rules and the announced losses at the last scan, and its time.
+    scanned: Option<((Vec<LessonId>, usize), Instant)>,
+}
+
+impl Memory {
+    /// Runs until `stop` is cancelled.
+    pub(crate) async fn maintain_rules(self, stop: CancellationToken) {
+        let upkeep = Arc::new(Mutex::new(Upkeep { merges: Merges::new(self.0.reflections.clone()), scanned: None }));
+        let mut pacer = Pacer::new(ROUND_INTERVAL);
+        let mut max_sleep = IDLE_INTERVAL;
+        while stop.run_until_cancelled(pacer.next_round(max_sleep)).await.is_some() {
+            let shared = upkeep.clone();
+            if let Err(error) = self.0.pool.run(&self.0, move |services| shared.lock().round(services)).await {
+                tracing::warn!(%error, "cannot queue the rules that must be merged or learned again");
+            }
+            max_sleep = if upkeep.lock().merges.has_open_pairs() { WAITING_INTERVAL } else { IDLE_INTERVAL };
+        }
+    }
+}
+
+impl Upkeep {
+    fn round(&mut self, Services { review, ingest, lessons, reflections, banks, .. }: &Services) -> Answer<()> {
+        let rules = banks.catalogue.tagged_ids(&[RULE_TAG]);
+        let has_evidence = reflections.writes_rules() && reflections.intake.has_evidence();
+        if rules.is_empty() && !has_evidence && self.scanned.is_none() {
+            return Ok(());
+        }
+        let state = (rules, review.lineage.read(banks)?.lost().len());
+        if self
+            .scanned
+            .as_ref()
+            .is_none_or(|(before, at)| *before != state || at.elapsed() >= timing::interval(RESCAN_INTERVAL))
+        {
+            self.scanned = Some((state, Instant::now()));
+            // An erasure on this node must first have announced all of its rules.
+            drop(reflections.pause());
+            LostRules { review, ingest, lessons, reflections }.follow()?;
+            if reflections.writes_rules() && reflections.correction_plan().is_some() {
+                self.merges.scan()?;
+            }
+        }
+        if !self.merges.has_open_pairs() {
+            return Ok(());
+        }
+        let peers = wait(banks.engine.snapshot())?.peers;
+        self.merges.queue_due(&Vec::from_iter(peers.iter().filter(|peer| peer.connected).map(|peer| peer.id)))
+    }
+}

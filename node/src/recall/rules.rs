@@ -1,0 +1,90 @@
+//! Rules: the lessons that a writer with a wide window works out from many runs. See `docs/concepts/rules.md`.
+//!
+//! A rule is an ordinary lesson with a tag, so a node of any release gives it to agents. The tags and reasons here are
+//! stored in signed records. Never edit them.
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{BankId, Claim, LessonId, State};
+
+use super::{Candidate, Library, Recipients, results::may_be_persons_word};
+use crate::banks::shards::Shards;
+
+pub(crate) const RULE_TAG: &str = "from-runs";
+/// Marks a rule that replaces several.
+pub(crate) const MERGED_TAG: &str = "merged";
+/// Marks a rule whose site has gone back to what another site had replaced.
+pub(crate) const DISAGREEMENT_TAG: &str = "sites-disagree";
+
+/// Why a rule goes with one of its runs, together with its later versions at every site.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Loss {
+    Undone,
+    Erased,
+}
+
+impl Loss {
+    pub fn reason(self) -> &'static str {
+        match self {
+            Self::Undone => "Its import was undone. The rule is learned again from the other runs.",
+            Self::Erased => "One of its runs was erased. The rule is learned again from the other runs.",
+        }
+    }
+
+    pub fn of(claim: &Claim) -> Option<Self> {
+        let Claim::Withdrawn { reason, .. } = claim else { return None };
+        [Self::Undone, Self::Erased].into_iter().find(|loss| loss.reason() == reason)
+    }
+}
+
+/// An erased id is never stored again, so a rule that is learned again in the same words needs another.
+pub(crate) fn relearned_tag(loss_ms: u64) -> String {
+    let hash = blake3::hash(&loss_ms.to_le_bytes());
+    let letters: String = hash.as_bytes()[..5].iter().map(|byte| char::from(b'a' + byte % 26)).collect();
+    format!("relearned:{letters}")
+}
+
+/// Whether the writer of one rule has read the other, and kept both. Its evidence lists what it was shown.
+pub(crate) fn were_compared(one: &Candidate, other: &Candidate) -> bool {
+    let has_seen = |rule: &Candidate, seen: &Candidate| {
+        rule.standing.evidence.iter().any(|it| it.injected.contains(&seen.lesson.id()))
+    };
+    let is_one_writers = one.standing.authors == other.standing.authors;
+    one.is_rule() && other.is_rule() && (is_one_writers || has_seen(one, other) || has_seen(other, one))
+}
+
+impl Candidate {
+    /// A person's edit of a rule keeps the tag.
+    fn is_rule(&self) -> bool {
+        self.lesson.tags.has(RULE_TAG) && !may_be_persons_word(&self.lesson, &self.standing)
+    }
+}
+
+impl Library {
+    /// A lesson that is neither replaced nor hidden in `bank` or its shards.
+    pub fn current(&self, bank: &BankId, id: &LessonId) -> Option<Candidate> {
+        let bank = Shards::of(&self.store, bank).holding(&self.catalogue, id);
+        let assessment = self.catalogue.assess(&bank, id).filter(|it| it.state != State::Withdrawn)?;
+        if !assessment.injectable(self.bank_info(&bank)?.is_public()) {
+            return None;
+        }
+        Some(Candidate { lesson: self.catalogue.lesson(id).ok()??, bank, standing: assessment.standing })
+    }
+
+    /// Like [`Self::current`], if the lesson is a rule.
+    pub fn rule(&self, bank: &BankId, id: &LessonId) -> Option<Candidate> {
+        self.current(bank, id).filter(Candidate::is_rule)
+    }
+
+    /// Whether a lesson is a rule that is neither pinned nor stopped.
+    pub fn is_plain_rule(&self, it: &Candidate) -> bool {
+        it.is_rule() && !self.is_pinned(&it.bank, &it.lesson.id(), Recipients::ThisNode) && !self.stops(it)
+    }
+
+    /// Whether a lesson is one of the versions between which a person must decide, because sites' graders disagree.
+    pub fn is_in_disagreement(&self, bank: &BankId, id: &LessonId) -> bool {
+        let bank = Shards::of(&self.store, bank).holding(&self.catalogue, id);
+        let rivals = self.catalogue.rivals(&bank, id);
+        let is_marked = |id| self.catalogue.lesson(id).ok().flatten().is_some_and(|it| it.tags.has(DISAGREEMENT_TAG));
+        !rivals.is_empty() && rivals.iter().chain([id]).any(is_marked)
+    }
+}
