@@ -1,4 +1,4 @@
-"""Scores are kept, and the writer reads a task's scored attempts together. Names are invented."""
+"""Scores are kept, and even a window of one task has its scored attempts. Names are invented."""
 
 import json
 import re
@@ -92,6 +92,8 @@ def desk(request: pytest.FixtureRequest, new_daemon: Callable[[], Daemon], upstr
     upstream.respond = desk.respond
     desk.daemon.cli("fleet", "init", "--model", "writer", "--model-url", upstream.url, "--trials", "off")
     desk.daemon.stop()
+    settings = desk.daemon.home / "folklore.toml"
+    settings.write_text(settings.read_text().replace("window = 100\n", ""))
     desk.daemon.start()
     desk.prompts.clear()
     if request.param == "gateway":

@@ -110,12 +110,16 @@ def observe(route: str, site: Site, writer: Upstream) -> Observed:
         return given
 
     def prompts(job: Job) -> list[str]:
-        return [request.body.decode() for request in writer.received if job.task in request.body.decode()]
+        """Those that have the job as a new run."""
+        bodies = [request.body.decode() for request in writer.received]
+        return [body for body in bodies if job.task in body.rpartition("EXISTING LESSONS")[2]]
 
     play(RECOVERED)
     play(CORRECTED)
     shared = site.command("export", "--bank", BANK)
     paid = {job.name: len(prompts(job)) for job in (RECOVERED, CORRECTED)}
+    is_read_together = RECOVERED.task in prompts(CORRECTED)[0].partition("EXISTING LESSONS")[0]
+    assert is_read_together == (route != "hooks")
     with site.memory() as memory:
         # No briefing has a decision, so only the phrase in a successful result can bring it.
         memory.note(DECISION, when=["stuck in customs"], decision=True)

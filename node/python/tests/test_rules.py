@@ -96,6 +96,20 @@ def test_calls_that_change_nothing_become_rare_but_words_and_new_subjects_are_re
     assert (len(site.prompts), site.jobs()["held_tasks"]) == (11, 1)
 
 
+def test_a_surge_of_failures_ends_the_wait_of_an_idle_writer(fleet: Fleet) -> None:
+    site = fleet.add_site()
+    fleet.write = lambda prompt: []
+    for number in range(9):
+        site.learn("kettle", "repair", name=f"early{number}", note=f"Age: {number}")
+    for number in range(32):
+        site.decide("kettle", name=f"pass{number}", note=f"Age: 1{number}")
+    for number in range(4):
+        assert (len(site.prompts), site.jobs()["waiting"]) == (9, 0)
+        site.decide("kettle", "repair", name=f"late{number}", note=f"Age: 2{number}")
+    site.settle()
+    assert site.prompts[-1].count("CORRECTION") == 4
+
+
 def test_a_small_window_takes_similar_runs_and_a_small_prompt_shortens_the_earlier_ones(fleet: Fleet) -> None:
     site = fleet.add_site(window=3, prompt_bytes=16_384)
     fleet.write = lambda prompt: []
@@ -108,6 +122,25 @@ def test_a_small_window_takes_similar_runs_and_a_small_prompt_shortens_the_earli
     assert parts_in(site.prompts[-1]) == ["kettle", "lamp", "teapot"]
     assert "newmiddle" in site.prompts[-1]
     assert "oldmiddle" not in site.prompts[-1]
+
+
+def test_attempts_are_marked_as_one_task_and_a_changed_grade_replaces_the_earlier_one(fleet: Fleet) -> None:
+    site = fleet.add_site()
+    for name, part, score in [("first", "kettle", 0.2), ("other", "toaster", 0.9), ("second", "kettle", 0.6)]:
+        site.post("end", run=site.begin(name, part), score=score, pass_mark=1)
+        site.settle()
+    assert re.findall(r"(?m)^(?:RUN|ATTEMPT) .*", site.prompts[-1]) == [
+        "RUN 2: failure, with score 0.9",
+        "ATTEMPT 1 (RUN 3): failure, with score 0.6",
+        "ATTEMPT 2 (RUN 1): failure, with score 0.2",
+    ]
+    site.learn("mixer", "repair")
+    assert site.ids()
+    site.post("end", run="mixer", outcome="success")
+    site.settle()
+    assert parts_in(site.prompts[-1]).count("mixer") == 1
+    assert not failures_in(site.prompts[-1])
+    assert not site.ids()
 
 
 def test_the_writer_merges_and_retires_lessons_and_a_task_gets_long_ones_whole(fleet: Fleet) -> None:

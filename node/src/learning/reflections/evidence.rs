@@ -14,7 +14,7 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use folklore_protocol::Outcome;
@@ -58,7 +58,7 @@ pub(super) struct Evidence {
     window: usize,
     agents: Vec<Agent>,
     /// The runs that were lately erased or graded again, and when. An answer that rests on one is discarded.
-    revoked: Vec<(SourceId, u64)>,
+    revoked: Vec<(SourceId, Instant)>,
     last_graded_ms: u64,
 }
 
@@ -131,7 +131,7 @@ impl Evidence {
         let mut entry = Entry::create(&self.dir, run)?;
         let earlier = self.take(|it| it.id == entry.id);
         for old in &earlier {
-            self.revoked.push((old.id, now_ms));
+            self.revoked.push((old.id, Instant::now()));
             if old.path != entry.path {
                 files::remove(&old.path)?;
             }
@@ -214,15 +214,15 @@ impl Evidence {
     }
 
     /// Whether any of the other runs in a prompt has been erased or graded again since it was read.
-    pub fn has_revoked(&self, source: &Source, loaded_ms: u64) -> bool {
-        self.revoked.iter().any(|(id, at_ms)| *at_ms >= loaded_ms && source.others.iter().any(|run| run.id == *id))
+    pub fn has_revoked(&self, source: &Source, loaded_at: Instant) -> bool {
+        self.revoked.iter().any(|(id, at)| *at >= loaded_at && source.others.iter().any(|run| run.id == *id))
     }
 
     /// Deletes these runs, also if their files are damaged, and discards the answers that they are being read for.
     pub fn erase(&mut self, ids: &[SourceId]) -> Answer<()> {
         let endings = BTreeSet::from_iter(ids.iter().map(|id| format!("{id}.json")));
         let is_erased = |name: &str| name.split_once('-').is_some_and(|(_, ending)| endings.contains(ending));
-        self.revoked.extend(ids.iter().map(|id| (*id, self.ingest.now_ms())));
+        self.revoked.extend(ids.iter().map(|id| (*id, Instant::now())));
         self.take(|it| ids.contains(&it.id));
         for name in files::list(&self.dir)?.iter().filter(|name| is_erased(name)) {
             files::remove(&self.dir.join(name))?;
@@ -267,7 +267,7 @@ impl Evidence {
                 expired.insert(run.path.clone());
             }
         }
-        self.revoked.retain(|(_, at_ms)| now_ms.saturating_sub(*at_ms) < DAY_MS);
+        self.revoked.retain(|(_, at)| at.elapsed() < Duration::from_millis(DAY_MS));
         self.agents.retain(|agent| !agent.runs.is_empty());
         self.expire(|it| expired.contains(&it.path))
     }

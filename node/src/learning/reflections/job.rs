@@ -1,6 +1,6 @@
 //! Connects the model worker to reflection: loads what a job reads, and commits the writer's answer.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use folklore_protocol::LessonId;
 use folklore_store::jobs::{JobId, Settings};
@@ -40,7 +40,7 @@ impl Reflections {
     /// What a job reflects on. `None` if it has become pointless.
     pub fn load(&self, subject: &Subject) -> Answer<Option<Reflection>> {
         let erasing = self.erasing.read();
-        let loaded_ms = self.ingest.now_ms();
+        let loaded_at = Instant::now();
         let digest = match subject {
             Subject::Digest(id) => Some(self.queue.read(id)?),
             Subject::Episode(id) => self.open_episode(id)?.map(digest_of_episode),
@@ -67,13 +67,13 @@ impl Reflections {
         if !digest.has_run() && (!digest.source.writes_rules || !has_subject) {
             return Ok(None);
         }
-        Ok(Some(Reflection { known: self.known.with_holders(&digest), digest, loaded_ms }))
+        Ok(Some(Reflection { known: self.known.with_holders(&digest), digest, loaded_at }))
     }
 
     /// The reflection on one digest by itself, for a dry run.
     pub fn preview(&self, mut digest: Digest) -> Reflection {
         digest.source.task_wording = self.committer.task_wording(&digest.source);
-        Reflection { known: self.known.stored(&digest), digest, loaded_ms: self.ingest.now_ms() }
+        Reflection { known: self.known.stored(&digest), digest, loaded_at: Instant::now() }
     }
 
     /// Commits nothing if the job was dropped while the model was answering, or if what it has read is outdated.
@@ -127,7 +127,7 @@ impl Reflections {
             changed.flat_map(Operation::subjects).any(|id| !self.known.is_open_to_change(&source.bank, id))
                 || shown.known.iter().any(|known| self.ingest.store().is_forgotten(&known.id))
         };
-        self.intake.evidence.lock().has_revoked(source, shown.loaded_ms) || (source.writes_rules && has_lost_lesson())
+        self.intake.evidence.lock().has_revoked(source, shown.loaded_at) || (source.writes_rules && has_lost_lesson())
     }
 
     /// Returns the lessons that were written.

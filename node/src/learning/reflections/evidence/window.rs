@@ -16,6 +16,11 @@ use crate::{
     },
 };
 
+/// Grades wait while a window is filled, so that is bounded: by the new runs and lessons that earlier runs are compared
+/// with, and by the size of the files that are read.
+const MAX_COMPARED: usize = 16;
+const MAX_READ_BYTES: u64 = 8 * 1024 * 1024;
+
 impl Evidence {
     /// Adds the other runs to a digest, the most important first.
     pub fn fill_window(&self, digest: &mut Digest) -> Answer<()> {
@@ -38,12 +43,18 @@ impl Evidence {
                 chosen.extend(unread.into_iter().take(self.window - 1 - settled.len().min(self.window / 2)));
             }
             let lessons = self.terms_of_lessons(source)?;
-            let wanted = Vec::from_iter(own.iter().chain(&chosen).map(|it| &it.terms).chain(&lessons));
+            let wanted =
+                Vec::from_iter(own.iter().chain(&chosen).map(|it| &it.terms).chain(&lessons).take(MAX_COMPARED));
             chosen.extend(by_relevance(settled, &wanted));
             if let Some(Inquiry::Relearning { runs }) = &source.inquiry {
                 chosen.sort_by_key(|it| !runs.contains(&it.id));
             }
-            chosen.truncate((self.window - usize::from(has_run)).max(attempts));
+            let mut bytes = 0;
+            let readable = chosen.iter().take(self.window - usize::from(has_run)).take_while(|run| {
+                bytes += run.bytes;
+                bytes <= MAX_READ_BYTES
+            });
+            chosen.truncate(readable.count().max(attempts));
         } else if own.is_some_and(|own| is_ordinary_pass(own, &chosen)) {
             chosen.clear();
         }

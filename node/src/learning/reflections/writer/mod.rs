@@ -8,7 +8,7 @@ mod rewrites;
 mod runs;
 mod schema;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Instant};
 
 use folklore_protocol::LessonId;
 use serde::Deserialize;
@@ -44,7 +44,7 @@ pub(crate) struct Reflection {
     /// The most relevant first.
     pub known: Vec<KnownLesson>,
     /// When its runs and lessons were read.
-    pub loaded_ms: u64,
+    pub loaded_at: Instant,
 }
 
 /// A model's answer, with what the model was shown.

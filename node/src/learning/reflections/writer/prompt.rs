@@ -10,7 +10,7 @@ use crate::{
     learning::{
         induction::render::{WHOLE, quoted},
         reflections::{
-            digest::{Inquiry, MAX_ATTEMPTS, Place, ShownRun},
+            digest::{Inquiry, MAX_ATTEMPTS, ShownRun},
             transcript::{DETAILS, Detail, PASSED_DETAIL, Transcript, corrected_details, shortened},
         },
     },
@@ -121,7 +121,7 @@ impl Reflection {
         new.sort_by_key(|run| run.place.number);
         let earlier: Vec<_> = new.extract_if(.., |run| run.place.is_earlier && !source.is_attempt(run)).collect();
         if !earlier.is_empty() {
-            user += &format!("EARLIER RUNS\n{}", runs::render_several(&earlier, &layout.earlier, "RUN"));
+            user += &format!("EARLIER RUNS\n{}", runs::render_several(&earlier, &layout.earlier));
         }
         user += "EXISTING LESSONS\n";
         if self.known.is_empty() {
@@ -139,13 +139,20 @@ impl Reflection {
         match &new[..] {
             [] => "There is no new run.\n\n".into(),
             [only] if source.others.is_empty() => runs::render_one(only, detail, source.shown_reason().is_some()),
-            _ if source.writes_rules => format!("The new runs:\n{}", runs::render_several(&new, detail, "RUN")),
+            _ if !source.writes_rules => runs::render_attempts(new, detail, false),
             _ => {
-                new.sort_by(|one, other| other.rank().compare(&one.rank()));
-                for (run, number) in new.iter_mut().zip(1..) {
-                    run.place = Place { number, ..Place::default() };
+                let attempts: Vec<_> = new.extract_if(.., |run| source.is_attempt(run)).collect();
+                let mut text = String::new();
+                if !attempts.is_empty() {
+                    text += &format!(
+                        "The attempts at one task, best first:\n{}",
+                        runs::render_attempts(attempts, detail, true)
+                    );
                 }
-                runs::render_several(&new, detail, "ATTEMPT")
+                if !new.is_empty() {
+                    text += &format!("The new runs:\n{}", runs::render_several(&new, detail));
+                }
+                text
             }
         }
     }

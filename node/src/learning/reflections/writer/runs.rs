@@ -31,31 +31,62 @@ pub(super) fn render_one(run: &ShownRun, detail: &Detail, shows_reason: bool) ->
     text
 }
 
-/// `noun` begins the heading of each run.
-pub(super) fn render_several(runs: &[ShownRun], detail: &Detail, noun: &str) -> String {
+/// Runs of any tasks, under their numbers.
+pub(super) fn render_several(runs: &[ShownRun], detail: &Detail) -> String {
+    let mut texts = Texts { detail, first_places: BTreeMap::new(), min_named_bytes: MIN_SHARED_BYTES };
     let mut rendered = String::new();
-    let mut first_places: BTreeMap<&str, String> = BTreeMap::new();
     for run in runs {
-        let task = run.place.task.map(|task| format!(" (an ATTEMPT at task {task})")).unwrap_or_default();
-        rendered += &format!("{noun} {}{task}: {}\n", run.place.number, describe_grade(run));
+        let number = run.place.number;
+        let task = run.place.task.map(|task| format!(" (an attempt at task {task})")).unwrap_or_default();
+        rendered += &format!("RUN {number}{task}: {}", texts.render(run, &format!("R{number}")));
+    }
+    rendered
+}
+
+/// The attempts at one task, best first. `has_numbers` says whether an answer names runs by their numbers.
+pub(super) fn render_attempts(mut attempts: Vec<ShownRun>, detail: &Detail, has_numbers: bool) -> String {
+    attempts.sort_by(|one, other| other.rank().compare(&one.rank()));
+    let mut texts = Texts { detail, first_places: BTreeMap::new(), min_named_bytes: 1 };
+    let mut rendered = String::new();
+    for (run, rank) in attempts.iter().zip(1_usize..) {
+        let number = if has_numbers { format!(" (RUN {})", run.place.number) } else { String::new() };
+        rendered += &format!("ATTEMPT {rank}{number}: {}", texts.render(run, &rank.to_string()));
+    }
+    rendered
+}
+
+/// The texts of one section of a prompt.
+struct Texts<'a> {
+    detail: &'a Detail,
+    first_places: BTreeMap<&'a str, String>,
+    /// A shorter text's label does not say where it stands.
+    min_named_bytes: usize,
+}
+
+impl<'a> Texts<'a> {
+    fn render(&mut self, run: &'a ShownRun, name: &str) -> String {
+        let mut rendered = describe_grade(run) + "\n";
         if run.transcript.earlier_steps > 0 {
             rendered += &format!("[its first {} steps are not kept]\n", run.transcript.earlier_steps);
         }
         for ((voice, text), position) in run.transcript.texts().into_iter().zip(1..) {
-            let (label, shown) = detail.show(voice, text);
-            if let Some(place) = first_places.get(text) {
+            let (label, shown) = self.detail.show(voice, text);
+            if let Some(place) = self.first_places.get(text) {
                 rendered += &format!("{label}: the same as {place}\n");
-            } else if shown.len() >= MIN_SHARED_BYTES {
-                let place = format!("{label} {}.{position}", run.place.number);
-                rendered += &format!("{place}:\n{}", quoted(&shown, WHOLE));
-                first_places.insert(text, place);
             } else if !shown.is_empty() {
-                rendered += &format!("{label}:\n{}", quoted(&shown, WHOLE));
+                let place = if shown.len() < self.min_named_bytes {
+                    label.into()
+                } else {
+                    format!("{label} {name}.{position}")
+                };
+                rendered += &format!("{place}:\n{}", quoted(&shown, WHOLE));
+                if shown.len() >= MIN_SHARED_BYTES {
+                    self.first_places.insert(text, place);
+                }
             }
         }
-        rendered += &render_remarks(run, detail);
+        rendered + &render_remarks(run, self.detail)
     }
-    rendered
 }
 
 /// About the bytes that [`render_several`] takes for a run that shares no text.
