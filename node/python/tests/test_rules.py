@@ -288,3 +288,61 @@ def test_imported_runs_are_read_together_and_an_undo_takes_them_out(fleet: Fleet
     site.post("import/undo", id=1)
     fleet.agree_on({"mixer": "refund"})
     assert failures_in(site.prompts[-1]) == {"mixer": "refund"}
+
+
+def with_ending(ending: str) -> Callable[[str], list[dict]]:
+    return lambda prompt: [operation | {"text": operation["text"] + ending} for operation in one_rule(prompt)]
+
+
+def test_a_removed_rule_does_not_return_with_another_count(fleet: Fleet) -> None:
+    site = fleet.add_site()
+    site.learn("kettle", "repair")
+    site.daemon.cli("remove", *site.ids())
+    fleet.write = with_ending(" (2 runs)")
+    site.learn("kettle", "repair", name="again", note="Again.")
+    assert len(site.prompts) == 2
+    assert site.ids() == []
+
+
+def test_an_erasure_does_not_bring_back_a_removed_rule(fleet: Fleet) -> None:
+    site = fleet.add_site()
+    site.learn("kettle", "repair")
+    site.learn("toaster", "refund")
+    site.daemon.cli("remove", *site.ids())
+    site.daemon.cli("runs", "drop", "toaster", "--lessons")
+    # Losses are followed together, so this one's relearning shows that the first was seen.
+    site.learn("oven", "repair", project="project:other")
+    site.learn("grill", "repair", project="project:other")
+    calls = fleet.calls()
+    site.daemon.cli("runs", "drop", "grill", "--lessons")
+    wait_for(lambda: fleet.calls() > calls, "the relearning")
+    site.settle()
+    assert site.advice() == ""
+    assert "earlier wording" not in json.dumps(site.daemon.cli("review"))
+
+
+def test_only_the_latest_draft_of_a_rule_waits_for_a_person(fleet: Fleet) -> None:
+    site = fleet.add_site()
+    fleet.write = with_ending(f"\nAsk {CUSTOMER} first.")
+    site.learn("kettle", "repair", note=NAMED)
+    site.learn("toaster", "refund", note=NAMED)
+    review = site.daemon.cli("review")
+    assert review["total"] == 1
+    assert answers_in(json.dumps(review)) == {"kettle": "repair", "toaster": "refund"}
+
+
+def test_an_import_keeps_a_late_failure_but_not_every_pass(fleet: Fleet, tmp_path: Path) -> None:
+    site = fleet.add_site()
+    runs = tmp_path / "runs.jsonl"
+    outcomes = tmp_path / "outcomes.csv"
+    passes = [f"oven{number}" for number in range(520)]
+    with runs.open("w") as file:
+        for part in [*passes, "kettle"]:
+            task = {"role": "user", "content": f"Decide this warranty claim. Part: {part}."}
+            print(json.dumps({"id": part, "messages": [task, {"role": "assistant", "content": "replace"}]}), file=file)
+    rows = ["id,outcome,expected", *(f"{part},success," for part in passes), "kettle,failure,repair"]
+    outcomes.write_text("\n".join(rows))
+    report = site.daemon.cli("import", str(runs), "--outcomes", str(outcomes), "--induce", "openai", "--yes")
+    assert "first 500 passes" in json.dumps(report)
+    assert len(list((site.daemon.home / "episodes/attempts").iterdir())) == 501
+    fleet.agree_on({"kettle": "repair"})

@@ -13,7 +13,7 @@ use crate::{
     api::{Answer, ErasureReport, short_id},
     learning::{
         ingest::{Ingest, Placement},
-        reflections::Reflections,
+        reflections::{Reflections, was_removed},
     },
     privacy::sanitize::is_automatic,
     recall::{
@@ -147,6 +147,10 @@ impl LostRules<'_> {
         let intake = &self.reflections.intake;
         // While its author is away, a rule may still be in use, and the writer would only confirm it.
         lost.retain(|id| self.ingest.library().current(&bank, id).is_none() && !intake.was_relearned(id));
+        for removed in Vec::from_iter(lost.iter().copied().filter(|id| was_removed(self.ingest, &bank, id))) {
+            let earlier = self.review.lineage.read(&self.review.banks)?.earlier(&removed, |_| Ok(false))?;
+            lost.retain(|id| *id != removed && !earlier.contains(id));
+        }
         if lost.is_empty() {
             return Ok(());
         }

@@ -35,7 +35,7 @@ pub(super) fn model(run: &RunReport) -> String {
         return run.jobs.iter().map(|it| job(it, run.queue_error.as_deref())).collect::<Vec<_>>().join("\n");
     }
     match (&run.model, run.summary.outcome) {
-        (None, _) => "The daemon has no model, so only the rules learn, and corrections are not kept.\n\
+        (None, _) => "The daemon has no model, so only the extractor learns, and corrections are not kept.\n\
             To add one: folklore fleet set --model NAME"
             .to_owned(),
         (Some(model), _) if run.awaits_runs => {
@@ -87,7 +87,7 @@ pub(super) fn learned(run: &RunReport, mut lessons: Vec<String>) -> String {
     if !lessons.is_empty() {
         return lessons.join("\n");
     }
-    if !run.jobs.is_empty() {
+    if !run.jobs.is_empty() || run.awaits_runs {
         return "Nothing yet.".to_owned();
     }
     let mut advice = Vec::new();

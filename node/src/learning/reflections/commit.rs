@@ -136,6 +136,10 @@ impl Committer {
     fn add(&self, answer: &Answered, note: &Note) -> Answer<Option<LessonId>> {
         let digest = &answer.shown.digest;
         let source = &digest.source;
+        if source.writes_rules && self.known.repeats_removed(source, &note.text) {
+            self.leave_out(source, OmissionReason::Removed, &note.text)?;
+            return Ok(None);
+        }
         if !note.personal {
             return self.teach(digest, answer, note, Vec::new());
         }

@@ -38,7 +38,7 @@ use crate::{
 /// The directory in a home.
 const DIR: &str = "episodes/attempts";
 /// The settled failures that are kept of one agent, and as many passes.
-const MAX_RUNS_OF_AGENT: usize = 500;
+pub(crate) const MAX_RUNS_OF_AGENT: usize = 500;
 const MAX_RUNS: usize = 4_096;
 const MAX_BYTES: u64 = 256 * 1024 * 1024;
 const DAY_MS: u64 = 24 * 3600 * 1000;

@@ -55,9 +55,11 @@ use self::{
 };
 pub(crate) use self::{
     digest::{Digest, Source},
+    evidence::MAX_RUNS_OF_AGENT,
     merges::Merges,
     runs::{imported_conversation, transcript_of},
     sample::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
+    support::was_removed,
     transcript::Transcript,
     writer::{Answered, Operation, Reflection},
 };
@@ -183,6 +185,7 @@ impl Reflections {
         for ended in self.ingest.usage().ended.newest_first() {
             if ended.kind == EndedKind::Conversation && ended.digest.is_some_and(|digest| runs.contains(&digest)) {
                 ids.push(SourceId::conversation(&ended.id));
+                self.intake.corrections.erase(&ended.id)?;
                 self.queue.erase(&ended.id)?;
             }
         }

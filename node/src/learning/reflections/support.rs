@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{Claim, LessonId};
+use folklore_protocol::{BankId, Claim, LessonId};
 
 use super::{
     Conversation,
@@ -12,7 +12,8 @@ use super::{
 };
 use crate::{
     api::Answer,
-    learning::ingest::{CORRECTED, Ingest, Relation, is_label_free},
+    learning::ingest::{CORRECTED, Ingest, RETIRED, Relation, UNDONE, is_label_free},
+    recall::rules::Loss,
 };
 
 /// Notes a conversation that is about to be read for the first time. Call it before its steps count as covered.
@@ -127,4 +128,15 @@ pub(super) fn note_attempts_lessons(ingest: &Ingest, source: &mut Source) {
         source.attempts_lessons = written.map(|it| it.lesson).collect();
         source.ended_ms = ingest.now_ms();
     }
+}
+
+/// Whether a person took a rule out of use, before any loss of one of its runs.
+pub(crate) fn was_removed(ingest: &Ingest, bank: &BankId, id: &LessonId) -> bool {
+    let mut records = ingest.catalogue().claims(&ingest.shard_of(bank, id), id).unwrap_or_default();
+    records.sort_by_key(|it| (it.fields().at_ms, it.seq()));
+    let mut claims = records.iter().map(|it| it.claim()).take_while(|it| Loss::of(it).is_none());
+    claims.any(|claim| {
+        matches!(claim, Claim::Withdrawn { reason, .. } if ![RETIRED, CORRECTED, UNDONE].contains(&reason.as_str()))
+            && claim.successor().is_none()
+    })
 }

@@ -283,6 +283,7 @@ fn job_text(run: &RunReport) -> String {
         (Some(job), _) => format!("its model job has failed: {}", job.reason.as_deref().unwrap_or_default()),
         (None, Some(error)) => format!("its model job waits: {error}"),
         (None, None) if !run.jobs.is_empty() => "its model job waits or runs".to_owned(),
+        (None, None) if run.awaits_runs => "the model will read it with further runs".to_owned(),
         (None, None) if run.model.is_some() => "no model job waits".to_owned(),
         (None, None) => "the daemon has no model".to_owned(),
     }

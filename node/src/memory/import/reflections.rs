@@ -1,8 +1,11 @@
 //! Queues a reflection on each of an import's conversations.
 
-use std::{collections::BTreeSet, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
-use folklore_protocol::{BankId, RunDigest};
+use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome};
 
 use crate::{
@@ -12,7 +15,7 @@ use crate::{
         induction::{Ask, Plan},
         ingest::{ImportLog, Ingest, upload},
         job_plan::{Models, RunFacts, plan_jobs},
-        reflections::Conversation,
+        reflections::{Conversation, MAX_RUNS_OF_AGENT},
     },
     memory::jobs::Jobs,
     privacy::sanitize::{Redactions, Strictness, brief, redacted},
@@ -46,6 +49,8 @@ pub(super) struct ImportedConversations<'a> {
     /// The conversations that the next flush queues.
     batch: Vec<Conversation>,
     queued: u64,
+    /// The number of passes by project and agent.
+    passes: BTreeMap<(Option<String>, String), usize>,
     /// The conversations that a dry run has counted.
     estimated: BTreeSet<String>,
     /// The estimated tokens of their prompts.
@@ -72,6 +77,7 @@ impl<'a> ImportedConversations<'a> {
             file: FileContext::default(),
             batch: Vec::new(),
             queued: 0,
+            passes: BTreeMap::new(),
             estimated: BTreeSet::new(),
             tokens: 0,
             first_prompt: None,
@@ -220,6 +226,7 @@ impl<'a> ImportedConversations<'a> {
             )?;
         }
         self.jobs.episodes.save()?;
+        self.skip_surplus_passes(notes);
         for graded in self.batch.extract_if(.., |it| it.digest.source.learns_from_grade()) {
             if graded.digest.source.correction.is_none() {
                 self.queued += self.jobs.reflections.intake.queue_graded(&self.plan, graded, None, true)?;
@@ -235,6 +242,24 @@ impl<'a> ImportedConversations<'a> {
         self.queued +=
             self.jobs.reflections.intake.queue_routine(&self.plan, self.bank, std::mem::take(&mut self.batch))?;
         Ok(())
+    }
+
+    /// The evidence would write each of them to disk, only to delete it for its limit.
+    fn skip_surplus_passes(&mut self, notes: &mut api::ImportNotes) {
+        let note = format!("after an agent's first {MAX_RUNS_OF_AGENT} passes, the model gets no routine ones");
+        self.batch.retain(|run| {
+            let source = &run.digest.source;
+            if !source.replaces_induction || source.outcome != Outcome::Success {
+                return true;
+            }
+            let count = self.passes.entry((source.projects.first().cloned(), source.agent.clone())).or_default();
+            *count += 1;
+            let is_surplus = *count > MAX_RUNS_OF_AGENT && self.jobs.reflections.intake.is_new_and_routine(run);
+            if is_surplus {
+                notes.add(api::NoteKind::PassedOver, &note, &brief(&run.digest.transcript.task));
+            }
+            !is_surplus
+        });
     }
 
     /// Adds the jobs to `response`.

@@ -59,7 +59,9 @@ impl Lessons {
         let mut earlier = BTreeSet::new();
         let mut later = BTreeSet::new();
         for id in erased {
-            earlier.extend(versions.earlier(id, is_erased)?);
+            if !versions.lost().iter().any(|(_, lost, _)| lost == id) {
+                earlier.extend(versions.earlier(id, is_erased)?);
+            }
             later.extend(versions.later(id, is_erased)?);
         }
         later.retain(|id| self.banks.catalogue.holds(id));

@@ -191,7 +191,7 @@ fn cause(evidence: &Evidence) -> (String, bool) {
     let (cause, from_run) = match evidence.judged_by.as_str() {
         _ if [IMPORTED, EXPORTED].contains(&evidence.induced_by.as_str()) => ("an import", false),
         _ if evidence.induced_by == TIDY_AUTHOR => ("a tidy pass", false),
-        FROM_CORRECTION => ("a corrected run", true),
+        FROM_CORRECTION if evidence.attempts <= 1 => ("a corrected run", true),
         FROM_CONVERSATION | "the user" => ("a conversation", true),
         reliance::FROM_VERDICT => ("a failed run", true),
         _ if !is_automatic(evidence) && evidence.run_digest.is_none() => ("a person", false),

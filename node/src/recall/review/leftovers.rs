@@ -47,7 +47,8 @@ impl Review {
             // Another erased lesson has leftovers of its own, and a chain of them would be walked once for each.
             let is_end = |id: &LessonId| Ok(banks.store.is_forgotten(id) || self.is_cleared(id, &requests)?);
             let mut related = Vec::from_iter(versions.later(&erased, is_end)?.into_iter().map(|id| (id, true)));
-            if is_everywhere {
+            // The writers of a lost rule's earlier versions have not read the erased run.
+            if is_everywhere && !versions.lost().iter().any(|(_, id, _)| *id == erased) {
                 related.extend(versions.earlier(&erased, is_end)?.into_iter().map(|id| (id, false)));
             }
             for (id, is_later) in related.into_iter().filter(|(id, _)| banks.catalogue.holds(id)) {

@@ -9,7 +9,7 @@ use crate::{
     api::Answer,
     learning::{
         episodes::ProjectLesson,
-        ingest::{Damage, OmissionReason, Placement, SourceId},
+        ingest::{Damage, OmissionReason, Placement, SourceId, WaitingLesson},
         reflections::{
             digest::{Digest, Source},
             writer::{MASK, Operation},
@@ -78,6 +78,9 @@ impl Committer {
         }
         waiting.import_stamp_ms = source.import_stamp_ms;
         self.ingest.waiting().put(&waiting)?;
+        if source.writes_rules {
+            self.ingest.waiting().remove_all(|old| is_earlier_draft(old, &waiting))?;
+        }
         Ok(true)
     }
 
@@ -116,4 +119,14 @@ impl Committer {
         }
         Ok((draft, supplied))
     }
+}
+
+/// Whether `new` is the same rule as `old`, written again from its run and further ones.
+fn is_earlier_draft(old: &WaitingLesson, new: &WaitingLesson) -> bool {
+    let replaced = |it: &WaitingLesson| it.placement.as_ref().and_then(|placement| placement.replaces);
+    let is_same_rule =
+        replaced(old) == replaced(new) && (replaced(new).is_some() || old.fields.title == new.fields.title);
+    is_same_rule
+        && old.id() != new.id()
+        && old.sources.first().is_some_and(|run| new.sources.iter().skip(1).any(|it| it == run))
 }

@@ -142,6 +142,18 @@ impl Intake {
         self.release(&mut evidence, |it| it.graded_ms == run.digest.source.graded_ms).map(|()| jobs)
     }
 
+    /// Whether a run has had no grade before, and has nothing that the writer must read.
+    pub fn is_new_and_routine(&self, Conversation { identity, digest, .. }: &Conversation) -> bool {
+        let source = &digest.source;
+        let ledger = Ledger::new(self.ingest.store());
+        let is_new =
+            [ledger::graded, ledger::corrected].iter().all(|key| ledger.get(&key(&source.bank, identity)) == 0);
+        is_new
+            && source.correction.is_none()
+            && source.score.is_none()
+            && interest(source, &digest.transcript) == Interest::Routine
+    }
+
     /// Counts a routine run, and returns whether it falls into the sample.
     fn draw(&self, digest: &mut Digest) -> bool {
         let kinds = kinds_of(digest);

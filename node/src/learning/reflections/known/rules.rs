@@ -11,7 +11,9 @@ use crate::{
     banks::shards::Shards,
     learning::reflections::{
         digest::{Digest, Inquiry, Source},
+        support::was_removed,
         terms::{Frequencies, Terms},
+        writer::rewrites::is_same_rule,
     },
     recall::{
         Candidate, Recipients,
@@ -106,6 +108,17 @@ impl KnownLessons {
         let current = later.chain(rules.iter().copied()).filter_map(|id| self.ingest.library().rule(bank, &id));
         let open = current.filter(|it| self.is_mergeable(it) && !it.standing.authors.contains(&self.ingest.author()));
         open.map(|rule| rule.lesson.id()).collect()
+    }
+
+    /// Whether a text differs only in its counts from a rule that a person has removed.
+    pub fn repeats_removed(&self, source: &Source, text: &str) -> bool {
+        let catalogue = self.ingest.catalogue();
+        let tags = Vec::from_iter(source.projects.first().map(String::as_str).into_iter().chain([RULE_TAG]));
+        Shards::of(self.ingest.store(), &source.bank).ids().iter().any(|shard| {
+            let gone = catalogue.withdrawn_tagged_ids(shard, &tags).into_iter().rev().take(MAX_VERSIONS);
+            gone.filter_map(|id| catalogue.lesson(&id).ok().flatten())
+                .any(|rule| is_same_rule(&rule.content, text) && was_removed(&self.ingest, &source.bank, &rule.id()))
+        })
     }
 
     /// For each of a project's current lessons, the latest of this node's rules that it has replaced.

@@ -4,7 +4,7 @@ mod call;
 mod check;
 mod instructions;
 mod prompt;
-mod rewrites;
+pub(super) mod rewrites;
 mod runs;
 mod schema;
 

@@ -6,14 +6,15 @@ use regex::Regex;
 
 /// The words and signs of a rule, without its counts of runs.
 fn words(text: &str) -> Vec<String> {
-    static COUNT: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\(\d+ runs?\)").expect("the pattern is valid"));
+    static COUNT: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\((\d+ of )?\d+ runs?\)").expect("the pattern is valid"));
     let text = COUNT.replace_all(text, "");
     let words = text.split_whitespace().map(|word| word.trim_end_matches(['.', ',', ';', ':']));
     words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
 /// Whether two texts differ in nothing but their counts and their layout.
-pub(super) fn is_same_rule(one: &str, other: &str) -> bool {
+pub(in crate::learning::reflections) fn is_same_rule(one: &str, other: &str) -> bool {
     words(one) == words(other)
 }
 
@@ -36,6 +37,7 @@ mod tests {
     fn only_counts_and_layout_leave_a_rule_the_same() {
         assert!(is_same_rule("Over 50: repair (1 run).", "Over 50:\nrepair (12 runs)."));
         assert!(is_same_rule("Over 50: repair (1 run).", "Over 50: repair."));
+        assert!(is_same_rule("Over 50: repair (3 of 4 runs).", "Over 50: repair (5 runs)."));
         assert!(!is_same_rule("Age > 50: repair.", "Age < 50: repair."));
         assert!(!is_same_rule("Stop after 2 runs.", "Stop after 3 runs."));
     }

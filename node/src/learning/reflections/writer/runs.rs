@@ -98,7 +98,7 @@ pub(super) fn size(run: &ShownRun, detail: &Detail) -> usize {
 /// What the grader has said. Only an earlier run's correction is ever shortened.
 fn render_remarks(run: &ShownRun, detail: &Detail) -> String {
     match &run.correction {
-        Some(correction) if run.place.is_earlier => {
+        Some(correction) if run.place.is_earlier && correction.earlier.is_empty() => {
             let (label, text) = detail.show(Voice::Grader, correction.texts().join("\n").trim_end());
             format!("{label}:\n{}\n", quoted(&text, WHOLE))
         }
