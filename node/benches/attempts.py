@@ -118,6 +118,8 @@ def play(client: Client, gateway: str, options: argparse.Namespace, *, separate:
                 settle(client, "waiting")
             else:
                 run.messages.append({"role": "user", "content": f"That scored {score}. Try again."})
+    # After calls that change nothing, the last runs would be held for up to half an hour.
+    client.request("jobs/retry", {"id": "attempts"})
     settle(client, "held_tasks", "waiting")
 
 

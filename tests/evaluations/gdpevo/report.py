@@ -56,7 +56,7 @@ class Result:
 def paired_lead(scores: dict[str, float], controls: list[dict[str, float]]) -> Lead | None:
     """The lead over the mean of the controls, on the tasks that all arms have done."""
     tasks = sorted(set(scores).intersection(*controls))
-    if len(tasks) < 2:
+    if not controls or len(tasks) < 2:
         return None
     differences = [100 * (scores[task] - fmean(control[task] for control in controls)) for task in tasks]
     return Lead(fmean(differences), 2 * stdev(differences) / math.sqrt(len(tasks)), len(tasks))
@@ -88,7 +88,7 @@ def write_report(output: Path, trials: list[Trial]) -> str:
 
 
 def _results(trials: list[Trial]) -> dict[str, Result]:
-    controls = [_scores(_attempts(trials, arm)) for arm in NO_MEMORY]
+    controls = [_scores(done) for arm in NO_MEMORY if (done := _attempts(trials, arm))]
     results = {}
     for arm in _arms_with(trials, "runs"):
         attempts = _attempts(trials, arm)
