@@ -18,7 +18,7 @@ from .jobs import write_whole
 from .locks import lock_any
 
 POLL_S = 0.5
-# A caller touches its call while it waits, so nobody works for a command that was killed.
+# A caller touches its call while it waits, so no model works for a command that was killed.
 HEARTBEAT_TIMEOUT_S = 20
 # The call of a model that is silent for this long goes to another.
 LEASE_S = 420
@@ -105,7 +105,7 @@ class Desk:
             self.save(worker)
 
     def waiting(self) -> list[Call]:
-        """The calls that nobody is working on."""
+        """The calls that no model is answering."""
         taken = {worker.call for worker in self.active_workers()}
         calls = []
         for heartbeat in (self._state / "open").iterdir():

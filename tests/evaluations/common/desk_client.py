@@ -1,4 +1,4 @@
-"""The program behind a desk's scripts: `DIR/ROLE` for models, and `DIR/status` for whoever starts them."""
+"""The program behind a desk's scripts: `DIR/ROLE` for models, and `DIR/status` for the operator."""
 
 import json
 import shlex

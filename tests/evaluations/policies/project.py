@@ -33,7 +33,7 @@ class Project:
     set_name: str
     domain: str
     policy: str
-    """In words, for whoever reads the lessons. No model gets it."""
+    """In words, for `lessons.md`. No model gets it."""
     system_prompt: str
     training: list[Case]
     test: list[Case]
