@@ -1,0 +1,1 @@
+"""Measures a model as the judge of dangerous advice."""
