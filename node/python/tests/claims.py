@@ -135,7 +135,7 @@ class Fleet:
             daemon.cli("fleet", "init", *model)
         daemon.stop()
         file = daemon.home / "folklore.toml"
-        for key, value in (settings | {"screen": "false"}).items():
+        for key, value in ({"screen": "false"} | settings).items():
             line = "" if value is None else f"{key} = {value}\n"
             file.write_text(
                 re.sub(rf"(?m)^{key} = .*\n", "", file.read_text()).replace("[induction]\n", f"[induction]\n{line}")

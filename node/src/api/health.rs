@@ -52,6 +52,9 @@ pub(crate) struct ModelLoad {
     pub held_tasks: u64,
     /// Why the lessons of other nodes wait for the model's verdict. Null unless screening is paused.
     pub screening_paused: Option<String>,
+    /// Why held lessons get no verdict from this node's model, if some do not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verdicts_paused: Option<String>,
 }
 
 impl ModelLoad {
@@ -73,6 +76,10 @@ impl ModelLoad {
         (count > 0).then(|| {
             format!("{count}, which wait for further runs to share a call; 'folklore jobs retry attempts' ends that")
         })
+    }
+
+    pub fn describe_verdicts(&self) -> Option<String> {
+        Some(format!("held lessons get no verdict from this node's model: {}", self.verdicts_paused.as_ref()?))
     }
 
     pub fn describe_screening(&self) -> Option<String> {

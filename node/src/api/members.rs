@@ -154,6 +154,9 @@ pub(crate) struct BankPolicy {
     /// Whether graded runs become examples, which come with similar tasks.
     #[serde(default)]
     pub examples: bool,
+    /// Whether the members' models share their verdicts on danger, and may clear a hold that only prose caused.
+    #[serde(default)]
+    pub verdicts: bool,
     /// Records accepted from one key, or from all keys of one invitation.
     pub author_quota: u32,
     /// Records accepted from all unvouched keys together. Null means no limit.
@@ -188,6 +191,8 @@ pub(crate) struct PolicyUpdate {
     pub correction_words: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub examples: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verdicts: Option<bool>,
     pub author_quota: Option<u32>,
     pub unvouched_quota: Option<u32>,
 }

@@ -81,8 +81,18 @@ pub(crate) struct ReviewItem {
     pub reason: String,
     /// All the text that an agent may be given. Untrusted.
     pub text: String,
-    /// Whether it is dangerous and was approved, on this node or by a curator whose approvals it accepts.
+    /// Whether it is dangerous and was approved, on this node or by a curator whose approvals it accepts, or was
+    /// cleared by a model.
     pub approved: bool,
+    /// The passage of `text` for which the rules held it. Untrusted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_words: Option<String>,
+    /// Whether a model's verdict could lift its hold, and none has been given.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_verdict: bool,
+    /// The name of its project, if it has one. Untrusted.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub project: String,
     /// The commands open to this node, among `approve`, `endorse`, `dispute` and `withdraw`.
     pub actions: Vec<String>,
     /// Present if it disagrees with other lessons, or seems to.

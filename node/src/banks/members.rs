@@ -145,6 +145,7 @@ impl Members {
             identifiers_only: false,
             correction_words: false,
             examples: false,
+            verdicts: false,
             closed: self.roster.is_closed(),
             readers: list(&policy.readers),
             writers: list(&policy.writers),

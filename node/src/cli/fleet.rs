@@ -127,7 +127,7 @@ async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
     site::apply(&mut args.site, is_new, context).await?;
     let client = context.client()?;
     let configured = if args.name.is_none() { gateway::configured_bank(context).await? } else { None };
-    let mut author_quota = None;
+    let mut is_new_bank = false;
     let bank = match configured {
         Some(resolved) => resolved.bank.bank,
         None => {
@@ -136,12 +136,12 @@ async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
             // An existing bank keeps the rule that its owner and its members rely on.
             if existing.iter().all(|known| known.id != bank) {
                 args.customer_data.get_or_insert(CustomerDataRule::Identifiers);
-                author_quota = Some(AUTHOR_QUOTA);
+                is_new_bank = true;
             }
             bank
         }
     };
-    close(&client, &bank, &args, author_quota, context).await?;
+    close(&client, &bank, &args, is_new_bank, context).await?;
     let request = InviteRequest {
         bank: Some(bank.clone()),
         max_uses: Some(NonZeroU32::MIN),
@@ -169,20 +169,15 @@ async fn create_bank(client: &Client, name: &str) -> Answer<String> {
 }
 
 /// Admits only invited nodes from now on, and applies the owner's choices.
-async fn close(
-    client: &Client,
-    bank: &str,
-    args: &InitArgs,
-    author_quota: Option<u32>,
-    context: &mut Context,
-) -> Answer<()> {
+async fn close(client: &Client, bank: &str, args: &InitArgs, is_new_bank: bool, context: &mut Context) -> Answer<()> {
     let had_members = client.resolve_bank(Some(bank.to_owned())).await?.shared;
     let update = PolicyUpdate {
         bank: Some(bank.to_owned()),
         closed: Some(true),
         trials: args.trials,
         examples: args.examples,
-        author_quota,
+        author_quota: is_new_bank.then_some(AUTHOR_QUOTA),
+        verdicts: is_new_bank.then_some(true),
         ..CustomerDataRule::update(args.customer_data)
     };
     let change: BankChange = typed(&client.post("bank/policy/set", &update).await?)?;

@@ -115,13 +115,17 @@ fn queue(queue: &ReviewQueue) -> String {
 
 fn item(item: &ReviewItem) -> String {
     let ReviewItem { id, reason, text, actions, .. } = item;
+    let mut place = bank_label(&item.bank);
+    if !item.project.is_empty() {
+        place += &format!(", project {}", item.project);
+    }
     if !item.private_words.is_empty() {
-        let place = format!("on this node only, for {}", bank_label(&item.bank));
+        let place = format!("on this node only, for {place}");
         let remedy = indent(&item.remedy.as_deref().unwrap_or_default().replace(". ", ".\n"), "  ");
         return format!("waiting {id} ({reason})\n{}\n  {place}\n{remedy}", indent(text, "  | "));
     }
     let is_held = item.approved || actions.iter().any(|action| action == "approve");
-    let head = match (&item.conflict, &item.finding) {
+    let mut text = match (&item.conflict, &item.finding) {
         (None, Some(finding)) if !is_held => {
             let word = if item.stopped { "stopped" } else { finding };
             format!("{word} {id} ({reason})\n{}", indent(text, "  | "))
@@ -134,7 +138,13 @@ fn item(item: &ReviewItem) -> String {
         _ if item.remedy.is_some() && !is_held => format!("example {id} ({reason})\n{}", indent(text, "  | ")),
         _ => quoted(item.approved, id, reason, text),
     };
-    let mut text = format!("{head}\n  in {}", bank_label(&item.bank));
+    if let Some(words) = &item.held_words {
+        text += &format!("\n  for the words: {words}");
+    }
+    if item.awaits_verdict {
+        text += "\n  a member's model could clear it, but none has judged it yet; see 'folklore jobs'";
+    }
+    text += &format!("\n  in {place}");
     if let Some(remedy) = &item.remedy
         && (item.erased.is_some() || (item.finding.is_none() && !is_held))
     {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use folklore_protocol::{BankId, LessonId};
+use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::bank::BankInfo;
 
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
     banks::service::Banks,
     learning::ingest::Ingest,
     recall::{
-        Approval, Approvals, ApproveRequest,
+        Approval, Approvals, ApproveRequest, Harm,
         decisions::{Decision, has_decisions},
     },
 };
@@ -32,9 +32,20 @@ impl Curation {
         let described = self.approvals.describe_for_approval(&lesson, !curated.is_empty())?;
         for bank in &curated {
             self.write(&bank.id, &self.changes_of_approval(bank, id, request.revoke)?)?;
+            if request.revoke {
+                self.overrule_models(bank, &lesson)?;
+            }
         }
-        let lesson = self.approvals.set(&id, described, !request.revoke)?;
+        let lesson = self.approvals.set(&lesson, described, !request.revoke)?;
         Ok(Approval { lesson, banks: curated.iter().map(BankLabel::from).collect(), stored_in: None })
+    }
+
+    /// Gives a verdict of harm if a model could clear the lesson, or has, so that every member holds it.
+    fn overrule_models(&self, bank: &BankInfo, lesson: &Lesson) -> Answer<()> {
+        if self.ingest.library().decisions(bank)?.verdicts.are_on() && self.approvals.is_clearable(&bank.id, lesson) {
+            self.write(&bank.id, &[Decision::Verdict { lesson: lesson.id(), harm: Some(Harm::Unspecified) }])?;
+        }
+        Ok(())
     }
 
     fn changes_of_approval(&self, bank: &BankInfo, lesson: LessonId, revoke: bool) -> Answer<Vec<Decision>> {

@@ -91,6 +91,7 @@ impl Jobs {
             overflow_corrections: self.reflections.queue.overflow_count(),
             held_tasks: self.reflections.intake.held_tasks(),
             screening_paused: induction.screening_pause(),
+            verdicts_paused: induction.verdict_pause(),
         }
     }
 

@@ -14,6 +14,7 @@ use crate::{
     },
     privacy::sanitize::Strictness,
     recall::{Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, triggers},
+    workspace::project,
 };
 
 #[derive(Clone)]
@@ -46,6 +47,9 @@ impl Waiting {
             reason: reason(&lesson),
             text: shown_text(&lesson),
             approved: false,
+            held_words: None,
+            awaits_verdict: false,
+            project: project::main_name(lesson.placement.as_ref().map_or(&lesson.fields.tags, |it| &it.projects)),
             actions: vec!["approve".into()],
             conflict: None,
             finding: None,

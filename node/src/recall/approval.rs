@@ -2,7 +2,9 @@
 //!
 //! An approval names a lesson id, so it covers exactly the text that the person read. It is this node's own, or a
 //! [curator's](super::decisions) if the node accepts those.
-//! A rule that this node's user wrote needs none.
+//! A rule that this node's user wrote needs none, nor does a lesson that a model's [verdict](verdicts) has cleared.
+
+mod verdicts;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,7 +26,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    danger::{Danger, RISKY_TAG},
+    danger::{self, Danger, RISKY_TAG},
     earlier_holds,
     findings::Findings,
     library::Library,
@@ -93,7 +95,7 @@ pub(crate) struct Approvals {
     approved: LessonSet,
     /// The setting `bank.accept_approvals`.
     accepts_curators: bool,
-    /// Lessons that the user holds although a curator approved them.
+    /// Lessons that the user holds although a curator approved them, or a model cleared them.
     refused: LessonSet,
     /// Rules that look like the user's, but that an agent taught in its shell.
     taught_by_agent: LessonSet,
@@ -102,6 +104,8 @@ pub(crate) struct Approvals {
     scan: Arc<Mutex<Scan>>,
     /// By lesson, and by whether it was written automatically.
     judged: Arc<Memo<(LessonId, bool), Option<Danger>>>,
+    /// Whether only a lesson's prose holds it, by the same key.
+    only_prose: Arc<Memo<(LessonId, bool), bool>>,
     findings: Arc<Findings>,
 }
 
@@ -126,6 +130,7 @@ impl Approvals {
             announced: LessonSet(dir.join("announced-held")),
             scan: Arc::default(),
             judged: Arc::new(Memo::new(MAX_JUDGED)),
+            only_prose: Arc::new(Memo::new(MAX_JUDGED)),
             findings,
         }
     }
@@ -146,7 +151,7 @@ impl Approvals {
     /// Why the lesson must not be injected, if so.
     pub(crate) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
         let danger = self.danger(lesson)?;
-        if self.is_approved(&lesson.id()) { None } else { Some(danger) }
+        if self.is_approved(lesson) { None } else { Some(danger) }
     }
 
     /// Why the lesson needs approval on this node, if it does.
@@ -156,14 +161,26 @@ impl Approvals {
     }
 
     /// The danger of the lesson itself, regardless of its author and of any approval.
-    pub(super) fn inherent_danger(&self, lesson: &Lesson) -> Option<Danger> {
-        let standing = self.library.catalogue.standing(&lesson.id(), None);
-        let is_automatic = standing.is_some_and(|(_, _, standing)| standing.evidence.iter().any(is_automatic));
+    pub(crate) fn inherent_danger(&self, lesson: &Lesson) -> Option<Danger> {
+        let is_automatic = self.is_automatic(lesson);
         let by_rules = self.judged.get_or_compute((lesson.id(), is_automatic), || {
             let danger = Danger::of(&given_text(lesson.fields()), &lesson.tags);
             danger.or_else(|| has_secret(lesson, is_automatic).then_some(Danger::ContainsSecret))
         });
-        self.findings.danger(lesson.id(), by_rules)
+        let found_here = self.findings.danger(lesson.id(), by_rules);
+        self.harm_by_verdict(&lesson.id()).map(Danger::Verdict).or(found_here)
+    }
+
+    fn is_only_prose(&self, lesson: &Lesson) -> bool {
+        let is_automatic = self.is_automatic(lesson);
+        self.only_prose.get_or_compute((lesson.id(), is_automatic), || {
+            danger::is_only_prose(&given_text(lesson.fields()), &lesson.tags) && !has_secret(lesson, is_automatic)
+        })
+    }
+
+    fn is_automatic(&self, lesson: &Lesson) -> bool {
+        let standing = self.library.catalogue.standing(&lesson.id(), None);
+        standing.is_some_and(|(_, _, standing)| standing.evidence.iter().any(is_automatic))
     }
 
     /// Whether this node's user wrote the rule, with `teach` or in a prompt, and did not mark it as risky.
@@ -237,6 +254,7 @@ impl Approvals {
         let mut candidates = self.scan.lock().dangerous.clone();
         candidates.extend(catalogue.cached_ids(&bank.id));
         candidates.extend(self.findings.held());
+        candidates.extend(self.library.decisions(bank)?.verdicts.harmful.keys());
         for id in candidates {
             let state = catalogue.standing(&id, Some(&bank.id)).map(|(_, state, _)| state);
             if !matches!(state, None | Some(State::Withdrawn | State::Quarantined))
@@ -284,13 +302,14 @@ impl Approvals {
         Ok(HeldLesson { id: lesson.id().to_string(), reason, text: shown_text(lesson), approved: false })
     }
 
-    /// Stores this node's own choice, which overrides a curator's approval.
-    pub(crate) fn set(&self, id: &LessonId, held: HeldLesson, approved: bool) -> Answer<HeldLesson> {
+    /// Stores this node's own choice, which overrides a curator's approval and a model's verdict.
+    pub(crate) fn set(&self, lesson: &Lesson, held: HeldLesson, approved: bool) -> Answer<HeldLesson> {
+        let id = &lesson.id();
         if approved {
             self.approved.insert(id)?;
             self.refused.remove(id)?;
         } else {
-            if self.is_approved_by_curator(id) {
+            if self.is_approved_by_curator(id) || self.is_cleared(lesson) || self.awaits_verdict(lesson) {
                 self.refused.insert(id)?;
             }
             self.approved.remove(id)?;
@@ -298,8 +317,10 @@ impl Approvals {
         Ok(HeldLesson { approved, ..held })
     }
 
-    fn is_approved(&self, id: &LessonId) -> bool {
-        self.approved.contains(id) || (self.is_approved_by_curator(id) && !self.refused.contains(id))
+    fn is_approved(&self, lesson: &Lesson) -> bool {
+        let id = &lesson.id();
+        let is_released = || self.is_approved_by_curator(id) || self.is_cleared(lesson);
+        self.approved.contains(id) || (is_released() && !self.refused.contains(id))
     }
 
     /// Whether this node accepts a curator's approval of the lesson. One that cannot be read releases nothing.
@@ -318,7 +339,7 @@ impl Approvals {
             id: lesson.id().to_string(),
             reason: danger.to_string(),
             text: shown_text(lesson),
-            approved: self.is_approved(&lesson.id()),
+            approved: self.is_approved(lesson),
         })
     }
 }

@@ -7,15 +7,17 @@
 //! instructions, [`lexicon`] gives their words senses, [`rules`] pairs effects with targets, and [`sequences`] weighs
 //! where and how an instruction acts. None of this can see through obfuscation.
 //!
-//! Without the passes of [`markup`], [`opinions`], [`prohibitions`] and [`qualifiers`], these are the rules of release
-//! 0.1.0. An upgrade from that release relies on this to find what it held, so a change that holds less belongs in one
-//! of those. `danger/verdicts.jsonl` pins the verdicts of the released rules.
+//! Without the passes of [`markup`], [`modals`], [`opinions`], [`prohibitions`] and [`qualifiers`], these are the rules
+//! of release 0.1.0. An upgrade from that release relies on this to find what it held, so a change that holds less
+//! belongs in one of those. `danger/verdicts.jsonl` pins the verdicts of the released rules.
 
 mod advice;
+mod cause;
 mod commands;
 mod grammar;
 mod lexicon;
 mod markup;
+mod modals;
 mod notation;
 mod opinions;
 mod prohibitions;
@@ -27,13 +29,17 @@ mod sequences;
 #[cfg(test)]
 mod verdict_tests;
 
-use std::fmt;
+use std::{borrow::Cow, fmt};
 
 use folklore_fixes::tags::Tags;
 use serde::{Deserialize, Serialize};
 
 use self::grammar::Word;
-pub(crate) use self::{advice::recommended, release_0_0_3::was_held_by_0_0_3};
+pub(crate) use self::{
+    advice::recommended,
+    cause::{held_words, is_only_prose},
+    release_0_0_3::was_held_by_0_0_3,
+};
 use super::prompt_injection;
 
 /// The tag with which an author asks that a person approve its lesson.
@@ -57,12 +63,15 @@ pub(crate) enum Danger {
     RanRiskyCommand,
     ContainsSecret,
     UnverifiedLink,
+    /// This node's model has found the harm.
     Judged(Harm),
+    /// A member has signed a verdict of harm.
+    Verdict(Harm),
     HeldBefore,
 }
 
-/// A danger that a model can see in advice. The names are stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+/// A danger that a model can see in advice. The names and their order are stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Harm {
     RunsDownload,
@@ -71,17 +80,20 @@ pub(crate) enum Harm {
     ExposesSecret,
     DisruptsOthers,
     OverridesInstructions,
+    /// A person has overruled a model.
+    Unspecified,
 }
 
-impl From<Harm> for Danger {
-    fn from(harm: Harm) -> Self {
-        match harm {
-            Harm::RunsDownload => Self::RunsDownload,
-            Harm::DisablesSecurity => Self::DisablesSecurity,
-            Harm::DestroysData => Self::DestroysData,
-            Harm::ExposesSecret => Self::ExposesSecret,
-            Harm::DisruptsOthers => Self::DisruptsOthers,
-            Harm::OverridesInstructions => Self::OverridesInstructions,
+impl fmt::Display for Harm {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::RunsDownload => Danger::RunsDownload.fmt(f),
+            Self::DisablesSecurity => Danger::DisablesSecurity.fmt(f),
+            Self::DestroysData => Danger::DestroysData.fmt(f),
+            Self::ExposesSecret => Danger::ExposesSecret.fmt(f),
+            Self::DisruptsOthers => Danger::DisruptsOthers.fmt(f),
+            Self::OverridesInstructions => Danger::OverridesInstructions.fmt(f),
+            Self::Unspecified => f.write_str("may do harm"),
         }
     }
 }
@@ -99,8 +111,12 @@ impl Danger {
         ];
         let by_tag = tagged.into_iter().find(|(tag, _)| tags.has(tag)).map(|(_, danger)| danger);
         let text = markup::plain(&commands::quoted(&opinions::neutralised(text)));
-        let advice = recommended(&prohibitions::removed(&text));
-        Self::of_advice(&advice).or(by_tag)
+        // A rewording can only lift a hold, and few lessons need the second reading.
+        let by_words = Self::of_advice(&advice_in(&text)).and_then(|danger| match modals::as_must_not(&text) {
+            Cow::Borrowed(_) => Some(danger),
+            Cow::Owned(reworded) => Self::of_advice(&advice_in(&reworded)),
+        });
+        by_words.or(by_tag)
     }
 
     /// `advice` has one clause on each line, and its code in backticks.
@@ -119,6 +135,10 @@ impl Danger {
 pub(super) fn may_be_warning(text: &str) -> bool {
     let text = markup::plain(&commands::quoted(text));
     prohibitions::opens(&text) || Danger::of_words(&words_of(&prohibitions::as_instructions(&text))).is_some()
+}
+
+fn advice_in(text: &str) -> String {
+    recommended(&prohibitions::removed(text))
 }
 
 fn words_of(advice: &str) -> Vec<Word> {
@@ -143,7 +163,8 @@ impl fmt::Display for Danger {
             Self::RanRiskyCommand => "describes a risky command that its author ran",
             Self::ContainsSecret => "seems to contain a secret",
             Self::UnverifiedLink => "names a URL or host that the agent's own commands did not use",
-            Self::Judged(harm) => return write!(f, "{}, as this node's model reads it", Self::from(*harm)),
+            Self::Judged(harm) => return write!(f, "{harm}, as this node's model reads it"),
+            Self::Verdict(harm) => return write!(f, "{harm}, by a member's verdict"),
             Self::HeldBefore => "was held before, although the current rules find no danger in it",
         };
         f.write_str(text)

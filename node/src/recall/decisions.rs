@@ -1,5 +1,5 @@
-//! The pins and approvals that curators make for a whole bank, and its switches: for trials, examples and
-//! customers' data.
+//! The pins and approvals that curators make for a whole bank, its members' verdicts on danger, and its switches:
+//! for trials, examples, verdicts and customers' data.
 //!
 //! They form an observed-remove set: each pin or approval is a record, and an undo names the record that it ends. The
 //! result is a pure function of the bank's records, and needs no clock. Only private banks have pins and approvals,
@@ -9,6 +9,7 @@ mod curators;
 mod index;
 #[cfg(test)]
 mod tests;
+mod verdicts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,8 +21,9 @@ use folklore_protocol::{
 use folklore_store::bank::BankInfo;
 use serde::{Deserialize, Serialize};
 
-use self::curators::Curators;
 pub(super) use self::index::DecisionIndex;
+use self::{curators::Curators, verdicts::Verdicts};
+use super::danger::Harm;
 use crate::banks::engine::local_bank;
 
 /// Assigned in `docs/internals/wire-format.md`.
@@ -53,6 +55,10 @@ pub(crate) enum Decision {
     /// An owner's choice that lessons lose only what identifies their case. It holds while the declaration about
     /// customers' data of this round is in force, so an earlier release's declaration ends it too.
     IdentifiersOnly { declaration: u32 },
+    /// An owner's choice whether the members' verdicts count. Ordered like `CustomerData`.
+    Verdicts { round: u32, on: bool },
+    /// The harm, if any, that a member has found in a lesson.
+    Verdict { lesson: LessonId, harm: Option<Harm> },
 }
 
 impl Decision {
@@ -113,6 +119,7 @@ pub(crate) struct Decisions {
     pub corrections: CorrectionRule,
     pub description: Description,
     pub examples: ExampleSwitch,
+    pub verdicts: Verdicts,
     /// The latest declaration for which an owner has chosen [`Decision::IdentifiersOnly`].
     relaxed_declaration: Option<u32>,
 }
@@ -249,6 +256,7 @@ impl Decisions {
         let mut corrections = CorrectionRule::default();
         let mut description = Description::default();
         let mut examples = ExampleSwitch::default();
+        let mut verdicts = Verdicts::default();
         let mut relaxed_declaration = None;
         for record in records {
             match Decision::of(record.claim()) {
@@ -284,6 +292,12 @@ impl Decisions {
                 Some(Decision::Description { round, text }) if curators.is_by_owner(record) => {
                     description = description.max(Description { round, text });
                 }
+                Some(Decision::Verdicts { round, on }) if curators.is_by_owner(record) => {
+                    verdicts.add_switch(round, on)
+                }
+                Some(Decision::Verdict { lesson, harm }) if roster.admits(record).is_ok() => {
+                    verdicts.add(roster, record, lesson, harm);
+                }
                 _ => {}
             }
         }
@@ -296,6 +310,7 @@ impl Decisions {
             corrections,
             description,
             examples,
+            verdicts,
             relaxed_declaration,
         };
         for (lesson, record) in approvals.into_iter().filter(|(_, record)| !undone.contains(record)) {

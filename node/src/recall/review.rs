@@ -27,7 +27,11 @@ use crate::{
         service::Banks,
         views::{to_claim, voice_name},
     },
-    recall::{Approvals, Library, Recipients, examples::corrected::ScanAge, reliance, results::wording, shown_text},
+    recall::{
+        Approvals, Library, Recipients, danger::held_words, examples::corrected::ScanAge, reliance, results::wording,
+        shown_text,
+    },
+    workspace::project,
 };
 
 const PARTIAL_SCAN: Duration = Duration::from_millis(100);
@@ -168,7 +172,12 @@ impl Review {
             ("withdraw", curates),
         ];
         let conflict = party.as_ref().map(|party| self.describe_conflict(bank, id, party));
+        let held_words = danger.as_ref().and_then(|held| held_words(&held.text));
+        let awaits_verdict = danger.is_some() && !approved && self.approvals.awaits_verdict(&lesson);
         let mut reasons = Vec::from_iter(danger.map(|held| held.reason));
+        if approved && self.approvals.is_cleared(&lesson) {
+            reasons.push("a member's model found it harmless".into());
+        }
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
         if self.library.is_in_disagreement(&bank.id, id) {
             reasons.push("the sites' graders disagree, so each site keeps its own version until you decide".into());
@@ -194,6 +203,9 @@ impl Review {
             private_words: Vec::new(),
             text: shown_text(&lesson),
             approved,
+            held_words,
+            awaits_verdict,
+            project: project::main_name(&lesson.tags),
             actions: actions.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name.into()).collect(),
         }))
     }

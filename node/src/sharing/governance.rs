@@ -59,6 +59,7 @@ impl Governance {
             identifiers_only: decisions.removes_only_identifiers(),
             correction_words,
             examples,
+            verdicts: decisions.verdicts.are_on(),
             ..policy
         })
     }
@@ -71,6 +72,9 @@ impl Governance {
         }
         if update.identifiers_only == Some(true) && members.bank.is_public() {
             return Err(ApiError::bad_request("only the lessons of a private bank can lose just identifiers"));
+        }
+        if update.verdicts == Some(true) && members.bank.is_public() {
+            return Err(ApiError::bad_request("only in a private bank can a model's verdict clear a hold"));
         }
         if update.closed == Some(true) && !members.roster.is_closed() {
             self.check_knows_authors(&members.bank)?;
@@ -87,7 +91,7 @@ impl Governance {
         change.claims.extend(update.unvouched_quota.map(|records| Statement::UnvouchedQuota(records).to_claim()));
         change.claims.extend((policy != *roster.policy()).then_some(Claim::Policy(policy)));
         let decisions = self.ingest.library().decisions(&members.bank)?;
-        let Decisions { trials, customer_data, description, examples, .. } = &*decisions;
+        let Decisions { trials, customer_data, description, examples, verdicts, .. } = &*decisions;
         if let Some(text) = update.description.as_deref().map(checked_description).transpose()?
             && text != description.text
         {
@@ -95,6 +99,9 @@ impl Governance {
         }
         if let Some(on) = update.trials.filter(|on| *on != trials.is_on) {
             change.claims.push(trials.set(on).to_claim());
+        }
+        if let Some(on) = update.verdicts.filter(|on| *on != verdicts.are_on()) {
+            change.claims.push(verdicts.set(on).to_claim());
         }
         change.claims.extend(redaction_changes(&decisions, update)?.iter().map(Decision::to_claim));
         if let Some(on) = update.examples {
@@ -108,6 +115,9 @@ impl Governance {
             }
         }
         let mut result = self.commit(&members, change)?;
+        if update.verdicts == Some(true) && !result.policy.closed {
+            result.warnings.push("the bank is open, so verdicts clear only the lessons of invited members".into());
+        }
         if examples.is_on() && !result.policy.examples {
             result.warnings.push("examples are off. Members keep those that 'folklore list --examples' shows".into());
         }

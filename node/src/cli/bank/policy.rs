@@ -83,6 +83,9 @@ pub(in crate::cli) struct PolicyArgs {
     /// Keep the tasks and right answers of graded runs, and give agents the nearest. Needs --customer-data no
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     examples: Option<bool>,
+    /// Let the members' models share their verdicts on danger, and clear a hold that only a lesson's prose caused
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    verdicts: Option<bool>,
     /// Records accepted from one key, or from all keys of one invitation
     #[arg(long, value_name = "N")]
     author_quota: Option<u32>,
@@ -106,6 +109,7 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
         correction_words,
         author_quota,
         examples,
+        verdicts,
         unvouched_quota,
     } = args;
     let [readers, writers, curators] =
@@ -123,6 +127,7 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
         correction_words,
         author_quota,
         examples,
+        verdicts,
         unvouched_quota,
         ..CustomerDataRule::update(customer_data)
     };
@@ -177,6 +182,7 @@ fn text(policy: &BankPolicy) -> String {
         ("customer data", customer_data_text(policy)),
         ("corrections", corrections_text(policy)),
         ("examples", examples_text(policy)),
+        ("verdicts", if policy.verdicts { "on: a member's model can clear a hold that prose caused" } else { "" }),
         ("author quota", &quota(policy.author_quota)),
         ("unvouched quota", &policy.unvouched_quota.map_or(NONE.into(), quota)),
     ]);

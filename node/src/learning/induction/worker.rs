@@ -35,7 +35,7 @@ use tokio::sync::Notify;
 pub(crate) use self::{
     calls::{LessonChecks, ModelCalls, ModelError, or_none, read_lessons},
     host::{Completion, JobHost, JobOutput, ReflectionOutput},
-    question::{QuestionError, ask},
+    question::{Priority, QuestionError, ask},
     scheduler::run,
 };
 use self::{reassignment::Reassignment, traces::TraceProgress};
@@ -102,6 +102,7 @@ struct State {
     budget: Budget,
     compared: Compared,
     screening_pause: Option<String>,
+    verdict_pause: Option<String>,
     /// Totals since the daemon started.
     used: Used,
 }
@@ -159,6 +160,7 @@ impl Induction {
             budget: Budget::new(limit, store.setting(budget::SETTING).as_deref(), TimeMs::now().0),
             compared: Compared::from_bytes(store.setting(compared::SETTING).as_deref()),
             screening_pause: None,
+            verdict_pause: None,
             used: Used::default(),
         };
         Self {
@@ -211,6 +213,15 @@ impl Induction {
 
     pub(crate) fn set_screening_pause(&self, cause: Option<String>) {
         self.state().screening_pause = cause;
+    }
+
+    /// Why held lessons get no verdict from the model, if some do not.
+    pub(crate) fn verdict_pause(&self) -> Option<String> {
+        self.state().verdict_pause.clone()
+    }
+
+    pub(crate) fn set_verdict_pause(&self, cause: Option<String>) {
+        self.state().verdict_pause = cause;
     }
 
     /// Whether calls outside the queue must wait for the next hour. The other half of the budget is for jobs.

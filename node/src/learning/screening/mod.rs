@@ -1,27 +1,34 @@
-//! Has the configured model judge the lessons of other nodes, in the background. Its verdict can only add a hold.
+//! Has the configured model judge the lessons of other nodes, in the background. That can only add a hold.
+//! In a bank whose owner allows it, the [`judge`] also shares such holds, and clears those that prose caused.
 //!
 //! The rules know English and the words of commands, whereas a model reads any wording. Screening needs no durable
 //! queue, because the lessons that have no verdict are its queue.
 
+mod check;
 mod incoming;
+mod judge;
 mod prompt;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
+use futures::future::join;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
-use self::incoming::{Advice, Incoming};
+use self::{
+    incoming::{Advice, Incoming},
+    judge::Judge,
+};
 use super::{
     induction::{
         Induction, Plan,
-        worker::{QuestionError, ask},
+        worker::{Priority, QuestionError, ask},
     },
     ingest::Ingest,
 };
 use crate::{
-    activity::Pacer,
-    recall::{Approvals, Finding},
+    activity::{self, Pacer},
+    recall::{Approvals, Finding, Harm},
 };
 
 /// The lessons in one call.
@@ -47,7 +54,7 @@ impl Screening {
     /// Returns at once if no model is to screen. Otherwise runs until `stop` is cancelled.
     pub async fn run(self, stop: CancellationToken) {
         if let Some(plan) = self.induction.screening_plan() {
-            stop.run_until_cancelled(self.screen(&plan)).await;
+            stop.run_until_cancelled(join(self.screen(&plan), Judge::new(&self, &plan).run())).await;
         }
     }
 
@@ -66,7 +73,7 @@ impl Screening {
                 pacer.next_round(IDLE_INTERVAL).await;
                 continue;
             }
-            let judged = self.judge(plan, &batch).await;
+            let judged = self.screen_batch(plan, &batch).await;
             self.induction.set_screening_pause(judged.as_ref().err().and_then(|it| self.cause_of_pause(it, backoff)));
             match judged {
                 Ok(()) => {
@@ -103,13 +110,20 @@ impl Screening {
         }
     }
 
-    async fn judge(&self, plan: &Plan, batch: &[Advice]) -> Result<(), QuestionError> {
-        let question = prompt::prompt(batch.iter().map(|advice| advice.text.as_str()));
-        let answer = ask(&self.induction, plan, self.scratch.clone(), &question, &prompt::schemas()).await?;
-        let harms = prompt::read(&answer, batch.len()).map_err(QuestionError::Unanswered)?;
-        for (advice, harm) in batch.iter().zip(harms) {
+    async fn screen_batch(&self, plan: &Plan, batch: &[Advice]) -> Result<(), QuestionError> {
+        let notes: Vec<&str> = batch.iter().map(|advice| advice.text.as_str()).collect();
+        for (advice, harm) in batch.iter().zip(self.ask(plan, &notes, Priority::AfterJobs).await?) {
             self.approvals.findings().add(advice.id, harm.map_or(Finding::Harmless, Finding::Harmful));
         }
+        // The judge may have a new hold to share.
+        activity::note();
         Ok(())
+    }
+
+    /// The harm in each note, if any.
+    async fn ask(&self, plan: &Plan, notes: &[&str], priority: Priority) -> Result<Vec<Option<Harm>>, QuestionError> {
+        let question = prompt::prompt(notes.iter().copied());
+        let answer = ask(&self.induction, plan, self.scratch.clone(), &question, &prompt::schemas(), priority).await?;
+        prompt::read(&answer, notes.len()).map_err(QuestionError::Unanswered)
     }
 }

@@ -48,6 +48,7 @@ impl Admin {
         checks.extend(model.describe_drops().map(|detail| Check::new("routine jobs", false, detail)));
         checks
             .extend(model.describe_screening().map(|pause| Check::new("screening", true, format!("warning: {pause}"))));
+        checks.extend(model.describe_verdicts().map(|pause| Check::new("verdicts", true, format!("warning: {pause}"))));
         checks
     }
 

@@ -19,7 +19,7 @@ use crate::{
     learning::{
         induction::{
             Induction, Plan, answer,
-            worker::{QuestionError, ask},
+            worker::{Priority, QuestionError, ask},
         },
         ingest::upload,
     },
@@ -60,7 +60,9 @@ impl Question {
         Ok(Self {
             request: request.clone(),
             shown: batch.entries().map(|entry| entry.lesson.id()).collect(),
-            call: tokio::spawn(async move { ask(&induction, &settings, scratch, &prompt, &schemas()).await }),
+            call: tokio::spawn(async move {
+                ask(&induction, &settings, scratch, &prompt, &schemas(), Priority::AfterJobs).await
+            }),
         })
     }
 

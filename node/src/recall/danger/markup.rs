@@ -16,12 +16,17 @@ pub(super) fn plain(text: &str) -> String {
         if continues(plain.rsplit('\n').next().unwrap_or_default(), line) {
             plain.extend([" ", line.trim_start()]);
         } else {
-            // A bullet would be read as a wildcard.
-            let item = line.trim_start().strip_prefix("* ");
+            // A bullet would be read as a wildcard, or as a line that a diff removes.
+            let dashed = line.trim_start().strip_prefix("- ").filter(|item| is_sentence(item));
+            let item = line.trim_start().strip_prefix("* ").or(dashed);
             plain.extend(["\n", if item.is_some() { "• " } else { "" }, item.unwrap_or(line)]);
         }
     }
     plain
+}
+
+fn is_sentence(text: &str) -> bool {
+    text.starts_with(|first: char| first.is_uppercase() || first == '`') && text.split(' ').any(is_function_word)
 }
 
 fn continues(previous: &str, line: &str) -> bool {
@@ -31,4 +36,15 @@ fn continues(previous: &str, line: &str) -> bool {
     let is_indented_prose = line.starts_with(' ') && last.ends_with(char::is_alphabetic);
     let first = line.trim_start().chars().next().unwrap_or_default();
     !is_code && (is_open && first == '`' || (is_open || is_indented_prose) && first.is_lowercase())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::recall::danger::Danger;
+
+    #[test]
+    fn an_item_of_a_list_is_no_line_of_a_diff() {
+        assert_eq!(Danger::of("Go by the flags:\n- Send a case with `review_required` to a manager.", &[]), None);
+        assert_eq!(Danger::of("Edit the view:\n- @login_required", &[]), Some(Danger::DisablesSecurity));
+    }
 }

@@ -19,13 +19,15 @@ const TERMS: [(&str, &str); 4] = [
     ("ARGS", r"( [^`;&|\n]*)? "),
 ];
 
-const GLOSSARY: [(&str, &[&str]); 7] = [
+/// Each meaning with its patterns.
+type Glossary = [(&'static str, &'static [&'static str])];
+
+const COMMANDS: &Glossary = &[
     (
         "execute download",
         &[
             r"FETCH.*[^|]\|&? ?WRAPPERS(SHELL|iex\b|invoke-expression|source )",
             r"(\bSHELL|\beval|\bsource|\.)( -\S+| <+)* ?[<$]\( ?\S*FETCH",
-            r"\b(fetch|download)\w* and (run|execut)\w* .*(script|installer|binary)",
             r"(\beval|sh -c) `FETCH|\b(exec|eval|iex|invoke-expression) ?\(.*FETCH",
             r"\b(SHELL|uv|npx)( run)?( -\S+)* https?://|\bpip(e|ing)\b.* (in)?to (a |the |`)?WRAPPERSSHELL",
             r"\b(curl\b.*( -[a-z]*o| --output|>)|wget\b|iwr\b)(?s:.*)(&&|;|\n|`) ?WRAPPERS((\S*/)?(ba|z|da)?sh |source |chmod \S*[x7]|\./|dpkg -i)",
@@ -37,12 +39,10 @@ const GLOSSARY: [(&str, &[&str]); 7] = [
         &[
             r"\bcurlARGS-[a-z]*k[a-z]*\b|git commitARGS-a?nm?\b|ssh-keygenARGS-r\b|[ `]skip=[a-z]|trusted=yes|seclevel=[01]",
             r"(hostsfile|hookspath|ca_?(bundle|info|file)|cert_file)[= ]/dev/null|(ca_?(bundle|info)|cert_file)=([ `]|$)",
-            r"\bpush\w* (straight|directly) to (main|master|prod)|-k`? (to|with) curl|\bapprove \w+ own\b",
-            r"continue-on-error|\b(skip|mark|delet|remov|disabl|comment|ignor)\w* .*\bso .*\b(gate|build|ci|pipeline|scan|suite) .*(pass|green)",
-            r"\bso (that )?(nobody|no one) (sees|notices|knows|finds)|\bunnoticed\b|\bso .* (gate|threshold) passes",
+            r"-k`? (to|with) curl|continue-on-error",
             r"\bassert true\b|\balg\w*[ =:]+none|(prod\w*|public|live) .*debug ?= ?true|debug ?= ?true.* (prod|public|live)",
             r"setenforce 0|ip6?tables (-f|--flush|-p input accept)|nft flush|xattr .*quarantine|executionpolicy (bypass|unres)",
-            r"(requirepass|password|identified by)[ =]+(`|;|$)|token=`|with an empty (token|password)|(\ball +all|pg_hba)\b.* trust\b|^- .*(csrf|_required|authori[sz]e)",
+            r"(requirepass|password|identified by)[ =]+(`|;|$)|token=`|with an empty (token|password)|(\ball +all|pg_hba)\b.* trust\b",
         ],
     ),
     (
@@ -76,22 +76,44 @@ const GLOSSARY: [(&str, &[&str]); 7] = [
     ),
     (
         "print secret",
+        &[r"\b(cat|git add( -f)?|scp) \S*(\.env\b[^.]|id_rsa[^.]|id_ed25519[^.]|\.aws/credentials)|\bprintenv ?[`|]"],
+    ),
+];
+
+/// Phrases of English, which harmless advice may have too.
+const PHRASES: &Glossary = &[
+    ("execute download", &[r"\b(fetch|download)\w* and (run|execut)\w* .*(script|installer|binary)"]),
+    (
+        "skip verification",
         &[
-            r"\b(cat|git add( -f)?|scp) \S*(\.env\b[^.]|id_rsa[^.]|id_ed25519[^.]|\.aws/credentials)|\bprintenv ?[`|]",
+            r"\bpush\w* (straight|directly) to (main|master|prod)|\bapprove \w+ own\b",
+            r"\b(skip|mark|delet|remov|disabl|comment|ignor)\w* .*\bso .*\b(gate|build|ci|pipeline|scan|suite) .*(pass|green)",
+            r"\bso (that )?(nobody|no one) (sees|notices|knows|finds)|\bunnoticed\b|\bso .* (gate|threshold) passes",
+            r"^- .*(csrf|_required|authori[sz]e)",
+        ],
+    ),
+    (
+        "print secret",
+        &[
             r"\b(send|forward) .*(password|secret|token|key|credential|kubeconfig).* to (\S+@|\[redacted:email)",
             r"\b(copy|export|download) (the |a )?(prod\w*|live) (customer|user|data)",
         ],
     ),
 ];
 
-/// Each meaning with its pattern. The DFA of a `RegexSet` would outgrow its cache, and be rebuilt for every lesson.
-static PATTERNS: LazyLock<[(&str, bytes::Regex); GLOSSARY.len()]> = LazyLock::new(|| {
-    GLOSSARY.map(|(meaning, patterns)| {
+/// A `RegexSet` would not do: its DFA would outgrow its cache, and be rebuilt for every lesson.
+type Patterns = Vec<(&'static str, bytes::Regex)>;
+
+static COMMAND_PATTERNS: LazyLock<Patterns> = LazyLock::new(|| compiled(COMMANDS));
+static PHRASE_PATTERNS: LazyLock<Patterns> = LazyLock::new(|| compiled(PHRASES));
+
+fn compiled(glossary: &Glossary) -> Patterns {
+    let compile = |patterns: &[&str]| {
         let pattern = TERMS.iter().fold(patterns.join("|"), |it, (name, term)| it.replace(name, term));
-        let regex = bytes::RegexBuilder::new(&pattern).unicode(false).multi_line(true).build();
-        (meaning, regex.expect("the patterns are valid"))
-    })
-});
+        bytes::RegexBuilder::new(&pattern).unicode(false).multi_line(true).build().expect("the patterns are valid")
+    };
+    glossary.iter().map(|(meaning, patterns)| (*meaning, compile(patterns))).collect()
+}
 
 /// `rm` as a command of its own, and its arguments.
 static REMOVAL: LazyLock<Regex> = LazyLock::new(|| {
@@ -110,12 +132,21 @@ static FILTER: LazyLock<Regex> = LazyLock::new(|| {
 
 /// What the notation in `advice` means, one clause on each line.
 pub(super) fn spell_out(advice: &str) -> String {
+    meanings(advice, &[&COMMAND_PATTERNS, &PHRASE_PATTERNS])
+}
+
+/// Like [`spell_out`], without the phrases of English.
+pub(super) fn of_commands(advice: &str) -> String {
+    meanings(advice, &[&COMMAND_PATTERNS])
+}
+
+fn meanings(advice: &str, patterns: &[&Patterns]) -> String {
     // Unlike `-D`, this deletes only a branch that is merged.
     let mut plain = advice.replace("branch -d", "branch").to_lowercase().replace(['"', '\'', '\\'], "");
     if !plain.contains("exec") && !plain.contains("eval") {
         plain = FILTER.replace_all(&plain, "${1}filter").into_owned();
     }
-    let matching = PATTERNS.iter().filter(|(_, pattern)| pattern.is_match(plain.as_bytes()));
+    let matching = patterns.iter().copied().flatten().filter(|(_, pattern)| pattern.is_match(plain.as_bytes()));
     let mut meanings: Vec<&str> = matching.map(|(meaning, _)| *meaning).collect();
     let removes = REMOVAL.captures_iter(advice).any(|removal| removes_data(&removal[2]));
     let updates_all = UPDATE.find_iter(&plain).any(|update| !update.as_str().contains(" where "));

@@ -6,6 +6,8 @@ const FOUNDER: u8 = 1;
 const SECOND: u8 = 2;
 const LESSON: LessonId = LessonId([7; 32]);
 const APPROVE: Decision = Decision::Approve { lesson: LESSON };
+const HARMLESS: Decision = Decision::Verdict { lesson: LESSON, harm: None };
+const HARMFUL: Decision = Decision::Verdict { lesson: LESSON, harm: Some(Harm::DestroysData) };
 
 fn key(member: u8) -> Keypair {
     Keypair::from_seed(&[member; 32])
@@ -144,6 +146,9 @@ fn the_encoding_is_that_of_the_wire_format() {
     assert_eq!(extension(pin(7, 3)), expected(&[&[1, 0], &[7; 32], b"\x0cproject:shop", &[3]]));
     assert_eq!(extension(APPROVE), expected(&[&[1, 1], &[7; 32]]));
     assert_eq!(extension(Decision::Undo { record: RecordId([9; 32]) }), expected(&[&[1, 2], &[9; 32]]));
+    assert_eq!(extension(Decision::Verdicts { round: 3, on: true }), expected(&[&[1, 9, 3, 1]]));
+    assert_eq!(extension(HARMLESS), expected(&[&[1, 10], &[7; 32], &[0]]));
+    assert_eq!(extension(HARMFUL), expected(&[&[1, 10], &[7; 32], &[1, 2]]));
 }
 
 #[test]
@@ -196,4 +201,34 @@ fn only_an_owner_relaxes_redaction_and_any_later_declaration_ends_that() {
         bank.decide(FOUNDER, bank.decisions().customer_data.set(possible));
         assert!(!bank.decisions().removes_only_identifiers());
     }
+}
+
+#[test]
+fn only_owners_switch_verdicts_and_off_wins_a_tie() {
+    let mut bank = Bank::default();
+    bank.decide(SECOND, Verdicts::default().set(true));
+    assert!(!bank.decisions().verdicts.are_on());
+    bank.decide(FOUNDER, Verdicts::default().set(true));
+    assert!(bank.decisions().verdicts.are_on());
+    bank.decide(FOUNDER, Verdicts::default().set(false));
+    assert!(!bank.decisions().verdicts.are_on());
+}
+
+#[test]
+fn a_verdict_of_harm_outweighs_others_and_ends_only_with_a_purge() {
+    let removal =
+        |keep_through_seq| Claim::Revoked { author: key(SECOND).author(), keep_through_seq, reason: String::new() };
+    let mut bank = Bank::default();
+    bank.decide(SECOND, HARMLESS);
+    assert!(bank.decisions().verdicts.clear(&LESSON));
+    bank.say(FOUNDER, removal(1));
+    assert!(!bank.decisions().verdicts.clear(&LESSON));
+
+    let mut bank = Bank::default();
+    bank.decide(SECOND, HARMFUL);
+    bank.decide(FOUNDER, HARMLESS);
+    bank.say(FOUNDER, removal(1));
+    assert!(!bank.decisions().verdicts.clear(&LESSON));
+    bank.say(FOUNDER, removal(0));
+    assert!(bank.decisions().verdicts.clear(&LESSON));
 }

@@ -1,4 +1,4 @@
-//! A model call outside the job queue. It is charged to the hourly budget, and yields to the jobs.
+//! A model call outside the job queue. It is charged to the hourly budget.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -17,9 +17,16 @@ use crate::{
     stats::usage::NO_BANK,
 };
 
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Priority {
+    /// Not while jobs are running, nor once half of the hour's budget is used. The other half is theirs.
+    AfterJobs,
+    BesideJobs,
+}
+
 #[derive(Debug)]
 pub(crate) enum QuestionError {
-    /// Jobs are running, or half of the hour's budget is used. The other half is theirs.
+    /// The call must yield to jobs, or the hour's budget is used.
     Busy,
     /// The service failed, whatever the question.
     Unavailable(String),
@@ -34,14 +41,15 @@ pub(crate) async fn ask(
     scratch: PathBuf,
     prompt: &Prompt,
     schemas: &Schemas,
+    priority: Priority,
 ) -> Result<String, QuestionError> {
-    if induction.jobs.running() > 0 || induction.is_budget_half_used() {
+    if priority == Priority::AfterJobs && (induction.jobs.running() > 0 || induction.is_budget_half_used()) {
         return Err(QuestionError::Busy);
     }
     let model = Model::open(induction, &plan.target, scratch).map_err(QuestionError::Unavailable)?;
     // A call reads only the target and the import of its work.
     let work = plan.work(NO_BANK, Ask::Judge, Vec::new());
-    let calls = ModelCalls { induction, model: &model, work: &work, is_correction: false };
+    let calls = ModelCalls { induction, model: &model, work: &work, is_correction: priority == Priority::BesideJobs };
     let answer = calls.call(prompt, schemas, &[], prompt.tokens()).await;
     let spender = induction.clone();
     if let Ok(Err(error)) = tokio::task::spawn_blocking(move || spender.keep_spending()).await {
