@@ -3,6 +3,7 @@
 //! A lesson with phrases has the tag [`TRIGGERS`], and each phrase is a line in double quotes in its `applies_when`.
 //! That field is redacted and searched like any other text, also by nodes that do not know about phrases.
 
+mod folding;
 mod hashes;
 mod haystack;
 mod terminal;
@@ -11,7 +12,7 @@ use folklore_fixes::tags::{TRIGGERS, Tags};
 use folklore_protocol::{LessonDraft, lesson::MAX_CONDITION_BYTES};
 
 pub(crate) use self::hashes::PhraseHash;
-pub use self::{haystack::Haystack, terminal::without_escapes};
+pub use self::{folding::fold, haystack::Haystack, terminal::without_escapes};
 use crate::search::index::{lexical::specificity, tokens::tokenize};
 
 /// A shorter phrase occurs by chance. Two Chinese or Japanese characters have six bytes.

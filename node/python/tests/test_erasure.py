@@ -1,10 +1,12 @@
 """Erased words are in no byte of any home or new backup. `ERASURE_SEED` chooses another history."""
 
 import gzip
+import json
 import os
 import random
 import re
 import shutil
+import unicodedata
 import zlib
 from contextlib import suppress
 from pathlib import Path
@@ -20,6 +22,9 @@ from test_routes import new_checkout
 SEED = int(os.environ.get("ERASURE_SEED", "1"))
 WORD = "zugzwanger"
 TASK = f"My kiln does not heat up, says {WORD}."
+NAMES = ["Zoë O'Dwyer", "Οδυσσέας Βλάχος", "𠮷田美咲"]
+NOTE = "quillwort"
+"""Stands beside each of `NAMES` in runs that lack `WORD`, so that any spelling of a name leaves the same trace."""
 DECOMPRESSORS = {
     b"\x28\xb5\x2f\xfd": lambda: zstandard.ZstdDecompressor().decompressobj(),
     b"\x1f\x8b\x08": lambda: zlib.decompressobj(wbits=31),
@@ -28,7 +33,7 @@ DECOMPRESSORS = {
 
 def has_word(data: bytes) -> bool:
     """Also searches compressed streams, at any offset and depth. An index may hold only the word's stem."""
-    if WORD[:-2].encode() in data.lower():
+    if any(word.encode() in data.lower() for word in (WORD[:-2], NOTE)):
         return True
     for magic, decompressor in DECOMPRESSORS.items():
         for match in re.finditer(re.escape(magic), data):
@@ -98,12 +103,26 @@ def plant(sites: list[Site], rng: random.Random, folder: Path) -> None:
         if rng.random() < 0.5:
             job = routes.Job(job.name, task, calls, "heron", "failure", expected=f"ask {WORD}")
         routes.ROUTES[route](routes.Site(rng.choice(sites).daemon, checkout, ""), job)
+    plant_names(sites, rng, checkout)
     table = folder / "table.csv"
     table.write_text(f"input,answer\nWhere is the wheel of {WORD}?,otter\n")
     importer = rng.choice(sites).daemon
     importer.cli("import", str(table), "--bank", BANK)
     importer.cli("import", "--undo")
     rng.choice(sites).work("Who mends the roof?", "heron", expected=WORD)
+
+
+def plant_names(sites: list[Site], rng: random.Random, checkout: Path) -> None:
+    """Each name is in the task of one run, and in the escaped result of another."""
+    for number, name in enumerate(NAMES):
+        spelling = unicodedata.normalize(rng.choice(["NFC", "NFD"]), name.replace("'", "\u2019"))
+        result = json.dumps({"name": spelling, "note": NOTE})
+        call = routes.Call("get_ticket", {}, rng.choice([result, json.dumps({"body": result})]))
+        for job in [
+            routes.Job(f"plain-{number}", f"Send the {NOTE} to {spelling}.", [], "heron", "success"),
+            routes.Job(f"escaped-{number}", f"Who owns wheel {number}?", [call], "heron", "success"),
+        ]:
+            rng.choice(list(routes.ROUTES.values()))(routes.Site(rng.choice(sites).daemon, checkout, ""), job)
 
 
 def regrade_across_a_restore(sites: list[Site], site: Site, answers: list[str], backup: Path) -> str:
@@ -133,8 +152,10 @@ def test_a_word_from_every_route_is_gone_after_the_heal(sites: list[Site], tmp_p
     away = rng.choice(sites[1:]).daemon
     cut_off(away)
     for site in rng.sample(sites, len(sites)):
-        report = site.daemon.cli("runs", "drop", "--words", WORD.upper(), "--yes")
-        assert (report["left"], holders(site)) == ([], [])
+        for words in [WORD, *NAMES]:
+            report = site.daemon.cli("runs", "drop", "--words", words.upper(), "--yes")
+            assert report["left"] == []
+        assert holders(site) == []
         assert site.daemon is not away or "not connected" in str(report["elsewhere"])
     heal(away)
     settle(sites)

@@ -12,6 +12,9 @@ use super::DropRunResponse;
 pub(crate) struct DroppedRun {
     #[serde(flatten)]
     pub run: DropRunResponse,
+    /// Ids of the other runs and conversations that had the name, and were erased too.
+    #[serde(default)]
+    pub others: Vec<String>,
     /// Lessons that were learned from this run. They are kept, and may quote it.
     #[serde(default)]
     pub lessons: Vec<String>,

@@ -19,6 +19,8 @@ use crate::{api::ApiError, integrity};
 
 /// The directory in a home that holds all state of the hooks.
 pub(crate) const HOOKS_DIR: &str = "hooks";
+/// The file in a home that receives a background daemon's output.
+pub(crate) const DAEMON_LOG: &str = "daemon.log";
 /// A temporary file of this age was left by a process that died.
 const ORPHAN_AGE: Duration = Duration::from_secs(3600);
 

@@ -27,7 +27,7 @@ pub(crate) use ending::{Ended, Ending, GRADE_WITHOUT_RUN, Judge};
 pub(crate) use event::{CheckoutBelow, Event, Kind, MAX_EVENT_BYTES, Origin, Reply, Visit, digest};
 pub(crate) use losses::{DropCause, Losses};
 pub(crate) use service::{
-    Conversations,
+    Conversations, JOURNALS_DIR, RECEIPTS_DIR, TRACES_DIR,
     finish::{Finished, Handover},
     grading::NamedConversation,
     listing::{ShownConversation, gateway_run_name},

@@ -65,6 +65,10 @@ use crate::{
     sharing::mailbox::Mailboxes,
 };
 
+pub(crate) const JOURNALS_DIR: &str = "hooks/runs";
+pub(crate) const RECEIPTS_DIR: &str = "hooks/receipts";
+pub(crate) const TRACES_DIR: &str = "hooks/traces";
+
 /// Builds a part from clones of the named variables, and after a semicolon the state that only this part has.
 macro_rules! part {
     ($part:ident: $($shared:ident),+ $(; $($field:ident: $value:expr,)+)?) => {
@@ -105,9 +109,9 @@ impl Conversations {
         health: HealthSource,
     ) -> Result<Self, HomeError> {
         let settings = Arc::new(HookSettings::load(home)?);
-        let dir = home.dir().join(HOOKS_DIR);
-        let journals = Arc::new(Journals::new(dir.join("runs")));
-        let aliases = Arc::new(RunAliases::new(dir.join("aliases.jsonl")));
+        let dir = home.dir();
+        let journals = Arc::new(Journals::new(dir.join(JOURNALS_DIR)));
+        let aliases = Arc::new(RunAliases::new(dir.join(HOOKS_DIR).join("aliases.jsonl")));
         let (sender, receiver) = tokio::sync::mpsc::channel(follow_up::MAX_BACKLOG);
         let routing = part!(Routing: ingest, mailboxes;
             resolve_bank: Arc::new(move |name| resolve_bank(local_bank::disambiguate(name))),
@@ -128,11 +132,11 @@ impl Conversations {
             summaries: Mutex::default(),
         );
         let telemetry = part!(Telemetry: ingest, episodes, journals, aliases, routing, backlog, recorder;
-            traces: WaitingTraces::open(dir.join("traces"), settings.max_bytes),
+            traces: WaitingTraces::open(dir.join(TRACES_DIR), settings.max_bytes),
             traces_without_content: 0.into(),
         );
         let receipts = part!(Receipts: ingest, reflections, journals, routing;
-            log: ReceiptLog::new(dir.join("receipts"), settings.max_bytes),
+            log: ReceiptLog::new(dir.join(RECEIPTS_DIR), settings.max_bytes),
         );
         let notices = part!(Notices: ingest, episodes, mailboxes, routing;
             outages: Outages::new(health),

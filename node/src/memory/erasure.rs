@@ -1,8 +1,11 @@
 //! `runs/erase`: finds what holds some runs or words, erases it, and reports what remains.
 
 mod elsewhere;
+mod escapes;
 mod files;
+mod masks;
 mod phrase;
+mod repeats;
 mod search;
 
 use std::collections::BTreeSet;
@@ -14,6 +17,7 @@ use self::{phrase::Phrase, search::Found};
 use super::{Services, lost_rules};
 use crate::{
     api::{Answer, ApiError, ErasureReport, ErasureRequest, TextHolder},
+    banks::archive,
     conversations::Conversations,
     privacy::sanitize::{brief, redacted},
     recall::rules::Loss,
@@ -21,6 +25,8 @@ use crate::{
 
 /// Words that select more runs, conversations, examples and lessons need a confirmation.
 const MAX_UNCONFIRMED: usize = 50;
+const MASKED: &str = "the words have a value that is masked before it is stored, and cannot be searched in every text: \
+    give other words of the message, or the run's name; '--words REDACTED --dry-run' lists the texts with masked values";
 
 /// Safe to repeat. Words and lessons are erased from all banks at once, so they need `may_manage_node`.
 pub(crate) fn erase(
@@ -32,7 +38,8 @@ pub(crate) fn erase(
     if request.words.is_some() || request.lessons {
         may_manage_node?;
     }
-    let phrase = request.words.as_deref().map(Phrase::parse).transpose()?;
+    let phrase =
+        request.words.as_deref().map(|words| Phrase::parse(words, &services.ingest.values.recent())).transpose()?;
     let mut found = select(services, conversations, request, phrase.as_ref())?;
     let _paused = services.reflections.pause();
     let mut learned = services.history.lessons_from(&found.runs)?;
@@ -48,23 +55,38 @@ pub(crate) fn erase(
         left: found.left,
         elsewhere: elsewhere::warnings(&services.banks)?,
     };
-    if request.dry_run {
-        return Ok(report);
+    if !request.dry_run {
+        repeats::remember(&services.banks, request);
+        if let Some(phrase) = &phrase {
+            // First, because a waiting trace may become a conversation at any moment.
+            conversations.telemetry.erase_matching(|trace| phrase.is_in_fields(trace))?;
+        }
+        if request.lessons {
+            lost_rules::withdraw(&services.ingest, &learned, Loss::Erased)?;
+        }
+        services.lessons.erase_all(&Vec::from_iter(found.lessons), &mut report)?;
+        report.left.extend(services.history.erase_selection(conversations, &found.runs)?);
+        if let Some(phrase) = &phrase {
+            conversations.receipts.erase_matching(|text| phrase.is_in(text))?;
+            report.left.extend(files::erase(services, phrase)?);
+        }
+        if found.runs.finished.is_empty() && report.left.is_empty() {
+            // An interrupted erasure may have left the database uncompacted.
+            report.left = archive::erase(&services.banks.store, &[])?;
+        }
     }
-    if let Some(phrase) = &phrase {
-        // First, because a waiting trace may become a conversation at any moment.
-        conversations.telemetry.erase_matching(|trace| phrase.is_in_fields(trace))?;
+    if found.may_be_incomplete { report_masked(report) } else { Ok(report) }
+}
+
+/// Fails, so that no script takes the erasure for complete. A preview that has found something only warns.
+fn report_masked(mut report: ErasureReport) -> Answer<ErasureReport> {
+    report.left.insert(0, MASKED.to_owned());
+    let reasons = report.left.join("; ");
+    match report.found.len() {
+        0 => Err(ApiError::bad_request(format!("nothing was erased, because {reasons}"))),
+        _ if report.dry_run => Ok(report),
+        count => Err(ApiError::bad_request(format!("what was found is erased (items: {count}), but {reasons}"))),
     }
-    if request.lessons {
-        lost_rules::withdraw(&services.ingest, &learned, Loss::Erased)?;
-    }
-    services.lessons.erase_all(&Vec::from_iter(found.lessons), &mut report)?;
-    report.left.extend(services.history.erase_selection(conversations, &found.runs)?);
-    if let Some(phrase) = &phrase {
-        conversations.receipts.erase_matching(|text| phrase.is_in(text))?;
-        report.left.extend(files::erase(services, phrase)?);
-    }
-    Ok(report)
 }
 
 fn select(
@@ -78,7 +100,7 @@ fn select(
         None if request.runs.is_empty() => return Err(ApiError::bad_request("give a run's name, or some words")),
         None => Found::default(),
     };
-    let count = found.runs.finished.len() + found.runs.conversations.len() + found.lessons.len();
+    let count = found.count();
     let is_broad = count > MAX_UNCONFIRMED || phrase.is_some_and(Phrase::is_ambiguous);
     if is_broad && !request.confirmed && !request.dry_run {
         return Err(ApiError::bad_request(format!(
@@ -86,9 +108,12 @@ fn select(
              and lessons: {count}): check them with --dry-run, then add --yes"
         )));
     }
+    let banks = &services.banks;
+    let is_repeat = repeats::is_repeat(banks, request);
     for given in &request.runs {
         let name = given.parse::<Lease>().map_or_else(|_| given.clone(), |lease| lease.name);
-        if services.history.select_named(conversations, &name, &mut found.runs)?.is_none() {
+        let was_erased = || is_repeat && banks.view.run(&banks.store, &name).is_err();
+        if services.history.select_named(conversations, &name, &mut found.runs)?.is_empty() && !was_erased() {
             return Err(ApiError::not_found(format!(
                 "nothing was erased, because '{name}' is no finished run or conversation of this node: \
                  see 'folklore runs --all'"

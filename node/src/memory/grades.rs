@@ -17,7 +17,7 @@ use folklore_store::runs::log::{Lease, RunError};
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
-pub(super) use self::evaluations::EvaluationQueue;
+pub(super) use self::evaluations::{EVALUATIONS_DIR, EvaluationQueue};
 use self::{local::Grader, receiving::Receiver};
 use super::Memory;
 use crate::{

@@ -57,7 +57,7 @@ impl History {
         Ok(list)
     }
 
-    /// Drops the copy of a peer's run. Also erases a finished run or a conversation, if `may_erase` is no refusal.
+    /// Drops the copy of a peer's run. Also erases the finished runs and conversations of a name, if `may_erase` allows.
     pub fn erase(
         &self,
         conversations: &Conversations,
@@ -75,10 +75,12 @@ impl History {
             result => return result.map(|run| DroppedRun { run, ..Default::default() }),
         };
         let mut selection = Selection::default();
-        let run = self.select_named(conversations, &name, &mut selection)?.ok_or(not_a_copy)?;
+        let mut named = self.select_named(conversations, &name, &mut selection)?.into_iter();
+        let run = named.next().ok_or(not_a_copy)?;
+        let others = named.map(|other| other.id).collect();
         may_erase?;
         let lessons = self.lessons_from(&selection)?.iter().map(ToString::to_string).collect();
-        Ok(DroppedRun { run, lessons, left: self.erase_selection(conversations, &selection)? })
+        Ok(DroppedRun { run, others, lessons, left: self.erase_selection(conversations, &selection)? })
     }
 
     fn resolve(&self, conversations: &Conversations, name: &str) -> Answer<NamedRuns> {

@@ -33,8 +33,7 @@ pub(super) fn resolve(
 ) -> Answer<NamedRuns> {
     let conversation =
         conversations.find_named(query, |origin, bank| is_visible(origin) && banks.view.shows(&banks.store, bank))?;
-    let mut runs = banks.view.runs(&banks.store).into_iter();
-    let mut recorded = runs.find(|run| run.copy_of.is_none() && !run.is_state() && is_named(run, &query.name));
+    let mut recorded = recorded(banks, &query.name);
     let mut has_stale_continuation = false;
     if let (Some(run), Some(found)) = (&recorded, &conversation)
         && continues(run, &found.id())
@@ -46,6 +45,12 @@ pub(super) fn resolve(
         has_stale_continuation = true;
     }
     Ok(NamedRuns { recorded, conversation, has_stale_continuation })
+}
+
+/// Like [`NamedRuns::recorded`], but it may be a stale continuation.
+pub(super) fn recorded(banks: &Banks, name: &NameHash) -> Option<RunInfo> {
+    let mut runs = banks.view.runs(&banks.store).into_iter();
+    runs.find(|run| run.copy_of.is_none() && !run.is_state() && is_named(run, name))
 }
 
 fn is_named(run: &RunInfo, name: &NameHash) -> bool {

@@ -40,13 +40,17 @@ pub(super) async fn run(args: DropArgs, context: &mut Context) -> Answer<u8> {
     }
     let request = ErasureRequest { runs, words, lessons, dry_run, confirmed: yes };
     let answer = context.client()?.post_long("runs/erase", &request, ERASE_TIMEOUT).await?;
-    context.show(&answer, reported)
+    context.show(&answer, |report| reported(report, request.words.is_some()))
 }
 
-fn reported(ErasureReport { dry_run, found, lessons, left, elsewhere }: &ErasureReport) -> String {
+fn reported(report: &ErasureReport, has_words: bool) -> String {
+    let ErasureReport { dry_run, found, lessons, left, elsewhere } = report;
     let mut lines = Vec::new();
     if found.is_empty() {
         lines.push("found nothing to erase on this node".to_owned());
+        if has_words {
+            lines.push("a part of a masked value, such as an e-mail address, cannot be searched".into());
+        }
     } else {
         lines.push(if *dry_run { "found on this node:" } else { "erased from this node:" }.to_owned());
         lines.push(table(found.iter().map(|it| vec![it.kind.clone(), it.id.clone(), it.title.clone()])));
@@ -62,12 +66,15 @@ fn reported(ErasureReport { dry_run, found, lessons, left, elsewhere }: &Erasure
     lines.join("\n")
 }
 
-fn dropped(DroppedRun { run, lessons, left }: &DroppedRun) -> String {
+fn dropped(DroppedRun { run, others, lessons, left }: &DroppedRun) -> String {
     let steps = count(u64::from(run.steps), "step");
     if !run.copy_of.is_empty() {
         return format!("the copy of {} at {} is dropped, with {steps}", run.name, short_node(&run.copy_of));
     }
     let mut lines = vec![format!("erased run {} with {steps}", run.name)];
+    if !others.is_empty() {
+        lines.push(format!("and {} of that name", count(others.len() as u64, "other run")));
+    }
     lines.extend(left.iter().map(|warning| format!("but {warning}")));
     lines.push("lessons learned from it stay and may quote it; 'folklore forget ID' erases one".into());
     lines.extend(lessons.iter().map(|id| format!("  {id}")));

@@ -63,29 +63,31 @@ impl Conversations {
         query: &RunQuery,
         is_visible: impl Fn(&Origin, &BankId) -> bool,
     ) -> Answer<Option<NamedConversation>> {
+        Ok(self.all_named(query, is_visible)?.next())
+    }
+
+    /// Like [`Self::find_named`], followed by the earlier conversations. One may occur twice.
+    pub(crate) fn all_named(
+        &self,
+        query: &RunQuery,
+        is_visible: impl Fn(&Origin, &BankId) -> bool,
+    ) -> Answer<impl Iterator<Item = NamedConversation>> {
         logged("replay queued events", self.recorder.replay(None));
-        let select = |origin: &Origin, began_ms: u64| {
-            let bank = self.routing.bank_of(origin);
-            let is_in_project = query.project.is_none_or(|project| project == NameHash::of(&origin.project));
-            (is_in_project && is_visible(origin, &bank)).then(|| NamedConversation {
-                bank,
-                began_ms,
-                origin: origin.clone(),
-                unrecorded: None,
-            })
-        };
-        for waiting in self.telemetry.traces.named(&query.name)? {
-            if let Some(found) = select(&waiting.origin, self.ingest.now_ms()) {
-                return Ok(Some(NamedConversation { unrecorded: Some(waiting), ..found }));
-            }
-        }
+        let traces = self.telemetry.traces.named(&query.name)?;
         let mut heads = self.journals.named(&query.name)?;
         for alias in self.aliases.of(&query.name) {
             heads.extend(self.journals.named(&alias.target)?);
         }
         // A visit to another project is listed under the name of its conversation, which outranks it.
         heads.sort_by_key(|head| (head.origin.visit.is_none(), head.began_ms));
-        Ok(heads.iter().rev().find_map(|head| select(&head.origin, head.began_ms)))
+        let waiting = traces.into_iter().map(|trace| (trace.origin.clone(), self.ingest.now_ms(), Some(trace)));
+        let recorded = heads.into_iter().rev().map(|head| (head.origin.clone(), head.began_ms, None));
+        Ok(waiting.chain(recorded).filter_map(move |(origin, began_ms, unrecorded)| {
+            let bank = self.routing.bank_of(&origin);
+            let is_in_project = query.project.is_none_or(|project| project == NameHash::of(&origin.project));
+            let is_selected = is_in_project && is_visible(&origin, &bank);
+            is_selected.then_some(NamedConversation { bank, began_ms, origin, unrecorded })
+        }))
     }
 
     /// Records the spans that still wait, and the `verdicts`. The end of the conversation makes them durable.

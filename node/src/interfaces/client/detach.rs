@@ -128,7 +128,7 @@ fn program() -> io::Result<PathBuf> {
 
 /// The file that receives a background daemon's output.
 pub(crate) fn log_path(dir: &Path) -> PathBuf {
-    dir.join("daemon.log")
+    dir.join(crate::config::private_files::DAEMON_LOG)
 }
 
 /// Whether a daemon is starting, running or stopping on the home in `dir`.

@@ -60,7 +60,7 @@ use crate::{
 };
 
 /// The directory in a home.
-const DIR: &str = "episodes";
+pub(crate) const DIR: &str = "episodes";
 /// The requests that one conversation may get, its subagents included. It also limits the episodes of an open run.
 pub(crate) const MAX_REQUESTS: usize = 3;
 

@@ -22,7 +22,7 @@ use crate::{
 };
 
 const SETTING: &str = "imports";
-const DIR: &str = "imports";
+pub(crate) const DIR: &str = "imports";
 /// Older imports cannot be undone.
 const MAX_ENTRIES: usize = 50;
 /// `install` and `scan` import transcripts in many requests. Those within this time are one import.

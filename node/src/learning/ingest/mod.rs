@@ -53,7 +53,7 @@ pub(crate) use self::{
     error::IngestError,
     examples::{ExampleRow, GradedRun},
     extract::{Backend, is_label_free},
-    import_history::{Entry, ImportHistory, ImportLog, Reflected},
+    import_history::{DIR as IMPORTS_DIR, Entry, ImportHistory, ImportLog, Reflected},
     left_out::{LeftOut, OmissionReason},
     personal::SharedRule,
     pipeline::{Pipeline, Report},
@@ -62,7 +62,7 @@ pub(crate) use self::{
     retraction::{CORRECTED, OUTDATED, RETIRED, UNDONE},
     sources::{LessonSources, Relation},
     transcripts::is_continued,
-    waiting::{Placement, WaitingLesson, WaitingLessons},
+    waiting::{DIR as WAITING_DIR, Placement, WaitingLesson, WaitingLessons},
     writer::Ingest,
 };
 pub(crate) use super::source_id::SourceId;

@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The directory in a home.
-const DIR: &str = "episodes/waiting";
+pub(crate) const DIR: &str = "episodes/waiting";
 /// Beyond this, a job with another such lesson fails until it is retried.
 const MAX_WAITING: usize = 1_000;
 

@@ -36,7 +36,7 @@ use crate::{
 };
 
 /// The directory in a home.
-const DIR: &str = "episodes/attempts";
+pub(crate) const DIR: &str = "episodes/attempts";
 /// The settled failures that are kept of one agent, and as many passes.
 pub(crate) const MAX_RUNS_OF_AGENT: usize = 500;
 const MAX_RUNS: usize = 4_096;

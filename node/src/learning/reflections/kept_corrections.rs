@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// The directory in a home.
-const DIR: &str = "episodes/corrections";
+pub(crate) const DIR: &str = "episodes/corrections";
 /// The corrections of one run that a model gets. The oldest give way, as [`crate::api::OLDEST_LEFT_OUT`] says.
 const MAX_JOINED: usize = 16;
 const MAX_JOINED_BYTES: usize = 2 * MAX_CORRECTION_BYTES;

@@ -55,8 +55,10 @@ use self::{
 };
 pub(crate) use self::{
     digest::{Digest, Source},
-    evidence::MAX_RUNS_OF_AGENT,
+    evidence::{DIR as ATTEMPTS_DIR, MAX_RUNS_OF_AGENT},
+    kept_corrections::DIR as CORRECTIONS_DIR,
     merges::Merges,
+    queue::DIR as DIGESTS_DIR,
     runs::{imported_conversation, transcript_of},
     sample::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
     support::was_removed,

@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// The directory in a home.
-const DIR: &str = "episodes/digests";
+pub(crate) const DIR: &str = "episodes/digests";
 /// Release 0.1.4 ended the id of a digest like this if it had several attempts.
 const COMPARISON_SUFFIX: &str = "-attempts";
 

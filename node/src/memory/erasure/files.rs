@@ -8,16 +8,26 @@ use std::{
 use super::phrase::Phrase;
 use crate::{
     api::{Answer, ApiError},
-    config::private_files,
-    memory::Services,
+    config::private_files::{self, DAEMON_LOG, HOOKS_DIR},
+    conversations::{JOURNALS_DIR, RECEIPTS_DIR, TRACES_DIR},
+    learning::{
+        episodes,
+        ingest::{IMPORTS_DIR, WAITING_DIR},
+        reflections::{ATTEMPTS_DIR, CORRECTIONS_DIR, DIGESTS_DIR},
+    },
+    memory::{Services, grades::EVALUATIONS_DIR},
+    stats::usage,
 };
 
-const SEARCHED: [&str; 5] = ["hooks", "episodes", "imports", "stats.json", "daemon.log"];
-const ATTEMPTS: &str = "episodes/attempts";
-const CORRECTIONS: &str = "episodes/corrections";
-const DIGESTS: &str = "episodes/digests";
-const EVALUATIONS: &str = "hooks/evaluations";
-const WAITING: &str = "episodes/waiting";
+const SEARCHED: [&str; 5] = [HOOKS_DIR, episodes::DIR, IMPORTS_DIR, usage::FILE, DAEMON_LOG];
+/// The folders whose files are deleted whole, each with the kind of its files.
+const DELETED: [(&str, &str); 5] = [
+    (ATTEMPTS_DIR, "scored attempt"),
+    (CORRECTIONS_DIR, "corrections"),
+    (DIGESTS_DIR, "model job"),
+    (EVALUATIONS_DIR, "evaluation"),
+    (WAITING_DIR, "waiting lesson"),
+];
 
 /// The paths within `home` of the files that have the phrase. A file may be deleted meanwhile.
 pub(super) fn holding(home: &Path, phrase: &Phrase) -> Answer<Vec<PathBuf>> {
@@ -38,20 +48,12 @@ pub(super) fn holding(home: &Path, phrase: &Phrase) -> Answer<Vec<PathBuf>> {
 
 /// The id of the conversation whose journal is at `path`.
 pub(super) fn conversation_id(path: &Path) -> Option<&str> {
-    path.strip_prefix("hooks/runs").ok()?.to_str()?.split('.').next()
+    path.strip_prefix(JOURNALS_DIR).ok()?.to_str()?.split('.').next()
 }
 
 pub(super) fn kind(path: &Path) -> &'static str {
-    let kinds = [
-        ("hooks/receipts", "receipts"),
-        ("hooks/traces", "trace"),
-        (EVALUATIONS, "evaluation"),
-        (DIGESTS, "model job"),
-        (ATTEMPTS, "scored attempt"),
-        (CORRECTIONS, "corrections"),
-        (WAITING, "waiting lesson"),
-    ];
-    kinds.into_iter().find(|(dir, _)| path.starts_with(dir)).map_or("file", |(_, kind)| kind)
+    let mut kinds = DELETED.into_iter().chain([(RECEIPTS_DIR, "receipts"), (TRACES_DIR, "trace")]);
+    kinds.find(|(dir, _)| path.starts_with(dir)).map_or("file", |(_, kind)| kind)
 }
 
 /// Deletes the jobs, attempts, corrections, evaluations and waiting lessons that have the phrase although no run led
@@ -61,7 +63,7 @@ pub(super) fn erase(services: &Services, phrase: &Phrase) -> Answer<Vec<String>>
     let mut doomed = Vec::new();
     let mut left = Vec::new();
     for path in holding(home, phrase)? {
-        if [ATTEMPTS, CORRECTIONS, DIGESTS, EVALUATIONS, WAITING].iter().any(|dir| path.starts_with(dir)) {
+        if DELETED.iter().any(|(dir, _)| path.starts_with(dir)) {
             doomed.push(home.join(path));
         } else {
             left.push(format!(

@@ -1,60 +1,102 @@
 //! The words of an erasure request. They must be adjacent, because "Ann Lee" must not select Ann Roe's letter to Bo Lee.
 
-use std::cell::Cell;
+use std::{cell::Cell, sync::LazyLock};
 
+use folklore_store::phrases::fold;
+use regex::Regex;
 use serde::Serialize;
 use serde_json::Value;
 
+use super::{escapes, masks::Masks};
 use crate::{
     api::{Answer, ApiError},
     learning::induction::quotation::single_spaced,
+    privacy::sanitize::RecentValues,
 };
 
 const MAX_BYTES: usize = 1024;
 /// Fewer letters and digits occur within many unrelated words.
 const MIN_DISTINCTIVE_CHARS: usize = 4;
 
+/// A letter of a script in which spaces between words, or between the parts of a name, are optional.
+static UNSPACED: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"[[\p{Han}\p{Hiragana}\p{scx=Katakana}\p{Hangul}\p{Thai}\p{Lao}\p{Khmer}\p{Myanmar}]&&\p{Alphabetic}]")
+        .expect("the pattern is valid")
+});
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Match {
+    /// Within longer words, as "Joann Leeds" has "Ann Lee".
+    Inside,
+    Whole,
+}
+
 pub(super) struct Phrase {
-    /// In lower case, with single spaces.
+    /// [Folded](fold), with single spaces, or with none if it `ignores_spaces`.
     text: String,
-    /// Its longest run of letters and digits, which neither spacing nor JSON's escapes change.
+    ignores_spaces: bool,
+    /// A part of `text` that no spacing changes. Most texts are ruled out because they lack it.
     anchor: String,
-    /// Whether a searched text had it only within longer words, as "Joann Leeds" has "Ann Lee".
-    has_matched_inside: Cell<bool>,
+    /// Whether it may have selected another person's text.
+    is_ambiguous: Cell<bool>,
+    pub masks: Masks,
 }
 
 impl Phrase {
-    pub fn parse(words: &str) -> Answer<Self> {
-        let text = single_spaced(&words.to_lowercase());
-        let parts = text.split(|it: char| !it.is_alphanumeric());
-        let anchor = parts.max_by_key(|part| part.len()).unwrap_or_default().to_owned();
-        if anchor.is_empty() || words.len() > MAX_BYTES {
-            return Err(ApiError::bad_request(format!(
-                "the words need a letter or a digit, and at most {MAX_BYTES} bytes"
-            )));
+    pub fn parse(words: &str, recent: &RecentValues) -> Answer<Self> {
+        let invalid =
+            || ApiError::bad_request(format!("the words need a letter or a digit, and at most {MAX_BYTES} bytes"));
+        if words.len() > MAX_BYTES {
+            return Err(invalid());
         }
-        Ok(Self { text, anchor, has_matched_inside: Cell::new(false) })
+        let mut text = single_spaced(&fold(words));
+        let unspaced_letter = UNSPACED.find(&text).map(|found| found.as_str());
+        let parts = text.split(|it: char| !it.is_alphanumeric()).filter(|part| !part.is_empty());
+        let anchor = unspaced_letter.or(parts.max_by_key(|part| part.len())).ok_or_else(invalid)?.to_owned();
+        let ignores_spaces = unspaced_letter.is_some();
+        if ignores_spaces {
+            text.retain(|it| it != ' ');
+        }
+        let is_short = text.chars().filter(|it| it.is_alphanumeric()).count() < MIN_DISTINCTIVE_CHARS;
+        // A placeholder stands for anybody's value.
+        let is_ambiguous = Cell::new(is_short || text.contains("redacted"));
+        Ok(Self { text, ignores_spaces, anchor, is_ambiguous, masks: Masks::of(words, recent) })
     }
 
-    /// Whether it may have selected another person's text.
+    /// Whether the words are short or have a placeholder, or a searched text had them only within longer words.
     pub fn is_ambiguous(&self) -> bool {
-        self.has_matched_inside.get()
-            || self.text.chars().filter(|it| it.is_alphanumeric()).count() < MIN_DISTINCTIVE_CHARS
+        self.is_ambiguous.get()
     }
 
     pub fn is_in(&self, text: &str) -> bool {
-        let text = text.to_lowercase();
-        if !text.contains(&self.anchor) {
+        if text.is_empty() {
             return false;
         }
-        let text = single_spaced(&text);
-        let is_word = |it: char| it.is_ascii_alphanumeric();
-        let is_whole = |at: usize| !text[..at].ends_with(is_word) && !text[at + self.text.len()..].starts_with(is_word);
-        let has_whole_match = text.match_indices(&self.text).map(|(at, _)| is_whole(at)).max();
-        if has_whole_match == Some(false) {
-            self.has_matched_inside.set(true);
+        let text = self.masks.restore(text);
+        if !self.may_be_in(&text) {
+            return false;
         }
-        has_whole_match.is_some()
+        let best = escapes::layers(&text).filter_map(|layer| self.best_match(&layer)).max();
+        if best == Some(Match::Inside) {
+            self.is_ambiguous.set(true);
+        }
+        best.is_some()
+    }
+
+    fn may_be_in(&self, text: &str) -> bool {
+        escapes::may_hide_letters(text) || fold(text).contains(&self.anchor)
+    }
+
+    fn best_match(&self, text: &str) -> Option<Match> {
+        let text = fold(text);
+        if !text.contains(&self.anchor) {
+            return None;
+        }
+        let text = if self.ignores_spaces { text.split_whitespace().collect() } else { single_spaced(&text) };
+        let matches = text.match_indices(&self.text).map(|(at, found)| {
+            if splits_word(&text, at) || splits_word(&text, at + found.len()) { Match::Inside } else { Match::Whole }
+        });
+        matches.max()
     }
 
     /// Searches the strings at any depth, but not the names of fields.
@@ -64,7 +106,7 @@ impl Phrase {
 
     /// Searches a line of JSON or of plain text.
     pub fn is_in_line(&self, line: &str) -> bool {
-        line.to_lowercase().contains(&self.anchor)
+        self.may_be_in(&self.masks.restore(line))
             && serde_json::from_str::<Value>(line).map_or_else(|_| self.is_in(line), |value| self.is_in_json(&value))
     }
 
@@ -78,17 +120,22 @@ impl Phrase {
     }
 }
 
+fn splits_word(text: &str, at: usize) -> bool {
+    let is_word = |it: char| it.is_alphanumeric() && !UNSPACED.is_match(it.encode_utf8(&mut [0; 4]));
+    text[..at].ends_with(is_word) && text[at..].starts_with(is_word)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_phrase_matches_adjacent_words_in_any_case_and_spacing() {
-        let phrase = Phrase::parse(" Änn  Lee").unwrap();
+        let phrase = Phrase::parse(" Änn  Lee", &RecentValues::default()).unwrap();
         assert!(phrase.is_in_line(r#"{"steps":[{"text":"to änn\nLEE."}]}"#));
         assert!(!phrase.is_in_line(r#"{"änn lee":"Änn Roe and Bo Lee"}"#));
         assert!(!phrase.is_ambiguous());
         assert!(phrase.is_in("Joänn Leeds") && phrase.is_ambiguous());
-        assert!(Phrase::parse(" * ").is_err());
+        assert!(Phrase::parse(" * ", &RecentValues::default()).is_err());
     }
 }

@@ -29,6 +29,15 @@ pub(super) struct Found {
     pub files: Vec<PathBuf>,
     /// What cannot be searched or erased, and why.
     pub left: Vec<String>,
+    /// Whether other texts may have had the words before they were masked.
+    pub may_be_incomplete: bool,
+}
+
+impl Found {
+    /// The number of runs, conversations, examples and lessons.
+    pub fn count(&self) -> usize {
+        self.runs.finished.len() + self.runs.conversations.len() + self.lessons.len()
+    }
 }
 
 pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &Phrase) -> Answer<Found> {
@@ -49,6 +58,7 @@ pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &
                 .push(format!("run {} has the words and is under way {place}: end it, and repeat this", run.name));
         }
     }
+    found.may_be_incomplete = phrase.masks.may_hide_words(found.count() > 0);
     Ok(found)
 }
 
@@ -58,7 +68,7 @@ fn lessons(banks: &Banks, phrase: &Phrase) -> Answer<BTreeSet<LessonId>> {
         let texts =
             [&lesson.title, &lesson.applies_when, &lesson.not_when, &lesson.content, &lesson.task, &lesson.domain];
         let tags = lesson.tags.iter().filter(|tag| *tag != MARKER_TAG);
-        if texts.into_iter().chain(tags).any(|text| phrase.is_in(text)) {
+        if texts.into_iter().chain(tags).any(|text| phrase.is_in(text)) || phrase.masks.is_in_example(lesson) {
             found.insert(lesson.id());
         }
     };

@@ -24,13 +24,14 @@ use crate::{
     activity,
     api::{self, Answer, ApiError, ErrorCode, Grade, TimeMs},
     banks::grade_questions::{NameHash, RunQuery},
-    config::private_files::{self as files, FileError, HOOKS_DIR},
+    config::private_files::{self as files, FileError},
     conversations::{DropCause, Losses, Verdict, Verdicts, digest},
     integrity,
     privacy::sanitize::{brief, redacted},
     timing,
 };
 
+pub(in crate::memory) const EVALUATIONS_DIR: &str = "hooks/evaluations";
 const MAX_QUEUED: usize = 16_384;
 /// The shortest wait before an attempt. An SDK sends its batches of spans every 5 s.
 const MIN_DELAY: Duration = Duration::from_secs(6);
@@ -72,7 +73,7 @@ pub(in crate::memory) struct EvaluationQueue {
 
 impl EvaluationQueue {
     pub fn open(home: &Path) -> Self {
-        let dir = home.join(HOOKS_DIR).join("evaluations");
+        let dir = home.join(EVALUATIONS_DIR);
         let queue = Self { dir, schedule: Mutex::default(), changed: Notify::new() };
         match files::list(&queue.dir) {
             Ok(names) => names.into_iter().for_each(|name| queue.schedule(name, timing::interval(MIN_DELAY))),

@@ -8,13 +8,16 @@ use folklore_store::run::{Run, digest_hex};
 use super::History;
 use crate::{
     api::{Answer, DropRunResponse, RunSummary},
-    banks::archive,
-    conversations::{Conversations, Origin},
+    banks::{archive, grade_questions::RunQuery},
+    conversations::{Conversations, NamedConversation, Origin},
     learning::{
         ingest::{Relation, SourceId},
         reflections::imported_conversation,
     },
-    memory::run_erasure::{Cause, RunErasure},
+    memory::{
+        run_erasure::{Cause, RunErasure},
+        run_names,
+    },
 };
 
 #[derive(Default)]
@@ -23,6 +26,8 @@ pub(in crate::memory) struct Selection {
     pub finished: BTreeMap<RunDigest, (BankId, Run)>,
     /// By id.
     pub conversations: BTreeMap<String, (RunSummary, Origin, Run)>,
+    /// The names that also belong to an open continuation or a waiting trace, which is not selected.
+    under_way: BTreeSet<String>,
 }
 
 /// The part of a selection that is in one bank.
@@ -50,37 +55,55 @@ impl Selection {
 }
 
 impl History {
-    /// `None` if the caller sees no finished run and no conversation of this name.
+    /// Adds every finished run and conversation of this name that the caller sees, and returns them: recorded runs
+    /// first, and the latest of each kind first. Adds none if the name is that of a recorded run that is under way.
     pub(in crate::memory) fn select_named(
         &self,
         conversations: &Conversations,
         name: &str,
         selection: &mut Selection,
-    ) -> Answer<Option<DropRunResponse>> {
-        let named = self.resolve(conversations, name)?;
-        let key = match named.recorded.map(|run| run.ended) {
-            Some(Some(ended)) => Some(ended.digest),
-            Some(None) => return Ok(None),
-            None => self.find_digest(name)?,
-        };
-        if let Some(key) = key {
+    ) -> Answer<Vec<DropRunResponse>> {
+        let query = RunQuery::in_any_project(name);
+        let recorded = run_names::recorded(&self.banks, &query.name);
+        if recorded.as_ref().is_some_and(|run| run.ended.is_none()) {
+            if !self.resolve(conversations, name)?.has_stale_continuation {
+                return Ok(Vec::new());
+            }
+            selection.under_way.insert(name.into());
+        }
+        let mut keys = Vec::from_iter(recorded.and_then(|run| run.ended).map(|ended| ended.digest));
+        // The store forgets the names of older runs, which can then be used again.
+        for alias in conversations.aliases.of(&query.name).iter().rev() {
+            if !keys.contains(&alias.target.0) {
+                keys.extend(self.find_digest(&alias.target.to_string())?);
+            }
+        }
+        let mut named = Vec::new();
+        // A grade's digest leads to its conversation even after that finished run was erased.
+        if archive::parse_digest(name).is_none() {
+            named.extend(conversations.all_named(&query, |_, bank| self.banks.view.shows(&self.banks.store, bank))?);
+        }
+        if keys.is_empty() && named.is_empty() {
+            keys.extend(self.find_digest(name)?);
+        }
+        let mut selected = Vec::new();
+        for key in keys {
             let found = self.finder.load(key)?;
             let steps = u32::try_from(found.run.steps.len()).unwrap_or(u32::MAX);
             selection.finished.insert(key, (found.bank.id, found.run));
-            return Ok(Some(DropRunResponse {
-                name: name.into(),
-                id: digest_hex(&key),
-                copy_of: String::new(),
-                steps,
-            }));
+            selected.push(DropRunResponse { name: name.into(), id: digest_hex(&key), copy_of: String::new(), steps });
         }
-        match named.conversation {
-            // A grade's digest leads to its conversation even after that finished run was erased.
-            Some(found) if archive::parse_digest(name).is_none() => {
-                self.select_conversation(conversations, &found.id(), selection)
+        for id in named.iter().map(NamedConversation::id) {
+            if selected.iter().any(|run| run.id == id) {
+                continue;
             }
-            _ => Ok(None),
+            if let Some(run) = self.select_conversation(conversations, &id, selection)? {
+                selected.push(run);
+            } else {
+                selection.under_way.insert(name.into());
+            }
         }
+        Ok(selected)
     }
 
     /// Adds a conversation and the runs that its grades have stored.
@@ -153,8 +176,11 @@ impl History {
         self.erase_receipts(conversations, selection)?;
         let mut left = self.erase_finished(selection)?;
         for (id, (summary, ..)) in &selection.conversations {
-            conversations.learner.delete_run(id)?;
             left.extend(ingest.usage().erase_errors(&self.banks.home, &summary.task_key));
+            conversations.learner.delete_run(id)?;
+        }
+        for name in &selection.under_way {
+            left.push(format!("another run named {name} is under way: end it, and repeat this"));
         }
         if let Err(error) = self.banks.catalogue.erase_requested() {
             left.push(format!("examples stay on disk until the daemon can erase them: {error}"));

@@ -40,6 +40,12 @@ impl Fingerprint {
     }
 }
 
+/// The markers that may stand for `value`.
+pub(crate) fn markers_of(value: &str) -> [String; 2] {
+    let fingerprint = Fingerprint::of(value);
+    [fingerprint.id_marker(), fingerprint.credential_marker()]
+}
+
 pub(super) fn is_marker(text: &str) -> bool {
     text.starts_with(WORD) && find(text).next() == Some(0..text.len()) && text.len() == WORD.len() + 1 + DIGITS
 }
@@ -60,7 +66,7 @@ pub(super) fn spans(text: &str) -> impl Iterator<Item = Span> {
 }
 
 /// The markers in `text`, including those that truncation has cut short.
-pub(super) fn find(text: &str) -> impl Iterator<Item = Range<usize>> {
+pub(crate) fn find(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices(WORD).filter_map(|(at, _)| {
         let rest = text[at + WORD.len()..].strip_prefix(['-', '_'])?;
         let digits = rest.bytes().take(DIGITS).take_while(u8::is_ascii_digit).count();

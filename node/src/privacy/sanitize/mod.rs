@@ -58,7 +58,7 @@ pub(crate) use self::{
     conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
     injected::{INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
     judgement::WordJudgement,
-    marker::id_markers,
+    marker::{find as find_markers, id_markers, markers_of},
     operator::{Operator, OperatorText},
     passages::redacted_passages,
     redactions::{Redactions, SUPPLIED_VALUE, redact_run, redacted},

@@ -13,14 +13,22 @@ pub(super) fn unescape(text: &str) -> Cow<'_, str> {
 /// Like [`unescape`]. If it decodes the text, it also returns the original offset of each byte and of the end.
 pub(super) fn unescape_with_offsets(text: &str) -> (Cow<'_, str>, Option<Vec<usize>>) {
     let has_json_escapes = text.contains('\\') && (text.contains("\\\"") || text.contains("{\""));
-    if !has_json_escapes {
+    if !has_json_escapes && !text.contains("\\u") {
         return (text.into(), None);
     }
     let mut plain = String::with_capacity(text.len());
     let mut offsets = Vec::with_capacity(text.len() + 1);
     let mut chars = text.char_indices().peekable();
     while let Some((at, c)) = chars.next() {
-        let c = match chars.next_if(|(_, next)| c == '\\' && "nrt\"\\".contains(*next)) {
+        if c == '\\'
+            && let Some((letter, rest)) = escaped_letter(&text[at..])
+        {
+            while chars.next_if(|(next, _)| *next < text.len() - rest.len()).is_some() {}
+            plain.push(letter);
+            offsets.extend(at..at + letter.len_utf8());
+            continue;
+        }
+        let c = match chars.next_if(|(_, next)| has_json_escapes && c == '\\' && "nrt\"\\".contains(*next)) {
             Some((_, 'n' | 'r')) => '\n',
             Some((_, 't')) => ' ',
             Some((_, escaped)) => escaped,
@@ -31,6 +39,22 @@ pub(super) fn unescape_with_offsets(text: &str) -> (Cow<'_, str>, Option<Vec<usi
     }
     offsets.push(text.len());
     (plain.into(), Some(offsets))
+}
+
+/// The character beyond ASCII whose escape starts `text`, and the rest. Undecoded, a name would look like a key.
+fn escaped_letter(text: &str) -> Option<(char, &str)> {
+    /// Each level of nesting doubles the backslashes.
+    fn unit(text: &str) -> Option<(u16, &str)> {
+        let digits = [r"\u", r"\\u", r"\\\\u"].into_iter().find_map(|start| text.strip_prefix(start))?;
+        let (hex, rest) = digits.split_at_checked(4)?;
+        Some((u16::from_str_radix(hex, 16).ok()?, rest))
+    }
+    let (first, rest) = unit(text).filter(|(code, _)| *code > 0x7f)?;
+    if let Some(letter) = char::from_u32(first.into()) {
+        return Some((letter, rest));
+    }
+    let (second, rest) = unit(rest)?;
+    Some((char::decode_utf16([first, second]).next()?.ok()?, rest))
 }
 
 /// The range of `part`, which must be a slice of `text`.

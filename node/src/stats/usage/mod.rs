@@ -43,7 +43,7 @@ use crate::{
     privacy::sanitize::redacted,
 };
 
-const FILE: &str = "stats.json";
+pub(crate) const FILE: &str = "stats.json";
 /// A crash loses the counts of at most this period.
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);

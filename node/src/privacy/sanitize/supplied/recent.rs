@@ -113,6 +113,11 @@ impl RecentValues {
         self.values.values().flatten()
     }
 
+    pub fn has_credential(&self, text: &str) -> bool {
+        let fingerprint = Fingerprint::of(text);
+        self.values().any(|value| value.kind == ValueKind::Credential && value.fingerprint == fingerprint)
+    }
+
     /// Marks the values of a conversation as erased. Lessons still lose them.
     pub fn mark_erased(&mut self, conversation: u32) {
         for value in self.values.values_mut().flatten() {
