@@ -25,6 +25,7 @@ mod listing;
 mod maintenance;
 mod name_match;
 mod neighbors;
+mod overrides;
 mod phrase_match;
 mod query;
 mod quoting;
@@ -65,6 +66,8 @@ use parking_lot::RwLockReadGuard;
 
 #[doc(hidden)]
 pub use self::example_search::{ExampleQuery, NearestExamples, StoredExample};
+#[doc(hidden)]
+pub use self::overrides::VersionOverride;
 pub use self::{
     embedders::{Embedding, Unembedded},
     erasure::TracesLeft,
@@ -128,7 +131,7 @@ impl Catalogue {
         self.index.read().banks().map(|(_, bank_state)| bank_state.info.clone()).collect()
     }
 
-    /// The bank's policy epoch, which increases whenever its roster may have changed.
+    /// The bank's policy epoch, which increases whenever its roster or its overrides of versions may have changed.
     pub fn edition(&self, bank: &BankId) -> u64 {
         self.index.read().bank_state(bank).map_or(0, |s| s.edition)
     }

@@ -73,6 +73,22 @@ def test_a_harmful_lesson_stops_on_every_node_and_one_for_hard_tasks_stays(fleet
     assert c.record("crate rate").endswith("It does harm.")
 
 
+def test_a_stopped_lesson_is_not_given_in_place_of_its_held_replacement(fleet):
+    site = fleet.owner
+    site.daemon.cli("bank", "policy", BANK, "--verdicts", "on")
+    harmful = fleet.learn("crate rate", CRATES)
+    fleet.learn("crate rate", "Halve the crate rate.", action="replace", id="L1", risky=True)
+    [held] = site.review()
+    site.daemon.cli("approve", held)
+    assert CRATES not in site.offered("crate rate")
+    site.daemon.cli("approve", held, "--revoke")
+    assert CRATES in site.offered("crate rate")
+    site.work_until("crate rate", fails_with(CRATES), lambda: not site.offered("crate rate"))
+    assert site.review()[harmful]["stopped"]
+    site.daemon.cli("withdraw", held)
+    assert not site.offered("crate rate")
+
+
 def test_why_names_the_stopped_lesson_that_a_recorded_run_went_without(fleet):
     harmful = fleet.learn("crate rate", CRATES)
     site = fleet.owner

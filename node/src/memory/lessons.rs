@@ -62,6 +62,7 @@ impl Lessons {
                 "'{text}' is too short for a lesson id: give at least {MIN_ID_PREFIX} characters of it"
             )));
         }
+        self.episodes.fallbacks().refresh();
         let found = match (self.banks.catalogue.find(text), self.banks.view.bank) {
             (Ok(id), Some(bank))
                 if self.banks.catalogue.standing(&id, Some(&self.ingest.shard_of(&bank, &id))).is_none() =>
@@ -168,6 +169,9 @@ impl Lessons {
         let (reason, redactions) = checked_reason(reason)?;
         let claim = claim(reason);
         check_not_erasure(&claim)?;
+        if matches!(claim, Claim::Withdrawn { .. }) {
+            self.episodes.keep_fallbacks_of(&bank.id, &[id])?;
+        }
         self.ingest.claim(&bank.id, vec![claim])?;
         self.update_lesson_files()?;
         let mut standing = self.standing_of(id, bank)?;
@@ -359,6 +363,7 @@ impl Lessons {
         request: api::ListRequest,
         read: impl FnOnce(&Wish, usize, usize) -> Answer<(Vec<Listed>, usize)>,
     ) -> Answer<api::ListResponse> {
+        self.episodes.fallbacks().refresh();
         if request.limit == 0 || request.limit > api::MAX_LIST_LIMIT {
             return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
         }

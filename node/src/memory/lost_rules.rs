@@ -5,18 +5,19 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::tags::{PROPOSES_PREFIX, Tags};
-use folklore_protocol::{AuthorId, BankId, Claim, History, Lesson, LessonId, Record};
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{AuthorId, BankId, Claim, History, LessonId, Record};
 
 use super::lessons::Lessons;
 use crate::{
-    api::{Answer, ErasureReport, short_id},
+    api::{Answer, ErasureReport},
     learning::{
         ingest::{Ingest, Placement},
         reflections::{Reflections, was_removed},
     },
     privacy::sanitize::is_automatic,
     recall::{
+        fallbacks::proposal_tag,
         review::Review,
         rules::{Loss, RULE_TAG},
     },
@@ -60,7 +61,7 @@ pub(super) fn later_versions(ingest: &Ingest, lessons: &BTreeSet<LessonId>) -> A
 /// own, and must not have it erased that way.
 fn successors(ingest: &Ingest, old: &LessonId) -> Answer<Vec<LessonId>> {
     let catalogue = ingest.catalogue();
-    let tags = [History::tag(old), format!("{PROPOSES_PREFIX}{}", short_id(&old.to_string()))];
+    let tags = [History::tag(old), proposal_tag(old)];
     let mut found = Vec::from_iter(tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag])));
     for bank in ingest.store().banks() {
         let records = catalogue.claims(&bank.id, old)?;
@@ -145,6 +146,7 @@ impl LostRules<'_> {
 
     fn relearn(&self, bank: BankId, mut lost: BTreeSet<LessonId>) -> Answer<()> {
         let intake = &self.reflections.intake;
+        self.lessons.episodes.fallbacks().refresh();
         // While its author is away, a rule may still be in use, and the writer would only confirm it.
         lost.retain(|id| self.ingest.library().current(&bank, id).is_none() && !intake.was_relearned(id));
         for removed in Vec::from_iter(lost.iter().copied().filter(|id| was_removed(self.ingest, &bank, id))) {
@@ -180,17 +182,7 @@ impl LostRules<'_> {
             && let Some(Claim::Taught { evidence, .. }) = own.map(Record::claim)
             && let Some(lesson) = catalogue.lesson(id)?
         {
-            let mut fields = lesson.fields().clone();
-            fields.tags.retain(|tag| !History::is_tag(tag));
-            fields.tags.push(History::tag(id));
-            match Lesson::new(fields) {
-                Ok(copy) => {
-                    let replacement = Claim::replacement(*id, copy.id());
-                    self.ingest.report_again(bank, &copy, evidence.clone())?;
-                    self.ingest.claim(bank, vec![replacement])?;
-                }
-                Err(error) => tracing::warn!(lesson = %id, %error, "cannot put back the earlier version of a rule"),
-            }
+            self.lessons.episodes.put_back(bank, &lesson, evidence.clone())?;
         }
         Ok(())
     }

@@ -159,13 +159,14 @@ impl Recall {
         let catalogue = &self.banks.catalogue;
         let query = query.rerank_within(timing::wait(RERANK_EXPLICIT));
         let gathered = responses.judge(catalogue, &query);
+        let substituted = self.episodes.fallbacks().substituted();
         let stopped = self.stopped(options.bank, &gathered.hits)?;
         let shards = options.bank.map(|bank| Shards::of(&self.banks.store, &bank));
         options.bank = shards.as_ref().map(Shards::whole_id);
         let with_stopped = options.clone();
-        // A person who asks for explanations sees a stopped lesson too.
+        // A person who asks for explanations sees a stopped lesson and a held version too.
         if !options.explain {
-            options.exclude.extend(stopped.iter().copied());
+            options.exclude.extend(stopped.iter().copied().chain(substituted));
         }
         let of_kinds = |kinds: &[LessonKind]| Wish { kinds: kinds.to_vec(), ..options.clone() };
         let rankings = if is_step {

@@ -1,4 +1,4 @@
-//! Watches the banks' records for rules that must be merged, or learned again.
+//! Watches the banks' records for rules that must be merged or learned again, or that replace others now.
 
 use std::{
     sync::Arc,
@@ -44,7 +44,13 @@ impl Memory {
 }
 
 impl Upkeep {
-    fn round(&mut self, Services { review, ingest, lessons, reflections, banks, .. }: &Services) -> Answer<()> {
+    fn round(
+        &mut self,
+        Services { review, ingest, lessons, reflections, banks, episodes, .. }: &Services,
+    ) -> Answer<()> {
+        for id in episodes.fallbacks().cleared_proposals() {
+            episodes.replace_proposed(&id)?;
+        }
         let rules = banks.catalogue.tagged_ids(&[RULE_TAG]);
         let has_evidence = reflections.writes_rules() && reflections.intake.has_evidence();
         if rules.is_empty() && !has_evidence && self.scanned.is_none() {

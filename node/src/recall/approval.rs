@@ -319,8 +319,12 @@ impl Approvals {
 
     fn is_approved(&self, lesson: &Lesson) -> bool {
         let id = &lesson.id();
-        let is_released = || self.is_approved_by_curator(id) || self.is_cleared(lesson);
-        self.approved.contains(id) || (is_released() && !self.refused.contains(id))
+        self.has_approved(id) || (self.is_cleared(lesson) && !self.refused.contains(id))
+    }
+
+    /// Whether a person's approval of the lesson counts here. It needs no text.
+    pub(super) fn has_approved(&self, id: &LessonId) -> bool {
+        self.approved.contains(id) || (self.is_approved_by_curator(id) && !self.refused.contains(id))
     }
 
     /// Whether this node accepts a curator's approval of the lesson. One that cannot be read releases nothing.

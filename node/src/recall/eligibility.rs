@@ -21,6 +21,7 @@ use super::{
     approval::Approvals,
     audience::{Audience, Seen},
     danger::Danger,
+    fallbacks::Fallbacks,
     library::Library,
     package_banks::PackageBank,
     personal::PersonalLessons,
@@ -78,6 +79,7 @@ pub(crate) struct Eligibility<'a> {
 
 impl<'a> Eligibility<'a> {
     pub fn new(library: &'a Library, approvals: &'a Approvals, audience: Audience<'a>) -> Self {
+        Fallbacks::new(library, approvals).refresh();
         let mut public = Vec::new();
         let mut trusted = Vec::new();
         let mut other_private = Vec::new();

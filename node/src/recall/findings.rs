@@ -41,12 +41,15 @@ struct Line {
 pub(crate) struct Findings {
     path: PathBuf,
     by_lesson: RwLock<HashMap<LessonId, Finding>>,
+    /// The held lessons, in the order in which they were found.
+    held: RwLock<Vec<LessonId>>,
 }
 
 impl Findings {
     /// Reads the file. A home that has none gets one, with the lessons that were `held_before`.
     pub(super) fn open(home: &Path, held_before: impl FnOnce() -> Vec<LessonId>) -> Self {
-        let findings = Self { path: home.join(HOOKS_DIR).join(FILE), by_lesson: RwLock::default() };
+        let findings =
+            Self { path: home.join(HOOKS_DIR).join(FILE), by_lesson: RwLock::default(), held: RwLock::default() };
         let read = files::at(&findings.path, || files::optional(fs::read(&findings.path)));
         if let Ok(Some(bytes)) = &read {
             findings.read(bytes);
@@ -82,6 +85,9 @@ impl Findings {
         let is_news = by_lesson.get(&id).is_none_or(|known| *known == Finding::Harmless && finding != *known);
         if is_news {
             by_lesson.insert(id, finding);
+            if finding != Finding::Harmless {
+                self.held.write().push(id);
+            }
         }
         is_news
     }
@@ -114,8 +120,16 @@ impl Findings {
     }
 
     pub(super) fn held(&self) -> Vec<LessonId> {
-        let by_lesson = self.by_lesson.read();
-        by_lesson.iter().filter(|(_, finding)| **finding != Finding::Harmless).map(|(id, _)| *id).collect()
+        self.held_since(0)
+    }
+
+    pub(super) fn held_count(&self) -> usize {
+        self.held.read().len()
+    }
+
+    /// The held lessons after the first `count`.
+    pub(super) fn held_since(&self, count: usize) -> Vec<LessonId> {
+        self.held.read().iter().skip(count).copied().collect()
     }
 }
 

@@ -13,6 +13,7 @@ use folklore_store::{
 use super::{
     answer_scans::AnswerScans,
     decisions::{DecisionIndex, Decisions},
+    fallbacks::FallbackCache,
     local_pins::Pins,
     package_banks::PackageBankIndex,
     path_index::{PathIndex, best_specificity},
@@ -48,6 +49,7 @@ pub(crate) struct Library {
     paths: PathIndex,
     pub(super) package_banks: PackageBankIndex,
     pub(super) decisions: DecisionIndex,
+    pub(super) fallbacks: Arc<FallbackCache>,
     pub(super) pins: Pins,
     pub ledger: Arc<RunLedger>,
     pub templates: Arc<Templates>,
@@ -71,6 +73,7 @@ impl Library {
             engine,
             sightings,
             decisions: DecisionIndex::default(),
+            fallbacks: Arc::default(),
             paths: PathIndex::default(),
             package_banks: PackageBankIndex::default(),
             pins: Pins::of_home(home.dir()),

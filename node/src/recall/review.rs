@@ -28,8 +28,8 @@ use crate::{
         views::{to_claim, voice_name},
     },
     recall::{
-        Approvals, Library, Recipients, danger::held_words, examples::corrected::ScanAge, reliance, results::wording,
-        shown_text,
+        Approvals, Library, Recipients, danger::held_words, examples::corrected::ScanAge, fallbacks::Fallbacks,
+        reliance, results::wording, shown_text,
     },
     workspace::project,
 };
@@ -65,6 +65,7 @@ impl Review {
         }
         let banks = self.banks.within(self.banks.search_filter(request.bank.as_deref())?);
         let partial = !self.approvals.scan(request.allow_partial.then(|| Instant::now() + PARTIAL_SCAN));
+        self.fallbacks().refresh();
         let leftovers = self.leftovers()?;
         let mut waiting = Vec::new();
         for bank in &banks {
@@ -154,6 +155,22 @@ impl Review {
         assessed.filter(|(_, it)| it.state == State::Unproven && !it.backed)
     }
 
+    fn fallbacks(&self) -> Fallbacks<'_> {
+        Fallbacks::new(&self.library, &self.approvals)
+    }
+
+    /// Names the earlier versions that agents get in place of a held replacement.
+    fn versions_in_use(&self, bank: &BankInfo, id: &LessonId) -> Option<String> {
+        let held = self.fallbacks().held_versions(&bank.id).into_iter().find(|held| held.id == *id)?;
+        let is_given = |old: &&LessonId| {
+            self.library
+                .current(&bank.id, old)
+                .is_some_and(|it| !self.library.stops(&it) && self.approvals.holds(&it.lesson).is_none())
+        };
+        let ids = Vec::from_iter(held.earlier.iter().filter(is_given).map(|old| short_id(&old.to_string()).to_owned()));
+        if ids.is_empty() { None } else { Some(format!("agents get {} in its place", ids.join(", "))) }
+    }
+
     fn curates(&self, bank: &BankInfo) -> bool {
         self.banks.roster(bank).role(&self.banks.me).curator
     }
@@ -178,6 +195,7 @@ impl Review {
         if approved && self.approvals.is_cleared(&lesson) {
             reasons.push("a member's model found it harmless".into());
         }
+        reasons.extend(self.versions_in_use(bank, id));
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
         if self.library.is_in_disagreement(&bank.id, id) {
             reasons.push("the sites' graders disagree, so each site keeps its own version until you decide".into());

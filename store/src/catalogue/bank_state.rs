@@ -10,7 +10,10 @@ use folklore_protocol::{
     Usage, Viewer, Voice,
 };
 
-use super::claim_keys::{Claims, author_prefix};
+use super::{
+    VersionOverride,
+    claim_keys::{Claims, author_prefix},
+};
 use crate::{search::index::SlotSet, storage::bank::BankInfo};
 
 /// The catalogue's state for one bank.
@@ -19,6 +22,7 @@ pub(super) struct BankState {
     /// CRDT state. Includes every control record, and for each lesson either all of its records or none.
     pub tally: Tally,
     pub trust: TrustState,
+    pub overrides: BTreeMap<LessonId, VersionOverride>,
     pub usage: Usage,
     /// Claims that are not in the catalogue file.
     pub claims: Claims,
@@ -48,6 +52,7 @@ impl BankState {
         Self {
             trust: TrustState::new(tally.roster().clone(), Credibility::default()),
             tally,
+            overrides: BTreeMap::new(),
             usage: Usage::default(),
             info,
             claims: Claims::default(),

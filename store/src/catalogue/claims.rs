@@ -5,9 +5,12 @@
 //! would take ten times the memory of their entry, and the record is read as fast as the body.
 
 use folklore_fixes::tags::{TEMPORARY, Tags};
-use folklore_protocol::{Assessment, AuthorId, Basis, Claim, Fingerprint, Lesson, LessonId, Record, Standing, State};
+use folklore_protocol::{
+    Assessment, AuthorId, Basis, Claim, Fingerprint, Lesson, LessonId, Record, Standing, State, Viewer,
+};
 
 use super::{
+    bank_state::BankState,
     claim_keys::{ClaimKey, author_prefix},
     entries::Entry,
     keys::Key,
@@ -67,26 +70,37 @@ impl Inner {
 
     /// Assesses a lesson from the tally or the disk, and reports whether all its records were readable.
     pub fn assess(&self, store: &Store, number: u16, id: &LessonId) -> (Option<Assessment>, bool) {
+        let (recorded, complete) = self.assess_as_recorded(store, number, id);
+        (recorded.map(|it| self.overridden(store, number, id, it)), complete)
+    }
+
+    /// Like [`Inner::assess`], without any [override](super::overrides).
+    pub fn assess_as_recorded(&self, store: &Store, number: u16, id: &LessonId) -> (Option<Assessment>, bool) {
         let Some(bank_state) = self.bank_states.get(usize::from(number)) else { return (None, true) };
         if let Some(cached) = self.cache.get(&bank_state.info.id, id) {
             return self.assess_with(store, number, &cached.lesson, &[]);
         }
-        let mut viewer = bank_state.viewer(self.me, id);
-        let mut is_example = false;
-        if let Some(slot) = self.slot(id)
-            && let Some(entry) = self.entries.get(slot as usize)
-        {
-            viewer.is_temporary = self.keys.contains(Key::tag(TEMPORARY), slot);
-            is_example = entry.is_example();
-            viewer.has_secret = entry.secret != 0;
-            viewer.resembles_withdrawn = bank_state.trust.overruled.contains_key(&entry.fingerprint);
-        }
+        let viewer = self.viewer(bank_state, id);
+        let is_example = self.entry(id).is_some_and(|entry| entry.is_example());
         let settled = |assessment| if is_example { withdrawn_if_unsupported(assessment) } else { assessment };
         if bank_state.tally.speaks_of(id) {
             return (bank_state.tally.assess(id, &viewer).map(settled), true);
         }
         let (tally, complete) = self.reads.tally(store, &bank_state.info.owner, &self.claims_of(number, id));
         (bank_state.tally.assess_in(&tally, id, &viewer).map(settled), complete)
+    }
+
+    /// The inputs to a lesson's assessment apart from its records.
+    pub(super) fn viewer<'a>(&self, bank_state: &'a BankState, id: &LessonId) -> Viewer<'a> {
+        let mut viewer = bank_state.viewer(self.me, id);
+        if let Some(slot) = self.slot(id)
+            && let Some(entry) = self.entries.get(slot as usize)
+        {
+            viewer.is_temporary = self.keys.contains(Key::tag(TEMPORARY), slot);
+            viewer.has_secret = entry.secret != 0;
+            viewer.resembles_withdrawn = bank_state.trust.overruled.contains_key(&entry.fingerprint);
+        }
+        viewer
     }
 
     /// Like [`Inner::assess`] for a lesson from another node, with its stored, cached and `received` records.

@@ -2,7 +2,7 @@
 
 use folklore_protocol::{Assessment, AuthorId, BankId, Claim, History, Lesson, LessonId, Record, State, VoteKind};
 
-use super::{RemoteHits, claim_keys::author_prefix, index::Index, keys::Key, state::Inner};
+use super::{RemoteHits, VersionOverride, claim_keys::author_prefix, index::Index, keys::Key, state::Inner};
 use crate::storage::{bank::Store, error::ReadError};
 
 /// The longest time between the two records of one `teach` request.
@@ -34,6 +34,7 @@ pub(super) fn read<T: Default>(
             return inner.assess(&index.store, number, id).0.is_some_and(|it| it.state != State::Withdrawn);
         }
         inner.slot(id).is_some_and(|slot| state.live.contains(slot))
+            && state.overrides.get(id) != Some(&VersionOverride::Pending)
     };
     query(&state.trust.history, &is_current)
 }

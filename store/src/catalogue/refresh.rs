@@ -77,7 +77,7 @@ impl Inner {
     /// Recomputes one view. A lesson with an unreadable record keeps its view, because that record may be a withdrawal.
     fn refresh_one(&mut self, store: &Store, number: u16, id: &LessonId, effects: &mut Effects) {
         self.summaries.invalidate(number, id);
-        let (assessment, complete) = self.assess(store, number, id);
+        let (assessment, complete) = self.assess_as_recorded(store, number, id);
         let (true, Ok(tags)) = (complete, self.correction_tags(store, id)) else {
             tracing::error!(lesson = %id, "cannot read a lesson or one of its records; keeping its previous state");
             return;
@@ -94,6 +94,8 @@ impl Inner {
         }
         let Some(slot) = slot else { return };
         let Some(mut entry) = self.entries.get(slot as usize) else { return };
+        let assessment = self.overridden(store, number, id, assessment);
+        let trust = &mut self.bank_states[usize::from(number)].trust;
         let view = View { bank_number: number, state: assessment.state, weight: assessment.weight };
         entry.set_view(number, (!trust.roster.role(&self.me).left).then_some(view));
         let fingerprint = entry.fingerprint;

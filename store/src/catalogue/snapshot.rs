@@ -249,7 +249,11 @@ impl Inner {
     pub fn adopt(&mut self, file: Arc<Sections>) {
         let Some(words) = open_words(&file, &self.entries) else { return };
         self.ranker.set_words(words);
+        let overridden = self.overridden_entries();
         self.entries.adopt(file.clone(), slots_by_id(&file));
+        for (slot, entry) in overridden {
+            self.entries.set(slot, entry);
+        }
         self.keys = KeyIndex::open(file.clone(), KEYS);
         self.stored = StoredClaims(Some(file));
         for bank in &mut self.bank_states {
@@ -289,7 +293,7 @@ impl Inner {
         let keeps_slots = self.entries.tombstones() <= self.entries.len() / TOMBSTONES_ONE_IN;
         let slots: Vec<u32> =
             (0..self.entries.len() as u32).filter(|slot| keeps_slots || self.entries.id(*slot).is_some()).collect();
-        let live = |slot: &u32| self.entries.get(*slot as usize);
+        let live = |slot: &u32| self.entries.get(*slot as usize).map(|entry| self.entry_as_recorded(store, entry));
         let (rules, allowed) = self.rules_of_all();
         let mut header = Header {
             reading: INDEX_VERSION,

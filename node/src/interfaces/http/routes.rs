@@ -159,6 +159,7 @@ fn runs() -> Vec<Route> {
                 return Ok(stored);
             }
             let approval = s.curation.approve(&q)?;
+            s.episodes.fallbacks().refresh_after_approval();
             if !q.local {
                 s.lessons.replace_proposed(&approval.lesson.id)?;
             }

@@ -12,6 +12,7 @@ mod draft;
 mod exceptions;
 #[cfg(test)]
 mod fixtures;
+mod held_versions;
 mod links;
 mod project_lesson;
 mod record;

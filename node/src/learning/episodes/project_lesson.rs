@@ -267,8 +267,9 @@ impl Episodes {
     }
 
     fn add(&self, lesson: ProjectLesson) -> Answer<SupersedeResponse> {
-        let ProjectLesson { mut fields, evidence, projects, bank, supersedes, untagged, mut supplied, stated, .. } =
-            lesson;
+        let ProjectLesson {
+            mut fields, evidence, projects, bank, supersedes, mut untagged, mut supplied, stated, ..
+        } = lesson;
         let ingest = &self.0.ingest;
         for replaced in supersedes.iter().chain(&untagged).filter(|old| ingest.is_same_bank(&bank, &old.bank)) {
             if let Some(old) = ingest.catalogue().lesson(&replaced.id)? {
@@ -280,9 +281,12 @@ impl Episodes {
             fields.tags.extend(projects.into_iter().take(2));
         }
         let is_by_model = is_automatic(&evidence);
+        let replaced = Vec::from_iter(supersedes.iter().chain(&untagged).map(|old| old.id));
+        untagged.extend(self.outdated_held_versions(&bank, &replaced));
         let mut successor = self.successor(bank, Draft { fields, evidence }, &stated, &supersedes)?;
         complete(&mut successor.draft.fields, is_by_model, ingest.now_ms());
-        let response = self.replace(successor, |draft| {
+        let response = self.replace(successor, |mut draft| {
+            self.propose_further(&mut draft.fields, &untagged)?;
             Ok(if is_by_model {
                 ingest.teach_from(&bank, draft, supplied)?
             } else {

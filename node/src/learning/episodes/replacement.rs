@@ -15,11 +15,10 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, short_id,
-        supersede,
+        Answer, ApiError, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, supersede,
     },
     privacy::personal::PERSONAL_TAG,
-    recall::{folds_tag, triggers},
+    recall::{fallbacks::proposal_tag, folds_tag, triggers},
     scope::Scope,
 };
 
@@ -134,7 +133,7 @@ impl Episodes {
         Ok(())
     }
 
-    /// Lets a correction that has just been approved replace the lessons that its author named.
+    /// Lets a correction that has just been approved or cleared replace the lessons that its author named.
     pub fn replace_proposed(&self, id: &LessonId) -> Answer<()> {
         let catalogue = self.0.ingest.catalogue();
         let Some(lesson) = catalogue.lesson(id)? else { return Ok(()) };
@@ -151,6 +150,18 @@ impl Episodes {
 
     /// Makes `new`, a lesson of `new_bank`, the successor of `old`, as far as this node may.
     pub(super) fn retire(&self, old: Replaced, new: LessonId, new_bank: &BankId) -> Answer<SupersededLesson> {
+        let library = self.0.ingest.library();
+        // The lessons that `old` has only proposed to replace would be current beside `new`.
+        let proposed = library.unclaimed_proposals(&old.bank, &old.id);
+        for id in proposed {
+            if id != new && library.has_fallbacks(&old.bank) && library.is_current_by_records(&old.bank, &id) {
+                self.retire_one(Replaced { id, ..old }, new, new_bank)?;
+            }
+        }
+        self.retire_one(old, new, new_bank)
+    }
+
+    fn retire_one(&self, old: Replaced, new: LessonId, new_bank: &BankId) -> Answer<SupersededLesson> {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
         let me = ingest.author();
@@ -175,6 +186,7 @@ impl Episodes {
         if own_claims.iter().rfind(|record| record.author() == me).is_none_or(|last| *last.claim() != claim) {
             ingest.claim(&old.bank, vec![claim])?;
         }
+        self.fallbacks().refresh();
         if standing().is_some_and(|it| !it.withdrawn) {
             return Ok(SupersededLesson::unchanged(&old.id, "it is replaced once a curator endorses the new lesson"));
         }
@@ -230,13 +242,11 @@ impl Episodes {
         if Lesson::new(fields.clone()).is_ok_and(|lesson| self.0.approvals.holds(&lesson).is_some()) {
             // A personal lesson's tag has no effect in another bank, and recall ignores it until the approval.
             let is_personal = fields.tags.has(PERSONAL_TAG);
-            fields.tags.extend(old.iter().map(|it| {
-                if is_personal && it.bank != *bank {
-                    History::tag(&it.id)
-                } else {
-                    format!("{PROPOSES_PREFIX}{}", short_id(&it.id.to_string()))
-                }
-            }));
+            fields.tags.extend(
+                old.iter().map(|it| {
+                    if is_personal && it.bank != *bank { History::tag(&it.id) } else { proposal_tag(&it.id) }
+                }),
+            );
             return Ok(0);
         }
         let old_tags = || old_texts.iter().flat_map(|lesson| &lesson.tags);

@@ -260,6 +260,10 @@ impl Ingest {
 
     /// Teaches a stored lesson again, with new evidence. That also lifts this node's withdrawal of it.
     pub fn report_again(&self, bank: &BankId, lesson: &Lesson, evidence: Evidence) -> Result<()> {
+        // Teaching a lesson takes back this node's claim that it is replaced.
+        if self.library().is_fallback(bank, &lesson.id()) {
+            return Ok(());
+        }
         self.teach_stored(bank, vec![(lesson.clone(), evidence)])
     }
 

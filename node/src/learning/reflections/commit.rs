@@ -207,6 +207,7 @@ impl Committer {
         self.record(source, entries)?;
         if is_new && source.writes_rules {
             self.link_rule(digest, note, &id)?;
+            self.drop_earlier_drafts(digest, note, &id)?;
         } else if is_new || confirmed {
             let relation = if is_new { Relation::Wrote } else { Relation::Confirmed };
             self.ingest.sources().link(&source.bank, &id, &source.ids(), relation)?;

@@ -59,7 +59,7 @@ impl Lessons {
         let mut earlier = BTreeSet::new();
         let mut later = BTreeSet::new();
         for id in erased {
-            if !versions.lost().iter().any(|(_, lost, _)| lost == id) {
+            if !versions.is_lost(id) {
                 earlier.extend(versions.earlier(id, is_erased)?);
             }
             later.extend(versions.later(id, is_erased)?);

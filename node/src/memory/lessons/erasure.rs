@@ -108,7 +108,9 @@ impl Lessons {
         earlier.retain(|old| {
             let is_kept =
                 |bank: &BankInfo| catalogue.assess(&bank.id, old).is_some_and(|it| it.disclosure != Disclosure::Erased);
-            !banks.iter().any(|bank| catalogue.teaches(&bank.id, old))
+            !banks
+                .iter()
+                .any(|bank| catalogue.teaches(&bank.id, old) && !self.ingest.library().is_fallback(&bank.id, old))
                 && (catalogue.holds(old) || banks.iter().any(is_kept))
         });
         earlier.extend(self.former_answers(id)?.difference(&copies.folded));

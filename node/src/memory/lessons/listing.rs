@@ -66,6 +66,7 @@ impl Lessons {
         if query.answer.is_some() && !query.examples {
             return Err(ApiError::bad_request("only examples have an answer: set `examples` too"));
         }
+        self.episodes.fallbacks().refresh();
         let banks = self.banks.preferred(query.bank.as_deref())?;
         let options = Wish { kinds: query.kind.into_iter().collect(), domain: query.domain.clone(), ..Wish::default() };
         let Rows { mut rows, total, unsearched } = match query.sort {

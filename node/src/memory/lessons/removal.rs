@@ -269,7 +269,10 @@ impl Lessons {
                 RemovalEffect::Kept | RemovalEffect::AlreadyRemoved => {}
             }
         }
-        claims.into_iter().try_for_each(|(bank, claims)| self.ingest.claim(&bank, claims))?;
+        for (bank, claims) in claims {
+            self.episodes.keep_fallbacks_of(&bank, &Vec::from_iter(claims.iter().filter_map(Claim::lesson_id)))?;
+            self.ingest.claim(&bank, claims)?;
+        }
         let left = if forgotten.is_empty() {
             Vec::from_iter(self.update_lesson_files().err().map(|error| error.message))
         } else {

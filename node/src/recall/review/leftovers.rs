@@ -48,7 +48,7 @@ impl Review {
             let is_end = |id: &LessonId| Ok(banks.store.is_forgotten(id) || self.is_cleared(id, &requests)?);
             let mut related = Vec::from_iter(versions.later(&erased, is_end)?.into_iter().map(|id| (id, true)));
             // The writers of a lost rule's earlier versions have not read the erased run.
-            if is_everywhere && !versions.lost().iter().any(|(_, id, _)| *id == erased) {
+            if is_everywhere && !versions.is_lost(&erased) {
                 related.extend(versions.earlier(&erased, is_end)?.into_iter().map(|id| (id, false)));
             }
             for (id, is_later) in related.into_iter().filter(|(id, _)| banks.catalogue.holds(id)) {

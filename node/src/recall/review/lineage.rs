@@ -11,9 +11,9 @@ use folklore_store::catalogue::Catalogue;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::{
-    api::{Answer, short_id},
+    api::Answer,
     banks::{service::Banks, shards::Shards},
-    recall::rules::Loss,
+    recall::{fallbacks::proposal_tag, rules::Loss},
     scope::exception_tag,
 };
 
@@ -25,6 +25,8 @@ pub(crate) struct Lineage(Mutex<Edges>);
 struct Edges {
     /// The rules that were withdrawn with one of their runs.
     lost: BTreeSet<(BankId, LessonId, Loss)>,
+    /// The ids in `lost`.
+    lost_ids: BTreeSet<LessonId>,
     records_read: BTreeMap<BankId, usize>,
     successors: BTreeMap<LessonId, BTreeSet<LessonId>>,
     predecessors: BTreeMap<LessonId, BTreeSet<LessonId>>,
@@ -49,6 +51,7 @@ impl Lineage {
                     && (!bank.is_public() || record.author() == banks.me)
                 {
                     edges.lost.insert((bank.id, rule, loss));
+                    edges.lost_ids.insert(rule);
                 }
                 if let Some((old, new)) = record.claim().lesson_id().zip(record.claim().successor()) {
                     edges.successors.entry(old).or_default().insert(new);
@@ -66,14 +69,17 @@ impl Versions<'_> {
         &self.edges.lost
     }
 
+    pub fn is_lost(&self, id: &LessonId) -> bool {
+        self.edges.lost_ids.contains(id)
+    }
+
     /// The rewordings, corrections, exceptions and merges that descend from a lesson. One that `is_end` is left out,
     /// with its own descendants.
     pub fn later(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {
         self.walk(id, is_end, |old| {
             let catalogue = &self.banks.catalogue;
             let mut next = Vec::from_iter(self.edges.successors.get(old).into_iter().flatten().copied());
-            let proposal = format!("{PROPOSES_PREFIX}{}", short_id(&old.to_string()));
-            let tags = [History::tag(old), proposal, exception_tag(old)];
+            let tags = [History::tag(old), proposal_tag(old), exception_tag(old)];
             let tagged: Vec<_> = tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
             // A successor also inherits such tags. It descends from `old` only through the lesson that it replaces.
             let successors = |id: &LessonId| catalogue.tagged_ids(&[&History::tag(id)]);

@@ -9,8 +9,8 @@ use crate::{
     api::Answer,
     banks::archive::run_in_bank,
     learning::{
-        episodes::{ProjectLesson, Role},
-        ingest::SourceId,
+        episodes::{ProjectLesson, Replaced, Role},
+        ingest::{SourceId, WaitingLesson},
         reflections::{
             digest::{Digest, Inquiry, ShownRun},
             ledger::{self, Ledger},
@@ -29,7 +29,12 @@ impl Committer {
         lesson.stated.role = Some(Role::of(&lesson.fields.tags).unwrap_or(Role::Fact));
         let tags = &mut lesson.fields.tags;
         tags.push(RULE_TAG.into());
-        if note.replaces.len() > 1 {
+        // The site of a held version verifies the rewrite, as after any merge.
+        let is_others = |held: &Replaced| {
+            library.current(&held.bank, &held.id).is_some_and(|it| !it.standing.authors.contains(&self.ingest.author()))
+        };
+        let outdated = self.episodes.outdated_held_versions(&lesson.bank, &note.replaces);
+        if note.replaces.len() > 1 || outdated.iter().any(is_others) {
             tags.push(MERGED_TAG.into());
         }
         if note.disagrees || note.replaces.iter().any(|old| library.is_in_disagreement(&lesson.bank, old)) {
@@ -78,6 +83,24 @@ impl Committer {
             entries.push((ledger::verified(rule), 1));
         }
         self.record(source, entries)
+    }
+
+    /// Deletes the waiting drafts of a rule that is now stored, if its writer has read the runs behind them.
+    pub(super) fn drop_earlier_drafts(&self, digest: &Digest, note: &Note, rule: &LessonId) -> Answer<()> {
+        let source = &digest.source;
+        let catalogue = self.ingest.catalogue();
+        let Some(stored) = catalogue.lesson(rule)? else { return Ok(()) };
+        let mut versions = catalogue.earlier_versions(&self.ingest.shard_of(&source.bank, rule), rule);
+        versions.extend(&note.replaces);
+        let is_same_rule = |draft: &WaitingLesson| match draft.placement.as_ref().and_then(|it| it.replaces) {
+            Some((replaced, _)) => versions.contains(&replaced),
+            None => draft.fields.title == stored.title,
+        };
+        // A draft for this call's own run is another rule of the same answer.
+        let read = self.ids_of_runs(digest).into_iter().filter(|(run, _)| run.id != source.id());
+        let read = Vec::from_iter(read.flat_map(|(_, ids)| ids));
+        let was_read = |draft: &WaitingLesson| draft.sources.first().is_some_and(|run| read.contains(run));
+        Ok(self.ingest.waiting().remove_all(|it| it.bank == source.bank && is_same_rule(it) && was_read(it))?)
     }
 
     /// Each run with its ids. A conversation has also those of its finished runs, which outlast it.

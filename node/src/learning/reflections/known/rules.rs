@@ -28,6 +28,7 @@ const MAX_VERSIONS: usize = 256;
 impl KnownLessons {
     /// The current rules with these tags that are not held for a person. Stopped ones are included.
     pub fn rules(&self, bank: &BankId, tags: &[&str]) -> Vec<Candidate> {
+        self.episodes.fallbacks().refresh();
         let ids = self.ingest.catalogue().tagged_ids(&[tags, &[RULE_TAG]].concat());
         let rules = ids.iter().filter_map(|id| self.ingest.library().rule(bank, id));
         rules.filter(|rule| self.episodes.approvals().holds(&rule.lesson).is_none()).collect()

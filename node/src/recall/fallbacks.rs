@@ -1,0 +1,187 @@
+//! Gives agents exactly one version of a lesson while its replacement is held. See `docs/concepts/rules.md`.
+//!
+//! A replacement that its author holds is only a *proposal*, and retires nothing. Any other replacement retires the
+//! earlier version at every site, but holds differ between sites and change. So each node derives overrides for its
+//! catalogue: an earlier version is a *fallback* while all later ones are held, and a released proposal counts at once.
+
+mod plan;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_fixes::tags::PROPOSES_PREFIX;
+use folklore_protocol::{BankId, Basis, History, Lesson, LessonId};
+use folklore_store::{bank::BankInfo, catalogue::VersionOverride};
+use parking_lot::Mutex;
+
+use self::plan::{HeldVersion, Plan, Planner};
+use super::{Approvals, Library, decisions::has_decisions, rules::RULE_TAG};
+use crate::api::short_id;
+
+/// What [`Fallbacks`] remembers between calls. Nothing of it is stored.
+#[derive(Default)]
+pub(super) struct FallbackCache(Mutex<Cached>);
+
+#[derive(Default)]
+struct Cached {
+    /// The catalogue's revision and the number of holds for which `plans` hold.
+    inputs: Option<(u64, usize)>,
+    /// The position in the catalogue up to which rules have been checked for danger.
+    rules_read: usize,
+    /// The number of holds that have been read.
+    findings_read: usize,
+    /// The replacements that this node has ever held.
+    suspects: BTreeSet<LessonId>,
+    plans: BTreeMap<BankId, Plan>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Fallbacks<'a> {
+    library: &'a Library,
+    approvals: &'a Approvals,
+}
+
+impl<'a> Fallbacks<'a> {
+    pub fn new(library: &'a Library, approvals: &'a Approvals) -> Self {
+        Self { library, approvals }
+    }
+
+    /// Brings the catalogue's overrides up to date. Costs one comparison unless a record or a hold is new.
+    pub fn refresh(self) {
+        let Library { catalogue, store, fallbacks, .. } = self.library;
+        let mut cached = fallbacks.0.lock();
+        let inputs = Some((catalogue.revision(), self.approvals.findings().held_count()));
+        if cached.inputs == inputs {
+            return;
+        }
+        let reads = store.watch_reads();
+        self.read_findings(&mut cached);
+        if !cached.suspects.is_empty() || catalogue.has_tagged(&[RULE_TAG]) {
+            for bank in store.banks() {
+                let plan = self.plan(&bank, &mut cached).unwrap_or_default();
+                catalogue.set_overrides(&bank.id, plan.overrides.clone());
+                cached.plans.insert(bank.id, plan);
+            }
+        }
+        if reads.check().is_ok() {
+            cached.inputs = inputs;
+        }
+    }
+
+    /// Like [`Self::refresh`], after this node's user has given or revoked an approval. That may write no record.
+    pub fn refresh_after_approval(self) {
+        self.library.fallbacks.0.lock().inputs = None;
+        self.refresh();
+    }
+
+    /// The writers' replacements that this node holds in a bank, the latest first.
+    pub fn held_versions(self, bank: &BankId) -> Vec<HeldVersion> {
+        self.refresh();
+        self.library.fallbacks.0.lock().plans.get(bank).map(|plan| plan.held.clone()).unwrap_or_default()
+    }
+
+    /// The held versions of all banks that have an earlier one in their place. A search would rank them before it.
+    pub fn substituted(self) -> Vec<LessonId> {
+        self.refresh();
+        let mut ids = Vec::new();
+        for (bank, plan) in &self.library.fallbacks.0.lock().plans {
+            let is_current = |old: &LessonId| self.library.catalogue.teaches(bank, old);
+            ids.extend(plan.held.iter().filter(|held| held.earlier.iter().any(is_current)).map(|held| held.id));
+        }
+        ids
+    }
+
+    /// This node's proposals that a verdict has cleared, and that no claim has made replacements yet.
+    pub fn cleared_proposals(self) -> Vec<LessonId> {
+        self.refresh();
+        self.library.fallbacks.0.lock().plans.values().flat_map(|plan| &plan.cleared).copied().collect()
+    }
+
+    fn plan(self, bank: &BankInfo, cached: &mut Cached) -> Option<Plan> {
+        if !self.library.has_fallbacks(&bank.id) {
+            return None;
+        }
+        self.check_new_rules(cached);
+        let Self { library, approvals } = self;
+        let decisions = library.decisions(bank).ok()?;
+        let suspects = cached.suspects.iter().chain(decisions.verdicts.harmful.keys()).copied().collect();
+        Some(Planner { library, approvals, bank: bank.id, decisions, suspects }.plan())
+    }
+
+    /// A hold is otherwise found only when a search returns the lesson, which is too late for that search.
+    fn check_new_rules(self, cached: &mut Cached) {
+        let catalogue = &self.library.catalogue;
+        let (ids, next) = catalogue.tagged_ids_from(RULE_TAG, cached.rules_read);
+        let banks = catalogue.banks();
+        let is_replaced =
+            |id| banks.iter().any(|bank| catalogue.assess(&bank.id, id).is_some_and(|it| it.basis == Basis::Replaced));
+        for id in ids.iter().filter(|id| !is_replaced(id)) {
+            if let Ok(Some(rule)) = catalogue.lesson(id)
+                && is_replacement(&rule)
+                && self.approvals.inherent_danger(&rule).is_some()
+            {
+                cached.suspects.insert(*id);
+            }
+        }
+        cached.rules_read = next;
+    }
+
+    fn read_findings(self, cached: &mut Cached) {
+        let findings = self.approvals.findings();
+        for id in findings.held_since(cached.findings_read) {
+            cached.findings_read += 1;
+            if self.library.catalogue.lesson(&id).ok().flatten().is_none_or(|lesson| is_replacement(&lesson)) {
+                cached.suspects.insert(id);
+            }
+        }
+    }
+}
+
+impl Library {
+    /// Turning verdicts off again does not end fallbacks, because it brings back the holds that verdicts had cleared.
+    pub fn has_fallbacks(&self, bank: &BankId) -> bool {
+        let Some(info) = self.bank_info(bank).filter(has_decisions) else { return false };
+        self.catalogue.query_only(bank).is_none() && self.decisions(&info).is_ok_and(|it| it.verdicts.were_switched())
+    }
+
+    /// Whether a lesson is replaced in its bank, and kept only because this node holds the replacement.
+    pub fn is_fallback(&self, bank: &BankId, id: &LessonId) -> bool {
+        self.catalogue.override_of(bank, id) == Some(VersionOverride::Fallback)
+    }
+
+    /// Whether a lesson is neither replaced nor withdrawn, whatever this node holds.
+    pub fn is_current_by_records(&self, bank: &BankId, id: &LessonId) -> bool {
+        self.catalogue.assess_as_recorded(bank, id).is_some_and(|it| !it.standing.withdrawn)
+    }
+
+    /// The lessons of a bank that a lesson proposes to replace, and the current ones that those propose to replace.
+    /// Those that it has replaced by now are left out.
+    pub fn unclaimed_proposals(&self, bank: &BankId, id: &LessonId) -> BTreeSet<LessonId> {
+        let catalogue = &self.catalogue;
+        let replaced = catalogue.earlier_versions(bank, id);
+        let mut found = BTreeSet::new();
+        let mut pending = vec![*id];
+        while let Some(next) = pending.pop() {
+            let Ok(Some(lesson)) = catalogue.lesson(&next) else { continue };
+            for old in lesson.tags.iter().filter_map(|tag| catalogue.find(tag.strip_prefix(PROPOSES_PREFIX)?).ok()) {
+                let is_open = if next == *id {
+                    catalogue.standing(&old, Some(bank)).is_some()
+                } else {
+                    self.is_current_by_records(bank, &old)
+                };
+                if is_open && old != *id && !replaced.contains(&old) && found.insert(old) {
+                    pending.push(old);
+                }
+            }
+        }
+        found
+    }
+}
+
+/// The tag of a held lesson that is to replace `old`.
+pub(crate) fn proposal_tag(old: &LessonId) -> String {
+    format!("{PROPOSES_PREFIX}{}", short_id(&old.to_string()))
+}
+
+fn is_replacement(lesson: &Lesson) -> bool {
+    lesson.tags.iter().any(|tag| History::is_tag(tag) || tag.starts_with(PROPOSES_PREFIX))
+}

@@ -1,0 +1,152 @@
+//! Works out which versions a node uses in one bank, from the bank's records and the node's holds.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use folklore_protocol::{BankId, Lesson, LessonId};
+use folklore_store::catalogue::VersionOverride;
+
+use crate::{
+    privacy::sanitize::is_automatic,
+    recall::{Approvals, Library, decisions::Decisions, results::may_be_persons_word},
+};
+
+#[derive(Default)]
+pub(super) struct Plan {
+    pub overrides: BTreeMap<LessonId, VersionOverride>,
+    /// The latest first.
+    pub held: Vec<HeldVersion>,
+    /// This node's proposals that a verdict has cleared, and that still lack a claim.
+    pub cleared: Vec<LessonId>,
+}
+
+/// A writer's replacement that this node holds.
+#[derive(Clone)]
+pub(crate) struct HeldVersion {
+    pub id: LessonId,
+    /// Its fallbacks, and the lessons that it proposes to replace, apart from held ones. Some may be withdrawn.
+    pub earlier: BTreeSet<LessonId>,
+}
+
+/// Whether a version lets an earlier one take its place, from least to most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Hold {
+    /// It is harmless, cleared for all sites, or a person's word.
+    None,
+    /// This node has released it, but another may hold it.
+    Elsewhere,
+    Here,
+}
+
+pub(super) struct Planner<'a> {
+    pub library: &'a Library,
+    pub approvals: &'a Approvals,
+    pub bank: BankId,
+    pub decisions: Arc<Decisions>,
+    /// The replacements that are held, or were.
+    pub suspects: BTreeSet<LessonId>,
+}
+
+impl Planner<'_> {
+    pub fn plan(&self) -> Plan {
+        let catalogue = &self.library.catalogue;
+        let is_current = |id: &LessonId| self.library.is_current_by_records(&self.bank, id);
+        let current = Vec::from_iter(self.suspects.iter().copied().filter(is_current));
+        let mut plan = Plan::default();
+        for id in &current {
+            self.add_fallbacks(id, &mut plan);
+        }
+        for held in &mut plan.held {
+            let proposed = self.displaced_by(&held.id, &plan.overrides);
+            held.earlier.extend(proposed.iter().filter(|old| self.hold(old) != Hold::Here));
+        }
+        for id in &current {
+            self.apply_if_released(id, &mut plan);
+        }
+        plan.held.sort_by_cached_key(|held| Reverse(catalogue.position(&held.id)));
+        plan
+    }
+
+    fn add_fallbacks(&self, id: &LessonId, plan: &mut Plan) {
+        let catalogue = &self.library.catalogue;
+        let hold = self.hold(id);
+        if hold == Hold::None {
+            return;
+        }
+        let mut earlier = BTreeSet::new();
+        // No version before a harmless one can be needed, so a long history is not examined.
+        let mut outdated = BTreeSet::new();
+        for old in catalogue.earlier_versions(&self.bank, id) {
+            if outdated.contains(&old) {
+                continue;
+            }
+            match catalogue.later_versions(&self.bank, &old).iter().map(|later| self.hold(later)).min() {
+                Some(Hold::Here) if self.hold(&old) != Hold::Here => {
+                    plan.overrides.insert(old, VersionOverride::Fallback);
+                    plan.overrides.insert(*id, VersionOverride::Pending);
+                    earlier.insert(old);
+                }
+                Some(Hold::Here | Hold::Elsewhere) => {
+                    plan.overrides.insert(old, VersionOverride::Shared);
+                }
+                Some(Hold::None) | None => outdated.extend(catalogue.earlier_versions(&self.bank, &old)),
+            }
+        }
+        // A fallback that is a released proposal takes the place of those that it names.
+        let proposed = earlier.iter().flat_map(|fallback| self.library.unclaimed_proposals(&self.bank, fallback));
+        plan.overrides.extend(proposed.map(|old| (old, VersionOverride::Replaced)));
+        if hold == Hold::Here {
+            plan.held.push(HeldVersion { id: *id, earlier });
+        }
+    }
+
+    /// Lets a proposal that agents can be given take the place of the lessons that it names.
+    fn apply_if_released(&self, id: &LessonId, plan: &mut Plan) {
+        let catalogue = &self.library.catalogue;
+        let Some(lesson) = self.lesson(id).filter(|lesson| self.approvals.holds(lesson).is_none()) else { return };
+        let Some(assessment) = catalogue.assess_as_recorded(&self.bank, id) else { return };
+        let unclaimed = self.displaced_by(id, &plan.overrides);
+        if unclaimed.is_empty() || !assessment.injectable(false) {
+            return;
+        }
+        plan.overrides.extend(unclaimed.into_iter().map(|old| (old, VersionOverride::Replaced)));
+        if assessment.standing.authors.contains(&self.library.me) && self.approvals.is_cleared(&lesson) {
+            plan.cleared.push(*id);
+        }
+    }
+
+    /// The lessons that a proposal has yet to replace, with their fallbacks.
+    fn displaced_by(&self, id: &LessonId, overrides: &BTreeMap<LessonId, VersionOverride>) -> Vec<LessonId> {
+        let proposed = self.library.unclaimed_proposals(&self.bank, id);
+        let earlier = proposed.iter().flat_map(|old| self.library.catalogue.earlier_versions(&self.bank, old));
+        let fallbacks = earlier.filter(|old| overrides.get(old) == Some(&VersionOverride::Fallback));
+        fallbacks.chain(proposed.iter().copied()).collect()
+    }
+
+    fn hold(&self, id: &LessonId) -> Hold {
+        let Some(assessment) = self.library.catalogue.assess_as_recorded(&self.bank, id) else { return Hold::None };
+        let standing = &assessment.standing;
+        let Some(lesson) = self.lesson(id) else {
+            // A member rejects another's replacement by erasing its text here. That does not end the hold.
+            let was_released = self.approvals.has_approved(id) || self.decisions.verdicts.clear(id);
+            let was_held = self.suspects.contains(id) && !was_released;
+            return if was_held && standing.evidence.iter().all(is_automatic) { Hold::Here } else { Hold::None };
+        };
+        if may_be_persons_word(&lesson, standing) || self.approvals.inherent_danger(&lesson).is_none() {
+            Hold::None
+        } else if self.approvals.holds(&lesson).is_some() {
+            Hold::Here
+        } else if self.approvals.is_cleared(&lesson) {
+            Hold::None
+        } else {
+            Hold::Elsewhere
+        }
+    }
+
+    fn lesson(&self, id: &LessonId) -> Option<Lesson> {
+        self.library.catalogue.lesson(id).ok()?
+    }
+}
