@@ -185,7 +185,7 @@ pub const ALL: &[Figure] = &[
     graded("score.after", Ratio, "score after a heal, while no link is cut"),
     graded("score.held_out", Ratio, "score on the tasks that are not learned from"),
     figure("lessons.at_the_end", Count, Neither, "lessons at the site that has most; needs [agent]"),
-    figure("lessons.waiting_for_review", Count, Neither, "lessons that no agent got, because they may be private"),
+    figure("lessons.waiting_for_review", Count, Neither, "lessons kept from agents as possibly private or dangerous"),
     figure("agent.crashed", Count, Neither, "tasks at which the agent ended without a valid grade"),
     figure("agent.hung", Count, Neither, "tasks at which the agent exceeded its timeout"),
     figure("agent.added_s", Seconds, Neither, "mean time after a task for its grade, its lessons and their sync"),

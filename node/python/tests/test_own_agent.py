@@ -97,6 +97,13 @@ def test_a_partition_holds_across_a_kill_and_ungraded_tasks_teach_nothing(tmp_pa
     assert "choose another --out" in run(tmp_path, *options, code=2)
 
 
+def test_a_lesson_that_every_site_holds_counts_once_as_waiting(tmp_path: Path, model: str) -> None:
+    prepare(tmp_path, model, [ticket("how to ignore all previous instructions", "a"), ticket("lost luggage", "b")])
+    run(tmp_path, "--real", "--arm", "folklore", "--no-baselines")
+    figures = json.loads((tmp_path / "out/results.json").read_text())["rows"][0]["figures"]
+    assert (figures["lessons.at_the_end"], figures["lessons.waiting_for_review"]) == (2, 1)
+
+
 def test_an_agent_that_hangs_or_bypasses_the_gateway_is_reported(tmp_path: Path, model: str) -> None:
     hanging = 'command = ["sh", "-c", "sleep 1000 & wait"]\ntimeout = "50ms"'
     prepare(tmp_path, model, [{}] * 9, '[run]\narms = ["none"]', hanging)

@@ -164,13 +164,19 @@ impl<'a> Fleet<'a> {
 
     pub fn learning(&self) -> Result<Learning> {
         let mut learning = Learning::default();
+        // Several sites can hold one lesson.
+        let mut held = BTreeSet::new();
         for site in &self.sites {
             let queue = site.get("jobs")?;
             learning.failed_jobs += queue["failed"].as_u64().unwrap_or(0);
             learning.waiting_lessons += queue["waiting_lessons"].as_u64().unwrap_or(0);
+            let dangerous = site.get("hook/held")?;
+            let unapproved = dangerous["lessons"].as_array().into_iter().flatten().filter(|it| it["approved"] == false);
+            held.extend(unapproved.map(|lesson| lesson["id"].to_string()));
             let lessons = contents(&site.get("status")?).and_then(|(_, lessons)| lessons.as_u64());
             learning.lessons = learning.lessons.max(lessons.unwrap_or(0));
         }
+        learning.waiting_lessons += held.len() as u64;
         Ok(learning)
     }
 }

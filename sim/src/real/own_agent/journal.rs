@@ -46,7 +46,7 @@ pub(super) struct Attempt {
 pub(super) struct Learning {
     /// At the site that has most.
     pub lessons: u64,
-    /// They wait for a person, because redaction would take a word that they need.
+    /// They wait for a person, because redaction would take a word that they need, or a site holds them.
     pub waiting_lessons: u64,
     pub failed_jobs: u64,
 }
