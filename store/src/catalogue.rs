@@ -538,6 +538,11 @@ impl Catalogue {
         example_search::contested(&self.index, bank)
     }
 
+    /// The situations in which an answer of release 0.1.3 competes with one that a later release has graded.
+    pub fn situations_of_mixed_releases(&self, bank: &BankId) -> Vec<SituationKey> {
+        example_search::of_mixed_releases(&self.index, bank)
+    }
+
     /// The stored answers to a situation, in any state.
     pub fn example_versions(&self, bank: &BankId, key: SituationKey) -> Vec<(StoredExample, Assessment)> {
         example_search::versions(&self.index, bank, key)

@@ -14,6 +14,7 @@ from gateway_agents import CHAT, HTTP
 from gateways import Json, Upstream, chat, gateway
 
 ROUTER = "You route each message to one desk of the pottery shop, and reply with its name only."
+CORRECTION = "A cold kiln goes to the electricians."
 
 
 @dataclass
@@ -133,6 +134,40 @@ def test_failures_at_all_sites_withdraw_an_answer_until_a_reviewer_names_it(owne
         member.fail(KILN, "heron")
     member.work(KILN, "otter", expected="heron")
     agree([owner, member], KILN, ["heron"])
+
+
+def test_a_correction_in_words_withdraws_an_answer_at_every_site(owner: Site, new_daemon: NewDaemon) -> None:
+    member = join(owner, new_daemon)
+    sites = [owner, member]
+    owner.work(KILN, "otter", expected="heron")
+    agree(sites, KILN, ["heron"])
+    run = member.work(KILN, "heron")
+    member.daemon.cli("end", run, "--outcome", "partial", "--correction", CORRECTION)
+    agree(sites, KILN, [])
+    member.daemon.cli("end", run, "--outcome", "failure")
+    member.work(KILN, "heron")
+    assert member.answers(KILN) == []
+    member.daemon.cli("end", run, "--outcome", "success")
+    agree(sites, KILN, ["heron"])
+
+    member.daemon.cli("end", run, "--outcome", "failure", "--correction", CORRECTION)
+    agree(sites, KILN, [])
+    owner.work(KILN, "otter", expected="heron")
+    agree(sites, KILN, ["heron"])
+    member.daemon.cli("end", run, "--outcome", "success")
+    member.daemon.cli("end", member.work(KILN, "heron"), "--outcome", "success", "--correction", CORRECTION)
+    agree(sites, KILN, [])
+
+
+def test_a_correction_in_words_withdraws_the_last_call_with_its_report(agent: Agent, owner: Site) -> None:
+    steps = [*called("warranty", {}, "valid"), *called("refund", {}, "ok")]
+    agent.passes(KILN, "It is refunded.", *steps)
+    assert owner.daemon.cli("list", "--examples")["total"] == 3
+    agent.ask(KILN, "It is refunded.", *steps)
+    grade = {"correction": CORRECTION}
+    HTTP.post(f"{agent.url}/folklore/end", headers={"Folklore-Run": agent.run}, json=grade).raise_for_status()
+    assert owner.daemon.cli("list", "--examples")["total"] == 1
+    assert agent.ask(KILN) == ["warranty {}"]
 
 
 def test_reviewers_who_disagreed_while_apart_are_shown_in_review(owner: Site, new_daemon: NewDaemon) -> None:

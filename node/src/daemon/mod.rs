@@ -3,6 +3,7 @@
 
 mod compression;
 mod error;
+mod old_examples;
 mod peering;
 mod profile;
 mod provision;
@@ -183,7 +184,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 18] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 19] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
         let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
@@ -204,6 +205,7 @@ impl Node {
             (spawn(memory.services().governance.clone().renew_guest_quotas(stop.clone())), "renewing quotas failed"),
             (spawn(memory.services().joining.clone().watch_shards(stop.clone())), "checking shards failed"),
             (spawn(results::recover(memory.ingest().clone(), stop.clone())), "recovering results failed"),
+            (spawn(old_examples::watch(memory.ingest().clone(), stop.clone())), "checking older examples failed"),
             (spawn(grades.maintain(stop.clone())), "delivering grades failed"),
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
             (spawn(memory.services().states.clone().maintain(stop.clone())), "erasing replaced state failed"),
@@ -272,7 +274,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 18],
+    tasks: [Task; 19],
     stop: CancellationToken,
 }
 

@@ -452,6 +452,9 @@ impl Reader<'_> {
             }
             (None, None) => {}
         }
+        if corrections.is_some() {
+            bulk.note_correction();
+        }
         if let Some(expected) = expected {
             bulk.expect(expected.to_owned());
         }

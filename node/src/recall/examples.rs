@@ -81,6 +81,17 @@ impl Library {
             all_shards(&self.catalogue, &info).into_iter().find(|shard| self.catalogue.query_only(&shard.id).is_none());
         self.decisions(&held.unwrap_or(info)).is_ok_and(|decisions| decisions.examples.is_on())
     }
+
+    /// The current examples of release 0.1.3 that lack a value, and so may not be given for their own tasks.
+    pub fn incomplete_examples(&self, bank: &BankId) -> Vec<LessonId> {
+        if !self.has_examples(bank) {
+            return Vec::new();
+        }
+        let is_incomplete = |it: Example| !is_whole(it.answer_text()) || circumstances::lacks_hash_of_values(&it);
+        let mut ids = self.catalogue.example_ids(bank);
+        ids.retain(|id| self.read_example(id).is_some_and(is_incomplete));
+        ids
+    }
 }
 
 impl Eligibility<'_> {
@@ -153,10 +164,13 @@ impl Eligibility<'_> {
         let is_trusted =
             || remote.examples().iter().any(|hit| hit.offer.lesson == *lesson) || self.trusts(*bank, &lesson.id());
         let is_safe = || danger_of(example).is_none() || self.approvals.holds(lesson).is_none();
-        // Earlier releases stored answers with placeholders, and with the ids of one page's elements.
-        let is_whole = !placeholder::occurs_in(answer) && page::by_label(answer).is_some_and(|it| it == answer);
-        has_tool && is_whole && is_trusted() && is_safe()
+        has_tool && is_whole(answer) && is_trusted() && is_safe()
     }
+}
+
+/// Release 0.1.3 stored answers with placeholders, and with the ids of one page's elements.
+fn is_whole(answer: &str) -> bool {
+    !placeholder::occurs_in(answer) && page::by_label(answer).is_some_and(|it| it == answer)
 }
 
 /// An agent imitates the answer. The task is only data, whatever it says, and a label such as `close_account` only

@@ -154,14 +154,14 @@ impl<'a> Scope<'a> {
     }
 
     /// Reads the records of these answers, to compare them with each other and with those that holders have `sent`.
-    fn rivals(&self, slots: &[u32], sent: Vec<Rival>) -> Rivals {
+    fn rivals(&self, key: SituationKey, slots: &[u32], sent: Vec<Rival>) -> Rivals {
         let read = |slot: &u32| {
             let stored = self.read(*slot)?;
             let bank = self.inner.number(&stored.bank)?;
             let standing = self.inner.claim_summary(&self.index.store, bank, &stored.lesson.id()).standing?;
             Rival::new(stored, &standing)
         };
-        Rivals::new(sent.into_iter().chain(slots.iter().filter_map(read)).collect())
+        Rivals::new(key, sent.into_iter().chain(slots.iter().filter_map(read)).collect())
     }
 
     /// The situations that have several answers.
@@ -169,7 +169,7 @@ impl<'a> Scope<'a> {
         let mut keys = Vec::from_iter(self.slots.iter().filter_map(|slot| self.key_of(slot)));
         keys.sort_unstable();
         let repeated = keys.chunk_by(PartialEq::eq).filter(|equal| equal.len() > 1).map(|equal| equal[0]);
-        repeated.map(|key| (key, self.rivals(&self.answers(key), Vec::new()))).collect()
+        repeated.map(|key| (key, self.rivals(key, &self.answers(key), Vec::new()))).collect()
     }
 
     /// The situations that either index finds near `varying`.
@@ -220,7 +220,7 @@ impl<'a> Scope<'a> {
             }
             match slots[..] {
                 [only] if sent.is_empty() => self.read(only),
-                _ => self.rivals(&slots, sent).best_for(query.work),
+                _ => self.rivals(key, &slots, sent).best_for(query.work),
             }
         };
         keys.into_iter().filter_map(best).collect()
@@ -315,6 +315,12 @@ pub(super) fn contested(index: &Index, bank: &BankId) -> Vec<(LessonId, Vec<Less
     let inner = index.read();
     let scope = Scope::new(index, &inner, std::slice::from_ref(bank), &[]);
     scope.all_rivals().values().flat_map(Rivals::contested).collect()
+}
+
+pub(super) fn of_mixed_releases(index: &Index, bank: &BankId) -> Vec<SituationKey> {
+    let inner = index.read();
+    let scope = Scope::new(index, &inner, std::slice::from_ref(bank), &[]);
+    scope.all_rivals().into_iter().filter(|(_, rivals)| rivals.mix_releases()).map(|(key, _)| key).collect()
 }
 
 pub(super) fn versions(index: &Index, bank: &BankId, key: SituationKey) -> Vec<(StoredExample, Assessment)> {

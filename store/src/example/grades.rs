@@ -37,7 +37,7 @@ pub struct Grades {
     pub tables: u32,
     /// The runs that passed with it.
     pub passes: u32,
-    /// Support that release 0.1.3 stored without its source. It ranks like a single pass.
+    /// Support that release 0.1.3 stored without its source. It may be a reviewer's answer, and ranks like one.
     pub unspecified: u32,
     /// The runs that failed with it.
     pub failures: u32,
@@ -45,11 +45,14 @@ pub struct Grades {
     pub overruled: u32,
     /// A logical clock: an answer that takes the lead gets a higher round than its rivals.
     pub round: u32,
+    /// In the totals of several sites, their highest [`Self::unspecified_round`].
+    #[serde(skip)]
+    joint_unspecified_round: Option<u32>,
 }
 
 impl Grades {
     fn counts(&mut self) -> [(&'static str, &mut u32); 6] {
-        let Self { expected, tables, passes, unspecified, failures, overruled, round: _ } = self;
+        let Self { expected, tables, passes, unspecified, failures, overruled, .. } = self;
         [
             ("expected", expected),
             ("tables", tables),
@@ -96,7 +99,18 @@ impl Grades {
             failures: self.failures.saturating_add(site.failures),
             overruled: self.overruled.max(site.overruled),
             round: if site.support() > 0 { self.round.max(site.round) } else { self.round },
+            joint_unspecified_round: self.unspecified_round().max(site.unspecified_round()),
         }
+    }
+
+    /// The round of the support that may be a reviewer's. Another site's passes do not renew it.
+    pub(crate) fn unspecified_round(&self) -> Option<u32> {
+        self.joint_unspecified_round.or((self.unspecified > 0 && self.tables == 0).then_some(self.round))
+    }
+
+    /// The same totals, with any unspecified support taken for a table's row.
+    pub(crate) fn unspecified_as_table(self) -> Self {
+        Self { tables: self.tables.max(self.unspecified.min(1)), joint_unspecified_round: None, ..self }
     }
 
     /// The number of failures that the example withstands.
@@ -108,23 +122,32 @@ impl Grades {
 
     /// `None` if nothing supports the example, or if its failures outweigh what does.
     pub fn precedence(&self) -> Option<Precedence> {
+        self.precedence_among(&[])
+    }
+
+    /// The precedence among all `answers` to a situation. Unspecified support may also be a table's row, so it yields
+    /// to a later table.
+    pub fn precedence_among(&self, answers: &[Self]) -> Option<Precedence> {
         let failures = self.failures.saturating_sub(self.overruled);
         if self.support() < failures.max(1) {
             return None;
         }
-        let stated = |authority| Precedence { authority, decisive: self.round, tie_break: self.support() - failures };
-        Some(if self.expected > 0 {
-            stated(Authority::Expected)
+        let stated = |authority, round| Precedence { authority, decisive: round, tie_break: self.support() - failures };
+        let specified = if self.expected > 0 {
+            stated(Authority::Expected, self.round)
         } else if self.tables > 0 {
-            stated(Authority::Table)
+            stated(Authority::Table, self.round)
         } else {
-            let passes = self.passes.saturating_add(self.unspecified.min(1));
             Precedence {
                 authority: Authority::Passes,
-                decisive: passes.saturating_sub(failures),
+                decisive: self.passes.saturating_sub(failures),
                 tie_break: self.round,
             }
-        })
+        };
+        let Some(round) = self.unspecified_round() else { return Some(specified) };
+        let has_later_table = answers.iter().any(|it| it.tables > 0 && it.round > round && it.precedence().is_some());
+        let authority = if has_later_table { Authority::Table } else { Authority::Expected };
+        Some(specified.max(stated(authority, round)))
     }
 
     /// Whether a count differs from that of `other` by so much that other sites must hear of it. It takes a doubling,

@@ -120,15 +120,30 @@ fn better_evidence_takes_precedence() {
     };
     let ascending = [
         precedence("passes 4, failures 5", 9),
-        precedence("unspecified 7", 1),
-        precedence("", 2),
         precedence("passes 1", 9),
         precedence("passes 900", 1),
         precedence("tables 1", 0),
         precedence("expected 5", 1),
         precedence("expected 1, failures 20, overruled 20", 2),
+        precedence("unspecified 7", 3),
+        precedence("", 4),
+        precedence("expected 1", 5),
     ];
     assert!(ascending[0].is_none() && ascending.is_sorted_by(|a, b| a < b), "{ascending:?}");
+}
+
+#[test]
+fn unspecified_support_yields_to_a_later_table_and_is_not_renewed_by_a_pass() {
+    let site =
+        |totals: &str, round| Grades::in_evidence(&Evidence { judged_by: totals.into(), ..evidence(round, true) });
+    let correction = site("", 2);
+    let outranks_correction = |rival: Grades| {
+        let answers = [correction, rival];
+        rival.precedence_among(&answers) > correction.precedence_among(&answers)
+    };
+    assert!(outranks_correction(site("tables 1", 3)));
+    assert!(!outranks_correction(site("tables 1", 1)));
+    assert!(!outranks_correction(site("", 1).plus(site("passes 1", 3))));
 }
 
 #[test]

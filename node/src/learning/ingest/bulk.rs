@@ -49,6 +49,13 @@ const BATCH_LESSON_BYTES: usize = 1024 * 1024;
 /// Longest list in an import's response.
 pub(crate) const MAX_REPORTED: usize = 10_000;
 
+/// What a reviewer has said about a run's answer.
+#[derive(Default)]
+struct Feedback {
+    expected: Option<String>,
+    is_corrected: bool,
+}
+
 /// An import in progress.
 pub(crate) struct Bulk<'a> {
     ingest: &'a Ingest,
@@ -78,10 +85,10 @@ pub(crate) struct Bulk<'a> {
     repeats_labels: bool,
     /// The storage keys of the runs that only a reflection reads.
     reflected: BTreeSet<RunDigest>,
-    /// The expected answer of the next run.
-    expected: Option<String>,
-    /// The runs that may give examples after the next flush, each with its storage key and its expected answer.
-    graded: Vec<(RunDigest, Run, Option<String>)>,
+    /// The feedback on the next run.
+    feedback: Feedback,
+    /// The runs that may give examples after the next flush, each with its storage key.
+    graded: Vec<(RunDigest, Run, Feedback)>,
     /// Runs that already have a job. Loaded on demand.
     queued_runs: Option<BTreeSet<RunDigest>>,
 }
@@ -117,7 +124,7 @@ impl<'a> Bulk<'a> {
             overruled: Vec::new(),
             repeats_labels: false,
             reflected: BTreeSet::new(),
-            expected: None,
+            feedback: Feedback::default(),
             graded: Vec::new(),
             queued_runs: None,
         }
@@ -196,7 +203,12 @@ impl<'a> Bulk<'a> {
 
     /// Gives the next run its expected answer.
     pub fn expect(&mut self, answer: String) {
-        self.expected = Some(answer);
+        self.feedback.expected = Some(answer);
+    }
+
+    /// Notes that a reviewer has corrected the next run in words.
+    pub fn note_correction(&mut self) {
+        self.feedback.is_corrected = true;
     }
 
     pub fn note_redactions(&mut self, redactions: Redactions) {
@@ -209,15 +221,15 @@ impl<'a> Bulk<'a> {
         self.redactions.sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let digest = run_in_bank(&self.bank, &run.digest());
         let outcome = Outcome::from(run.outcome.status);
-        let expected = self.expected.take();
-        let is_graded = outcome != Outcome::Unknown || expected.is_some();
+        let feedback = take(&mut self.feedback);
+        let is_graded = outcome != Outcome::Unknown || feedback.expected.is_some() || feedback.is_corrected;
         // Also for a run that is stored already, so that a repeated import completes an interrupted one.
         if is_graded
             && self.pipeline.dry.is_none()
             && !run.is_private()
-            && self.ingest.concerns_examples(&self.bank, &digest, expected.is_some())
+            && self.ingest.concerns_examples(&self.bank, &digest, feedback.expected.is_some())
         {
-            self.graded.push((digest, run.clone(), expected));
+            self.graded.push((digest, run.clone(), feedback));
         }
         let is_usable_trace = trace::is_trace(&run) && trace::has_procedures(&run);
         // Traces of one question mostly take the same approach, so only the first is worth a model call.
@@ -360,10 +372,11 @@ impl<'a> Bulk<'a> {
     }
 
     fn store_examples(&mut self, report: &mut Report) -> Result<()> {
-        for (digest, run, expected) in take(&mut self.graded) {
+        for (digest, run, Feedback { expected, is_corrected }) in take(&mut self.graded) {
             // The store may have kept another label.
             let Some(outcome) = self.ingest.store.run_outcome(&digest) else { continue };
-            let graded = GradedRun { digest, earlier: &[], run: &run, outcome, expected: expected.as_deref() };
+            let graded =
+                GradedRun { digest, earlier: &[], run: &run, outcome, expected: expected.as_deref(), is_corrected };
             if let Some(reason) = self.ingest.grade_examples(&self.bank, &graded, self.pipeline.log)? {
                 report.explain(&run.source, reason.as_str());
             }

@@ -11,6 +11,7 @@ mod erasure;
 mod ledger;
 mod scrubber;
 mod steps;
+mod upgrade;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -23,12 +24,13 @@ use folklore_store::{
 };
 use rayon::prelude::*;
 
+pub(crate) use self::upgrade::OldExamples;
 use self::{
     account::Source,
     change::{Affirmed, Change},
     ledger::RunExamples,
     scrubber::Scrubber,
-    steps::graded_steps,
+    steps::{GradedStep, corrected_steps, graded_steps},
 };
 use super::{error::Result, import_history::ImportLog, writer::Ingest};
 use crate::{
@@ -48,6 +50,8 @@ pub(crate) struct GradedRun<'a> {
     pub outcome: Outcome,
     /// Without one, the run keeps its expected answer for as long as its outcome stays.
     pub expected: Option<&'a str>,
+    /// Whether the grade has a correction in words. An earlier one stays until the outcome changes to a pass.
+    pub is_corrected: bool,
 }
 
 /// A task and its right answer, as a table has them.
@@ -101,7 +105,10 @@ impl Ingest {
         let before = ledger::of_versions(&self.store, graded.earlier, &graded.digest);
         let is_same_outcome = before.outcome == Some(graded.outcome);
         let is_regraded = before.outcome.is_some() && !is_same_outcome;
-        let is_usable = is_on && matches!(graded.outcome, Outcome::Success | Outcome::Failure);
+        let keeps_correction = is_same_outcome || graded.outcome != Outcome::Success;
+        let is_corrected = graded.is_corrected
+            || (keeps_correction && self.run_examples(&graded.digest).counts_as(Source::Correction));
+        let is_usable = is_on && (is_corrected || matches!(graded.outcome, Outcome::Success | Outcome::Failure));
         if graded.expected.is_none() && !is_regraded && !is_usable {
             return Ok(None);
         }
@@ -112,28 +119,33 @@ impl Ingest {
         let mut problem = if is_on || graded.expected.is_none() { None } else { Some(NoExample::Off) };
         let mut examples: Vec<(Example, Source)> = Vec::new();
         if is_on && !policy.is_private {
-            for mut step in graded_steps(graded.run, graded.outcome, expected) {
-                // A conversation is masked when it is recorded, but a checkpointed run and an expected answer are not.
-                for text in step.situation.actions.iter_mut().chain([&mut step.action, &mut step.situation.prompt]) {
-                    self.mask_operator_secrets(bank, text);
-                }
+            let steps_of = if is_corrected { corrected_steps } else { graded_steps };
+            for mut step in steps_of(graded.run, graded.outcome, expected) {
+                self.mask_step(bank, &mut step);
                 match scrubber.example(&step.situation, &step.action, policy.projects.first()) {
                     Ok(example) => {
                         // Only the last answer to a situation counts, beside the one that an expected answer replaces.
                         examples.retain(|(other, source)| {
-                            let is_replaced =
-                                *source == Source::Failure && other.answer_text() != example.answer_text();
+                            let is_replaced = source.is_against() && other.answer_text() != example.answer_text();
                             other.key != example.key || is_replaced
                         });
                         examples.push((example, step.source));
                     }
-                    Err(reason) if step.source != Source::Failure => problem = Some(reason),
+                    Err(reason) if !step.source.is_against() => problem = Some(reason),
                     Err(_) => {}
                 }
             }
         }
         let after = RunExamples::new(graded.outcome, expected.map(|text| kept_form(&mut scrubber, text)));
+        self.specify_challenged(bank, examples.iter().map(|(example, source)| (example, *source)))?;
         Ok(self.replace_counts(bank, graded, &examples, after, log)?.or(problem))
+    }
+
+    /// A conversation is masked when it is recorded, but a checkpointed run and an expected answer are not.
+    fn mask_step(&self, bank: &BankId, step: &mut GradedStep) {
+        for text in step.situation.actions.iter_mut().chain([&mut step.action, &mut step.situation.prompt]) {
+            self.mask_operator_secrets(bank, text);
+        }
     }
 
     /// Takes back what a run's earlier grade has counted, and counts `examples`.
@@ -155,30 +167,40 @@ impl Ingest {
         let spared = [&before.examples[..], &before.former].concat();
         let mut problem = None;
         for (example, source) in examples {
-            let counted = if *source == Source::Failure {
+            let bare = || {
                 let template = self.library.templates.of(&agent_tags(tags, tags), &example.situation.prompt);
-                change.oppose(example, &spared).or_else(|| change.oppose(&as_in_table(example, &template)?, &spared))
-            } else {
-                change
-                    .affirm(example, *source)
-                    .inspect_err(|reason| problem = Some(*reason))
-                    .ok()
-                    .flatten()
-                    .map(|it| it.id)
+                as_in_table(example, &template)
             };
-            if let Some(id) = counted {
+            let mut counted = Vec::new();
+            match source {
+                Source::Failure => {
+                    counted.extend(change.oppose(example, &spared).or_else(|| change.oppose(&bare()?, &spared)))
+                }
+                Source::Correction => {
+                    let mut forms = vec![example.clone()];
+                    forms.extend(as_in_table(example, &Template::default()));
+                    forms.extend(bare());
+                    forms.dedup();
+                    counted.extend(forms.iter().flat_map(|form| change.correct(form)));
+                }
+                _ => match change.affirm(example, *source) {
+                    Ok(affirmed) => counted.extend(affirmed.map(|it| it.id)),
+                    Err(reason) => problem = Some(reason),
+                },
+            }
+            for id in counted {
                 after.note(id, *source);
             }
         }
         if (before.outcome, &before.expected) != (after.outcome, &after.expected) {
-            let last = |sources: [Source; 2]| {
+            let last = |sources: &[Source]| {
                 examples.iter().rfind(|(_, source)| sources.contains(source)).map(|(it, _)| it.answer_text())
             };
-            let given = last([Source::Pass, Source::Failure]);
+            let given = last(&[Source::Pass, Source::Failure, Source::Correction]);
             change.settings.extend(self.library.note_graded_answer(
                 bank,
                 given,
-                last([Source::Pass, Source::Expected]),
+                last(&[Source::Pass, Source::Expected]),
             ));
         }
         after.note_former(&before);
@@ -232,6 +254,9 @@ impl Ingest {
             }
         }
         examples.reverse();
+        if log.is_some() {
+            self.specify_challenged(bank, examples.iter().map(|(_, example)| (example, Source::Table)))?;
+        }
         let mut change = Change::new(self, bank, RemoteHits::default());
         change.sample_from(&Vec::from_iter(examples.iter().map(|(_, example)| example)));
         for (at, example) in &examples {

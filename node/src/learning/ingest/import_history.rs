@@ -72,9 +72,9 @@ impl<'a> ImportHistory<'a> {
         Self { ingest, dir: home.join(DIR) }
     }
 
-    /// Oldest first. An unreadable setting counts as empty, which undoes nothing.
+    /// Oldest first.
     pub fn entries(&self) -> Vec<Entry> {
-        self.ingest.store.setting(SETTING).and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+        entries(self.ingest)
     }
 
     /// Starts an import. It is listed once it writes something.
@@ -172,6 +172,11 @@ impl<'a> ImportHistory<'a> {
     fn binary_runs_file(&self, entry: &Entry) -> PathBuf {
         self.dir.join(format!("{}.runs", entry.stamp_ms))
     }
+}
+
+/// An unreadable setting counts as empty, which undoes nothing.
+pub(super) fn entries(ingest: &Ingest) -> Vec<Entry> {
+    ingest.store.setting(SETTING).and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
 }
 
 /// Empty if there is no such file.

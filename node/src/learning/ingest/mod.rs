@@ -51,7 +51,7 @@ pub(crate) use self::{
     damage::Damage,
     dry_run::prompt_view,
     error::IngestError,
-    examples::{ExampleRow, GradedRun},
+    examples::{ExampleRow, GradedRun, OldExamples},
     extract::{Backend, is_label_free},
     import_history::{DIR as IMPORTS_DIR, Entry, ImportHistory, ImportLog, Reflected},
     left_out::{LeftOut, OmissionReason},

@@ -34,6 +34,7 @@ impl Jobs {
             None => self.reflections.models(),
         };
         let has_model = models.author().is_some();
+        let is_corrected = grade.correction.is_some();
         if has_model {
             grade.correct_by_expected();
         }
@@ -52,8 +53,11 @@ impl Jobs {
             return if has_grade { Err(self.refuse_grade(is_sender_waiting)) } else { Ok(ended) };
         };
         let Finished { bank, key, mut run, dialogue, corrected, facts, had_outcome } = finished;
-        let is_stored =
-            facts.is_graded() || expected.is_some() || (models.is_requested && facts.has_steps && corrected.is_none());
+        let corrects_examples = is_corrected && self.ingest.library().has_examples(&bank);
+        let is_stored = facts.is_graded()
+            || corrects_examples
+            || expected.is_some()
+            || (models.is_requested && facts.has_steps && corrected.is_none());
         if !is_stored && corrected.is_none() {
             return Ok(ended);
         }
@@ -74,11 +78,11 @@ impl Jobs {
             self.ingest.library().ledger.link(&key, digest)?;
             self.ingest.usage().ended.link(&key, digest);
             let run = Run { outcome, ..run };
-            if is_new_grade {
+            if is_new_grade || corrects_examples {
                 let earlier = if had_outcome { self.ends_with_examples(&bank, &run, previous) } else { Vec::new() };
                 let outcome = run.outcome.status.into();
-                let graded =
-                    GradedRun { digest, earlier: &earlier, run: &dialogue, outcome, expected: expected.as_deref() };
+                let expected = expected.as_deref();
+                let graded = GradedRun { digest, earlier: &earlier, run: &dialogue, outcome, expected, is_corrected };
                 example_warning =
                     self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
             }

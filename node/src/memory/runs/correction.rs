@@ -19,11 +19,12 @@ impl Runs {
     /// Gives a checked grade to the run with this handle or digest.
     pub fn grade(&self, run: String, mut grade: api::Grade) -> Answer<api::InBank<api::EndResponse>> {
         let has_model = self.reflections.correction_plan().is_some();
+        let is_corrected = grade.correction.is_some();
         if has_model {
             grade.correct_by_expected();
         }
         let expected = grade.expected.take();
-        let is_graded = grade.known_outcome().is_some() || expected.is_some();
+        let is_graded = grade.known_outcome().is_some() || expected.is_some() || is_corrected;
         let score = grade.score;
         let mut ended = self.store_grade(run, grade)?;
         let response = &mut ended.response;
@@ -38,8 +39,14 @@ impl Runs {
         {
             let run = archive::decode(&row)?;
             response.known &= expected.is_none() || expected == self.ingest.run_examples(&digest).expected;
-            let graded =
-                GradedRun { digest, earlier: &[], run: &run, outcome: response.outcome, expected: expected.as_deref() };
+            let graded = GradedRun {
+                digest,
+                earlier: &[],
+                run: &run,
+                outcome: response.outcome,
+                expected: expected.as_deref(),
+                is_corrected,
+            };
             let warning = self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
             response.no_lesson.extend(warning.map(|reason| api::NoLesson { run: run.source, reason }));
         }

@@ -62,6 +62,12 @@ fn holds_for_masked_values(example: &Example, reader: &Situation, near: &[&Examp
     is_confirmed && twins.iter().all(|twin| twin.answer_text() == example.answer_text())
 }
 
+/// Whether a message may depend on masked values that no reader can compare, because release 0.1.3 did not hash them.
+pub(super) fn lacks_hash_of_values(example: &Example) -> bool {
+    let Situation { prompt, hidden, .. } = &example.situation;
+    hidden.values == 0 && placeholder::occurs_in(prompt) && StepKind::of(&example.answer) != StepKind::Call
+}
+
 /// The tool of a call whose arguments all stand in its situation. Any other answer may have values of the result, such
 /// as another customer's total, and must agree as a whole.
 fn step_of(example: &Example) -> &str {

@@ -127,7 +127,7 @@ impl Library {
     }
 
     /// Reads from the store, so that a scan does not empty the catalogue's cache.
-    fn read_example(&self, id: &LessonId) -> Option<Example> {
+    pub(super) fn read_example(&self, id: &LessonId) -> Option<Example> {
         let lesson = self.store.lesson(id).inspect_err(|error| tracing::warn!(%error, "cannot read an example"));
         Example::of(lesson.ok()??.fields())
     }

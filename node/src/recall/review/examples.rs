@@ -66,7 +66,7 @@ impl Review {
         doubts
     }
 
-    /// A failed check for each answer that keeps being corrected.
+    /// A failed check for each answer that keeps being corrected, and a warning about old examples that stay unused.
     pub fn check_examples(&self) -> Vec<Check> {
         let mut checks = Vec::new();
         for bank in self.banks.all() {
@@ -74,6 +74,18 @@ impl Review {
                 let Doubt { reason, remedy, .. } = Doubt::corrected(&answer);
                 let detail = format!("in bank {}, {reason}. {}", brief(&bank.name), remedy.replace('`', "'"));
                 checks.push(Check::new("examples", false, detail));
+            }
+            let incomplete = self.library.incomplete_examples(&bank.id);
+            if let Some(first) = incomplete.first() {
+                let detail = format!(
+                    "warning: in bank {}, release 0.1.3 stored {} of the examples with a masked number or another \
+                     missing value, such as {}. They could be wrong for other values, so they may stay unused. Grade \
+                     their runs again, or grade new ones",
+                    brief(&bank.name),
+                    incomplete.len(),
+                    short(first)
+                );
+                checks.push(Check::new("old examples", true, detail));
             }
         }
         checks

@@ -4,6 +4,10 @@ use folklore_protocol::{AuthorId, BankId, Lesson, Standing};
 use folklore_store::example::Grades;
 use serde::{Deserialize, Serialize};
 
+/// A correction in words is published as this many failures. So passes do not bring the answer back, a later
+/// `expected` does, and sites of release 0.1.4 agree.
+const CORRECTION_FAILURES: u32 = 100_000;
+
 /// What counts for an answer, or against it. The order of the variants is part of the stored format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Source {
@@ -11,6 +15,18 @@ pub(super) enum Source {
     Expected,
     Table,
     Failure,
+    /// A reviewer has corrected the answer in words.
+    Correction,
+}
+
+impl Source {
+    pub fn is_against(self) -> bool {
+        matches!(self, Self::Failure | Self::Correction)
+    }
+
+    fn weight(self) -> u32 {
+        if self == Self::Correction { CORRECTION_FAILURES } else { 1 }
+    }
 }
 
 #[derive(Clone)]
@@ -53,32 +69,33 @@ impl Account {
 
     pub fn count(&mut self, source: Source, rivals: &[Grades]) {
         let before = self.total();
-        let may_correct = |rival: &Grades| rival.unspecified > 0 && rival.round >= before.round;
         // Weaker evidence does not renew an answer's place among stronger rivals, and neither does a repeated import.
         let may_take_lead = match source {
             Source::Pass => {
                 self.own.passes = self.own.passes.saturating_add(1);
-                before.expected == 0 && before.tables == 0
+                before.expected == 0 && before.tables == 0 && before.unspecified == 0
             }
             Source::Expected => {
                 self.own.expected = self.own.expected.saturating_add(1);
                 self.own.overruled = before.failures;
                 true
             }
-            // An earlier release may have imported this very row, and stored a reviewer's correction of it.
-            Source::Table if self.own.unspecified > 0 && (self.leads(rivals) || rivals.iter().any(may_correct)) => {
-                return;
-            }
+            Source::Table if self.may_be_old_row(rivals) => return,
             Source::Table => {
                 self.own.tables = 1;
                 before.expected == 0 && before.tables == 0
             }
-            Source::Failure => {
-                self.own.failures = self.own.failures.saturating_add(1);
+            Source::Failure | Source::Correction => {
+                // Failures that were overruled and then taken back must not cancel this one.
+                let known = before.failures.max(self.others.plus(self.published).failures);
+                let taken_back = before.overruled.saturating_sub(known);
+                self.own.failures = self.own.failures.saturating_add(taken_back).saturating_add(source.weight());
                 false
             }
         };
-        self.own.round = self.own.round.max(before.round);
+        if may_take_lead || self.own.unspecified == 0 {
+            self.own.round = self.own.round.max(before.round);
+        }
         let mut renewed = self.own;
         renewed.round = rivals.iter().map(|it| it.round.saturating_add(1)).fold(self.own.round.max(1), u32::max);
         if may_take_lead && leads(self.others.plus(renewed), rivals) {
@@ -87,16 +104,25 @@ impl Account {
         self.judge(rivals);
     }
 
+    /// Whether release 0.1.3 may have imported this very row, and perhaps stored a reviewer's correction of it.
+    fn may_be_old_row(&self, rivals: &[Grades]) -> bool {
+        if self.leads(rivals) {
+            self.own.unspecified > 0
+        } else {
+            self.total().unspecified > 0 && rivals.iter().any(|rival| rival.unspecified > 0)
+        }
+    }
+
     pub fn take_back(&mut self, source: Source) {
         let own = &mut self.own;
         let count = match source {
-            Source::Failure => &mut own.failures,
+            Source::Failure | Source::Correction => &mut own.failures,
             Source::Pass if own.passes > 0 => &mut own.passes,
             Source::Expected if own.expected > 0 => &mut own.expected,
             Source::Table if own.tables > 0 => &mut own.tables,
             _ => &mut own.unspecified,
         };
-        *count = count.saturating_sub(1);
+        *count = count.saturating_sub(source.weight());
         if own.expected == 0 {
             own.overruled = 0;
         }
@@ -110,5 +136,6 @@ impl Account {
 }
 
 fn leads(total: Grades, rivals: &[Grades]) -> bool {
-    total.precedence() > rivals.iter().filter_map(Grades::precedence).max()
+    let answers = [rivals, &[total]].concat();
+    total.precedence_among(&answers) > rivals.iter().filter_map(|rival| rival.precedence_among(&answers)).max()
 }

@@ -99,7 +99,7 @@ impl<'a> Change<'a> {
     pub fn affirm(&mut self, example: &Example, source: Source) -> Result<Option<Affirmed>, NoExample> {
         let shard = self.shard_of(example);
         let (same, others) = self.versions(example);
-        let mut account = match &same {
+        let mut account = match same.last() {
             Some((stored, assessment)) if self.was_removed(stored, assessment) => return Err(NoExample::Removed),
             Some((stored, assessment)) => self.account(shard, &stored.lesson, Some(&assessment.standing)),
             None if source == Source::Pass && self.streaks.add(example) as usize + FREE_ANSWERS <= others.len() + 1 => {
@@ -127,7 +127,7 @@ impl<'a> Change<'a> {
     /// Counts a failure against the stored example that has this answer to this situation, unless it is `spared`.
     pub fn oppose(&mut self, example: &Example, spared: &[LessonId]) -> Option<LessonId> {
         let (same, others) = self.versions(example);
-        let (stored, assessment) = same.filter(|(stored, it)| !self.was_removed(stored, it))?;
+        let (stored, assessment) = same.last().filter(|(stored, it)| !self.was_removed(stored, it))?;
         let id = stored.lesson.id();
         let mut account = self.account(stored.bank, &stored.lesson, Some(&assessment.standing));
         if spared.contains(&id) || account.total().support() == 0 {
@@ -138,12 +138,24 @@ impl<'a> Change<'a> {
         Some(id)
     }
 
+    /// Counts a correction in words against every stored example that has this answer to this situation.
+    pub fn correct(&mut self, example: &Example) -> Vec<LessonId> {
+        let (mut same, others) = self.versions(example);
+        same.retain(|(stored, it)| !self.was_removed(stored, it));
+        for (stored, assessment) in &same {
+            let mut account = self.account(stored.bank, &stored.lesson, Some(&assessment.standing));
+            account.count(Source::Correction, &self.totals(&others));
+            self.accounts.insert(stored.lesson.id(), account);
+        }
+        same.iter().map(|(stored, _)| stored.lesson.id()).collect()
+    }
+
     fn shard_of(&self, example: &Example) -> BankId {
         self.shards[example.key.shard(self.shards.len())]
     }
 
-    /// The best stored version of `example`, and the other answers that compete with it.
-    fn versions(&self, example: &Example) -> (Option<Version>, Vec<Version>) {
+    /// The stored versions of `example`, the best last, and the other answers that compete with it.
+    fn versions(&self, example: &Example) -> (Vec<Version>, Vec<Version>) {
         let mut versions = self.ingest.catalogue.example_versions(&self.shard_of(example), example.key);
         let tag = example.key.tag();
         for hit in self.remote.examples().iter().filter(|hit| hit.offer.lesson.tags.contains(&tag)) {
@@ -157,8 +169,7 @@ impl<'a> Change<'a> {
         });
         versions.sort_by_key(|(stored, it)| (Grades::of(&it.standing).precedence(), stored.lesson.id()));
         let is_same = |(it, _): &Version| it.example.answer_text() == example.answer_text() && covers(&it.example);
-        let (mut same, others): (Vec<_>, Vec<_>) = versions.into_iter().partition(is_same);
-        (same.pop(), others)
+        versions.into_iter().partition(is_same)
     }
 
     /// The totals of those `versions` that no person has withdrawn, with this change.
@@ -215,7 +226,7 @@ impl<'a> Change<'a> {
     }
 
     /// The account of a stored example, as a part of this change. `None` if a person has removed the example.
-    fn open(&mut self, id: &LessonId) -> Option<&mut Account> {
+    pub fn open(&mut self, id: &LessonId) -> Option<&mut Account> {
         let (shard, assessment) = self.find(id)?;
         let stored = StoredExample::of(shard, self.ingest.store.lesson(id).ok()??)?;
         if self.was_removed(&stored, &assessment) {

@@ -3,7 +3,7 @@
 use folklore_protocol::{LessonId, Outcome, RunDigest, canonical};
 use folklore_store::{
     bank::{MAX_SETTING_BYTES, Store},
-    example::Grades,
+    example::{Example, Grades},
     run::digest_hex,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -26,6 +26,9 @@ pub(crate) struct RunExamples {
     /// What it counts as other than a pass. This has its own setting, which earlier releases do not read.
     #[serde(skip)]
     other_counts: Vec<(LessonId, Source)>,
+    /// The example of its expected answer, if release 0.1.3 has written the entry.
+    #[serde(skip)]
+    pub(super) old_expected: Option<LessonId>,
 }
 
 impl RunExamples {
@@ -34,7 +37,7 @@ impl RunExamples {
     }
 
     pub(super) fn note(&mut self, example: LessonId, source: Source) {
-        if source != Source::Failure {
+        if !source.is_against() {
             self.examples.push(example);
         }
         if source != Source::Pass {
@@ -48,6 +51,10 @@ impl RunExamples {
         passed.map(|id| (*id, Source::Pass)).chain(self.other_counts.iter().copied())
     }
 
+    pub(super) fn counts_as(&self, source: Source) -> bool {
+        self.counts().any(|(_, counted)| counted == source)
+    }
+
     pub(super) fn note_former(&mut self, before: &Self) {
         let earlier = before.examples.iter().chain(&before.former);
         self.former = earlier.filter(|id| !self.examples.contains(id)).take(MAX_FORMER).copied().collect();
@@ -56,7 +63,22 @@ impl RunExamples {
 
 pub(super) fn of_run(store: &Store, run: &RunDigest) -> RunExamples {
     let Some(made) = read(store, &run_name(run)) else { return RunExamples::default() };
-    RunExamples { other_counts: read(store, &counts_name(run)).unwrap_or_default(), ..made }
+    if let Some(other_counts) = read(store, &counts_name(run)) {
+        return RunExamples { other_counts, ..made };
+    }
+    let old_expected = old_expected(store, &made);
+    RunExamples { other_counts: Vec::from_iter(old_expected.map(|id| (id, Source::Expected))), old_expected, ..made }
+}
+
+/// Release 0.1.3 listed the expected answer last, if it made an example. Only a pass made other examples.
+fn old_expected(store: &Store, made: &RunExamples) -> Option<LessonId> {
+    let expected = made.expected.as_ref()?;
+    let last = *made.examples.last()?;
+    if made.outcome != Some(Outcome::Success) {
+        return Some(last);
+    }
+    let example = Example::of(store.lesson(&last).ok()??.fields())?;
+    (example.answer_text() == expected.trim()).then_some(last)
 }
 
 fn read<T: Serialize + DeserializeOwned>(store: &Store, name: &str) -> Option<T> {

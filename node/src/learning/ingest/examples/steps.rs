@@ -1,9 +1,12 @@
 //! Finds what a grade says about each step of its run.
 
-use folklore_fixes::{ToolKind, step::message_action};
+use folklore_fixes::{
+    ToolKind,
+    step::{message_action, message_words},
+};
 use folklore_protocol::Outcome;
 use folklore_store::{
-    example::{Situation, called_tool},
+    example::{Situation, called_tool, is_sentence, without_thinking},
     run::{Run, Step},
 };
 
@@ -61,6 +64,27 @@ pub(super) fn graded_steps(run: &Run, outcome: Outcome, expected: Option<&str>) 
         graded.drain(MAX_STEPS / 2..graded.len() - MAX_STEPS / 2);
     }
     graded
+}
+
+/// The same for a run that a reviewer has corrected in words, whatever its outcome.
+pub(super) fn corrected_steps(run: &Run, outcome: Outcome, expected: Option<&str>) -> Vec<GradedStep> {
+    let mut corrected = graded_steps(run, Outcome::Failure, expected);
+    corrected.retain(|step| step.source == Source::Failure);
+    let mut corrected = corrected.split_off(corrected.len().saturating_sub(answer_length(&corrected)));
+    for step in &mut corrected {
+        step.source = Source::Correction;
+    }
+    let mut graded = graded_steps(run, outcome, expected);
+    let expected = graded.pop_if(|step| step.source == Source::Expected);
+    graded.retain(|step| corrected.iter().all(|it| it.situation != step.situation));
+    graded.into_iter().chain(corrected).chain(expected).collect()
+}
+
+/// How many of the last steps are the run's answer. Sentences that follow a call may only report it.
+fn answer_length(steps: &[GradedStep]) -> usize {
+    let [.., before, last] = steps else { return 1 };
+    let follows_call = message_words(&before.action).is_none() && before.situation.prompt == last.situation.prompt;
+    if follows_call && message_words(&last.action).map(without_thinking).is_some_and(is_sentence) { 2 } else { 1 }
 }
 
 /// A recorded call keeps its mark in another field, so that its arguments stay readable.
