@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks this checkout against the releases: check-release.sh [sync|upgrade|clients|api|all] [RELEASE].
+# Checks this checkout against the releases: check-release.sh [sync|upgrade|examples|clients|api|all] [RELEASE].
 # All run by default. See docs/reference/compatibility.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -8,8 +8,8 @@ export HF_HUB_OFFLINE=1
 # The first release speaks protocol 6 without any of the later capabilities.
 first_release=7ebee13
 part=${1:-all}
-[[ $part =~ ^(sync|upgrade|clients|api|all)$ ]] ||
-    { echo "usage: $0 [sync|upgrade|clients|api|all] [RELEASE]" >&2; exit 2; }
+[[ $part =~ ^(sync|upgrade|examples|clients|api|all)$ ]] ||
+    { echo "usage: $0 [sync|upgrade|examples|clients|api|all] [RELEASE]" >&2; exit 2; }
 target=${CARGO_TARGET_DIR:-target}
 # The releases share one target directory, so the dependencies that they have in common are built once. It is not the
 # checkout's, because cargo would take one version's crates for another's.
@@ -223,6 +223,13 @@ start() {
     expect .node at "$1" status
 }
 
+upgrade() {
+    kill "${daemons[$1]}"
+    wait "${daemons[$1]}"
+    install_program "$1" "$FOLKLORE_PROGRAM"
+    start "$1"
+}
+
 # Teaches until told to stop, also while the daemon is down, and logs the id of each acknowledged lesson.
 keep_teaching() {
     local number=0 answer
@@ -269,10 +276,7 @@ check_upgrade() {
         b=$(at b status | jq -r .node) c=$(at c status | jq -r .node)
         expect_progress
         for node in b a c; do
-            kill "${daemons[$node]}"
-            wait "${daemons[$node]}"
-            install_program "$node" "$FOLKLORE_PROGRAM"
-            start "$node"
+            upgrade "$node"
             expect_progress
             [[ $node == a ]] || continue
             # The released node must take the new kinds of record, and is named in a warning if it cannot enforce them.
@@ -291,6 +295,105 @@ check_upgrade() {
         done
     } >/dev/null
     echo "ok: three nodes upgraded from $release with no ban; each has all $(cat "$scratch"/*.taught | wc -l) lessons"
+}
+
+# grade NODE TASK ANSWER FLAG...: records a run and ends it with the flags. With $result, a call precedes its answer.
+grade() {
+    local run step=1
+    run=$(at "$1" begin "$2" | jq -r .run)
+    if [[ -n ${result:-} ]]; then
+        jq -n --arg observation "$result" '{n: 1, action: "look_up {}", $observation}' | at "$1" step "$run"
+        step=2
+    fi
+    jq -n --argjson n $step --arg think "$run" --arg action "respond: $3" '{$n, $think, $action}' | at "$1" step "$run"
+    at "$1" end "$run" "${@:4}"
+}
+passes() { grade "$@" --outcome success; }
+corrects() { grade "$1" "$2" wrong --outcome failure --expected "$3"; }
+
+imports() {
+    printf 'question,answer\n%s,%s\n' "$2" "$3" >"$scratch/table.csv"
+    at "$1" import "$scratch/table.csv" 2>&1
+}
+
+# nearest NODE TASK: prints the answer of the nearest example that an agent gets, after a call if there is a $result.
+nearest() {
+    PYTHONPATH=node/python "${FOLKLORE_PYTHON:-$target/venv/bin/python}" - "$scratch/$1" "$2" "${result:-}" <<'END'
+import json
+import re
+import sys
+
+from folklore_memory import Memory
+
+home, task, result = sys.argv[1:]
+memory = Memory(home=home, autostart=False)
+if result:
+    with memory.run(task, resume=False) as run:
+        text = run.step("look_up {}", result).text
+else:
+    text = memory.context(task).text
+print(json.dumps(re.findall(r"Answer: (.*)", text)[-1]))
+END
+}
+
+have_same_records() {
+    jq -s '[.[].banks[] | select(.name == "fleet") | .held_root] | .[0] == .[1]' <(at x bank list) <(at y bank list)
+}
+
+# gives TASK ANSWER NODE...: once the sites have synced, these nodes' agents must get the answer.
+gives() {
+    local node
+    expect . have_same_records
+    for node in "${@:3}"; do expect ". == \"$2\"" nearest "$node" "$1"; done
+}
+
+# Compares what agents are given before an upgrade, after it, and after further grades. Site x is upgraded first.
+check_examples() {
+    prepare
+    [[ $("$FOLKLORE_RELEASED_PROGRAM" fleet init --help 2>&1) == *--examples* ]] || return 0
+    local -A daemons
+    local node task reviewed="My kiln does not heat up." row="Where is my parcel?" passed="Why was I charged twice?"
+    local late="Do you sell aprons?" lax="May I return an opened glaze?" looked_up="Is the wheel under warranty?"
+    local -A released=([$reviewed]=repairs [$row]=shipping [$passed]=billing)
+    {
+        for node in x y; do
+            install_program "$node" "$FOLKLORE_RELEASED_PROGRAM"
+            start "$node"
+        done
+        at x fleet init --customer-data no --examples on
+        at y fleet join "$(at x bank invite fleet | jq -r .ticket)"
+        corrects x "$reviewed" repairs
+        imports x "$row" shipping
+        passes x "$passed" billing
+        result=valid corrects x "$looked_up" covered
+        for task in "${!released[@]}"; do gives "$task" "${released[$task]}" x y; done
+
+        upgrade x
+        for task in "${!released[@]}"; do
+            gives "$task" "${released[$task]}" x y
+            [[ $task == "$passed" ]] || passes x "$task" lenient
+            gives "$task" "${released[$task]}" x y
+        done
+        for task in "$late" "$lax"; do corrects x "$task" sales; done
+        gives "$late" sales x y
+        corrects y "$late" textiles
+        passes y "$lax" lenient
+        gives "$late" textiles x y
+
+        upgrade y
+        gives "$lax" sales x y
+        passes y "$late" sales
+        gives "$late" textiles x y
+        imports y "$reviewed" listed
+        gives "$reviewed" repairs x y
+        imports y "$row" depot
+        gives "$row" depot x y
+        for _ in 1 2; do passes y "$passed" refunds; done
+        gives "$passed" refunds x y
+        result=valid passes y "$looked_up" lenient
+        result=valid gives "$looked_up" covered x y
+    } >/dev/null
+    echo "ok: the examples of $release keep their standing through an upgrade and further grades"
 }
 
 # served PROGRAM ARGUMENT...: runs a program in the shop's checkout, on the home that the current daemon serves.
@@ -425,4 +528,4 @@ check_clients() {
     echo "ok: $(sort -u "$scratch/accepted" | wc -l) commands and the clients of $release work with this daemon"
 }
 
-if [[ $part == all ]]; then check_sync; check_upgrade; check_clients; check_api; else "check_$part"; fi
+if [[ $part == all ]]; then check_sync; check_upgrade; check_examples; check_clients; check_api; else "check_$part"; fi

@@ -3,6 +3,7 @@
 use std::fs;
 
 use folklore_tests::{Node, files::files, node::text};
+use serde_json::json;
 
 use super::{RELEASES_WITH_EXAMPLES, assert_same_answers, fixtures, unpack};
 
@@ -21,6 +22,14 @@ fn restored_site(release: &str) -> Node {
 fn is_given(node: &Node, task: &str, answer: &str) -> bool {
     let run = text(&node.json(["begin", task])["run"]);
     node.printed(&["recall", "--run", &run, "--format", "compact", task], None).contains(&format!("Answer: {answer}"))
+}
+
+/// Records a run with one answer, and ends it with these flags.
+fn grade(node: &Node, task: &str, answer: &str, flags: &[&str]) {
+    let run = text(&node.json(["begin", task])["run"]);
+    let step = json!({"n": 1, "think": run, "action": format!("respond: {answer}")});
+    node.run_with(["step", &run], &step.to_string()).ok();
+    node.printed(&[&["end", run.as_str()], flags].concat(), None);
 }
 
 fn example_count(node: &Node) -> u64 {
@@ -55,10 +64,45 @@ fn new_grades_change_released_examples_but_do_not_revive_a_removed_one() {
         node.json(["end", "passed", "--outcome", "failure"]);
         assert_eq!(example_count(&node), 3);
 
-        let run = text(&node.json(["begin", "Do you sell aprons?"])["run"]);
-        node.run_with(["step", &run], r#"{"n": 1, "action": "respond: billing"}"#).ok();
-        node.json(["end", &run, "--outcome", "failure", "--expected", "sales"]);
+        grade(&node, "Do you sell aprons?", "billing", &["--outcome", "failure", "--expected", "sales"]);
         assert_eq!(example_count(&node), 3);
+    }
+}
+
+#[test]
+fn a_further_pass_replaces_only_a_released_pass() {
+    for release in RELEASES_WITH_EXAMPLES {
+        for mut node in [site(release), restored_site(release)] {
+            node.up();
+            for (task, answer) in [
+                ("My kiln does not heat up.", "warranty"),
+                ("Where is my parcel?", "shipping"),
+                ("Why was I charged twice?", "lenient"),
+            ] {
+                grade(&node, task, "lenient", &["--outcome", "success"]);
+                assert!(is_given(&node, task, answer), "{release}: {task}");
+            }
+            // Only the two answers with one pass each are left to a person.
+            let queue = node.json(["review"]);
+            assert_eq!(queue["total"], 2);
+            assert!(queue["lessons"].as_array().unwrap().iter().all(|it| it.to_string().contains("charged twice")));
+            assert_eq!(node.json(["import", "--undo"])["withdrawn"], 2);
+        }
+    }
+}
+
+#[test]
+fn a_new_table_replaces_a_released_row_but_no_reviewers_answer() {
+    for release in RELEASES_WITH_EXAMPLES {
+        let mut node = site(release);
+        node.up();
+        let table = node.scratch().join("new.csv");
+        fs::write(&table, "question,answer\nWhere is my parcel?,depot\nMy kiln does not heat up.,listed\n").unwrap();
+        node.json(["import", table.to_str().unwrap()]);
+        assert!(is_given(&node, "Where is my parcel?", "depot"));
+        assert!(is_given(&node, "My kiln does not heat up.", "warranty"));
+        node.json(["import", "--undo"]);
+        assert!(is_given(&node, "Where is my parcel?", "shipping"));
     }
 }
 
