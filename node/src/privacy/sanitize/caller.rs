@@ -24,9 +24,11 @@ use super::{
     identifiers::Identifiers,
     names::Role,
     operator::Operator,
+    script::fold,
+    sentence::tokens,
     sources::Sources,
     span::{Reason, Span, is_within},
-    text::unescape,
+    text::{range_in, unescape},
     vocabulary::Vocabulary,
     word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
     words::{is_digits, is_listed, pieces, segments},
@@ -259,6 +261,7 @@ impl CallerData {
         self.names.extend(proper_names(text).into_iter().map(|range| text[range].to_owned()));
         let words = word_ranges(text).map(|range| &text[range]);
         self.words.extend(words.filter(|word| !is_ordinary(word)).map(str::to_lowercase));
+        self.words.extend(numbers(text).map(fold).filter(|number| !is_ordinary(number)));
     }
 
     /// The caller's data in the text of a lesson.
@@ -300,6 +303,7 @@ impl CallerData {
             self.names.contains(word) && !is_operators() || is_known && !self.is_applications(&lower)
         };
         let mut ranges: Vec<_> = word_ranges(text).filter(|range| is_private(&text[range.clone()])).collect();
+        ranges.extend(numbers(text).filter(|number| is_private(&fold(number))).map(|number| range_in(text, number)));
         // The common words of an id such as `mark_green_7731` are private too.
         for range in &mut ranges {
             let whole = identifier_around(text, range);
@@ -315,6 +319,11 @@ impl CallerData {
         ranges.extend(quotes.windows(2).map(|pair| pair[0] + 1..pair[1]).filter(is_value));
         ranges
     }
+}
+
+/// Also those in another script's digits, and those that touch a word without case.
+fn numbers(text: &str) -> impl Iterator<Item = &str> {
+    tokens(text).filter(|token| token.chars().all(char::is_numeric))
 }
 
 /// Whether a field of a failed call's result holds the application's own sentence. Like an error in plain text, it

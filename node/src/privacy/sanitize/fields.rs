@@ -10,7 +10,8 @@ use crate::privacy::sanitize::{
     words::{among, is_digits, pieces, segments},
 };
 
-pub(super) const CONTACTS: &str = "address street city town zip zipcode postcode postal email phone mobile birth dob";
+pub(super) const CONTACTS: &str =
+    "address street city town zip zipcode postcode postal email phone mobile birth birthday birthdate dob";
 pub(super) const IDS: &str = "id number ref reference serial";
 /// What precedes "name" in the key of a person's name.
 const NAME_PARTS: &str = "first middle last full given family sur nick maiden legal display contact vor nach";
@@ -35,7 +36,10 @@ impl FieldKind {
         if let Some(start) = last.strip_suffix("name") {
             let is_persons = [PERSONS, NAME_PARTS].iter().any(|list| among(start, list) || is_qualified(list));
             Some(if is_persons { Self::Person } else { Self::Name })
-        } else if ends_in(CONTACTS) || is_qualified(CONTACTS) && ends_in("number code line") {
+        } else if ends_in(CONTACTS)
+            || is_qualified(CONTACTS) && ends_in("number code line")
+            || is_qualified("birth") && ends_in("date")
+        {
             Some(Self::Contact)
         } else if ends_in(PERSONS)
             || ends_in("login handle contact")

@@ -8,27 +8,34 @@
 //!
 //! [`run_words`] collects what the run shows about its words. Secrets are found by [`mod@super::scan`], as in any bank.
 
+mod caseless;
 mod records;
 mod run_words;
 #[cfg(test)]
+mod script_tests;
+#[cfg(test)]
 mod tests;
 
-use std::ops::Range;
+use std::{collections::HashSet, ops::Range};
 
+pub(super) use self::run_words::Side;
 use self::run_words::{RunWords, is_among_upper_case, key_of, may_begin_with_name, significant_digits};
 use super::{
-    correction::{excludes_name, is_amount, is_record_id, stem},
+    codes::{is_amount, is_record_id},
     judgement::WordJudgement,
-    lexicon::{Lexicon, WordClass, is_everyday_word},
+    labels::Labels,
+    lexicon::{Lexicon, WordClass, is_everyday_word, stem},
     operator::Operator,
     placeholder,
-    sentence::{Case, Sentence, sentences, tokens},
+    script::{find_folded, fold, is_stop_word},
+    sentence::{Case, MAX_ACRONYM_BYTES, Sentence, Word, sentences, tokens},
     sources::Sources,
     span::is_within,
     text::range_in,
-    vocabulary::UNIT_FACTORS,
+    usage::excludes_name,
+    vocabulary::{UNIT_FACTORS, has_form_of},
     word_ranges::word_ranges,
-    words::{is_digits, is_english_function_word, pieces, segments},
+    words::{is_digits, is_english_function_word, is_listed, pieces, segments},
 };
 
 /// A shorter number occurs in a lesson and in its run by chance.
@@ -40,8 +47,7 @@ const MAX_ID_PARTS: usize = 8;
 /// The digits of a phone number that is written in one piece, and of one in groups.
 const MIN_PHONE_DIGITS: usize = 9;
 const MIN_GROUPED_PHONE_DIGITS: usize = 7;
-/// A longer word in capitals may be a name or a booking's reference.
-const MAX_ACRONYM_BYTES: usize = 4;
+const MAX_ENDING_LETTERS: usize = 3;
 const MAX_PARTICLE_BYTES: usize = 2;
 /// A run with more words in its names has listed many records. A lesson shares everyday words with those by chance.
 const MAX_NAME_WORDS_OF_ONE_CASE: usize = 24;
@@ -49,6 +55,7 @@ const MAX_NAME_WORDS_OF_ONE_CASE: usize = 24;
 #[derive(Debug, Clone)]
 pub(super) struct Identifiers {
     run: RunWords,
+    labels: Labels,
     judgement: WordJudgement,
     /// False for an agent, which may know more of its conversation than the steps that were kept.
     has_writers_input: bool,
@@ -76,6 +83,20 @@ impl Part<'_, '_> {
         }
     }
 
+    /// Whether it is one of `names` with another ending, in an alphabet such as Cyrillic or Greek: Ольге for Ольга.
+    fn declines(&self, names: &HashSet<String>) -> bool {
+        if !self.text.starts_with(char::is_uppercase) || self.text.contains(|c: char| c.is_ascii()) {
+            return false;
+        }
+        let lower = self.text.to_lowercase();
+        // The first word of a sentence has its capital anyway.
+        let min_shared = if self.at == 0 { 4 } else { 3 };
+        names.iter().any(|name| {
+            let shared = name.chars().zip(lower.chars()).take_while(|(one, other)| one == other).count();
+            shared >= min_shared && name.chars().count().max(lower.chars().count()) <= shared + MAX_ENDING_LETTERS
+        })
+    }
+
     fn is_joined(&self) -> bool {
         self.text != self.sentence.words[self.at].text
     }
@@ -95,35 +116,94 @@ impl Part<'_, '_> {
 impl Identifiers {
     /// `lesson` has all texts that will be judged.
     pub fn of(sources: &Sources, operator: &Operator, lesson: &str, has_writers_input: bool) -> Self {
-        Self { run: RunWords::of(sources, operator, lesson), judgement: sources.judgement.clone(), has_writers_input }
+        Self {
+            run: RunWords::of(sources, operator, &fold(lesson), Side::Program),
+            labels: Labels::of_prompts(sources, operator),
+            judgement: sources.judgement.clone(),
+            has_writers_input,
+        }
+    }
+
+    /// For the strict rule, which decides itself what the writer may clear.
+    pub fn for_correction(sources: &Sources, operator: &Operator, correction: &str) -> Self {
+        let mut run = RunWords::of(sources, operator, &fold(correction), Side::Customer);
+        let listed: HashSet<String> = sources.judgement.names().flat_map(segments).map(key_of).collect();
+        for words in [&mut run.names, &mut run.name_stems, &mut run.personal_parts] {
+            words.retain(|word| listed.contains(word) || !operator.defines(word));
+        }
+        Self { run, labels: Labels::default(), judgement: WordJudgement::default(), has_writers_input: true }
+    }
+
+    /// The distinct parts of people's ids and addresses.
+    pub fn personal_parts(&self) -> impl Iterator<Item = &String> {
+        self.run
+            .personal_parts
+            .iter()
+            .filter(|part| if is_digits(part) { part.len() >= MIN_DIGITS } else { part.len() > 1 && !is_listed(part) })
     }
 
     /// The places where a lesson's text identifies its case, or may.
     pub fn find(&self, text: &str) -> Vec<Range<usize>> {
-        let mut lexicon = Lexicon::default();
-        let mut found = self.full_names_in(text);
-        for sentence in &sentences(text, &mut lexicon) {
-            for (at, word) in sentence.words.iter().enumerate() {
-                let words = pieces(word.text).filter(|piece| !is_digits(piece));
-                // A function word of another language, such as "della", is rare in an English sentence.
-                let mut class = |piece: &str| if piece == word.text { word.class } else { lexicon.class(piece) };
-                let parts: Vec<Part> = words.map(|text| Part { sentence, at, text, class: class(text) }).collect();
-                let identifies = self.is_id(sentence, at) || parts.iter().any(|part| self.is_name(part));
-                if identifies || self.is_doubtful(sentence, at, &parts) {
-                    found.push(range_in(text, word.text));
-                }
-            }
-        }
-        let placeholders = placeholder::ranges(text);
-        found.retain(|range| !is_within(range, &placeholders));
+        let labels = self.labels.find(text);
+        let mut found = find_words(text, |sentence, at, parts| self.private_parts(sentence, at, parts));
+        found.retain(|range| !is_within(range, &labels));
+        found.extend(find_folded(text, |text| self.dates_in(text)));
+        found.extend(self.names_in(text));
         found
+    }
+
+    /// The places where a text has a name that the run or the writer gives as one.
+    pub fn names_in(&self, text: &str) -> Vec<Range<usize>> {
+        let words = find_words(text, |sentence, at, parts| match &sentence.words[at] {
+            word if word.case == Case::None => self.run.caseless.names_in(word.text),
+            _ => whole_if(parts.iter().any(|part| self.is_name(part)), sentence, at),
+        });
+        [find_folded(text, |text| self.full_names_in(text)), words].concat()
+    }
+
+    fn dates_in(&self, text: &str) -> Vec<Range<usize>> {
+        let is_private = |(date, key): &(&str, String)| {
+            let is_cleared = |number: &str| self.judgement.clears(number) || self.run.offered.contains(number);
+            self.run.ids.contains(key)
+                || self.run.said.contains(key) && !pieces(date).filter(|it| is_digits(it)).all(is_cleared)
+        };
+        records::dates(text).filter(is_private).map(|(date, _)| range_in(text, date)).collect()
+    }
+
+    fn private_parts<'t>(&self, sentence: &Sentence<'t>, at: usize, parts: &[Part]) -> Vec<&'t str> {
+        let word = &sentence.words[at];
+        if word.case != Case::None {
+            return whole_if(self.is_id(sentence, at) || self.is_doubtful(sentence, at, parts), sentence, at);
+        }
+        let is_foreign = sentence.words.iter().any(|other| other.case == Case::Lower && other.is_grammatical());
+        self.run.caseless.doubtful_in(word.text, is_foreign, &self.judgement)
+    }
+
+    pub fn has_proper_name(&self, lower: &str) -> bool {
+        self.run.proper_names.contains(lower)
+    }
+
+    pub fn is_said_as_name(&self, word: &Word) -> bool {
+        word.class != WordClass::Common && self.run.said_as_names.contains(&word.lower)
+    }
+
+    pub fn is_said_as_word(&self, word: &Word) -> bool {
+        has_form_of(&self.run.said_as_words, &word.lower) && !self.is_said_as_name(word)
+    }
+
+    pub fn is_offered(&self, word: &Word) -> bool {
+        self.run.offered.contains(&key_of(word.text))
+    }
+
+    pub fn supplier_of(&self, code: &Word) -> Side {
+        self.run.suppliers.get(&key_of(code.text)).copied().unwrap_or(Side::Grader)
     }
 
     /// Whether a lesson keeps a value that is merely unfamiliar, as far as its words pass [`Self::find`].
     ///
     /// A value that a run offers in prose may be a password, even if it is made of everyday words.
     pub fn keeps_unfamiliar(&self, value: &str) -> bool {
-        tokens(value).all(|token| {
+        tokens(&fold(value)).all(|token| {
             let key = key_of(token);
             !self.may_be_copied(&key) || self.run.is_applications(&key) || self.judgement.clears(token)
         })
@@ -150,7 +230,7 @@ impl Identifiers {
     }
 
     /// Whether a word is an id or a contact's number, or has one in it.
-    fn is_id(&self, sentence: &Sentence, at: usize) -> bool {
+    pub fn is_id(&self, sentence: &Sentence, at: usize) -> bool {
         let is_known_id = |key: String| {
             let is_distinct =
                 !is_digits(&key) || significant_digits(&key) >= MIN_ID_DIGITS || is_record_id(sentence, at);
@@ -183,7 +263,7 @@ impl Identifiers {
         if !self.run.names.contains(&lower) {
             // A lesson may inflect a name, or drop its accents.
             let is_rare = part.class != WordClass::Common && !self.run.nouns.contains(&lower);
-            return is_rare && self.run.name_stems.contains(&stem(&lower));
+            return is_rare && self.run.name_stems.contains(&stem(&lower)) || part.declines(&self.run.names);
         }
         if part.class == WordClass::Name || !is_everyday_word(&lower, part.class) && !self.run.nouns.contains(&lower) {
             return true;
@@ -201,11 +281,8 @@ impl Identifiers {
     /// Whether a word needs the writer's clearance, and lacks it.
     fn is_doubtful(&self, sentence: &Sentence, at: usize, parts: &[Part]) -> bool {
         let word = &sentence.words[at];
-        if self.judgement.clears(word.text) || self.run.offered.contains(&key_of(word.text)) {
+        if self.judgement.clears(word.text) || self.is_offered(word) {
             return false;
-        }
-        if word.text.contains(|c: char| c.is_alphabetic() && !c.is_lowercase() && !c.is_uppercase()) {
-            return self.run.shares_caseless_text(&self.judgement.without_terms(word.text));
         }
         let mut numbers = word.text.split('/').chain(word.text.split(['/', '-', '_'])).chain([word.text]);
         if numbers.any(|number| self.is_doubtful_number(number, is_amount(word))) {
@@ -243,7 +320,9 @@ impl Identifiers {
     fn is_doubtful_word(&self, part: &Part) -> bool {
         let Self { run, .. } = self;
         let lower = part.text.to_lowercase();
-        if run.offered.contains(&lower) {
+        // The lexicon takes the German "auf" for a name.
+        let may_be_grammar = !part.sentence.is_english && part.sentence.words[0].case == Case::Capitalised;
+        if run.offered.contains(&lower) || may_be_grammar && is_stop_word(part.text) {
             return false;
         }
         if run.suspects.contains(&lower) && !run.lower_case.contains(&lower) {
@@ -258,7 +337,7 @@ impl Identifiers {
                 && !run.offered.contains(&phrase);
         }
         if !run.said.contains(&lower) {
-            return part.is_written_as_name() && self.may_be_copied(&lower);
+            return part.is_written_as_name() && self.may_be_copied(&lower) || part.declines(&run.proper_names);
         }
         // Such as an abbreviation in a path, or the Spanish "al".
         let is_particle = part.text == lower && lower.len() <= MAX_PARTICLE_BYTES;
@@ -270,9 +349,34 @@ impl Identifiers {
         }
         let is_acronym = part.text.len() <= MAX_ACRONYM_BYTES && !part.text.contains(char::is_lowercase);
         // In another language, nearly every word is rare.
-        let is_everyday = !part.sentence.is_english || is_everyday_word(&lower, part.class);
+        let is_foreign = !part.sentence.is_english && !part.sentence.is_beside_caseless(part.at);
+        let is_everyday = is_foreign || is_everyday_word(&lower, part.class);
         !(is_acronym || is_everyday || run.nouns.contains(&lower) || run.known.contains(&lower))
     }
+}
+
+/// The places that `select` chooses in each word of a text, outside placeholders.
+fn find_words(text: &str, select: impl for<'t> Fn(&Sentence<'t>, usize, &[Part]) -> Vec<&'t str>) -> Vec<Range<usize>> {
+    let mut lexicon = Lexicon::default();
+    find_folded(text, |text| {
+        let mut found = Vec::new();
+        for sentence in &sentences(text, &mut lexicon) {
+            for (at, word) in sentence.words.iter().enumerate() {
+                let words = pieces(word.text).filter(|piece| !is_digits(piece));
+                // A function word of another language, such as "della", is rare in an English sentence.
+                let mut class = |piece: &str| if piece == word.text { word.class } else { lexicon.class(piece) };
+                let parts: Vec<Part> = words.map(|text| Part { sentence, at, text, class: class(text) }).collect();
+                found.extend(select(sentence, at, &parts).into_iter().map(|part| range_in(text, part)));
+            }
+        }
+        let placeholders = placeholder::ranges(text);
+        found.retain(|range| !is_within(range, &placeholders));
+        found
+    })
+}
+
+fn whole_if<'t>(is_selected: bool, sentence: &Sentence<'t>, at: usize) -> Vec<&'t str> {
+    if is_selected { vec![sentence.words[at].text] } else { Vec::new() }
 }
 
 /// Whether a word mixes capitals and digits as a booking's reference does, or as one group of a postcode or a plate.

@@ -2,38 +2,41 @@
 //!
 //! No rule tells "for winters" from "for infants", or "Intune" from a surname. The writer reads the correction anyway.
 
-use super::words::{is_english_function_word, segments};
+use std::collections::BTreeSet;
+
+use super::{
+    script::{fold, is_caseless},
+    sentence::tokens,
+    words::segments,
+};
 
 /// The most entries that are read of each list.
-const MAX_ENTRIES: usize = 256;
+const MAX_ENTRIES: usize = 1_024;
 
-/// Empty if the writer said nothing.
+/// Empty if the writer said nothing. All words are [folded](fold).
 #[derive(Debug, Default, Clone, PartialEq)]
 pub(crate) struct WordJudgement {
     /// People's and customers' names, as the writer spells them.
-    names: Vec<String>,
+    names: BTreeSet<String>,
     /// The words that identify no customer, in lower case.
-    terms: Vec<String>,
+    terms: BTreeSet<String>,
 }
 
 impl WordJudgement {
     pub fn new(names: &[impl AsRef<str>], terms: &[impl AsRef<str>]) -> Self {
         Self {
-            names: names.iter().take(MAX_ENTRIES).map(|name| name.as_ref().to_owned()).collect(),
-            terms: terms
-                .iter()
-                .take(MAX_ENTRIES)
-                .flat_map(|term| segments(term.as_ref()))
-                .map(str::to_lowercase)
-                .collect(),
+            names: names.iter().take(MAX_ENTRIES).map(|name| fold(name.as_ref())).collect(),
+            terms: terms.iter().take(MAX_ENTRIES).flat_map(|term| words_of(term.as_ref())).collect(),
         }
     }
 
-    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
-        self.whole_names().flat_map(name_parts)
+    /// Adds the lists of another answer about the same runs.
+    pub fn extend(&mut self, other: &Self) {
+        self.names.extend(other.names.iter().cloned());
+        self.terms.extend(other.terms.iter().cloned());
     }
 
-    pub(super) fn whole_names(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         self.names.iter().map(String::as_str)
     }
 
@@ -45,27 +48,18 @@ impl WordJudgement {
         self.is_term(&lower) || self.is_term(&other_form)
     }
 
-    /// A text in a script without spaces, with a space for each term in it.
-    pub(super) fn without_terms(&self, text: &str) -> String {
-        self.terms.iter().fold(text.to_lowercase(), |rest, term| rest.replace(term, " "))
+    pub(super) fn caseless_terms(&self) -> impl Iterator<Item = &str> {
+        self.terms.iter().map(String::as_str).filter(|term| term.starts_with(is_caseless))
     }
 
-    /// Whether a word is part of a name. The name Will does not make "will" one.
-    pub(super) fn is_name(&self, word: &str) -> bool {
-        let lower = word.to_lowercase();
-        !is_english_function_word(word) && self.names().any(|name| name.to_lowercase() == lower)
-    }
-
-    pub(super) fn is_term(&self, lower: &str) -> bool {
-        segments(lower).all(|word| self.terms.iter().any(|term| term == word))
+    fn is_term(&self, text: &str) -> bool {
+        words_of(text).iter().all(|word| self.terms.contains(word))
     }
 }
 
-/// The words of a name, without initials, and without the others in "the Brandvold family".
-fn name_parts(name: &str) -> impl Iterator<Item = &str> {
-    let has_capitals = name.contains(char::is_uppercase);
-    let is_phrase = name.contains(' ');
-    segments(name).filter(|word| word.len() > 1).filter(move |word| {
-        if has_capitals { word.contains(char::is_uppercase) } else { !is_phrase || !is_english_function_word(word) }
-    })
+fn words_of(text: &str) -> Vec<String> {
+    let text = fold(text).to_lowercase();
+    // A mark inside a word, as Hindi and Thai have, would end a segment.
+    let (caseless, others): (Vec<&str>, Vec<&str>) = tokens(&text).partition(|token| token.starts_with(is_caseless));
+    others.into_iter().flat_map(segments).chain(caseless).map(String::from).collect()
 }

@@ -46,12 +46,14 @@ impl Labels {
         let mut labels = Self::default();
         for list in operator.lists() {
             let items: Vec<&str> = list.iter().map(String::as_str).collect();
-            if run.chooses_from(&items) || items.iter().all(|item| run.form(item) == Some(Form::Name)) {
+            if chooses_from(&items, &run.answers, &sources.correction)
+                || items.iter().all(|item| run.form(item) == Some(Form::Name))
+            {
                 labels.add_list(&items);
             }
         }
         for items in sources.tasks.iter().flat_map(|task| lists(task)) {
-            if items.len() >= MIN_CHOICES_OF_TASK && run.chooses_from(&items) {
+            if items.len() >= MIN_CHOICES_OF_TASK && chooses_from(&items, &run.answers, &sources.correction) {
                 labels.add_list(&items);
             }
         }
@@ -62,6 +64,16 @@ impl Labels {
         if sources.is_graded && strictness != Strictness::CorrectionWords {
             labels.words.extend(run.graders_words().map(String::from));
         }
+        labels
+    }
+
+    /// The answers that the system prompts offer, in English or by a list that the agent and the grader choose from.
+    pub fn of_prompts(sources: &Sources, operator: &Operator) -> Self {
+        let answers = sources.agents_texts().flat_map(answers_in).map(str::to_lowercase).collect();
+        let lists = operator.lists().map(|list| Vec::from_iter(list.iter().map(String::as_str)));
+        let chosen = lists.filter(|items| chooses_from(items, &answers, &sources.correction)).flatten();
+        let mut labels = Self::default();
+        labels.extend(chosen.filter(|item| !item.contains(char::is_numeric)).chain(operator.labels()));
         labels
     }
 
@@ -106,18 +118,6 @@ impl<'a> GradedRun<'a> {
         let terms = sources.agents_texts().flat_map(tokens).filter(|token| run.is_term(token));
         run.agents_forms = terms.filter_map(|token| run.form(token)).collect();
         run
-    }
-
-    /// Whether the agent answered with one item, and the grader names another.
-    fn chooses_from(&self, items: &[&str]) -> bool {
-        let answered: Vec<&str> =
-            items.iter().copied().filter(|it| self.answers.contains(&it.to_lowercase())).collect();
-        if answered.is_empty() {
-            return false;
-        }
-        let mut others = Labels::default();
-        others.extend(items.iter().copied().filter(|item| answered != [*item]));
-        !others.find(&self.sources.correction).is_empty()
     }
 
     /// The terms of the correction, of the agent's answers, and of a program's task.
@@ -218,6 +218,17 @@ impl<'a> GradedRun<'a> {
         let is_unknown = self.data.has_records && !long.iter().any(|word| is_listed(word));
         (1..=2).contains(&long.len()) && (is_named || is_unknown)
     }
+}
+
+/// Whether the agent answered with one item, and the grader names another.
+fn chooses_from(items: &[&str], answers: &BTreeSet<String>, correction: &str) -> bool {
+    let answered: Vec<&str> = items.iter().copied().filter(|it| answers.contains(&it.to_lowercase())).collect();
+    if answered.is_empty() {
+        return false;
+    }
+    let mut others = Labels::default();
+    others.extend(items.iter().copied().filter(|item| answered != [*item]));
+    !others.find(correction).is_empty()
 }
 
 fn is_title(word: &str) -> bool {

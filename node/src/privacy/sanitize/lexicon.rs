@@ -5,7 +5,10 @@
 
 use std::{collections::HashMap, sync::LazyLock};
 
-use folklore_store::embed::{BuiltinEmbedder, Embedder};
+use folklore_store::{
+    embed::{BuiltinEmbedder, Embedder},
+    index::tokens::tokenize,
+};
 
 use crate::privacy::sanitize::words::{is_digits, is_headword, is_listed, pieces};
 
@@ -127,4 +130,12 @@ fn name_similarity(vector: &[f32]) -> f32 {
 
 fn dot(one: &[f32], other: &[f32]) -> f32 {
     one.iter().zip(other).map(|(a, b)| a * b).sum()
+}
+
+/// The stem of a word in lower case. Anything but a single word is its own stem.
+pub(super) fn stem(word: &str) -> String {
+    match &tokenize(word)[..] {
+        [token] => token.term.clone(),
+        _ => word.to_owned(),
+    }
 }

@@ -13,7 +13,7 @@ const MAX_ITEM_WORDS: usize = 12;
 /// The items of each list of `text`, without bullets, quotation marks and descriptions.
 pub(super) fn lists(text: &str) -> Vec<Vec<&str>> {
     let lines: Vec<&str> = text.lines().map(str::trim).collect();
-    let sentences = lines.iter().flat_map(|line| line.split(". "));
+    let sentences = lines.iter().flat_map(|line| line.split('。')).flat_map(|line| line.split(". "));
     let mut lists: Vec<Vec<&str>> = sentences.map(items_of_sentence).collect();
     let blocks = lines.chunk_by(|one, next| bullet(one) == bullet(next) && !one.ends_with(':'));
     lists.extend(blocks.map(|block| block.iter().map(|line| item_of_line(line)).collect()));
@@ -60,7 +60,7 @@ pub(super) fn bare(item: &str) -> &str {
 
 /// "Answer with one of Sports, World or Tech" has three items.
 fn items_of_sentence(sentence: &str) -> Vec<&str> {
-    let listed = sentence.rsplit_once(": ").map_or(sentence, |(_, listed)| listed);
+    let listed = sentence.rsplit_once(": ").or(sentence.rsplit_once('：')).map_or(sentence, |(_, listed)| listed);
     let mut items: Vec<&str> = listed.split([',', ';', '|', '、', '，']).collect();
     if let Some(first) = items.first_mut() {
         let lead = first.split(' ').rev().skip(1).position(is_function_word);

@@ -6,6 +6,7 @@ use regex::Regex;
 
 use super::lexicon::{Lexicon, WordClass};
 use crate::privacy::sanitize::{
+    script::is_caseless,
     terms::is_term,
     text::range_in,
     words::{among, is_english_function_word, is_function_word, is_listed, pieces},
@@ -21,6 +22,8 @@ const ENGLISH_GENERIC_ARTICLES: &str = "a an any each every";
 const OTHER_GENERIC_ARTICLES: &str =
     "un une una um uma een ein eine einen einem einer eines der die das dem den des im zum zur";
 const DEFINITE_ARTICLES: &str = "the my our your their its el la le les los las il het";
+/// A longer word in capitals may be a name or a booking's reference.
+pub(super) const MAX_ACRONYM_BYTES: usize = 4;
 /// Bounds the words that are read around each word.
 pub(super) const MAX_NAME_WORDS: usize = 6;
 /// So few unfamiliar words do not show that a text is in another language.
@@ -43,7 +46,7 @@ impl Case {
     fn of(token: &str) -> Self {
         if token.contains(char::is_numeric) {
             Self::Code
-        } else if token.contains(|c: char| c.is_alphabetic() && !c.is_lowercase() && !c.is_uppercase()) {
+        } else if token.starts_with(is_caseless) {
             Self::None
         } else if token.contains('_') {
             Self::Joined
@@ -162,6 +165,11 @@ impl<'t> Sentence<'t> {
         self.words.get(at + 1).filter(|next| next.gap == " ")
     }
 
+    /// Whether a neighbour of a word is in a script without capitals.
+    pub fn is_beside_caseless(&self, at: usize) -> bool {
+        self.previous(at).into_iter().chain(self.words.get(at + 1)).any(|word| word.case == Case::None)
+    }
+
     /// Whether its article shows a word to be no name.
     pub fn is_common_noun(&self, at: usize) -> bool {
         let word = &self.words[at];
@@ -216,12 +224,13 @@ impl<'t> Sentence<'t> {
     }
 }
 
-/// The words, codes and numbers of a text.
+/// The words, codes and numbers of a text. A run of letters without case is one token, whatever it touches.
 pub(super) fn tokens(text: &str) -> impl Iterator<Item = &str> {
     static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
-        let part = r"[\p{L}\p{M}\p{N}]+";
+        let caseless = r"[\p{Lo}--\p{Cased}][\p{Lo}\p{Lm}\p{M}]*";
+        let part = r"[\p{Cased}\p{Lm}\p{M}\p{N}--\p{S}]+";
         let grouped_number = r"[0-9]+(?:,[0-9]{3})+(?:\.[0-9]+)?";
-        Regex::new(&format!("{grouped_number}|{part}(?:(?:_+|[./-]){part})*")).expect("the pattern is valid")
+        Regex::new(&format!("{caseless}|{grouped_number}|{part}(?:(?:_+|[./-]){part})*")).expect("the pattern is valid")
     });
     TOKEN.find_iter(text).map(|token| token.as_str())
 }
@@ -261,7 +270,7 @@ fn words<'t>(text: &'t str, lexicon: &mut Lexicon) -> Vec<Word<'t>> {
             gap: &text[end..range.start],
             rest: &text[range.end..],
             case,
-            class: if case == Case::Code { WordClass::Unknown } else { lexicon.class(token) },
+            class: if matches!(case, Case::Code | Case::None) { WordClass::Unknown } else { lexicon.class(token) },
             article: Article::None,
             follows_article: false,
             opens_noun_phrase: false,

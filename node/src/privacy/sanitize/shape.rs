@@ -2,6 +2,7 @@
 
 use super::{
     marker,
+    word_ranges::is_capitalised,
     words::{among, is_common, is_digits, is_listed, odd_pairs, pieces, segments},
 };
 
@@ -178,7 +179,23 @@ fn hides_letter(segment: &str) -> bool {
 }
 
 fn is_random_letters(word: &str, min_len: usize) -> bool {
-    word.len() >= min_len && word.bytes().all(|b| b.is_ascii_alphabetic()) && odd_pairs(word) * 4 >= word.len()
+    word.len() >= min_len
+        && word.bytes().all(|b| b.is_ascii_alphabetic())
+        && odd_pairs(word) * 4 >= word.len()
+        && !may_be_foreign(word)
+}
+
+/// Whether letters are written as a long German noun is, or form syllables, as few random ones do.
+fn may_be_foreign(word: &str) -> bool {
+    let lower = word.to_ascii_lowercase();
+    let clusters: Vec<&str> = lower.split(['a', 'e', 'i', 'o', 'u']).collect();
+    let has_vowels = (clusters.len() - 1) * 5 >= word.len();
+    let is_speakable = |cluster: &&str| {
+        let hard = cluster.chars().filter(|c| !"hlnrs".contains(*c)).count();
+        hard <= 3 && !cluster.trim_end_matches('j').contains(['j', 'q', 'x', 'y'])
+    };
+    let is_long_noun = is_capitalised(word) && word.len() >= 12;
+    has_vowels && pieces(word).count() == 1 && (is_long_noun || clusters.iter().all(is_speakable))
 }
 
 /// Whether a word has the capitals, digits and symbols that password rules demand, as `Blue-Heron-42` has.
@@ -190,7 +207,8 @@ pub(super) fn is_decorated(word: &str) -> bool {
         && segments(word).count() >= 2
         && pieces(word).all(|it| is_capitalised(it) || is_digits(it))
         && pieces(word).filter(|it| is_capitalised(it)).count() >= 2
-        && pieces(word).any(is_digits);
+        // A leading number makes a compound, such as "30-Tage-Frist".
+        && pieces(word).enumerate().any(|(at, it)| is_digits(it) && (at > 0 || it.len() > 3));
     // A task or a package with its major version, as in `UsePythonVersion@0`.
     let is_versioned =
         word.split_once('@').is_some_and(|(name, it)| is_letters(name) && it.len() == 1 && is_digits(it));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use folklore_store::run::Step;
 
-use super::judgement::WordJudgement;
+use super::{judgement::WordJudgement, placeholder, render::without_markers, text::unescape};
 
 /// The texts that a vocabulary is made from, once the lesson's bank and so its operator are known.
 #[derive(Debug, Default, Clone)]
@@ -37,4 +37,9 @@ pub(super) struct RunData {
     pub values: BTreeSet<String>,
     /// Whether the agent called a tool other than the documentation, or should have.
     pub has_records: bool,
+}
+
+/// A text without JSON escapes, in which every value that is already redacted is `<>`.
+pub(super) fn plain(text: &str) -> String {
+    placeholder::replace_all(&without_markers(&unescape(&unescape(text))), "<>").to_string()
 }

@@ -264,7 +264,7 @@ fn is_possessive(word: &str) -> bool {
 }
 
 /// Whether `words` have `word` or its singular or plural.
-fn has_form_of(words: &BTreeSet<String>, word: &str) -> bool {
+pub(super) fn has_form_of(words: &BTreeSet<String>, word: &str) -> bool {
     [word, word.trim_end_matches('s'), &format!("{word}s")].iter().any(|form| words.contains(*form))
 }
 

@@ -16,6 +16,7 @@ pub(in crate::privacy::sanitize) struct Case<'a> {
     pub caller: Caller,
     pub prompt: &'a str,
     pub task: &'a str,
+    pub call: &'a str,
     /// The result of the run's only call. Empty for a run without tools.
     pub record: &'a str,
     pub correction: &'a str,
@@ -29,6 +30,7 @@ pub(in crate::privacy::sanitize) const NEW_BANK: Case = Case {
     caller: Caller::Customer,
     prompt: "Help.",
     task: "Please help.",
+    call: "look_up {}",
     record: r#"{"ok": true}"#,
     correction: "That was wrong.",
     names: &[],
@@ -45,7 +47,7 @@ impl Case<'_> {
             text
         });
         let correction = operator.restore_labels(&correction);
-        let action = if self.record.is_empty() { "respond: Done." } else { "look_up {}" };
+        let action = if self.record.is_empty() { "respond: Done." } else { self.call };
         let step = Step { action: action.into(), observation: self.record.into(), ..Step::default() };
         let mut supplied = Supplied::of_work(self.caller, &task, [&step]);
         supplied.read_correction(self.caller, &correction);
@@ -337,4 +339,11 @@ fn a_password_that_the_writer_has_read_goes() {
         let stored = Case { strictness: Strictness::SecretsOnly, prompt, task, ..NEW_BANK }.stored(content).content;
         assert!(!stored.contains("walrus"), "{stored}");
     }
+}
+
+#[test]
+fn a_customers_field_in_a_shells_output_goes() {
+    let case = Case { call: "tail error.log", record: "too large, client: 203.0.113.58, user: okoro_77", ..NEW_BANK };
+    let stored = case.stored("Raise the limit for okoro at 203.0.113.58.").content;
+    assert!(!stored.contains("113") && !stored.contains("okoro"), "{stored}");
 }

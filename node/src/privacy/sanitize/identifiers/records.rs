@@ -6,8 +6,9 @@ use regex::{Captures, Regex};
 
 use super::{MAX_ACRONYM_BYTES, MIN_DIGITS};
 use crate::privacy::sanitize::{
-    correction::RECORDS,
+    codes::RECORDS,
     fields::{self, Field, FieldKind},
+    script::is_caseless,
     sentence::{MAX_NAME_WORDS, PERSONS},
     shape::Shape,
     text::range_in,
@@ -16,6 +17,8 @@ use crate::privacy::sanitize::{
 
 /// A longer cell is a part of a sentence, and no column's name.
 const MAX_HEADER_WORDS: usize = 3;
+/// In a script without spaces, a longer value may be a sentence with a name.
+const MAX_CASELESS_STATUS_LETTERS: usize = 4;
 
 fn pattern(text: &str) -> Regex {
     Regex::new(text).expect("the pattern is valid")
@@ -59,6 +62,7 @@ impl ValueKind {
             FieldKind::Contact if is_everyday && !has_capitals => Self::Description,
             FieldKind::Contact if is_plain && key_has("email phone birth dob") => Self::Doubtful,
             FieldKind::Contact => Self::Names,
+            FieldKind::Person if key_has("owner") && !is_name_field && value.starts_with(is_caseless) => Self::Doubtful,
             FieldKind::Person if !is_plain || value.contains('_') && (is_name_field || key_has("id")) => Self::Names,
             FieldKind::Person if has_capitals && (is_name_field || words > 1 && !key_has("owner")) => Self::Names,
             FieldKind::Person if is_name_field && words == 2 => Self::Names,
@@ -124,6 +128,25 @@ fn table_fields(text: &str, separator: char) -> Vec<Field<'_>> {
         }
     }
     found
+}
+
+/// The dates of a text, each with a key that is the same for `1985-03-02`, `2.3.1985` and `1985年3月2日`.
+pub(super) fn dates(text: &str) -> impl Iterator<Item = (&str, String)> {
+    static DATE: LazyLock<Regex> = LazyLock::new(|| pattern(r"([0-9]+) ?[-./\p{Lo}] ?([0-9]+) ?[-./\p{Lo}] ?([0-9]+)"));
+    let found = DATE.captures_iter(text).map(|found| found.extract::<3>());
+    found.filter(|(_, [first, _, last])| first.len() == 4 || last.len() == 4).map(|(date, numbers)| {
+        let mut numbers = numbers.map(|number| number.trim_start_matches('0'));
+        numbers.sort_unstable();
+        (date, numbers.join("-"))
+    })
+}
+
+/// The values of fields such as `"review_status": "Flagged"`, if they are one word.
+pub(super) fn statuses(text: &str) -> impl Iterator<Item = &str> {
+    static STATUS: LazyLock<Regex> =
+        LazyLock::new(|| pattern(r#"(?m)[Ss]tatus["']? ?[:=] ?["']?([\p{L}\p{M}_]+)(?:["',.;]|$)"#));
+    let values = STATUS.captures_iter(text).filter_map(|found| Some(found.get(1)?.as_str()));
+    values.filter(|value| value.chars().filter(|c| is_caseless(*c)).count() <= MAX_CASELESS_STATUS_LETTERS)
 }
 
 /// The alternatives of an answer's template or of a schema: `"step": "remind|refer"` and `"enum": ["remind", "refer"]`.

@@ -1,26 +1,31 @@
 //! What a run shows about its words: which of them are names and ids, and which belong to the application.
 
 use std::{
-    collections::{BTreeSet, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
     ops::Range,
 };
 
 use folklore_store::run::Step;
+use unicode_normalization::char::is_combining_mark;
 
-use super::records::{self, ValueKind};
+use super::{
+    caseless::{CaselessWords, units},
+    records::{self, ValueKind},
+};
 use crate::privacy::sanitize::{
     calls::is_shell_command,
-    correction::{
-        excludes_name, given_name, is_named_code, is_own_id, is_record_id, is_stated_secret, is_teams_code, plain, stem,
-    },
+    codes::{is_named_code, is_own_id, is_record_id, is_teams_code},
     fields::Field,
     labels::layout,
-    lexicon::{Lexicon, WordClass, is_everyday_word},
+    lexicon::{Lexicon, WordClass, is_everyday_word, stem},
     operator::Operator,
+    persons::{given_name, may_be_foreign_words},
+    script::{fold, is_caseless},
     sentence::{Case, Sentence, Word, sentences, tokens},
-    sources::Sources,
+    sources::{Sources, plain},
     span::is_within,
     text::range_in,
+    usage::{excludes_name, is_stated_secret},
     word_ranges::{is_capitalised, word_ranges},
     words::{is_digits, is_english_function_word, pieces, segments},
 };
@@ -31,8 +36,8 @@ const PROMPT_SENTENCES_PER_WORD: usize = 4;
 const MIN_ID_GROUP_DIGITS: usize = 5;
 
 /// Who wrote a text.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Side {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::privacy::sanitize) enum Side {
     /// A user, a tool or a system prompt.
     Customer,
     Grader,
@@ -51,6 +56,8 @@ pub(super) struct RunWords {
     pub name_pairs: HashSet<String>,
     /// Ids, the numbers of contact details, and the words that a correction gives as input to a login.
     pub ids: HashSet<String>,
+    /// The parts of the ids and numbers that stand in a name or an address.
+    pub personal_parts: HashSet<String>,
     /// All words and numbers that may be a customer's.
     pub said: HashSet<String>,
     /// The words that are written as the name of a person or a thing.
@@ -71,30 +78,37 @@ pub(super) struct RunWords {
     pub known: HashSet<String>,
     /// Choices, codes, a page's labels, and what the bank's readers have already.
     pub offered: HashSet<String>,
-    /// The adjacent characters of texts in a script without capitals.
-    caseless_pairs: HashSet<[char; 2]>,
+    /// The possible names of the conversation alone.
+    pub said_as_names: HashSet<String>,
+    /// The words that the conversation uses with an article, or without the capital that a name would have.
+    pub said_as_words: BTreeSet<String>,
+    /// Who first wrote each token with a digit.
+    pub suppliers: HashMap<String, Side>,
+    pub caseless: CaselessWords,
 }
 
 impl RunWords {
-    pub fn of(sources: &Sources, operator: &Operator, lesson: &str) -> Self {
+    /// `shell` is the side that a shell's output counts for.
+    pub fn of(sources: &Sources, operator: &Operator, lesson: &str, shell: Side) -> Self {
         let mut reader = Reader::default();
         for task in &sources.tasks {
             reader.read(task, Side::Customer);
             reader.words.offered.extend(records::choices(&plain(task)).map(key_of));
         }
         for step in &sources.steps {
-            reader.read_step(step, operator);
+            reader.read_step(step, operator, shell);
         }
         reader.read_operator(operator, lesson);
+        reader.words.said_as_names = &reader.words.proper_names | &reader.words.suspects;
         reader.read(&sources.correction, Side::Grader);
-        for text in &sources.published {
-            reader.words.offered.extend(tokens(text).chain(segments(text)).map(key_of));
+        for text in sources.published.iter().map(|text| fold(text)) {
+            reader.words.offered.extend(tokens(&text).chain(segments(&text)).map(key_of));
         }
         for sentence in sentences(lesson, &mut reader.lexicon) {
             let nouns = (0..sentence.words.len()).filter(|at| is_noun_or_verb(&sentence, *at));
             reader.words.known.extend(nouns.map(|at| key_of(sentence.words[at].text)));
         }
-        for name in sources.judgement.whole_names() {
+        for name in sources.judgement.names() {
             reader.add_name(name);
             // A customer who writes a name in lower case does not make it an everyday word.
             for word in segments(name).filter(|_| !name.contains(char::is_uppercase)) {
@@ -108,11 +122,6 @@ impl RunWords {
     pub fn is_applications(&self, key: &str) -> bool {
         self.offered.contains(key) || self.quoted.contains(key)
     }
-
-    /// Such a script does not mark its names, so any two characters that a text shares with the run may be one.
-    pub fn shares_caseless_text(&self, text: &str) -> bool {
-        caseless_pairs(text).any(|pair| self.caseless_pairs.contains(&pair))
-    }
 }
 
 /// The form in which words are compared. It is equal for `AC-1200` and `ac1200`, and for `1,200.00` and `1200`.
@@ -122,7 +131,7 @@ pub(super) fn key_of(text: &str) -> String {
     if is_decimal {
         return text.trim_end_matches('0').trim_end_matches('.').replace(',', "");
     }
-    text.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+    text.chars().filter(|c| c.is_alphanumeric() || is_combining_mark(*c)).flat_map(char::to_lowercase).collect()
 }
 
 pub(super) fn significant_digits(number: &str) -> usize {
@@ -145,10 +154,13 @@ impl Reader {
         // A choice such as `"owner": "billing_team"` identifies no customer.
         self.words.ids.retain(|id| id.contains(char::is_numeric) || !self.words.offered.contains(id));
         self.words.offered.extend(self.labels.difference(&self.mentioned).cloned());
+        for word in self.words.offered.iter().filter(|word| word.starts_with(is_caseless)) {
+            self.words.caseless.forget(word);
+        }
         self.words
     }
 
-    fn read_step(&mut self, step: &Step, operator: &Operator) {
+    fn read_step(&mut self, step: &Step, operator: &Operator, shell: Side) {
         self.read(&step.think, Side::Program);
         self.read(step.words().unwrap_or(&step.action), Side::Program);
         if operator.reads_documentation(step) {
@@ -156,7 +168,7 @@ impl Reader {
             let query: HashSet<String> = tokens(&step.action).map(key_of).collect();
             self.words.known.extend(tokens(&plain(&step.observation)).map(key_of).filter(|key| !query.contains(key)));
         } else if step.is_call() && is_shell_command(&step.action) {
-            self.read(&step.observation, Side::Program);
+            self.read(&step.observation, shell);
         } else {
             self.read(&step.observation, Side::Customer);
         }
@@ -170,6 +182,8 @@ impl Reader {
             let is_defined = if is_plain { operator.defines_name(&key_of(token)) } else { operator.defines_all(token) };
             if is_defined {
                 self.words.offered.insert(key_of(token));
+            } else if token.starts_with(is_caseless) {
+                prompted.extend(units(token).into_iter().map(String::from));
             } else if !is_plain || token.contains(char::is_uppercase) {
                 prompted.extend(segments(token).map(str::to_lowercase).filter(|word| operator.has_prompted(word)));
             }
@@ -177,7 +191,13 @@ impl Reader {
         self.words.offered.extend(operator.labels().map(key_of));
         let mut relevant = BTreeSet::new();
         for word in &prompted {
-            let has_word = |sentence: &&str| segments(&sentence.to_lowercase()).any(|other| other == word);
+            let has_word = |sentence: &&str| {
+                if word.starts_with(is_caseless) {
+                    sentence.contains(word)
+                } else {
+                    segments(&sentence.to_lowercase()).any(|other| other == word)
+                }
+            };
             relevant.extend(operator.sentences().filter(has_word).take(PROMPT_SENTENCES_PER_WORD));
         }
         for sentence in relevant {
@@ -187,10 +207,11 @@ impl Reader {
     }
 
     fn read(&mut self, text: &str, side: Side) {
-        let text = plain(&records::with_unicode_decoded(text));
-        self.words.caseless_pairs.extend(caseless_pairs(&text));
+        let text = fold(&plain(&records::with_unicode_decoded(text)));
+        self.words.offered.extend(records::statuses(&text).map(key_of));
         if side == Side::Customer {
             self.read_labels(&text);
+            self.words.said.extend(records::dates(&text).map(|(_, key)| key));
         }
         let mut values: Vec<Range<usize>> = Vec::new();
         for field in records::identifying_fields(&text) {
@@ -207,7 +228,12 @@ impl Reader {
                 if let Some(given) =
                     given_name(&sentence, at).filter(|_| side != Side::Program || word.case != Case::Lower)
                 {
-                    self.add_name(&Vec::from_iter(sentence.words[given.clone()].iter().map(|it| it.text)).join(" "));
+                    let words = Vec::from_iter(sentence.words[given.clone()].iter().map(|it| it.text));
+                    if may_be_foreign_words(&sentence, &given) {
+                        self.words.suspects.extend(words.into_iter().map(key_of));
+                    } else {
+                        self.add_name(&words.join(" "));
+                    }
                     name = given.start..given.end.max(name.end);
                 }
                 let range = range_in(&text, word.text);
@@ -263,9 +289,12 @@ impl Reader {
     fn add_name(&mut self, name: &str) {
         let has_capitals = name.contains(char::is_uppercase);
         let mut words: Vec<&str> = Vec::new();
-        for token in tokens(name) {
+        self.words.caseless.add_name(name);
+        self.words.ids.extend(records::dates(name).map(|(_, key)| key));
+        for token in tokens(name).filter(|token| !token.starts_with(is_caseless)) {
             if token.contains(char::is_numeric) || token.contains('_') {
                 self.add_id(token);
+                self.words.personal_parts.extend(segments(token).map(key_of));
             } else if !has_capitals || !token.starts_with(char::is_lowercase) || !self.is_everyday(token) {
                 words.extend(word_ranges(token).flat_map(|word| pieces(&token[word])));
                 if pieces(token).count() > 1 {
@@ -294,6 +323,8 @@ impl Reader {
             word.case == Case::Joined || word.case == Case::Upper && word.class == WordClass::Unknown;
         if word.case == Case::Code {
             self.read_number(sentence, at, side);
+        } else if word.case == Case::None {
+            self.words.caseless.read(word.text, side == Side::Grader);
         } else if is_written_as_id && is_own_id(sentence, at) {
             self.add_id(word.text);
         }
@@ -326,6 +357,7 @@ impl Reader {
     fn read_number(&mut self, sentence: &Sentence, at: usize, side: Side) {
         let word = &sentence.words[at];
         let key = key_of(word.text);
+        self.words.suppliers.entry(key.clone()).or_insert(side);
         // A grader may name another record of a kind that the run has.
         let is_like_id = || self.words.ids.iter().any(|id| id.len() == key.len() && layout(id) == layout(&key));
         if is_record_id(sentence, at) || is_own_id(sentence, at) {
@@ -370,6 +402,11 @@ impl Reader {
         let is_key = word.rest.trim_start_matches(['"', '\'']).starts_with([':', '=', '(']);
         if is_quoted(word) || is_key || word.text.contains('_') && word.case == Case::Joined && side != Side::Grader {
             self.words.quoted.insert(key_of(word.text));
+        }
+        let has_capitals = sentence.words[0].text.starts_with(char::is_uppercase);
+        let lacks_capital = word.case == Case::Lower && has_capitals && word.gap == " ";
+        if side != Side::Grader && (word.follows_article || lacks_capital) {
+            self.words.said_as_words.insert(word.lower.clone());
         }
         if is_key && word.text.starts_with(char::is_lowercase) && word.case != Case::Code
             || is_noun_or_verb(sentence, at)
@@ -418,9 +455,4 @@ fn is_quoted(word: &Word) -> bool {
 /// Unlike a version or a port, such a number may be a customer's even in a program's output.
 fn is_long_number(word: &Word) -> bool {
     word.text.split(['.', '/']).any(|part| part.bytes().filter(u8::is_ascii_digit).count() >= MIN_ID_GROUP_DIGITS)
-}
-
-fn caseless_pairs(text: &str) -> impl Iterator<Item = [char; 2]> {
-    let is_caseless = |c: &char| !c.is_ascii() && c.is_alphabetic() && !c.is_lowercase() && !c.is_uppercase();
-    text.chars().zip(text.chars().skip(1)).map(<[char; 2]>::from).filter(move |pair| pair.iter().all(is_caseless))
 }

@@ -6,9 +6,9 @@ use crate::privacy::sanitize::{
     placeholder,
 };
 
-const FLEET: Case = Case { strictness: Strictness::Identifiers, ..NEW_BANK };
+pub(super) const FLEET: Case = Case { strictness: Strictness::Identifiers, ..NEW_BANK };
 
-fn assert_keeps(case: Case, lesson: &str) {
+pub(super) fn assert_keeps(case: Case, lesson: &str) {
     assert_eq!(case.stored(lesson).content, lesson);
 }
 

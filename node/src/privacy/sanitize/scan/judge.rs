@@ -4,7 +4,7 @@ use crate::privacy::sanitize::{
     marker,
     names::{Role, SECRET_KEYS, hints_at_credential, is_plain_key_field},
     placeholder,
-    shape::Shape,
+    shape::{Shape, is_wording},
     span::{Reason, Span},
     terms::{is_formula, is_sentence, is_term},
     text::{is_variable_name, range_in},
@@ -42,6 +42,7 @@ impl<'t> Scan<'t> {
             || value.starts_with('-') && role != Role::Credential;
         let reason = match (role, Shape::of(value)) {
             (_, Shape::Inert | Shape::Location | Shape::Number(..=2)) => return,
+            _ if is_status(name, value) => return,
             (Role::Credential, _) if is_mode(name, value) || is_lookup_key(name, value) => return,
             (Role::Credential, Shape::Common) if is_plain_key_field(name) => return,
             (Role::Credential, Shape::Uncommon | Shape::Number(_))
@@ -105,6 +106,11 @@ fn is_mode(name: &str, value: &str) -> bool {
     pieces(name).last().is_some_and(|last| among(last, "credentials auth token"))
         && value.split('-').count() <= 2
         && value.split('-').all(is_word)
+}
+
+/// As in `"password_status": "Lapsed"`.
+fn is_status(name: &str, value: &str) -> bool {
+    pieces(name).last().is_some_and(|last| among(last, "status")) && is_wording(value)
 }
 
 /// Whether a value is written as the member of an enumeration, such as `LOCAL_QUORUM`.

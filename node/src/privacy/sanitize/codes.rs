@@ -1,19 +1,15 @@
 //! Tells the team's codes and limits in a correction from a customer's ids and amounts, which can have the same form.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use super::{Side, identities::Identities};
-use crate::privacy::sanitize::{
+use super::{
     amounts::Amounts,
-    fields::{CONTACTS, Field, FieldKind, IDS},
-    labels::layout,
-    sentence::{Case, PERSONS, Sentence, Word, tokens},
+    fields::{CONTACTS, FieldKind, IDS},
+    sentence::{Case, PERSONS, Sentence, Word},
     text::{head, tail},
     words::{among, is_digits, is_function_word, pieces},
 };
 
 /// Nouns for one customer's records. What follows them is an id.
-pub(in crate::privacy::sanitize) const RECORDS: &str = "order booking reservation confirmation ticket case claim invoice card transaction tracking \
+pub(super) const RECORDS: &str = "order booking reservation confirmation ticket case claim invoice card transaction tracking \
     passport badge plate voucher mrn room apt ending";
 /// Nouns for what is the same for all customers. What follows them is a code, even if the customer has said it.
 const KINDS: &str = "code error status form port version model type class category section rule cpt icd gl";
@@ -32,76 +28,8 @@ const MAX_PREFIX_BYTES: usize = 3;
 /// The words before a code that can say what it is.
 const REACH: usize = 3;
 
-/// The tokens of a run that have digits.
-#[derive(Default)]
-pub(super) struct RunCodes {
-    /// Who first supplied each token, by its [`normalised`] form.
-    origins: BTreeMap<String, Side>,
-    ids: BTreeSet<String>,
-    /// The layouts of `ids`. A grader may name another record of the same kind.
-    id_layouts: BTreeSet<String>,
-    errors: BTreeSet<String>,
-}
-
-impl RunCodes {
-    pub fn read_field(&mut self, field: &Field) {
-        if field.kind != FieldKind::Name {
-            tokens(field.value).for_each(|token| self.add_id(token));
-        }
-    }
-
-    pub fn read(&mut self, sentence: &Sentence, side: Side) {
-        for (at, word) in sentence.words.iter().enumerate().filter(|(_, word)| word.case == Case::Code) {
-            self.origins.entry(normalised(word.text)).or_insert(side);
-            let nouns = nouns_before(sentence, at);
-            if names_record(&nouns) {
-                self.add_id(word.text);
-            } else if nouns.iter().take(2).any(|noun| among(noun, "error")) {
-                self.errors.insert(normalised(word.text));
-            }
-        }
-    }
-
-    fn add_id(&mut self, token: &str) {
-        let id = normalised(token);
-        self.id_layouts.insert(layout(&id));
-        self.ids.insert(id);
-    }
-
-    /// Whether a lesson keeps the token at `at` in a sentence of the correction.
-    pub fn keeps(&self, sentence: &Sentence, at: usize, identities: &Identities) -> bool {
-        let word = &sentence.words[at];
-        let code = normalised(word.text);
-        if self.ids.contains(&code) || identities.suspects(word.text) || !is_written_as_code(sentence, at) {
-            return false;
-        }
-        let digits = digits_of(word);
-        let noun = nouns_before(sentence, at).first().copied().unwrap_or_default();
-        let is_amount = is_amount(word);
-        if !is_amount && (among(noun, KINDS) || self.errors.contains(&code)) {
-            return digits <= MAX_NAMED_CODE_DIGITS;
-        }
-        if is_about_one_person(sentence, at, identities) {
-            return false;
-        }
-        let origin = self.origins.get(&code).copied().unwrap_or(Side::Grader);
-        if is_amount {
-            return origin == Side::Grader && is_limit(sentence, at);
-        }
-        let is_teams = origin != Side::Customer && digits <= MAX_CODE_DIGITS;
-        if word.text.starts_with(char::is_alphabetic) {
-            let is_term = digits <= MAX_TERM_DIGITS && pieces(word.text).count() == 2;
-            return (is_term || is_teams) && !self.id_layouts.contains(&layout(&code));
-        }
-        let unit = pieces(word.text).find(|piece| !is_digits(piece)).or(sentence.next(at).map(|next| next.text));
-        let is_quantity = unit.is_some_and(|unit| among(unit, UNITS));
-        let is_destination = is_digits(word.text) && among(noun, DESTINATIONS);
-        is_teams && is_destination || origin == Side::Grader && (is_quantity || is_limit(sentence, at))
-    }
-}
-
 /// Whether a sentence gives a token as the id of a record, as in "order W2378". "Order 3 more" has a count.
-pub(in crate::privacy::sanitize) fn is_record_id(sentence: &Sentence, at: usize) -> bool {
+pub(super) fn is_record_id(sentence: &Sentence, at: usize) -> bool {
     let word = &sentence.words[at];
     let is_in_prose = [" ", " #", ": ", ". ", " `"].contains(&word.gap);
     let is_count = word.text.ends_with('0')
@@ -111,14 +39,14 @@ pub(in crate::privacy::sanitize) fn is_record_id(sentence: &Sentence, at: usize)
 }
 
 /// Whether a person gives a token as theirs, as in "my username is bluefox77".
-pub(in crate::privacy::sanitize) fn is_own_id(sentence: &Sentence, at: usize) -> bool {
+pub(super) fn is_own_id(sentence: &Sentence, at: usize) -> bool {
     let [earlier @ .., noun, verb] = &sentence.words[at.saturating_sub(REACH + 1)..at] else { return false };
     let is_identifying = FieldKind::of(noun.text).is_some() || noun.is("code");
     verb.is("is") && is_identifying && earlier.iter().any(|word| word.is("my"))
 }
 
 /// Whether a sentence or a field calls a token a code, as in "error 404".
-pub(in crate::privacy::sanitize) fn is_named_code(sentence: &Sentence, at: usize) -> bool {
+pub(super) fn is_named_code(sentence: &Sentence, at: usize) -> bool {
     let word = &sentence.words[at];
     let nouns = nouns_before(sentence, at);
     let is_named = nouns.first().is_some_and(|noun| among(noun, KINDS)) && !names_record(&nouns);
@@ -126,28 +54,39 @@ pub(in crate::privacy::sanitize) fn is_named_code(sentence: &Sentence, at: usize
 }
 
 /// Whether a token has the form of `GL-4010`, which is too short to number all customers.
-pub(in crate::privacy::sanitize) fn is_teams_code(sentence: &Sentence, at: usize) -> bool {
+pub(super) fn is_teams_code(sentence: &Sentence, at: usize) -> bool {
     let word = &sentence.words[at];
     word.text.starts_with(char::is_uppercase)
         && digits_of(word) <= MAX_CODE_DIGITS
         && is_written_as_code(sentence, at)
-        && !is_about_one_person(sentence, at, &Identities::default())
+        && !is_about_one_person(sentence, at, |_| false)
+        // The noun that would show it to be a record's id is not understood.
+        && !sentence.is_beside_caseless(at)
+}
+
+/// Whether a number is placed as a policy's are: a round limit, a quantity, or an account to book to.
+pub(super) fn is_teams_number(sentence: &Sentence, at: usize) -> bool {
+    let word = &sentence.words[at];
+    let unit = pieces(word.text).find(|piece| !is_digits(piece)).or(sentence.next(at).map(|next| next.text));
+    let is_quantity = word.text.starts_with(char::is_numeric) && unit.is_some_and(|unit| among(unit, UNITS));
+    let is_destination = is_digits(word.text)
+        && word.text.len() <= MAX_CODE_DIGITS
+        && nouns_before(sentence, at).first().is_some_and(|noun| among(noun, DESTINATIONS));
+    is_limit(sentence, at) || !is_amount(word) && (is_quantity || is_destination)
+}
+
+pub(super) fn is_short_term(word: &Word) -> bool {
+    word.text.starts_with(char::is_alphabetic) && digits_of(word) <= MAX_TERM_DIGITS && pieces(word.text).count() == 2
 }
 
 fn digits_of(word: &Word) -> usize {
     word.text.chars().filter(|c| c.is_numeric()).count()
 }
 
-pub(in crate::privacy::sanitize) fn is_amount(word: &Word) -> bool {
+pub(super) fn is_amount(word: &Word) -> bool {
     const CURRENCY_BYTES: usize = 12;
     let passage = format!("{}{}{}", tail(word.gap, CURRENCY_BYTES), word.text, head(word.rest, CURRENCY_BYTES));
     word.text.split(',').any(|group| Amounts::occur_with(&passage, group))
-}
-
-/// Equal for `AC-1200` and `ac1200`, and for `1,200.00` and `1200`.
-fn normalised(token: &str) -> String {
-    let whole = token.strip_suffix(".00").or(token.strip_suffix(".0")).unwrap_or(token);
-    whole.replace([',', '-'], "").to_lowercase()
 }
 
 /// The words that say what the token at `at` is, the nearest first: "number" and "order" for "order number is 12".
@@ -163,7 +102,7 @@ fn names_record(nouns: &[&str]) -> bool {
 }
 
 /// False for a date, a user name, a generated id, and one group of a phone number or a postcode.
-fn is_written_as_code(sentence: &Sentence, at: usize) -> bool {
+pub(super) fn is_written_as_code(sentence: &Sentence, at: usize) -> bool {
     let word = &sentence.words[at];
     let is_code = |other: &Word| other.case == Case::Code;
     let is_group =
@@ -180,18 +119,15 @@ fn is_written_as_code(sentence: &Sentence, at: usize) -> bool {
 }
 
 /// Whether the words around `at` speak of one person, whose numbers the grader may know from elsewhere.
-fn is_about_one_person(sentence: &Sentence, at: usize, identities: &Identities) -> bool {
+pub(super) fn is_about_one_person(sentence: &Sentence, at: usize, is_name: impl Fn(usize) -> bool) -> bool {
     const WINDOW: usize = 12;
-    let mut near = sentence.words.iter().skip(at.saturating_sub(WINDOW)).take(2 * WINDOW);
-    near.any(|word| {
-        let is_name = identities.identifies(word.text) || word.case != Case::Upper && identities.suspects(word.text);
-        word.is("he she him his her their") || word.is_possessive() || is_name && !word.is_derived()
-    })
+    let mut near = sentence.words.iter().enumerate().skip(at.saturating_sub(WINDOW)).take(2 * WINDOW);
+    near.any(|(at, word)| word.is("he she him his her their") || word.is_possessive() || is_name(at))
 }
 
 /// Whether a round number is a policy's limit, as in "over $500".
 fn is_limit(sentence: &Sentence, at: usize) -> bool {
-    let number = normalised(sentence.words[at].text);
+    let number = sentence.words[at].text.trim_end_matches(".00").replace(',', "");
     let is_compared = match &sentence.words[..at] {
         [.., first, second] if first.is("up") && second.is("to") => true,
         [.., previous] => previous.is(COMPARISONS),
