@@ -276,9 +276,7 @@ impl JobHost for Arc<Jobs> {
     async fn reflect(&self, reflection: &Reflection, calls: &ModelCalls<'_>) -> Result<Answered, ModelError> {
         let damaged = |digest: Digest, operations: Vec<Operation>| async move {
             let find = move |this: &Jobs| {
-                let found =
-                    operations.iter().filter_map(|it| this.reflections.committer.damage(&digest, it).transpose());
-                found.map(|damage| Ok(damage?.text)).collect()
+                operations.iter().filter_map(|it| this.reflections.committer.damage(&digest, it).transpose()).collect()
             };
             or_none(self.pool.run(self, find).await)
         };

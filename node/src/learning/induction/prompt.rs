@@ -218,8 +218,14 @@ const DO_WITHOUT: &str = "Redaction removes what may be a secret or a customer's
     any agent gets it.";
 
 /// Follows [`DO_WITHOUT`] for a model that may clear a word.
-pub(crate) const CLEAR_TERMS: &str = " A word that you add to \"terms\" needs no review. If a removed word was under \
-    \"terms\" already, the conversation has it as a name, an id or a secret, so do without it.";
+pub(crate) fn clear_terms(words: &[&String]) -> String {
+    format!(
+        " A word that you add to \"terms\" needs no review. Decide about each of these, which may be parts of words: {}. \
+         Copy it to \"terms\" as it stands here, unless it identifies a person or a customer. If it was under \"terms\" \
+         already, the conversation has it as a name, an id or a secret, so do without it.",
+        serde_json::json!(words)
+    )
+}
 
 /// The prompt with which an agent reviews its own run before its final answer (sequential test-time scaling).
 ///

@@ -262,7 +262,7 @@ impl ModelCalls<'_> {
 }
 
 /// A failed check costs only the model's second try, because the commit checks again.
-pub(crate) fn or_none(damaged: Answer<Vec<String>>) -> Vec<String> {
+pub(crate) fn or_none<T>(damaged: Answer<Vec<T>>) -> Vec<T> {
     damaged
         .inspect_err(|error| tracing::warn!(%error, "cannot check what redaction takes from a lesson"))
         .unwrap_or_default()

@@ -48,6 +48,7 @@ pub(crate) struct Checked {
     lost: Vec<Operation>,
     /// Whether a refused operation rests on what is said only once: a decision, or a correction.
     pub loses_statement: bool,
+    pub judgement: WordJudgement,
 }
 
 impl Checked {
@@ -65,6 +66,16 @@ impl Checked {
         let retried = (second.operations.len() + second.lost.len()).saturating_sub(self.operations.len());
         second.lost.extend(self.lost.drain(..).skip(retried));
         *self = second;
+    }
+
+    /// Adds what another answer of the same call says about words. A model seldom repeats its lists in full.
+    pub fn add_judgement(&mut self, other: &WordJudgement) {
+        self.judgement.extend(other);
+        for operation in &mut self.operations {
+            if let Operation::Write(note) = operation {
+                note.judgement.extend(other);
+            }
+        }
     }
 
     fn lose(&mut self, operation: &Value) {
@@ -149,8 +160,8 @@ impl Reflection {
             .chain(self.quotable_lessons().map(|text| (Voice::Grader, text)))
             .map(|(voice, text)| (voice, masked_line(&sent(text))));
         let judgement = WordJudgement::new(&strings(&lists, "names"), &strings(&lists, "terms"));
-        let checker = Checker { reflection: self, texts: texts.collect(), judgement };
-        let mut checked = Checked { report: checker.report(&lists), ..Checked::default() };
+        let checker = Checker { reflection: self, texts: texts.collect(), judgement: judgement.clone() };
+        let mut checked = Checked { report: checker.report(&lists), judgement, ..Checked::default() };
         for (value, number) in operations.iter().take(self.max_operations()).zip(1..) {
             match checker.operation(value) {
                 // A verdict confirms nothing, and that is not worth a second call.
