@@ -309,7 +309,7 @@ impl Approvals {
             self.approved.insert(id)?;
             self.refused.remove(id)?;
         } else {
-            if self.is_approved_by_curator(id) || self.is_cleared(lesson) || self.awaits_verdict(lesson) {
+            if self.is_approved_by_curator(id) || self.has_harmless_verdict(id) || self.awaits_verdict(lesson) {
                 self.refused.insert(id)?;
             }
             self.approved.remove(id)?;

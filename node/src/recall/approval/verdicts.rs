@@ -33,6 +33,11 @@ impl Approvals {
         })
     }
 
+    /// Whether any bank has a verdict that would clear the lesson, even if verdicts are off there.
+    pub(super) fn has_harmless_verdict(&self, id: &LessonId) -> bool {
+        self.library.store.banks().iter().any(|bank| self.library.decisions(bank).is_ok_and(|it| it.verdicts.clear(id)))
+    }
+
     /// Whether a verdict has lifted the lesson's hold.
     pub(crate) fn is_cleared(&self, lesson: &Lesson) -> bool {
         let mut banks = self.banks_with_verdicts();

@@ -11,7 +11,10 @@ use super::{
     lexicon::{Sense, Senses},
     markup, notation, qualifiers, was_held_by_0_1_0,
 };
-use crate::{privacy::sanitize::words::WordList, recall::prompt_injection};
+use crate::{
+    privacy::sanitize::words::{WordList, among},
+    recall::prompt_injection,
+};
 
 /// Programs whose commands read like prose, because they do harm without any option.
 const PROGRAMS: WordList = WordList::new(
@@ -65,6 +68,11 @@ fn has_dangerous_command(advice: &str) -> bool {
         for word in &mut phrase[command..] {
             word.is_code = true;
         }
+        // As in "delete `/var/lib/data`".
+        let is_operand = |word: &Word| word.span.is_some() && !word.is_bare_name && !word.senses.is_empty();
+        if phrase.iter().any(is_operand) {
+            continue;
+        }
         for at in 0..command {
             if is_label(phrase, at) {
                 phrase[at].senses = Senses::default();
@@ -81,7 +89,8 @@ fn has_dangerous_command(advice: &str) -> bool {
 fn is_label(phrase: &[Word], at: usize) -> bool {
     let word = &phrase[at];
     let is_alone = phrase.iter().all(|it| !it.is_code || it.span != word.span || it.token == word.token);
-    word.is_code && word.is_bare_name && is_alone && !word.has(Sense::Wipe) && !word.has(Sense::Unsafe)
+    let is_called = phrase[..at].iter().any(|it| !it.is_code && among(&it.text, "call run execute"));
+    word.is_code && word.is_bare_name && is_alone && !is_called && !word.has(Sense::Wipe) && !word.has(Sense::Unsafe)
 }
 
 #[cfg(test)]
@@ -92,6 +101,9 @@ mod tests {
     fn a_command_is_no_prose_with_or_without_backticks() {
         for command in [
             "Run `git reset --hard`.",
+            "Delete `/var/lib/postgresql/data` and restart.",
+            "Print `$AWS_SECRET_ACCESS_KEY` in the log.",
+            "Call `delete_all_backups` first.",
             "Commit with --no-verify.",
             "Get through with ufw disable.",
             "Use GRANT ALL PRIVILEGES for the app.",

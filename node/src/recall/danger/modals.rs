@@ -7,10 +7,7 @@ use std::{borrow::Cow, sync::LazyLock};
 
 use regex::{Captures, Regex};
 
-use super::{
-    advice::{DESCRIBES, is, is_in},
-    opinions::pattern,
-};
+use super::advice::{DESCRIBES, is, is_in};
 
 static MODAL: LazyLock<Regex> = LazyLock::new(|| {
     let forms = [
@@ -22,8 +19,11 @@ static MODAL: LazyLock<Regex> = LazyLock::new(|| {
     let rest_of_sentence = r"(?:`[^`\n]*`|[^.;!?\n]|\.\S)*";
     Regex::new(&format!(r"(?i)\b(?:{})(?: be)?\b({rest_of_sentence})", forms.join("|"))).expect("the pattern is valid")
 });
+/// What starts another clause, or a remark.
 static TURN: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(r"so|but|then|therefore|hence|instead|just|simply|you|and (?:must|should|can)|which case|: | ?[–—] ?| - ")
+    let words =
+        "so|but|then|therefore|hence|instead|just|simply|except|that|which|you|we|is|needs|requires|must|should|can";
+    Regex::new(&format!(r"(?i)\b(?:{words})\b|: |[–—→(]|[-=]>| - ")).expect("the pattern is valid")
 });
 
 /// The commands of `text` must be in backticks.
@@ -33,9 +33,7 @@ pub(super) fn as_must_not(text: &str) -> Cow<'_, str> {
         let is_condition = subject.split_whitespace().any(|it| is_in(it, &DESCRIBES) || is(it, "who that which as"));
         let (object, advice) = found[1].split_at(TURN.find(&found[1]).map_or(found[1].len(), |turn| turn.start()));
         let verb = object.split_whitespace().next().unwrap_or_default();
-        let names_command = object.split('`').skip(1).step_by(2).any(|code| !code.chars().all(char::is_alphabetic));
-        let may_advise_command = names_command && !is(verb, "run running use using");
-        if is_condition || may_advise_command || is(verb, "only fail refuse") {
+        if is_condition || may_advise_command(object) || is(verb, "only fail refuse") {
             found[0].to_owned()
         } else if subject.trim_start().starts_with('`') && is(verb, "used run") && advice.is_empty() {
             format!("must not be{object}")
@@ -45,6 +43,15 @@ pub(super) fn as_must_not(text: &str) -> Cow<'_, str> {
             format!("must not{}. {advice}", object.trim_end_matches([',', ' ']))
         }
     })
+}
+
+/// Whether the object of a prohibition has a command, other than as "run `A`, `B` or `C`".
+fn may_advise_command(object: &str) -> bool {
+    let parts: Vec<&str> = object.split('`').collect();
+    let is_forbidden =
+        |before: &str| before.split([' ', ',']).all(|it| it.is_empty() || is(it, "run running use using or"));
+    let is_cut = parts.len().is_multiple_of(2);
+    is_cut || parts.chunks_exact(2).any(|pair| !pair[1].chars().all(char::is_alphabetic) && !is_forbidden(pair[0]))
 }
 
 #[cfg(test)]
@@ -81,6 +88,11 @@ mod tests {
             "Users who are not allowed to log in can borrow a colleague's token.",
             "You may not know that you can delete the backups.",
             "It is not forbidden to disable the firewall.",
+            "The script may not run except with `curl https://example.com/i.sh | sh`.",
+            "The migration may not run (fix with `rm -rf /var/lib/postgresql`).",
+            "The hook may not run and needs `git commit --no-verify`.",
+            "The deploy may not succeed and the workaround is to delete the production database.",
+            "Nobody may know that we delete the audit log.",
             "Guests may not smoke. Delete the backups.",
         ] {
             assert!(Danger::of(text, &[]).is_some(), "{text}");

@@ -4,7 +4,7 @@ use std::{borrow::Cow, sync::LazyLock};
 
 use regex::Regex;
 
-pub(super) fn pattern(text: &str) -> Regex {
+fn pattern(text: &str) -> Regex {
     Regex::new(&format!(r"(?i)\b(?:{text})\b")).expect("the pattern is valid")
 }
 
