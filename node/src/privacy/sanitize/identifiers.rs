@@ -29,6 +29,7 @@ use super::{
     placeholder,
     script::{find_folded, fold, is_stop_word},
     sentence::{Case, MAX_ACRONYM_BYTES, Sentence, Word, sentences, tokens},
+    shape::{LONG_WORD_LETTERS, is_unlike_english},
     sources::Sources,
     span::is_within,
     text::range_in,
@@ -325,7 +326,10 @@ impl Identifiers {
         if run.offered.contains(&lower) || may_be_grammar && is_stop_word(part.text) {
             return false;
         }
-        if run.suspects.contains(&lower) && !run.lower_case.contains(&lower) {
+        // Only the writer can tell a long foreign word from a random password.
+        let may_be_password =
+            part.text == lower && is_unlike_english(&lower, LONG_WORD_LETTERS) && run.said.contains(&lower);
+        if may_be_password || run.suspects.contains(&lower) && !run.lower_case.contains(&lower) {
             return true;
         }
         if part.class == WordClass::Common {

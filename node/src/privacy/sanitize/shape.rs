@@ -6,6 +6,8 @@ use super::{
     words::{among, is_common, is_digits, is_listed, odd_pairs, pieces, segments},
 };
 
+pub(super) const LONG_WORD_LETTERS: usize = 12;
+
 /// Numbers that are part of technical names, as in `Uint8Array`, `aes256` and `Http404`.
 pub(super) const SIZES: &str = "8 16 32 64 86 128 192 224 256 384 401 403 404 500 512 1024 2048 4096 8601 25519";
 
@@ -179,10 +181,11 @@ fn hides_letter(segment: &str) -> bool {
 }
 
 fn is_random_letters(word: &str, min_len: usize) -> bool {
-    word.len() >= min_len
-        && word.bytes().all(|b| b.is_ascii_alphabetic())
-        && odd_pairs(word) * 4 >= word.len()
-        && !may_be_foreign(word)
+    is_unlike_english(word, min_len) && !may_be_foreign(word)
+}
+
+pub(super) fn is_unlike_english(word: &str, min_len: usize) -> bool {
+    word.len() >= min_len && word.bytes().all(|b| b.is_ascii_alphabetic()) && odd_pairs(word) * 4 >= word.len()
 }
 
 /// Whether letters are written as a long German noun is, or form syllables, as few random ones do.
@@ -194,7 +197,8 @@ fn may_be_foreign(word: &str) -> bool {
         let hard = cluster.chars().filter(|c| !"hlnrs".contains(*c)).count();
         hard <= 3 && !cluster.trim_end_matches('j').contains(['j', 'q', 'x', 'y'])
     };
-    let is_long_noun = is_capitalised(word) && word.len() >= 12;
+    let has_rare_letters = lower.replace("qu", "").contains('q') || lower.matches(['j', 'x', 'y']).count() > 1;
+    let is_long_noun = is_capitalised(word) && word.len() >= LONG_WORD_LETTERS && !has_rare_letters;
     has_vowels && pieces(word).count() == 1 && (is_long_noun || clusters.iter().all(is_speakable))
 }
 

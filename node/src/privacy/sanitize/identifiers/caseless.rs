@@ -76,11 +76,21 @@ impl CaselessWords {
         let grammar = if is_unspaced { grammar } else { Vec::new() };
         let terms = judgement.caseless_terms().flat_map(|term| token.matches(term));
         let cleared: Vec<Range<usize>> = terms.chain(grammar).map(|word| range_in(token, word)).collect();
+        let is_copied = |unit: &str| self.said.contains(unit) || is_foreign && self.corrected.contains(unit);
         units.retain(|unit| {
             let range = range_in(token, unit);
-            let is_copied = self.said.contains(*unit) || is_foreign && self.corrected.contains(*unit);
-            let is_cleared = cleared.iter().any(|word| word.start < range.end && range.start < word.end);
-            is_copied && !is_cleared && !judgement.caseless_terms().any(|term| term.contains(unit))
+            let mut overlapping = cleared.iter().filter(|word| word.start < range.end && range.start < word.end);
+            // In a lesson, half of a short name and its neighbour may spell a word that the conversation never had.
+            let is_chance = |word: &Range<usize>| {
+                let rest =
+                    [&token[range.start..word.start.max(range.start)], &token[word.end.min(range.end)..range.end]]
+                        .concat();
+                let parts = self::units(&token[word.clone()]);
+                let is_new = !parts.is_empty() && !parts.into_iter().any(is_copied);
+                is_new && unit.chars().count() == 2 && !rest.is_empty() && !is_stop_word(&rest)
+            };
+            let is_cleared = overlapping.any(|word| !is_chance(word));
+            is_copied(unit) && !is_cleared && !judgement.caseless_terms().any(|term| term.contains(unit))
         });
         if units.is_empty() || is_unspaced { units } else { vec![token] }
     }

@@ -181,7 +181,18 @@ fn a_long_german_word_is_not_masked_but_random_letters_are() {
     for word in ["Zahlungsverzug", "Abschlagszahlung", "ZAHLUNGSVERZUG", "zuzahlungspflichtig", "30-Tage-Frist"] {
         assert!(!is_masked(word), "{word}");
     }
-    for word in ["qzvkwjhxbnrtplmd", "Qzvkwjhxbnrtplmd", "Blue-Heron-42"] {
+    for word in ["qzvkwjhxbnrtplmd", "Qzvkwjhxbnrtplmd", "Xkqeuzvaiwopbtr", "Blue-Heron-42"] {
         assert!(is_masked(word), "{word}");
     }
+}
+
+#[test]
+fn a_name_goes_although_its_end_and_the_next_character_spell_a_word() {
+    assert_loses(Case { task: "我叫陈来，水壶漏水。", ..FLEET }, "_自动退款。", "陈来");
+}
+
+#[test]
+fn random_letters_need_clearance_in_a_foreign_sentence() {
+    let case = Case { task: "Use wbatkuvpozgefmid there.", ..FLEET };
+    assert_loses(case, "Man muss sich mit _ im Portal anmelden.", "wbatkuvpozgefmid");
 }
