@@ -3,22 +3,27 @@
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use clap::Args;
+use folklore_os::process;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use super::{
     Context,
-    background::ensure_running,
-    download_notice,
+    background::await_ready,
+    download_notice, logging,
     up::{home_config, stop_on_signals},
     words::{bank_label, short_hash},
 };
 use crate::{
     api::{Answer, ApiError, ErrorCode, ResolvedBank},
     banks::engine::local_bank,
-    config::settings::{GatewaySettings, ServeSettings},
+    config::{
+        TokenFile,
+        settings::{GatewaySettings, LogFormat, ServeSettings},
+    },
     interfaces::{
-        gateway::{self, Settings, Upstream},
+        client::{Client, detach},
+        gateway::{self, DaemonWatch, OwnToken, Settings, Upstream},
         hooks::Relay,
         http::ProxyListener,
     },
@@ -27,6 +32,8 @@ use crate::{
 };
 
 pub(super) const DEFAULT_PROJECT: &str = "gateway";
+/// A remote daemon that hangs must not keep a new replica from serving.
+const REMOTE_WAIT: Duration = Duration::from_secs(2);
 const NO_UPSTREAM: &str = "name the model server with --upstream URL, or save it with 'folklore fleet init'";
 
 #[derive(Debug, Args)]
@@ -60,6 +67,12 @@ pub(super) struct GatewayArgs {
     /// How long answers that are under way may take to finish when the gateway is told to stop
     #[arg(long, value_name = "SECONDS", default_value_t = 600)]
     stop_seconds: u32,
+    /// Accept calls for this long after SIGTERM, while /folklore/ready tells the balancer to send no more
+    #[arg(long, value_name = "SECONDS", default_value_t = 0)]
+    drain_seconds: u32,
+    /// The gateway's token, in place of $FOLKLORE_TOKEN: one secret on each line, reloaded when the file changes
+    #[arg(long, value_name = "FILE")]
+    token_file: Option<PathBuf>,
     /// PEM certificate chain
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     tls_cert: Option<PathBuf>,
@@ -74,7 +87,18 @@ pub(super) struct GatewayArgs {
     allowed_hosts: Vec<String>,
 }
 
+/// Applies the settings under `[log]`. Damaged settings leave the defaults.
+pub(super) fn init_log(verbose: u8, context: &mut Context) {
+    let log = context.data().and_then(|dir| home_config(&dir)).map(|config| config.log).unwrap_or_default();
+    let is_json = log.format == LogFormat::Json;
+    logging::init(if verbose == 0 { log.level as u8 } else { verbose }, is_json);
+    if is_json {
+        context.out.log_notes();
+    }
+}
+
 pub(super) fn run(args: GatewayArgs, context: &mut Context) -> Answer<u8> {
+    process::raise_open_file_limit();
     let runtime = tokio::runtime::Runtime::new().map_err(|error| ApiError::failed(format!("cannot start: {error}")))?;
     let result = runtime.block_on(serve(args, context));
     // Dropping the runtime would wait for a DNS lookup that has timed out.
@@ -89,24 +113,20 @@ async fn serve(args: GatewayArgs, context: &mut Context) -> Answer<()> {
     let has_saved_bank = args.bank.is_none() && saved.bank.is_some();
     let bank = args.bank.or(saved.bank);
     let upstream_url = args.upstream.or(saved.upstream).ok_or_else(|| ApiError::bad_request(NO_UPSTREAM))?;
-    let (upstream, home, remote) = (Upstream::new(&upstream_url)?, context.data()?, context.remote()?);
+    let (upstream, home, mut remote) = (Upstream::new(&upstream_url)?, context.data()?, context.remote()?);
     if args.induce && remote.is_some() {
         return Err(ApiError::bad_request(
             "--induce needs the daemon of a local home: without it, set [induction] on the daemon at --url",
         ));
     }
+    let token_file = args.token_file.as_deref().map(TokenFile::open).transpose();
+    let token_file = token_file.map_err(|error| ApiError::bad_request(format!("--token-file: {error}")))?;
+    let token = OwnToken::new(token_file, remote.as_mut())?;
+    let client = remote.as_ref().map(Client::remote).transpose()?;
+    let daemon = DaemonWatch::new(home.clone(), client.clone(), token);
     let serve = ServeSettings { address: None, tls_cert, tls_key, behind_proxy, allowed_hosts };
     let listener = ProxyListener::bind(address, serve).await?;
-    let ready = async {
-        if remote.is_none() {
-            if download_notice::lacks_home(context) {
-                download_notice::for_new_home(context);
-            }
-            ensure_running(&home, &[]).await?;
-        }
-        context.client()?.resolve_bank(bank.clone()).await
-    };
-    match ready.await {
+    match resolve_bank(bank.clone(), client, &daemon, context).await {
         Err(error) if bank.is_some() && error.code == ErrorCode::NotFound => {
             return Err(if has_saved_bank { unknown_bank(context) } else { error });
         }
@@ -120,14 +140,38 @@ async fn serve(args: GatewayArgs, context: &mut Context) -> Answer<()> {
         induce_url: args.induce.then_some(upstream_url),
         wait: timing::wait(Duration::from_millis(args.wait_ms.into())),
         idle: Duration::from_secs(args.idle_seconds.into()),
+        drain: Duration::from_secs(args.drain_seconds.into()),
         stop: Duration::from_secs(args.stop_seconds.into()),
     };
     let (relay, stop) = (Relay::new(home, remote)?, CancellationToken::new());
     stop_on_signals(stop.clone())?;
     let url = listener.url();
     context.show_own(&json!({"url": url}), |_| url.clone())?;
-    gateway::serve(listener, upstream, relay, settings, stop).await;
+    gateway::serve(listener, upstream, relay, daemon, settings, stop).await;
     Ok(())
+}
+
+/// Makes the first contact with the `remote` daemon, or else with the home's, which it starts if necessary.
+async fn resolve_bank(
+    bank: Option<String>,
+    remote: Option<Client>,
+    daemon: &DaemonWatch,
+    context: &mut Context,
+) -> Answer<ResolvedBank> {
+    if let Some(client) = remote {
+        let resolved = tokio::time::timeout(timing::wait(REMOTE_WAIT), async {
+            daemon.refresh().await;
+            client.resolve_bank(bank).await
+        });
+        return resolved.await.map_err(|_| ApiError::unavailable(format!("{client} does not answer")))?;
+    }
+    if download_notice::lacks_home(context) {
+        download_notice::for_new_home(context);
+    }
+    let home = context.data()?;
+    await_ready(&home, None, || detach::spawn_for_gateway(&home)).await?;
+    daemon.refresh().await;
+    context.client()?.resolve_bank(bank).await
 }
 
 /// The settings describe the local daemon's gateway, so they do not apply with `--url`.

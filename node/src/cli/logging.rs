@@ -4,6 +4,8 @@ use std::io::{self, IsTerminal};
 
 use tracing_subscriber::EnvFilter;
 
+/// The target of what a command tells its user. It is shown at every level.
+pub(super) const NOTES_TARGET: &str = "notes";
 /// The crates that `folklore_node` re-exports. A directive for all of it selects them too.
 const REEXPORTED_CRATES: [&str; 2] = ["folklore_net", "folklore_models"];
 /// The modules of `folklore_node` as a filter may name them, and the targets under which they log.
@@ -43,6 +45,7 @@ pub(super) fn init(verbose: u8, json: bool) {
         2 => format!("info,libp2p_kad=error,{}", own("debug")),
         _ => "debug".to_owned(),
     };
+    let filter = format!("{filter},{NOTES_TARGET}=info");
     let given = std::env::var("FOLKLORE_LOG").ok().and_then(|given| EnvFilter::try_new(with_aliases(&given)).ok());
     let filter = given.unwrap_or_else(|| EnvFilter::new(with_aliases(&filter)));
     // sled logs all written bytes, including the text of active runs, and rmcp logs requests before redaction.

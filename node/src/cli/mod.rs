@@ -420,9 +420,11 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: up::BoxedLaunch, contex
     };
     context.out.set_json(cli.global.json);
     context.data = cli.global.data;
-    // A daemon's log depends on its configuration.
-    if !matches!(cli.command, Command::Up(_)) {
-        logging::init(cli.global.verbose, false);
+    match cli.command {
+        // A daemon's log depends on its flags too.
+        Command::Up(_) => {}
+        Command::Gateway(_) => gateway::init_log(cli.global.verbose, context),
+        _ => logging::init(cli.global.verbose, false),
     }
     let result = cli.global.remote.select(&cli.command, &matches).and_then(|remote| {
         context.remote = remote;

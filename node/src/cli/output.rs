@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind, IsTerminal, Write};
 
 use serde::Serialize;
 
+use super::logging::NOTES_TARGET;
 use crate::api::{Answer, ApiError};
 
 /// A subcommand's stdout and stderr.
@@ -12,6 +13,7 @@ pub(super) struct Output {
     err: Box<dyn Write + Send>,
     json: bool,
     uses_only_stderr: bool,
+    logs_notes: bool,
     /// Set after a broken pipe, as with `| head`. Further output is silently dropped.
     closed: bool,
     failed: Option<io::Error>,
@@ -19,7 +21,7 @@ pub(super) struct Output {
 
 impl Output {
     pub(super) fn new(out: Box<dyn Write + Send>, err: Box<dyn Write + Send>) -> Self {
-        Self { out, err, json: false, uses_only_stderr: false, closed: false, failed: None }
+        Self { out, err, json: false, uses_only_stderr: false, logs_notes: false, closed: false, failed: None }
     }
 
     pub(super) fn set_json(&mut self, json: bool) {
@@ -30,6 +32,11 @@ impl Output {
     pub(super) fn use_only_stderr(&mut self) {
         self.json = false;
         self.uses_only_stderr = true;
+    }
+
+    /// Sends all further notes to the log, so that stderr has only the log's format.
+    pub(super) fn log_notes(&mut self) {
+        self.logs_notes = true;
     }
 
     pub(super) fn is_json(&self) -> bool {
@@ -61,6 +68,10 @@ impl Output {
 
     /// Writes a line to stderr, ignoring errors.
     pub(super) fn note(&mut self, text: &str) {
+        if self.logs_notes {
+            log_note(text);
+            return;
+        }
         let _ = self.err.write_all(format!("{}\n", clean(text)).as_bytes()).and_then(|()| self.err.flush());
     }
 
@@ -84,6 +95,16 @@ impl Output {
             Err(error) => self.failed = Some(error),
             Ok(()) => {}
         }
+    }
+}
+
+fn log_note(text: &str) {
+    if let Some(warning) = text.strip_prefix("folklore: warning: ") {
+        tracing::warn!("{warning}");
+    } else if let Some(error) = text.strip_prefix("folklore: ") {
+        tracing::error!("{error}");
+    } else {
+        tracing::info!(target: NOTES_TARGET, "{text}");
     }
 }
 

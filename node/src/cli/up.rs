@@ -3,7 +3,12 @@
 mod flags;
 mod saved;
 
-use std::{ffi::OsString, path::Path, sync::Arc};
+use std::{
+    ffi::{OsStr, OsString},
+    path::Path,
+    sync::Arc,
+    time::Instant,
+};
 
 use folklore_os::process;
 use futures::future::LocalBoxFuture;
@@ -14,11 +19,12 @@ pub(super) use self::{
     flags::UpArgs,
     saved::{SavedFlags, home_config},
 };
-use super::{Context, background, down, logging, wait};
+use super::{Context, background, down, logging, restart::process_of, wait};
 use crate::{
     api::{Answer, ApiError, UpReady},
     config::{
         Config,
+        environment::STARTED_BY_GATEWAY,
         home::{Home, HomeError, HomeLock},
         settings::{LogFormat, UpOptions},
     },
@@ -93,7 +99,7 @@ fn start(args: &UpArgs, config: Arc<Config>, json_log: bool, launch: BoxedLaunch
         context.out.note(&format!("created a home in {}", home.dir().display()));
     }
     let home = home.with_config(config);
-    let lock = if args.is_service() { take_over(&home)? } else { home.lock()? };
+    let lock = lock_home(args, &home)?;
     super::installed::clear_stop(home.dir());
     process::raise_open_file_limit();
     tokio::runtime::Builder::new_multi_thread()
@@ -102,6 +108,32 @@ fn start(args: &UpArgs, config: Arc<Config>, json_log: bool, launch: BoxedLaunch
         .map_err(|error| ApiError::failed(format!("cannot start: {error}")))?
         .block_on(serve(home, lock, launch, context))?;
     Ok(0)
+}
+
+fn lock_home(args: &UpArgs, home: &Home) -> Answer<HomeLock> {
+    if args.is_service() {
+        return take_over(home);
+    }
+    match home.lock() {
+        Err(_) if !args.is_background() && is_started_by_gateway(home.dir()) => take_over(home),
+        lock => Ok(lock?),
+    }
+}
+
+/// Whether a gateway started the home's daemon. Waits for one that is still opening its store.
+fn is_started_by_gateway(dir: &Path) -> bool {
+    let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return false };
+    let began = Instant::now();
+    let process = runtime.block_on(async {
+        while detach::is_detached(dir).ok()? {
+            if let Some(daemon) = background::probe(dir).await.ok()? {
+                return process_of(daemon.pid);
+            }
+            background::pause(began, "start").await.ok()?;
+        }
+        None
+    });
+    process.is_some_and(|process| process.variables.contains_key(OsStr::new(STARTED_BY_GATEWAY)))
 }
 
 /// Stops a daemon that a hook or a command started before the service manager came to it, and locks the home.
@@ -192,6 +224,8 @@ async fn serve(home: Home, lock: HomeLock, launch: BoxedLaunch<'_>, context: &mu
 
 /// The first SIGINT or SIGTERM starts a graceful shutdown; the second exits immediately.
 pub(super) fn stop_on_signals(stop: CancellationToken) -> Answer<()> {
+    #[cfg(unix)]
+    ignore_reload_signal();
     let mut is_stopping = false;
     let handler = move || {
         if std::mem::replace(&mut is_stopping, true) {
@@ -202,6 +236,22 @@ pub(super) fn stop_on_signals(stop: CancellationToken) -> Answer<()> {
         stop.cancel();
     };
     process::on_stop_request(handler).map_err(|error| ApiError::failed(format!("cannot listen for signals: {error}")))
+}
+
+/// Without a terminal, SIGHUP asks a server to reload. Certificates and tokens are reloaded without it.
+#[cfg(unix)]
+fn ignore_reload_signal() {
+    use std::io::{IsTerminal, stderr, stdin};
+
+    use tokio::signal::unix::{SignalKind, signal};
+
+    if stdin().is_terminal() || stderr().is_terminal() {
+        return;
+    }
+    // The handler stays installed after its stream is dropped.
+    if let Err(error) = signal(SignalKind::hangup()) {
+        tracing::warn!(%error, "cannot handle SIGHUP");
+    }
 }
 
 fn text(ready: &UpReady) -> String {

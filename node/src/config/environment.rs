@@ -6,6 +6,8 @@ use std::{env, ffi::OsString};
 pub(crate) const STARTED_BY_MCP: &str = "FOLKLORE_STARTED_BY_MCP";
 /// Set for a daemon that a hook starts.
 pub(crate) const STARTED_BY_HOOK: &str = "FOLKLORE_STARTED_BY_HOOK";
+/// Set for a daemon that a gateway starts. Such a daemon gives way to one in the foreground.
+pub(crate) const STARTED_BY_GATEWAY: &str = "FOLKLORE_STARTED_BY_GATEWAY";
 const KEY_VARIABLES: [&str; 7] = [
     "FOLKLORE_LLM_KEY",
     "FOLKLORE_EMBEDDER_KEY",

@@ -16,6 +16,7 @@ mod reference;
 mod schema;
 pub mod settings;
 mod sources;
+mod token_file;
 mod toml_edit;
 mod toml_file;
 mod typed;
@@ -23,6 +24,7 @@ mod typed;
 pub(crate) use self::{
     layer::read_text,
     sources::ShownSetting,
+    token_file::TokenFile,
     toml_edit::{Change, TomlEdit},
     toml_file::{add_section, check_file},
     typed::Config,

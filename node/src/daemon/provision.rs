@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, io, path::Path};
 
 use crate::{
     api::{Answer, JoinRequest, Tickets, TimeMs, TokenInfo},
-    config::{Config, home::Home, read_text, settings::TokenSettings},
+    config::{Config, TokenFile, home::Home, read_text, settings::TokenSettings},
     interfaces::access::Tokens,
     memory::Memory,
 };
@@ -13,14 +13,12 @@ use crate::{
 const APPLIED: &str = "applied-tickets.json";
 const TICKET: &str = "bank.ticket";
 const TICKET_FILE: &str = "bank.ticket_file";
-/// Tokens are looked up by a fast hash and attempts are not limited, so they must be too long to guess.
-const MIN_TOKEN_BYTES: usize = 32;
 
 pub(crate) struct Provision {
     /// With the key that supplied it.
     ticket: Option<(&'static str, Tickets)>,
     applied: BTreeSet<String>,
-    tokens: Vec<(TokenInfo, String)>,
+    tokens: Vec<(TokenInfo, TokenFile)>,
 }
 
 impl Provision {
@@ -76,12 +74,12 @@ impl Provision {
             }
             _ => memory.bank(Some(name)),
         };
-        for (info, secret) in self.tokens {
+        for (info, file) in self.tokens {
             let key = format!("tokens.{}", info.name);
             match info.bank.as_deref().map(resolve).transpose() {
                 Ok(bank) => {
                     let (bank, id) = bank.map(|bank| (bank.name, bank.id)).unzip();
-                    let enabled = tokens.add_configured(TokenInfo { bank, ..info }, id, &secret);
+                    let enabled = tokens.add_configured(TokenInfo { bank, ..info }, id, file);
                     enabled.map_err(|error| config.sources.error(&format!("{key}.file"), error))?;
                 }
                 // Not fatal: creating or joining the bank needs a running daemon.
@@ -136,19 +134,15 @@ fn read_ticket(config: &Config, has_joined: bool) -> Answer<Option<(&'static str
     Ok(Some((key, ticket.map_err(|error| config.sources.error(key, error))?)))
 }
 
-fn read_token(config: &Config, name: &str, token: &TokenSettings) -> Answer<(TokenInfo, String)> {
+fn read_token(config: &Config, name: &str, token: &TokenSettings) -> Answer<(TokenInfo, TokenFile)> {
     let error = |field: &str, reason: String| config.sources.error(&format!("tokens.{name}.{field}"), reason);
-    let Some(secret) = read_secret(token.file.as_deref()).map_err(|reason| error("file", reason.to_string()))? else {
+    let Some(path) = &token.file else {
         let given = if token.scope.is_some() { "scope" } else { "bank" };
         return Err(error(given, format!("tokens.{name}.file must be set too")));
     };
-    let secret = secret.trim();
-    if secret.len() < MIN_TOKEN_BYTES || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
-        let reason = format!("expected one word of {MIN_TOKEN_BYTES} or more characters: try 'openssl rand -hex 32'");
-        return Err(error("file", reason));
-    }
+    let file = TokenFile::open(path).map_err(|reason| error("file", reason.to_string()))?;
     let (scope, bank) = (token.scope.unwrap_or_default(), token.bank.clone());
-    Ok((TokenInfo { name: name.into(), scope, bank, created: TimeMs::now() }, secret.into()))
+    Ok((TokenInfo { name: name.into(), scope, bank, created: TimeMs::now() }, file))
 }
 
 fn read_secret(file: Option<&Path>) -> io::Result<Option<String>> {

@@ -104,7 +104,7 @@ section! {
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct TokenSettings {
-        /// A file with a secret of 32 or more characters.
+        /// A file with a secret of 32 or more characters, or one on each line during a [rotation](gateway.md#rotation).
         pub file: Option<PathBuf>,
         /// What the token may do. The default is `write`.
         pub scope: Option<TokenScope>,

@@ -37,6 +37,10 @@ impl Authority {
         })
     }
 
+    pub(crate) fn tokens(&self) -> Arc<Tokens> {
+        self.0.tokens.clone()
+    }
+
     /// The holder of the per-start token.
     pub(crate) fn owner(&self) -> Caller {
         Caller(self.0.clone())

@@ -2,18 +2,22 @@
 //!
 //! Only hashes are stored. A token has 256 random bits, so a fast hash without a salt is enough.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use folklore_protocol::BankId;
 use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
+use tokio_util::sync::CancellationToken;
 
 use super::policy::Grant;
 use crate::{
     api::{
         Answer, ApiError, Check, CreatedToken, ErrorCode, TimeMs, TokenCreateRequest, TokenInfo, TokenRevokeRequest,
     },
-    config::home::{Home, HomeError, TOKENS},
+    config::{
+        TokenFile,
+        home::{Home, HomeError, TOKENS},
+    },
     memory::Services,
     privacy::sanitize::brief,
 };
@@ -22,6 +26,7 @@ use crate::{
 const PREFIX: &str = "flk_";
 const MAX_TOKENS: usize = 1000;
 const MAX_NAME_BYTES: usize = 64;
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An unknown field could be a restriction that a later release added, so it must not be ignored.
 #[derive(Clone, Serialize, Deserialize)]
@@ -38,12 +43,22 @@ impl StoredToken {
     }
 }
 
+/// A token whose secrets the operator supplies.
+struct ConfiguredToken {
+    info: TokenInfo,
+    bank_id: Option<BankId>,
+    file: TokenFile,
+    /// The hashes of the secrets that are enabled.
+    hashes: Vec<String>,
+    is_revoked: bool,
+}
+
 /// The tokens of a home. Changes block until they are durable.
 pub(crate) struct Tokens {
     home: Home,
     stored: Mutex<Vec<StoredToken>>,
     /// Tokens from the configuration, which are never saved.
-    configured: Mutex<Vec<StoredToken>>,
+    configured: Mutex<Vec<ConfiguredToken>>,
     /// A failed check for each configured token that could not be enabled.
     problems: Mutex<Vec<Check>>,
     /// By hash. Under its own lock, so that authentication never waits for the disk.
@@ -87,15 +102,54 @@ impl Tokens {
         Ok(CreatedToken { info, token })
     }
 
-    /// Enables a token whose secret the operator supplied, until the daemon stops.
-    pub(crate) fn add_configured(&self, info: TokenInfo, bank_id: Option<BankId>, secret: &str) -> Answer<()> {
+    /// Enables a token whose secrets the operator supplied, until the daemon stops.
+    pub(crate) fn add_configured(&self, info: TokenInfo, bank_id: Option<BankId>, file: TokenFile) -> Answer<()> {
         self.check_new_name(&self.stored.lock(), &info.name)?;
-        if self.grant(secret.as_bytes()).is_some() {
+        let mut token = ConfiguredToken { info, bank_id, file, hashes: Vec::new(), is_revoked: false };
+        self.apply_secrets(&mut token)?;
+        self.configured.lock().push(token);
+        Ok(())
+    }
+
+    /// Applies each change of a configured token's file, until `stop`.
+    pub(crate) async fn follow_files(self: Arc<Self>, stop: CancellationToken) {
+        if self.configured.lock().is_empty() {
+            return;
+        }
+        while stop.run_until_cancelled(tokio::time::sleep(RELOAD_INTERVAL)).await.is_some() {
+            let tokens = self.clone();
+            if let Err(error) = tokio::task::spawn_blocking(move || tokens.reload_files()).await {
+                tracing::warn!(%error, "cannot reload the token files");
+            }
+        }
+    }
+
+    fn reload_files(&self) {
+        for token in self.configured.lock().iter_mut() {
+            if token.is_revoked || !token.file.reload() {
+                continue;
+            }
+            match self.apply_secrets(token) {
+                Ok(()) => tracing::info!("reloaded tokens.{}.file", token.info.name),
+                Err(error) => tracing::warn!("keeping the earlier secrets of tokens.{}: {error}", token.info.name),
+            }
+        }
+    }
+
+    /// Enables exactly the secrets in the token's file. Requests with a secret that stays are not interrupted.
+    fn apply_secrets(&self, token: &mut ConfiguredToken) -> Answer<()> {
+        let hashes: Vec<String> = token.file.secrets().iter().map(|secret| hash(secret.as_bytes())).collect();
+        let added: Vec<&String> = hashes.iter().filter(|it| !token.hashes.contains(it)).collect();
+        if added.iter().any(|it| self.grants.read().contains_key(*it)) {
             return Err(ApiError::bad_request("another token has the same secret: give each its own"));
         }
-        let new = StoredToken { info, bank_id, hash: hash(secret.as_bytes()) };
-        self.grants.write().extend([new.grant()]);
-        self.configured.lock().push(new);
+        for hash in added {
+            self.grants.write().insert(hash.clone(), Arc::new(Grant::lasting(token.info.scope, token.bank_id)));
+        }
+        for removed in token.hashes.iter().filter(|it| !hashes.contains(it)) {
+            self.disable(removed);
+        }
+        token.hashes = hashes;
         Ok(())
     }
 
@@ -110,7 +164,7 @@ impl Tokens {
 
     fn check_new_name(&self, stored: &[StoredToken], name: &str) -> Answer<()> {
         check_name(name)?;
-        if stored.iter().chain(&*self.configured.lock()).any(|token| token.info.name == name) {
+        if self.list_with(stored).iter().any(|token| token.name == name) {
             let message = format!("a token named '{name}' exists: revoke it or choose another name");
             return Err(ApiError::new(ErrorCode::Conflict, message));
         }
@@ -118,14 +172,20 @@ impl Tokens {
     }
 
     pub(crate) fn list(&self) -> Vec<TokenInfo> {
-        self.stored.lock().iter().chain(&*self.configured.lock()).map(|token| token.info.clone()).collect()
+        self.list_with(&self.stored.lock())
+    }
+
+    fn list_with(&self, stored: &[StoredToken]) -> Vec<TokenInfo> {
+        let configured = self.configured.lock();
+        stored.iter().map(|token| &token.info).chain(configured.iter().map(|token| &token.info)).cloned().collect()
     }
 
     /// Disables the token first, so that a full disk cannot keep it alive.
     pub(crate) fn revoke(&self, request: &TokenRevokeRequest) -> Answer<TokenInfo> {
         let (name, mut stored) = (request.name.as_str(), self.stored.lock());
-        if let Some(token) = self.configured.lock().iter().find(|token| token.info.name == name) {
-            self.disable(token);
+        if let Some(token) = self.configured.lock().iter_mut().find(|token| token.info.name == name) {
+            token.is_revoked = true;
+            token.hashes.iter().for_each(|hash| self.disable(hash));
             let message =
                 format!("the token is disabled only until a restart: remove tokens.{name} from the configuration");
             return Err(ApiError::new(ErrorCode::Conflict, message));
@@ -133,15 +193,15 @@ impl Tokens {
         let position = stored.iter().position(|token| token.info.name == name).ok_or_else(|| {
             ApiError::not_found(format!("no token is named '{}': see 'folklore token list'", brief(name)))
         })?;
-        self.disable(&stored[position]);
+        self.disable(&stored[position].hash);
         self.save(stored.iter().filter(|token| token.info.name != name).collect()).map_err(|error| {
             ApiError::failed(format!("the token is disabled only until a restart, so revoke it again: {error}"))
         })?;
         Ok(stored.remove(position).info)
     }
 
-    fn disable(&self, token: &StoredToken) {
-        if let Some(grant) = self.grants.write().remove(&token.hash) {
+    fn disable(&self, hash: &str) {
+        if let Some(grant) = self.grants.write().remove(hash) {
             grant.revoke();
         }
     }

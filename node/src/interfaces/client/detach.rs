@@ -16,7 +16,10 @@ use std::{
 
 use folklore_os::{lock, private, process};
 
-use crate::{api::ApiError, config::home::LOCK};
+use crate::{
+    api::ApiError,
+    config::{environment::STARTED_BY_GATEWAY, home::LOCK},
+};
 
 /// A log longer than this is emptied when the next daemon starts.
 const MAX_LOG_BYTES: u64 = 1024 * 1024;
@@ -88,6 +91,13 @@ impl Invocation {
 /// [`Invocation::spawn`] with this process's environment.
 pub(crate) fn spawn(dir: &Path, flags: &[OsString]) -> Result<Option<Child>, DetachError> {
     Invocation::new(flags).spawn(dir, None)
+}
+
+/// Starts a daemon that a later `up` in the foreground replaces.
+pub(crate) fn spawn_for_gateway(dir: &Path) -> Result<Option<Child>, DetachError> {
+    let mut invocation = Invocation::new(&[]);
+    invocation.variables.insert(STARTED_BY_GATEWAY.into(), "1".into());
+    invocation.spawn(dir, None)
 }
 
 /// Held from before a daemon is stopped until its successor answers, so that no client starts one with other flags.

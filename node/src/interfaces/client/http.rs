@@ -3,6 +3,7 @@
 use std::{
     fmt,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -12,7 +13,7 @@ use serde_json::value::RawValue;
 
 use super::{
     outdated::Outdated,
-    remote::{self, Remote, RemoteError, TOKEN_VARIABLE, root_cause},
+    remote::{self, Remote, RemoteError, RotatingToken, TOKEN_VARIABLE, root_cause},
 };
 use crate::{
     api::{Answer, ApiError, BankRequest, ErrorBody, ResolvedBank},
@@ -20,6 +21,8 @@ use crate::{
 };
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Shorter than the daemon's idle timeout, so that no request meets a closing connection.
+const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(8);
 /// Allows for an fsync on a slow disk during an import.
 const CALL_TIMEOUT: Duration = Duration::from_secs(120);
 const PROXY_REMEDY: &str = "check the proxy's address and credentials, that it allows this host and port, and that the \
@@ -57,7 +60,9 @@ impl CallError {
 pub(crate) struct Client {
     http: reqwest::Client,
     base_url: String,
+    /// The secret, or the name of `rotating`.
     token: String,
+    rotating: Option<Arc<RotatingToken>>,
     daemon: Daemon,
     liveness: Liveness,
 }
@@ -84,15 +89,21 @@ impl Client {
             .map_err(|error| ApiError::failed(format!("cannot create an HTTP client: {error}")))
     }
 
-    /// A client for `remote`, with the token from the environment.
+    /// A client for `remote`, with its token or else the one from the environment.
     pub fn remote(remote: &Remote) -> Result<Self, RemoteError> {
-        Ok(Self::new(Daemon::Remote(remote.clone()), remote.to_string(), remote::token()?, remote.roots()?)?)
+        let token = match &remote.token {
+            Some(rotating) => rotating.name.clone(),
+            None => remote::token()?,
+        };
+        let client = Self::new(Daemon::Remote(remote.clone()), remote.to_string(), token, remote.roots()?)?;
+        Ok(Self { rotating: remote.token.clone(), ..client })
     }
 
     /// `roots` replace the system's certificates.
     fn new(daemon: Daemon, base_url: String, token: String, roots: Option<Vec<Certificate>>) -> reqwest::Result<Self> {
         // The token is not sent after a redirect.
         let mut http = reqwest::Client::builder().no_proxy().redirect(Policy::none()).connect_timeout(CONNECT_TIMEOUT);
+        http = http.pool_idle_timeout(POOL_IDLE_TIMEOUT);
         // The daemon takes a caller without this header for the command line of an earlier release.
         http = http.user_agent(concat!("folklore/", env!("CARGO_PKG_VERSION")));
         if let Daemon::Remote(remote) = &daemon
@@ -103,13 +114,14 @@ impl Client {
         if let Some(roots) = roots {
             http = http.tls_certs_only(roots);
         }
-        Ok(Self { http: http.build()?, base_url, token, daemon, liveness: LIVENESS })
+        Ok(Self { http: http.build()?, base_url, token, rotating: None, daemon, liveness: LIVENESS })
     }
 
     pub fn base_url(&self) -> &str {
         &self.base_url
     }
 
+    /// For a rotating token, this is its name, which stays the same.
     pub fn token(&self) -> &str {
         &self.token
     }
@@ -152,13 +164,22 @@ impl Client {
         self.exchange(self.request(Method::GET, route)).await
     }
 
+    /// Succeeds if the daemon is ready. Has no timeout.
+    pub async fn check_ready(&self) -> Result<(), CallError> {
+        self.exchange::<Box<RawValue>>(self.http.get(format!("{}/readyz", self.base_url))).await.map(drop)
+    }
+
     /// A client of the same daemon that presents another token.
     pub fn with_token(&self, token: &str) -> Self {
-        Self { token: token.to_owned(), ..self.clone() }
+        Self { token: token.to_owned(), rotating: None, ..self.clone() }
     }
 
     pub(super) fn request(&self, method: Method, route: &str) -> RequestBuilder {
-        self.http.request(method, format!("{}/v1/{route}", self.base_url)).bearer_auth(&self.token)
+        let request = self.http.request(method, format!("{}/v1/{route}", self.base_url));
+        match &self.rotating {
+            Some(token) => request.bearer_auth(token.secret.read().as_str()),
+            None => request.bearer_auth(&self.token),
+        }
     }
 
     pub(super) async fn answer(&self, request: RequestBuilder) -> Answer<Box<RawValue>> {
@@ -221,7 +242,8 @@ impl Client {
             (Status(StatusCode::UNAUTHORIZED, _), Local { dir, .. }) => return no_daemon(dir),
             (Status(StatusCode::UNAUTHORIZED, _), Remote(_)) => {
                 let reason = "the token is wrong or has been revoked";
-                return ApiError::refused(format!("{url} rejected {TOKEN_VARIABLE}: {reason}"));
+                let source = self.rotating.as_ref().map_or(TOKEN_VARIABLE, |token| token.name.as_str());
+                return ApiError::refused(format!("{url} rejected {source}: {reason}"));
             }
             (Status(_, Some(error)), _) if is_unknown => return self.with_version_advice(error),
             (Status(_, Some(error)), _) => return error,

@@ -9,6 +9,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use parking_lot::RwLock;
 use reqwest::{Certificate, Url};
 
 use super::proxy::{Route, is_unreachable};
@@ -38,6 +39,19 @@ impl From<RemoteError> for ApiError {
     }
 }
 
+/// A token whose secret may change while its clients run.
+pub(crate) struct RotatingToken {
+    /// Identifies the token across its secrets.
+    pub name: String,
+    pub secret: RwLock<String>,
+}
+
+impl fmt::Debug for RotatingToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RotatingToken").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
 /// A remote daemon. Displays as its base URL, without a final slash.
 #[derive(Debug, Clone)]
 pub(crate) struct Remote {
@@ -46,6 +60,8 @@ pub(crate) struct Remote {
     ca_file: Option<PathBuf>,
     /// Chosen at the first use, which may take a name lookup.
     route: Arc<OnceLock<Route>>,
+    /// Replaces the token from the environment.
+    pub token: Option<Arc<RotatingToken>>,
 }
 
 impl Remote {
@@ -56,7 +72,7 @@ impl Remote {
             return Err(RemoteError::UrlExtras);
         }
         let ca_file = ca_file.map(|path| std::path::absolute(path).map_err(|error| bad_ca_file(path, error)));
-        Ok(Self { url, ca_file: ca_file.transpose()?, route: Arc::default() })
+        Ok(Self { url, ca_file: ca_file.transpose()?, route: Arc::default(), token: None })
     }
 
     /// How this process reaches the daemon.
@@ -101,7 +117,7 @@ impl fmt::Display for Remote {
 }
 
 /// Reads the bearer token from the environment.
-pub(super) fn token() -> Result<String, RemoteError> {
+pub(crate) fn token() -> Result<String, RemoteError> {
     let token = env::var(TOKEN_VARIABLE).unwrap_or_default().trim().to_owned();
     let is_valid = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
     is_valid.then_some(token).ok_or(RemoteError::Token)

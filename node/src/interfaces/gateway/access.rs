@@ -1,4 +1,4 @@
-//! Admits callers from other machines by their Folklore token, which only the daemon can check.
+//! Admits callers from other machines by their Folklore token, which the daemon checks.
 
 use std::{
     collections::HashMap,
@@ -6,10 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use axum::http::request::Parts;
+use axum::http::{HeaderMap, header, request::Parts};
 use parking_lot::Mutex;
 
-use super::error::GatewayError;
+use super::{daemon_watch::DaemonWatch, error::GatewayError, labels::take_header};
 use crate::interfaces::hooks::Relay;
 
 /// After this time a token is checked again in the background.
@@ -19,7 +19,17 @@ const STALE_AFTER: Duration = Duration::from_secs(10);
 const STALE_WAIT: Duration = Duration::from_millis(500);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// What a token is presented for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Calls,
+    /// Also open to a token that may read the daemon's metrics.
+    Metrics,
+}
+
 pub(super) struct Access {
+    purpose: Purpose,
+    daemon: Arc<DaemonWatch>,
     relay: Arc<Relay>,
     bank: Option<String>,
     /// When each valid token's last check began. The daemon limits the number of tokens.
@@ -28,18 +38,25 @@ pub(super) struct Access {
 
 /// Removes the token from its header or from the start of the path. Returns it, and the rest of the path.
 pub(super) fn take_token(head: &mut Parts) -> (Option<String>, String) {
-    let in_header = head.headers.remove("folklore-token").and_then(|value| Some(value.to_str().ok()?.to_owned()));
+    let in_header =
+        take_header(&mut head.headers, "folklore-token").and_then(|value| Some(value.to_str().ok()?.to_owned()));
     let Some(rest) = head.uri.path().strip_prefix("/token/") else { return (in_header, head.uri.path().to_owned()) };
     let (token, path) = rest.split_once('/').unwrap_or((rest, ""));
     (Some(token.to_owned()), format!("/{path}"))
 }
 
+/// Only for the gateway's own routes. On any other, this header holds the caller's key for the upstream.
+pub(super) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then_some(token.trim())
+}
+
 impl Access {
-    pub fn new(relay: Arc<Relay>, bank: Option<String>) -> Self {
-        Self { relay, bank, admitted: Mutex::default() }
+    pub fn new(purpose: Purpose, daemon: Arc<DaemonWatch>, relay: Arc<Relay>, bank: Option<String>) -> Self {
+        Self { purpose, daemon, relay, bank, admitted: Mutex::default() }
     }
 
-    /// While the daemon is away, the tokens that it accepted earlier stay valid.
+    /// While the daemon is away, the tokens that it accepted earlier stay valid, and so does the gateway's own.
     pub async fn admit(self: &Arc<Self>, token: Option<&str>) -> Result<(), GatewayError> {
         let token = token.ok_or(GatewayError::NoToken)?;
         let age = self.admitted.lock().get_mut(&blake3::hash(token.as_bytes())).map(|checked| {
@@ -50,6 +67,7 @@ impl Access {
             age
         });
         match age {
+            None if self.daemon.token.vouches_for(token) => self.admit_own(token).await,
             None => self.clone().check(token.to_owned()).await,
             Some(age) if age < RECHECK_AFTER => Ok(()),
             Some(age) => {
@@ -65,13 +83,31 @@ impl Access {
         }
     }
 
+    async fn admit_own(self: &Arc<Self>, token: &str) -> Result<(), GatewayError> {
+        let check = tokio::spawn(self.clone().check(token.to_owned()));
+        if let Ok(Ok(Err(refusal @ GatewayError::InvalidToken))) = tokio::time::timeout(STALE_WAIT, check).await {
+            return Err(refusal);
+        }
+        self.admitted.lock().insert(blake3::hash(token.as_bytes()), Instant::now());
+        Ok(())
+    }
+
+    /// `None` if the daemon does not say.
+    async fn ask_daemon(&self, token: &str) -> Option<bool> {
+        if self.purpose == Purpose::Metrics && self.daemon.may_inspect(token).await? {
+            return Some(true);
+        }
+        self.relay.accepts(token, self.bank.clone()).await
+    }
+
     async fn check(self: Arc<Self>, token: String) -> Result<(), GatewayError> {
-        let answer = tokio::time::timeout(CHECK_TIMEOUT, self.relay.accepts(&token, self.bank.clone())).await;
+        let answer = tokio::time::timeout(CHECK_TIMEOUT, self.ask_daemon(&token)).await;
         let key = blake3::hash(token.as_bytes());
         if answer.ok().flatten().ok_or(GatewayError::TokenUnchecked)? {
             self.admitted.lock().insert(key, Instant::now());
             return Ok(());
         }
+        self.daemon.token.note_verdict(&token, false);
         self.admitted.lock().remove(&key);
         Err(GatewayError::InvalidToken)
     }

@@ -32,7 +32,7 @@ pub(super) enum GatewayError {
     UnknownRun(String),
     #[error("the daemon has not stored the end of the run: see the gateway's log, and try again")]
     NotRecorded,
-    #[error("the gateway's own routes are POST /folklore/end and GET /folklore/health")]
+    #[error("the gateway's own routes are POST /folklore/end, and GET /folklore/health, /ready and /metrics")]
     UnknownRoute,
     #[error("the path is outside the upstream's base URL")]
     Path,

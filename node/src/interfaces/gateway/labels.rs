@@ -1,6 +1,6 @@
 //! The optional `Folklore-` request headers.
 
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, HeaderValue};
 use folklore_protocol::Outcome;
 
 use super::{error::GatewayError, history::hash};
@@ -19,11 +19,17 @@ pub(super) struct Labels {
     caller: blake3::Hash,
 }
 
+/// Removes a header and its alias with `X-`. Routers such as LiteLLM pass on only headers with that prefix.
+pub(super) fn take_header(headers: &mut HeaderMap, name: &str) -> Option<HeaderValue> {
+    let values = [headers.remove(name), headers.remove(format!("x-{name}"))];
+    values.into_iter().flatten().find(|value| !value.is_empty())
+}
+
 impl Labels {
     /// Removes the headers, so that they are not forwarded.
     pub fn take(headers: &mut HeaderMap, token: Option<&str>) -> Result<Self, GatewayError> {
         let mut text = |name: &'static str| {
-            let value = headers.remove(name).filter(|value| !value.is_empty());
+            let value = take_header(headers, name);
             match value.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()) {
                 Some(text) if text.len() > MAX_NAME_BYTES => Err(GatewayError::Header(name, "at most 200 bytes long")),
                 text => Ok(text),

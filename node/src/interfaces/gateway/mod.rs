@@ -19,6 +19,7 @@ mod caches;
 mod call;
 mod compaction;
 mod conversation;
+mod daemon_watch;
 mod dropped;
 mod ending;
 mod error;
@@ -31,7 +32,9 @@ mod hosted;
 mod interactions;
 mod keys;
 mod labels;
+mod metrics;
 mod named_run;
+mod own_token;
 mod proxy;
 mod rebuilt;
 mod receipts;
@@ -52,4 +55,6 @@ mod tracker;
 mod traffic;
 mod upstream;
 
-pub(crate) use self::{proxy::serve, settings::Settings, upstream::Upstream};
+pub(crate) use self::{
+    daemon_watch::DaemonWatch, own_token::OwnToken, proxy::serve, settings::Settings, upstream::Upstream,
+};

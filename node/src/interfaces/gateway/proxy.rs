@@ -6,7 +6,7 @@ use axum::{
     Json, Router,
     body::{Body, Bytes},
     extract::{Request, State},
-    http::{HeaderMap, Method, StatusCode, header, request::Parts},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
 use folklore_store::run::elide;
@@ -16,15 +16,17 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    access::{self, Access},
+    access::{self, Access, Purpose},
     api::{Api, Operation},
     bedrock,
     body::{self, Received},
     caches, compaction,
+    daemon_watch::DaemonWatch,
     error::GatewayError,
     follow::Unfollowed,
     history::Mark,
     labels::Labels,
+    metrics::Metrics,
     receipts::Receipts,
     recorder::Recorder,
     request::ModelRequest,
@@ -52,9 +54,14 @@ struct Gateway {
     upstream: Upstream,
     /// `None` on loopback, where no token is needed.
     access: Option<Arc<Access>>,
+    metrics_access: Option<Arc<Access>>,
+    daemon: Arc<DaemonWatch>,
     tracker: Arc<Tracker>,
     relay: Arc<Relay>,
     traffic: Traffic,
+    metrics: Metrics,
+    /// Cancelled when the gateway begins to drain.
+    stop: CancellationToken,
 }
 
 /// A request on its way to the upstream.
@@ -79,17 +86,34 @@ pub(crate) async fn serve(
     listener: ProxyListener,
     upstream: Upstream,
     relay: Relay,
+    daemon: DaemonWatch,
     settings: Settings,
     stop: CancellationToken,
 ) {
     let relay = Arc::new(relay);
     let is_remote = listener.is_remote();
     let grace = settings.stop;
-    let access = is_remote.then(|| Arc::new(Access::new(relay.clone(), settings.bank.clone())));
+    let drain = settings.drain;
+    let daemon = Arc::new(daemon);
+    let [access, metrics_access] = [Purpose::Calls, Purpose::Metrics].map(|purpose| {
+        is_remote.then(|| Arc::new(Access::new(purpose, daemon.clone(), relay.clone(), settings.bank.clone())))
+    });
     let recorder = Arc::new(Recorder::new(relay.clone(), settings, is_remote));
     let receipts = Arc::new(Receipts::new(relay.clone(), recorder.scope.clone()));
     let tracker = Arc::new(Tracker::new(recorder.clone(), receipts.clone()));
-    let gateway = Arc::new(Gateway { upstream, access, tracker: tracker.clone(), relay, traffic: Traffic::default() });
+    let gateway = Arc::new(Gateway {
+        upstream,
+        access,
+        metrics_access,
+        daemon: daemon.clone(),
+        tracker: tracker.clone(),
+        relay,
+        traffic: Traffic::default(),
+        metrics: Metrics::new(),
+        stop: stop.clone(),
+    });
+    // The last deliveries need the current token too, so this task ends only with the process.
+    tokio::spawn(async move { daemon.run().await });
     let upkeep = stop.run_until_cancelled(async {
         if gateway.ask_for_author().await == Some(false) {
             tracing::warn!("{NO_AUTHOR}");
@@ -99,8 +123,14 @@ pub(crate) async fn serve(
             tracker.sweep();
         }
     });
+    let close = CancellationToken::new();
+    let draining = async {
+        stop.cancelled().await;
+        tokio::time::sleep(drain).await;
+        close.cancel();
+    };
     let router = Router::new().fallback(handle).with_state(gateway.clone());
-    tokio::join!(listener.serve(router, stop.clone(), grace), upkeep);
+    tokio::join!(listener.serve(router, close.clone(), grace), draining, upkeep);
     tracker.end_all();
     if tokio::time::timeout(STOP_GRACE, futures::future::join(recorder.drain(), receipts.drain())).await.is_err() {
         tracing::warn!("the gateway stopped before the daemon had all its events and receipts");
@@ -108,30 +138,72 @@ pub(crate) async fn serve(
 }
 
 async fn handle(State(gateway): State<Arc<Gateway>>, request: Request) -> Response {
-    gateway.respond(request).await.unwrap_or_else(IntoResponse::into_response)
+    let (mut head, body) = request.into_parts();
+    let (token, path) = access::take_token(&mut head);
+    let token = token.as_deref();
+    let mut response = match own_route(&path) {
+        Some("health") => gateway.health(token).await,
+        Some("ready") => gateway.readiness(),
+        Some("metrics") => gateway.export_metrics(token.or(access::bearer_token(&head.headers))).await.into_response(),
+        route => {
+            let is_grade = route == Some("end");
+            let respond = async { gateway.respond(head, body, token, path).await.into_response() };
+            gateway.metrics.measure(is_grade, respond).await
+        }
+    };
+    if gateway.stop.is_cancelled() {
+        // The client's next request then goes to another replica, and cannot meet a closing connection.
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
+}
+
+/// The name of a route that is not forwarded. A client's base URL may end in `/v1`.
+fn own_route(path: &str) -> Option<&str> {
+    path.strip_prefix("/v1").unwrap_or(path).strip_prefix("/folklore/")
 }
 
 impl Gateway {
-    async fn respond(&self, request: Request) -> Result<Response, GatewayError> {
-        let (mut head, body) = request.into_parts();
-        let (token, path) = access::take_token(&mut head);
-        let is_health = path == "/folklore/health";
+    async fn health(&self, token: Option<&str>) -> Response {
+        let daemon = self.daemon.state();
+        if let Some(access) = &self.access
+            && access.admit(token).await.is_err()
+        {
+            return Json(json!({"ok": true, "daemon": daemon})).into_response();
+        }
+        let calls = self.traffic.counts();
+        Json(json!({"ok": true, "daemon": daemon, "author": self.has_author(), "calls": calls})).into_response()
+    }
+
+    /// The daemon's state does not count: its outage would take all replicas out, and the agents' model with them.
+    fn readiness(&self) -> Response {
+        let is_ready = !self.stop.is_cancelled();
+        let status = if is_ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+        (status, Json(json!({"ok": is_ready}))).into_response()
+    }
+
+    async fn export_metrics(&self, token: Option<&str>) -> Result<Response, GatewayError> {
+        if let Some(access) = &self.metrics_access {
+            access.admit(token).await?;
+        }
+        Ok(self.metrics.export(&self.traffic.counts(), self.daemon.state(), self.stop.is_cancelled()))
+    }
+
+    async fn respond(
+        &self,
+        mut head: Parts,
+        body: Body,
+        token: Option<&str>,
+        path: String,
+    ) -> Result<Response, GatewayError> {
         if let Some(access) = &self.access {
-            match access.admit(token.as_deref()).await {
-                Err(_) if is_health => return Ok(Json(json!({"ok": true})).into_response()),
-                admitted => admitted?,
-            }
+            access.admit(token).await?;
         }
-        if is_health {
-            let health = json!({"ok": true, "author": self.has_author(), "calls": self.traffic.counts()});
-            return Ok(Json(health).into_response());
-        }
-        let mut labels = Labels::take(&mut head.headers, token.as_deref())?;
+        let mut labels = Labels::take(&mut head.headers, token.map(|secret| self.daemon.token.caller(secret)))?;
         if self.tracker.recorder.settings.assume_task {
             labels.is_task.get_or_insert(true);
         }
-        // A client's base URL may end in `/v1`.
-        match path.strip_prefix("/v1").unwrap_or(&path).strip_prefix("/folklore/") {
+        match own_route(&path) {
             Some("end") if head.method == Method::POST => return self.end(labels, body).await,
             Some(_) => return Err(GatewayError::UnknownRoute),
             None => {}

@@ -14,6 +14,8 @@ pub(crate) struct Settings {
     pub wait: Duration,
     /// After this time without a request, a run whose model has given its answer is over.
     pub idle: Duration,
-    /// How long open requests may go on after the gateway was told to stop.
+    /// How long new requests are accepted after the gateway was told to stop.
+    pub drain: Duration,
+    /// How long open requests may go on after that.
     pub stop: Duration,
 }

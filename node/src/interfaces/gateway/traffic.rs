@@ -34,13 +34,13 @@ pub(super) enum Unread {
 #[derive(Debug, Clone, Default, Serialize)]
 pub(super) struct Counts {
     /// Calls of an agent's task.
-    tasks: u64,
+    pub tasks: u64,
     /// Calls that were read, and are no agent's task.
-    plain: u64,
-    unread: BTreeMap<Unread, u64>,
+    pub plain: u64,
+    pub unread: BTreeMap<Unread, u64>,
     /// Calls that were sent again without the thinking that the provider had refused.
     #[serde(skip_serializing_if = "Option::is_none")]
-    thinking_removed: Option<u64>,
+    pub thinking_removed: Option<u64>,
 }
 
 #[derive(Default)]

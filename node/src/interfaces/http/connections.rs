@@ -6,7 +6,12 @@
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use axum::Router;
-use hyper::server::conn::http1;
+use hyper::{
+    Request,
+    body::Incoming,
+    server::conn::http1,
+    service::{Service, service_fn},
+};
 use hyper_util::{
     rt::{TokioIo, TokioTimer},
     service::TowerToHyperService,
@@ -14,7 +19,7 @@ use hyper_util::{
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt},
     net::{TcpListener, TcpSocket, TcpStream},
-    sync::Semaphore,
+    sync::{Notify, Semaphore},
     time,
 };
 use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor, rustls::server::Acceptor, server::TlsStream};
@@ -27,15 +32,25 @@ use super::{STOP_GRACE, calls::MAX_CALLS, http2};
 pub(super) struct Limits {
     /// Maximum open connections. The default is twice the call limit, to allow for idle keep-alive connections.
     pub(super) connections: usize,
-    /// Timeout for receiving request headers, which is also the idle timeout.
+    /// Timeout for receiving request headers. Without `keep_alive`, it is also the idle timeout.
     pub(super) head: Duration,
+    /// A longer idle timeout for connections that have had a request. They are closed early if slots run short.
+    pub(super) keep_alive: Option<Duration>,
+    /// How long a client that connected before the stop may take to send its first request.
+    pub(super) last_call: Duration,
     /// How long open requests may go on after the server was told to stop.
     pub(super) stop: Duration,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { connections: 2 * MAX_CALLS, head: Duration::from_secs(30), stop: STOP_GRACE }
+        Self {
+            connections: 2 * MAX_CALLS,
+            head: Duration::from_secs(30),
+            keep_alive: None,
+            last_call: Duration::ZERO,
+            stop: STOP_GRACE,
+        }
     }
 }
 
@@ -84,43 +99,115 @@ pub(super) async fn serve(
 ) {
     let slots = Arc::new(Semaphore::new(limits.connections));
     let open = TaskTracker::new();
-    loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
-            () = stop.cancelled() => break,
-        };
-        let stream = match accepted {
-            Ok((stream, _)) => stream,
-            Err(error) => {
-                tracing::warn!(%error, "cannot accept an HTTP connection");
-                time::sleep(ACCEPT_PAUSE).await;
-                continue;
-            }
-        };
+    let shared = Arc::new(Shared { tls, router, stop: stop.clone(), limits, crowded: Notify::new() });
+    let admit = |stream: TcpStream| {
+        if limits.keep_alive.is_some() && slots.available_permits() < limits.connections / 8 {
+            shared.crowded.notify_waiters();
+        }
         match Arc::clone(&slots).try_acquire_owned() {
             Ok(slot) => {
-                let (tls, router, stop) = (tls.clone(), router.clone(), stop.clone());
+                let shared = shared.clone();
                 open.spawn(async move {
-                    match stop.run_until_cancelled(handshake(stream, tls, limits)).await {
-                        Some(Ok(stream)) => serve_one(stream, router, stop, limits).await,
-                        Some(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
-                        None => {}
-                    }
+                    shared.serve_connection(stream).await;
                     drop(slot);
                 });
             }
             // A TLS client could not read the refusal without a handshake.
-            Err(_) if tls.is_some() => {}
+            Err(_) if shared.tls.is_some() => {}
             // The timeout and the connection rate bound the number of these tasks.
             Err(_) => {
                 open.spawn(refuse(stream));
             }
         }
+    };
+    while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
+        match accepted {
+            Ok((stream, _)) => admit(stream),
+            Err(error) => {
+                tracing::warn!(%error, "cannot accept an HTTP connection");
+                time::sleep(ACCEPT_PAUSE).await;
+            }
+        }
     }
-    drop(listener);
+    close(listener).into_iter().for_each(admit);
     open.close();
     if time::timeout(limits.stop, open.wait()).await.is_err() {
         tracing::warn!("connections were still open when the HTTP server stopped");
+    }
+}
+
+/// Closes the port. Returns the connections that waited to be accepted, which would otherwise be reset.
+fn close(listener: TcpListener) -> Vec<TcpStream> {
+    let Ok(listener) = listener.into_std() else { return Vec::new() };
+    let accept = || {
+        let (stream, _) = listener.accept().ok()?;
+        stream.set_nonblocking(true).ok()?;
+        TcpStream::from_std(stream).ok()
+    };
+    std::iter::from_fn(accept).take(BACKLOG as usize).collect()
+}
+
+/// What the connections of one listener share.
+struct Shared {
+    tls: Option<TlsAcceptor>,
+    router: Router,
+    stop: CancellationToken,
+    limits: Limits,
+    /// Tells the open connections to close after their current request.
+    crowded: Notify,
+}
+
+impl Shared {
+    async fn serve_connection(&self, stream: TcpStream) {
+        let stream = tokio::select! {
+            stream = handshake(stream, self.tls.clone(), self.limits) => stream,
+            () = self.last_call() => return,
+        };
+        match stream {
+            Ok(stream) => match self.serve_requests(stream).await {
+                Ok(()) => {}
+                Err(error) if error.is_parse_version_h2() => http2::warn_unsupported(),
+                Err(error) => tracing::debug!(%error, "HTTP connection failed"),
+            },
+            Err(error) => tracing::debug!(%error, "TLS handshake failed"),
+        }
+    }
+
+    async fn serve_requests(&self, stream: Box<dyn Transport>) -> hyper::Result<()> {
+        let requested = Arc::new(Notify::new());
+        let router = TowerToHyperService::new(self.router.clone());
+        let notifier = requested.clone();
+        let service = service_fn(move |request: Request<Incoming>| {
+            notifier.notify_one();
+            router.call(request)
+        });
+        let connection = http1::Builder::new()
+            .timer(TokioTimer::new())
+            .header_read_timeout(self.limits.keep_alive.unwrap_or(self.limits.head))
+            .max_buf_size(MAX_HEAD_BYTES)
+            .max_headers(MAX_HEADERS)
+            .serve_connection(TokioIo::new(stream), service);
+        let mut connection = std::pin::pin!(connection);
+        tokio::select! {
+            biased;
+            ended = &mut connection => return ended,
+            () = requested.notified() => {}
+            () = time::sleep(self.limits.head) => return Ok(()),
+            () = self.last_call() => return Ok(()),
+        }
+        tokio::select! {
+            biased;
+            ended = &mut connection => return ended,
+            () = self.stop.cancelled() => {}
+            () = self.crowded.notified() => {}
+        }
+        connection.as_mut().graceful_shutdown();
+        connection.await
+    }
+
+    async fn last_call(&self) {
+        self.stop.cancelled().await;
+        time::sleep(self.limits.last_call).await;
     }
 }
 
@@ -141,28 +228,6 @@ async fn accept_tls(stream: TcpStream, tls: &TlsAcceptor) -> io::Result<TlsStrea
     started.into_stream(Arc::clone(tls.config())).await
 }
 
-async fn serve_one(stream: Box<dyn Transport>, router: Router, stop: CancellationToken, limits: Limits) {
-    let connection = http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(limits.head)
-        .max_buf_size(MAX_HEAD_BYTES)
-        .max_headers(MAX_HEADERS)
-        .serve_connection(TokioIo::new(stream), TowerToHyperService::new(router));
-    let mut connection = std::pin::pin!(connection);
-    let ended = tokio::select! {
-        ended = &mut connection => ended,
-        () = stop.cancelled() => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
-    };
-    match ended {
-        Ok(()) => {}
-        Err(error) if error.is_parse_version_h2() => http2::warn_unsupported(),
-        Err(error) => tracing::debug!(%error, "HTTP connection failed"),
-    }
-}
-
 async fn refuse(mut stream: TcpStream) {
     let told = async {
         stream.write_all(FULL).await?;
@@ -179,7 +244,13 @@ mod tests {
 
     use super::*;
 
-    const SHORT: Limits = Limits { connections: 2, head: Duration::from_millis(300), stop: STOP_GRACE };
+    const SHORT: Limits = Limits {
+        connections: 2,
+        head: Duration::from_millis(300),
+        keep_alive: None,
+        last_call: Duration::ZERO,
+        stop: STOP_GRACE,
+    };
 
     async fn server(limits: Limits) -> (std::net::SocketAddr, CancellationToken) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -133,6 +133,12 @@ fn split_host(header: &str) -> Option<(String, u16)> {
     Some((canonical_host(&authority), authority.port_u16().unwrap_or(80)))
 }
 
+/// Whether the request names its host by an IP address, which DNS rebinding cannot bring about.
+pub(super) fn is_by_address(headers: &HeaderMap) -> bool {
+    let host = only(headers, &header::HOST).and_then(|value| split_host(value.to_str().ok()?));
+    host.is_some_and(|(host, _)| host.parse::<IpAddr>().is_ok())
+}
+
 fn is_loopback_name(host: &str) -> bool {
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }

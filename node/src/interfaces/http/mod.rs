@@ -10,6 +10,7 @@
 mod body;
 mod budget;
 mod calls;
+mod certificate;
 mod compat;
 mod connections;
 mod dashboard;

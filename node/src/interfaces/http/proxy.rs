@@ -5,6 +5,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use axum::{
     Router,
     extract::{Request, State},
+    http::header,
     middleware::{self, Next},
     response::Response,
 };
@@ -15,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     RemoteListener,
     connections::{self, Limits},
-    guard::{Hosts, Rejection},
+    guard::{Hosts, Rejection, is_by_address},
     remote::{RemoteError, parse_host},
 };
 use crate::{
@@ -25,6 +26,11 @@ use crate::{
 
 /// A connection stays open for as long as its model writes.
 const MAX_CONNECTIONS: usize = 4_096;
+/// A balancer must be the one to close an idle connection, or a request may meet the close. Most do so after 60 to 600 s.
+const KEEP_ALIVE: Duration = Duration::from_secs(620);
+const LAST_CALL: Duration = Duration::from_secs(1);
+/// Balancers and scrapers ask each replica for these at its own address, which no flag can list in advance.
+const PROBE_PATHS: [&str; 3] = ["/folklore/health", "/folklore/ready", "/folklore/metrics"];
 
 pub(crate) struct ProxyListener {
     listener: TcpListener,
@@ -70,7 +76,13 @@ impl ProxyListener {
     /// After `stop`, open requests have `grace` to finish.
     pub async fn serve(self, router: Router, stop: CancellationToken, grace: Duration) {
         let router = router.layer(middleware::from_fn_with_state(Arc::new(self.hosts), guard));
-        let limits = Limits { connections: MAX_CONNECTIONS, stop: grace, ..Limits::default() };
+        let limits = Limits {
+            connections: MAX_CONNECTIONS,
+            keep_alive: Some(KEEP_ALIVE),
+            last_call: LAST_CALL,
+            stop: grace,
+            ..Limits::default()
+        };
         connections::serve(self.listener, self.tls, router, stop, limits).await;
     }
 }
@@ -81,7 +93,13 @@ async fn guard(State(hosts): State<Arc<Hosts>>, request: Request, next: Next) ->
     match hosts.check(request.headers()) {
         Ok(()) if is_from_page => Rejection::CrossOrigin.into(),
         Ok(()) => next.run(request).await,
+        Err(Rejection::UnknownHost) if !is_from_page && is_probe(&request) => next.run(request).await,
         Err(Rejection::NotLoopback(_)) => Rejection::UnknownHost.into(),
         Err(rejection) => rejection.into(),
     }
+}
+
+fn is_probe(request: &Request) -> bool {
+    let headers = request.headers();
+    PROBE_PATHS.contains(&request.uri().path()) && is_by_address(headers) && !headers.contains_key(header::ORIGIN)
 }

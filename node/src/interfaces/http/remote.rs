@@ -3,24 +3,13 @@
 //! It is separate from the loopback listener. Remote clients therefore cannot use up the local CLI's connections, and
 //! the per-start token is invalid here even if a proxy connects from loopback.
 
-use std::{
-    fmt::Display,
-    net::IpAddr,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{net::IpAddr, path::PathBuf};
 
 use axum::http::uri::Authority;
 use tokio::net::TcpListener;
-use tokio_rustls::{
-    TlsAcceptor,
-    rustls::{
-        self, ServerConfig,
-        pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
-    },
-};
+use tokio_rustls::{TlsAcceptor, rustls};
 
-use super::{BindError, guard::canonical_host};
+use super::{BindError, certificate::acceptor, guard::canonical_host};
 use crate::{api::ApiError, config::settings::ServeSettings};
 
 #[derive(Debug, thiserror::Error)]
@@ -76,19 +65,4 @@ pub(super) fn parse_host(text: &str) -> Result<String, RemoteError> {
         (_, Ok(authority)) if !text.contains(['*', '@', ',']) => Ok(canonical_host(&authority)),
         _ => Err(RemoteError::Host(text.into())),
     }
-}
-
-fn acceptor(certificate: &Path, key: &Path) -> Result<TlsAcceptor, RemoteError> {
-    let unreadable = |path: &Path, reason: &dyn Display| RemoteError::Pem(path.into(), reason.to_string());
-    let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let chain = chain.map_err(|error| unreadable(certificate, &error))?;
-    if chain.is_empty() {
-        return Err(unreadable(certificate, &"it holds no certificate"));
-    }
-    let key = PrivateKeyDer::from_pem_file(key).map_err(|error| unreadable(key, &error))?;
-    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
-        .with_safe_default_protocol_versions()?
-        .with_no_client_auth()
-        .with_single_cert(chain, key)?;
-    Ok(Arc::new(config).into())
 }

@@ -47,6 +47,7 @@ impl Server {
     /// Serves until `stop` is cancelled, then gives in-flight calls a grace period to finish.
     pub(crate) async fn run(self, stop: CancellationToken) -> io::Result<()> {
         let Self { local, remote, token, authority, extra } = self;
+        tokio::spawn(authority.tokens().follow_files(stop.clone()));
         let (owner, probed) = (authority.owner(), authority.clone());
         let readiness = Extension(Readiness(Arc::new(move || probed.is_ready())));
         let router = router(Route::handle).layer(readiness).merge(extra.layer(middleware::from_fn(buffer_body)));
