@@ -286,7 +286,7 @@ def test_events_that_the_gateway_cannot_queue_are_counted(daemon: Daemon, upstre
         (daemon.home / "hooks" / spool).touch()
     with gateway(daemon, upstream.url) as url:
         os.kill(daemon.pid, signal.SIGKILL)
-        Conversation(url, upstream, "Build geo", Run="dropped").ask()
+        Conversation(url, upstream, "Build geo", Task="true").ask()
         wait_for(lambda: (daemon.home / "hooks/losses/queue").exists(), "the drop")
         notice = wait_for(lambda: successor_of(daemon), "the daemon that the gateway starts")
         health = HTTP.get(f"http://{notice['http']}/v1/health", headers={"Authorization": f"Bearer {notice['token']}"})

@@ -16,9 +16,24 @@ pub(crate) const OLDEST_LEFT_OUT: &str = "the model does not get the run's oldes
 pub(crate) const QUEUE_FULL: &str = "the outcome is stored, but its correction is not queued, because too many \
     corrections wait for the model: see 'folklore jobs', and send it again later";
 
-/// Whether a reason for "no lesson" warns the sender of a correction or of an example.
+/// The warnings about a grade that is stored whole. The libraries know them by their first four words.
+pub(crate) const RUN_LACKS_STEPS: &str = "the grade is stored, but its run may lack steps, because a gateway has lost \
+    some or no longer answers: see the gateways' logs";
+pub(crate) const RUN_LACKS_ANSWER: &str =
+    "the grade is stored, but its run has no final answer: that was empty, is under way, or was lost";
+pub(crate) const RUN_MAY_BE_SPLIT: &str = "the grade is stored, but another site may have a part of its run: send all \
+    calls of a run to one site, under a name that is unique in the fleet";
+pub(crate) const NODE_REFUSED: &str = "the grade is stored, but no other site will learn from it, because the fleet \
+    does not accept this node: see 'folklore doctor'";
+
+/// Whether a warning is about a grade's run or node, and not about the grade itself.
+pub(crate) fn is_about_run(reason: &str) -> bool {
+    [RUN_LACKS_STEPS, RUN_LACKS_ANSWER, RUN_MAY_BE_SPLIT, NODE_REFUSED].contains(&reason)
+}
+
+/// Whether a reason for "no lesson" warns the sender of a grade.
 pub(crate) fn is_about_correction(reason: &str) -> bool {
-    [NO_AUTHOR, OLDEST_LEFT_OUT, QUEUE_FULL].contains(&reason) || NoExample::is_reason(reason)
+    [NO_AUTHOR, OLDEST_LEFT_OUT, QUEUE_FULL].contains(&reason) || NoExample::is_reason(reason) || is_about_run(reason)
 }
 
 /// Refuses a correction that is too long. A blank one counts as none.

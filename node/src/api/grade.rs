@@ -86,6 +86,18 @@ pub(crate) fn with_expected(correction: &str, expected: &str) -> String {
 }
 
 impl Grade {
+    /// Whether it only ends its run.
+    pub(crate) fn is_plain_end(&self) -> bool {
+        self.known_outcome().is_none() && !self.teaches()
+    }
+
+    /// Whether it says that something went wrong, or what would have been right.
+    pub(crate) fn teaches(&self) -> bool {
+        matches!(self.outcome, Outcome::Failure | Outcome::Partial)
+            || self.correction.is_some()
+            || self.expected.is_some()
+    }
+
     /// The names of the fields, for a route that ignores all others.
     pub const FIELDS: [&str; 8] =
         ["outcome", "score", "pass_mark", "reward_milli", "reason", "judged_by", "correction", "expected"];

@@ -35,6 +35,7 @@ impl fmt::Display for NameHash {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct RunQuery {
     pub name: NameHash,
+    /// The run's project, or a mark that selects the other parts of a gateway's run. Earlier releases match no mark.
     pub project: Option<NameHash>,
 }
 
@@ -56,7 +57,8 @@ pub(crate) enum GradeQuestion {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Offer {
     pub key: ExchangeKey,
-    /// The time since the run began, which does not depend on how the member's clock is set.
+    /// The time since the run began, or since the latest step of a gateway's run. It does not depend on how
+    /// the member's clock is set.
     pub age_ms: u64,
 }
 

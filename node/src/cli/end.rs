@@ -11,7 +11,8 @@ use super::{
     words::{count, in_bank, len, removed, replaced, with_lines},
 };
 use crate::api::{
-    Answer, Grade, GradeRequest, Graded, InBank, NO_AUTHOR, NoExample, OLDEST_LEFT_OUT, outcome_words, parse_outcome,
+    Answer, Grade, GradeRequest, Graded, InBank, NO_AUTHOR, NoExample, OLDEST_LEFT_OUT, is_about_run, outcome_words,
+    parse_outcome,
 };
 
 #[derive(Debug, Args)]
@@ -65,8 +66,8 @@ pub(super) async fn run(args: EndArgs, context: &mut Context) -> Answer<u8> {
 
 fn shown(Graded { ended: InBank { response: ended, bank }, site }: &Graded) -> String {
     let place = site.as_ref().map(|site| format!(" at {site}")).unwrap_or_default();
-    if ended.known && !ended.no_lesson.iter().any(|none| none.reason == NO_AUTHOR || NoExample::is_reason(&none.reason))
-    {
+    let is_warning = |reason: &str| NoExample::is_reason(reason) || is_about_run(reason);
+    if ended.known && !ended.no_lesson.iter().any(|none| none.reason == NO_AUTHOR || is_warning(&none.reason)) {
         return format!("{} had ended so before{place} ({}, {} steps)", ended.name, ended.outcome, ended.steps);
     }
     let lessons = count(len(&ended.lessons), "lesson");
@@ -77,8 +78,7 @@ fn shown(Graded { ended: InBank { response: ended, bank }, site }: &Graded) -> S
         lines.push(format!("{} for the model: see 'folklore jobs'{place} for progress", count(ended.queued, "job")));
     }
     for none in &ended.no_lesson {
-        let label =
-            if none.reason == OLDEST_LEFT_OUT || NoExample::is_reason(&none.reason) { "warning" } else { "no lesson" };
+        let label = if none.reason == OLDEST_LEFT_OUT || is_warning(&none.reason) { "warning" } else { "no lesson" };
         lines.push(format!("{label}: {}", none.reason));
     }
     with_lines(text + &in_bank(bank.as_ref()), lines.into_iter().chain(removed(&ended.redacted)))

@@ -11,7 +11,7 @@ pub(crate) const GRADE_WITHOUT_RUN: &str = "the grade was not stored, because it
     expired: see 'folklore doctor' and hooks.keep_seconds";
 
 /// The end of a conversation. With an outcome or a judge, it is also stored as a finished run that no peer can fetch.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookEnding")]
 pub(crate) struct Ending {
@@ -41,7 +41,7 @@ impl Ending {
 }
 
 /// A model, named as for `induce`.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookJudge")]
 pub(crate) struct Judge {

@@ -10,6 +10,7 @@ mod aliases;
 mod ending;
 mod event;
 pub(crate) mod first_format;
+pub(crate) mod gateways;
 mod journal;
 mod losses;
 mod names;
@@ -26,11 +27,13 @@ pub(crate) use aliases::Alias;
 pub(crate) use ending::{Ended, Ending, GRADE_WITHOUT_RUN, Judge};
 pub(crate) use event::{CheckoutBelow, Event, Kind, MAX_EVENT_BYTES, Origin, Reply, Visit, digest};
 pub(crate) use losses::{DropCause, Losses};
+pub(crate) use names::run_name;
 pub(crate) use service::{
     Conversations, JOURNALS_DIR, RECEIPTS_DIR, TRACES_DIR,
     finish::{Finished, Handover},
-    grading::NamedConversation,
+    grading::{NamedConversation, RunPart},
     listing::{ShownConversation, gateway_run_name},
+    receipts::redacted_action,
 };
 pub(crate) use spool::{Spool, Spooled};
 pub(crate) use verdicts::{Verdict, Verdicts};

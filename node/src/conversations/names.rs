@@ -20,7 +20,7 @@ pub(super) fn listed_name(origin: &Origin) -> String {
 }
 
 /// The name in a conversation's `Folklore-Run` header. The gateway calls such a session `RUN.INSTANCE.NUMBER`.
-pub(super) fn run_name(session: &str) -> Option<&str> {
+pub(crate) fn run_name(session: &str) -> Option<&str> {
     session.rsplitn(3, '.').nth(2)
 }
 

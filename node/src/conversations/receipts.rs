@@ -58,6 +58,9 @@ pub(crate) struct Receipt {
     /// It is recorded in the conversation, and is never stored with the receipt or returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reply: Option<ModelReply>,
+    /// The hash of all turns before `reply`, which keeps a late reply from replacing a newer one. It is not stored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<u64>,
     /// The size of the added text in all requests since the gateway's previous receipt. It is counted, and not stored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent_bytes: Option<usize>,
@@ -107,7 +110,7 @@ pub(crate) struct Scope {
 }
 
 /// The request of `POST /v1/hook/receipts/save`.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookSaveReceipt")]
 pub(crate) struct SaveReceipt {

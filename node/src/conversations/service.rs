@@ -10,14 +10,14 @@ mod invitation;
 mod learner;
 pub(super) mod listing;
 mod notices;
-mod receipts;
+pub(super) mod receipts;
 mod record;
 mod routing;
 mod telemetry;
 mod upkeep;
 mod visits;
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::AtomicBool};
 
 use folklore_protocol::{Lesson, LessonId, Outcome};
 use folklore_store::run::one_line;
@@ -41,6 +41,7 @@ use super::{
     ending::GRADE_WITHOUT_RUN,
     event::{Event, Kind, Reply},
     files::HOOKS_DIR,
+    gateways::Gateways,
     journal::{Journal, Journals},
     losses::{DropCause, Losses},
     outages::{HealthSource, Outages},
@@ -89,6 +90,9 @@ pub(crate) struct Conversations {
     pub telemetry: Arc<Telemetry>,
     pub receipts: Arc<Receipts>,
     pub explainer: Arc<Explainer>,
+    pub gateways: Gateways,
+    /// Whether the fleet has refused this node, so that its conversations teach no other site.
+    pub is_refused: AtomicBool,
     ingest: Ingest,
     episodes: Episodes,
     reflections: Reflections,
@@ -135,7 +139,7 @@ impl Conversations {
             traces: WaitingTraces::open(dir.join(TRACES_DIR), settings.max_bytes),
             traces_without_content: 0.into(),
         );
-        let receipts = part!(Receipts: ingest, reflections, journals, routing;
+        let receipts = part!(Receipts: ingest, reflections, journals, routing, recorder;
             log: ReceiptLog::new(dir.join(RECEIPTS_DIR), settings.max_bytes),
         );
         let notices = part!(Notices: ingest, episodes, mailboxes, routing;
@@ -146,6 +150,8 @@ impl Conversations {
         let explainer = part!(Explainer: ingest, episodes, journals, routing, listing);
         Ok(Self {
             approvals: episodes.approvals().clone(),
+            gateways: Gateways::open(dir.join(HOOKS_DIR).join("gateways.json")),
+            is_refused: AtomicBool::new(false),
             ingest,
             episodes,
             reflections,

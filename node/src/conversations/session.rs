@@ -2,6 +2,7 @@
 
 mod dialogue;
 mod inspect;
+pub(super) mod parts;
 mod transcript;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -8,7 +8,9 @@ mod envelope;
 mod evaluations;
 mod local;
 mod receiving;
+mod refusal;
 mod sending;
+mod whole_run;
 
 use std::sync::Arc;
 
@@ -21,7 +23,7 @@ pub(super) use self::evaluations::{EVALUATIONS_DIR, EvaluationQueue};
 use self::{local::Grader, receiving::Receiver};
 use super::Memory;
 use crate::{
-    api::{Answer, Grade, GradeRequest, Graded},
+    api::{Answer, ApiError, EndResponse, Grade, GradeRequest, Graded, InBank, NODE_REFUSED, NoLesson},
     banks::{
         grade_questions::{GradeReceiver, NameHash, RunQuery},
         visibility::View,
@@ -69,15 +71,33 @@ impl Grades {
         })
     }
 
-    /// A run of this node comes before those of other members.
+    /// A run of this node comes before those of other members, unless one of them has continued it.
     async fn deliver(&self, query: RunQuery, submission: Submission) -> Answer<Result<Graded, sending::Missing>> {
+        let mut settled = self.settle(query, None).await?;
+        if let Some(holder) = self.find_later_part(query, &mut settled, submission.grade.teaches()).await? {
+            return self.send(holder, &submission).await.map(Ok);
+        }
+        let warning = settled.warning;
         if let Some(found) = self.blocking(move |this| this.find(&query, Grader::Caller)).await? {
-            let ended = self.blocking(move |this| this.apply(found, submission)).await?;
+            let ended = self.blocking(move |this| this.apply(found, submission, warning)).await?;
             return Ok(Ok(Graded { ended, site: None }));
         }
         match self.find_holder(query).await? {
             Ok(holder) => self.send(holder, &submission).await.map(Ok),
+            Err(_) if settled.may_follow => Err(ApiError::unavailable(whole_run::STILL_QUEUED)),
             Err(missing) => Ok(Err(missing)),
+        }
+    }
+
+    /// Adds the warning about a graded run, and the one about a refused node. Blocks.
+    fn add_warnings(&self, ended: &mut InBank<EndResponse>, about_run: Option<&str>) {
+        let mut warnings = Vec::from_iter(about_run);
+        let bank = ended.bank.as_ref().and_then(|label| label.bank.parse::<BankId>().ok());
+        if bank.is_some_and(|bank| self.is_refused(&bank)) {
+            warnings.push(NODE_REFUSED);
+        }
+        for warning in warnings {
+            ended.response.no_lesson.push(NoLesson { run: ended.response.name.clone(), reason: warning.into() });
         }
     }
 
@@ -85,7 +105,8 @@ impl Grades {
     pub async fn maintain(self, stop: CancellationToken) {
         let receiver: Arc<dyn GradeReceiver> = Arc::new(Receiver::new(self.clone()));
         self.memory.banks().engine.set_grade_receiver(&receiver);
-        stop.run_until_cancelled(self.deliver_evaluations()).await;
+        stop.run_until_cancelled(futures::future::join(self.deliver_evaluations(), self.watch_refusal())).await;
+        self.conversations.gateways.closed.cancel();
     }
 
     /// The service for the runs of one bank.

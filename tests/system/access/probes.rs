@@ -192,6 +192,10 @@ impl Fixture {
             "episodes/request" => each(json!({}), "run", &[run, bank.run_name(), digest]),
             "hook" => vec![prompt("shared", None, QUERY), prompt("new", Some(id), QUERY)],
             "traces" | "logs" => vec![json!({"resourceSpans": []})],
+            "hook/gateways" => {
+                let call = json!({"type": "settle", "run": bank.run_name(), "teaches": true});
+                [None, Some(id)].map(|bank| json!({"scope": {"bank": bank}, "gateway": 1, "call": call})).into()
+            }
             "hook/why" => vec![json!({}), json!({"conversation": "shared"})],
             "hook/receipts/save" | "hook/receipts/find" => [None, Some(id.as_str())]
                 .map(|bank| {

@@ -25,6 +25,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("lock", EMPTY),
     ("hooks/losses", "its files have only a length, which is a best-effort count"),
     ("imports/*.runs", "only earlier releases write it"),
+    ("hooks/gateway-*", "only a gateway has one, and it checks each message as it reads it"),
     ("daemon.json", "each start rewrites it"),
     ("*.tmp", "it exists only during a write"),
     ("replaced-*", "the node never reads it"),

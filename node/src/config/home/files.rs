@@ -242,6 +242,8 @@ pub(crate) const FILES: &[HomeFile] = &[
         "events that wait for a daemon",
     )
     .expires("when delivered"),
+    left_out(&["hooks/gateway-*", "hooks/gateways.json"], Unchecked, Separate, "each gateway's queue, and their list")
+        .expires("when delivered; a missing gateway, after an hour"),
     copied(&["hooks/traces"], Document, Separate, "OpenTelemetry traces that wait for their last spans")
         .expires("when they become conversations"),
     copied(&["hooks/evaluations"], Document, Separate, "OpenTelemetry evaluations that wait for their runs")

@@ -8,11 +8,13 @@ use crate::{
     banks::grade_questions::{NameHash, RunQuery},
     conversations::{
         event::Origin,
+        gateways::RunTag,
         names::{given_name, listed_name},
         session::Entry,
         traces::WaitingTrace,
         verdicts::Verdicts,
     },
+    privacy::run_policy::RunKind,
 };
 
 /// A conversation, or a trace that has not become one.
@@ -28,10 +30,29 @@ impl NamedConversation {
         self.origin.run_id()
     }
 
+    /// How gateways refer to it. `None` unless it is a gateway's named run.
+    pub fn gateway_tag(&self) -> Option<RunTag> {
+        if self.origin.kind() == RunKind::Gateway { given_name(&self.origin).map(RunTag::of_name) } else { None }
+    }
+
     /// Whether it is a trace whose root span has not come.
     pub fn is_incomplete(&self) -> bool {
         self.unrecorded.as_ref().is_some_and(WaitingTrace::awaits_root)
     }
+}
+
+/// What this node has of a gateway's named run.
+pub(crate) struct RunPart {
+    pub bank: BankId,
+    pub began_ms: u64,
+    pub touched_ms: u64,
+    pub is_graded: bool,
+    /// Whether it ends with a message of the model.
+    pub looks_complete: bool,
+    /// Whether its latest request has neither a reply nor a failure.
+    pub lacks_answer: bool,
+    pub opening_mark: NameHash,
+    pub continuation_mark: NameHash,
 }
 
 /// A conversation before its grade.
@@ -84,10 +105,30 @@ impl Conversations {
         let recorded = heads.into_iter().rev().map(|head| (head.origin.clone(), head.began_ms, None));
         Ok(waiting.chain(recorded).filter_map(move |(origin, began_ms, unrecorded)| {
             let bank = self.routing.bank_of(&origin);
-            let is_in_project = query.project.is_none_or(|project| project == NameHash::of(&origin.project));
+            let has_mark =
+                |mark| matches!(self.journals.read(&origin.run_id(), |it| it.has_mark(mark)), Ok(Some(true)));
+            let is_in_project = query.project.is_none_or(|it| it == NameHash::of(&origin.project) || has_mark(it));
             let is_selected = is_in_project && is_visible(&origin, &bank);
             is_selected.then_some(NamedConversation { bank, began_ms, origin, unrecorded })
         }))
+    }
+
+    /// `None` unless it is a gateway's named run.
+    pub(crate) fn part_of(&self, found: &NamedConversation) -> Answer<Option<RunPart>> {
+        if found.gateway_tag().is_none() {
+            return Ok(None);
+        }
+        self.journals.read(&found.id(), |session| RunPart {
+            bank: found.bank,
+            began_ms: session.began_ms,
+            touched_ms: session.touched_ms,
+            is_graded: session.outcome.is_some(),
+            looks_complete: session.final_message().is_some(),
+            lacks_answer: session.answer.is_none()
+                && !self.ingest.library().ledger.is_unanswered(&self.routing.run_key(session)),
+            opening_mark: session.opening_mark(),
+            continuation_mark: session.continuation_mark(),
+        })
     }
 
     /// Records the spans that still wait, and the `verdicts`. The end of the conversation makes them durable.

@@ -8,14 +8,14 @@ use folklore_store::{
     run::{MAX_LINE_BYTES, elide},
 };
 
-use super::{Routing, logged, record::append};
+use super::{Recorder, Routing, logged, record::append};
 use crate::{
     api::{Answer, ApiError},
     conversations::{
         event::{Event, Kind, Origin, Reply},
         journal::Journals,
         receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Receipt, ReceiptLog, ReceiptSearch},
-        session::Entry,
+        session::{Entry, parts::Overtaken},
     },
     learning::{ingest::Ingest, reflections::Reflections},
     privacy::{run_policy::RunKind, sanitize::GATEWAY_AGENT},
@@ -31,6 +31,7 @@ pub(crate) struct Receipts {
     pub(super) reflections: Reflections,
     pub(super) journals: Arc<Journals>,
     pub(super) routing: Arc<Routing>,
+    pub(super) recorder: Arc<Recorder>,
 }
 
 impl Receipts {
@@ -40,6 +41,7 @@ impl Receipts {
         if let Some(reply) = receipt.reply.take() {
             logged("record a model's reply", self.record_reply(scope, &receipt, reply));
         }
+        receipt.after = None;
         let Receipt { session, branch, subagent, project, model: (provider, model), calls, .. } = &mut receipt;
         for name in [session, project, provider, model].into_iter().chain(branch).chain(subagent) {
             *name = elide(&redact(name, Classes::CREDENTIAL).text, MAX_LINE_BYTES);
@@ -115,8 +117,11 @@ impl Receipts {
             *calls = redacted_action(calls);
         }
         let mut event = self.as_recorded(event);
+        // The reply's request may wait in the spool.
+        logged("replay queued events", self.recorder.replay(Some(&event)));
         self.journals.with(&event.origin.run_id(), |journal| {
-            if !journal.exists() {
+            let overtaken = receipt.after.map(|chain| journal.session().overtaken(event.subagent.as_deref(), chain));
+            if !journal.exists() || overtaken == Some(Overtaken::ByOwnTurns) {
                 return Ok(());
             }
             let run = self.routing.run_key(journal.session());
@@ -125,7 +130,11 @@ impl Receipts {
             let Some(text) = event.said.pop().filter(|_| !is_graded) else { return Ok(()) };
             let is_call = matches!(reply, ModelReply::Calls { .. });
             let mut entries = Vec::from_iter(event.said.pop().map(|text| Entry::Said { text }));
-            entries.push(Entry::Answer { text, is_call });
+            if overtaken != Some(Overtaken::ByOtherAnswer) {
+                entries.push(Entry::Answer { text, is_call });
+            } else if !is_call && !journal.session().has_just_said(&text) {
+                entries.push(Entry::Said { text });
+            }
             append(journal, &event, entries)
         })
     }
@@ -201,7 +210,7 @@ fn first_word(hash: blake3::Hash) -> u64 {
 }
 
 /// An action as a conversation's journal would have it.
-pub(super) fn redacted_action(action: &str) -> String {
+pub(crate) fn redacted_action(action: &str) -> String {
     let kind = Kind::Tool { action: action.to_owned(), observation: String::new() };
     let mut event = Event::new(String::new(), Origin::default(), kind);
     event.redact();

@@ -73,6 +73,9 @@ impl Conversations {
             logged("find unanswered episodes", self.learner.reflect_on_unanswered(wait));
             due.episodes = Some(Instant::now() + (wait / 2).min(MAX_EPISODE_INTERVAL));
         }
+        if self.gateways.expire() {
+            self.gateways.save();
+        }
         logged("queue the held runs", self.reflections.intake.release_due());
         if Instant::now() >= due.sweep {
             logged("apply retention", self.sweep(stop));

@@ -52,9 +52,15 @@ impl Authority {
         Some(Caller(Authorized { memory: self.0.memory.restricted(grant.view()), grant, ..self.0.clone() }))
     }
 
-    /// Whether writes are accepted. Peers do not matter: a partitioned node keeps serving its agents.
-    pub(crate) fn is_ready(&self) -> bool {
-        self.0.admin.write_failure().is_none()
+    /// Why the node should be sent no traffic. A partitioned node is ready, because it keeps serving its agents.
+    pub(crate) fn unreadiness(&self) -> Option<&'static str> {
+        if self.0.admin.write_failure().is_some() {
+            Some("writes are suspended")
+        } else if self.0.conversations.is_refused.load(std::sync::atomic::Ordering::Relaxed) {
+            Some("the fleet does not accept this node")
+        } else {
+            None
+        }
     }
 }
 

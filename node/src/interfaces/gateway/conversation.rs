@@ -58,6 +58,8 @@ pub(super) struct Conversation {
     pub has_outcome: bool,
     /// Whether the caller asked for that end.
     pub is_closed: bool,
+    /// It was first seen in its middle while the daemon was away, so the text that other gateways added is unknown.
+    pub lacks_texts: bool,
 }
 
 /// A response that the server keeps with its history.
@@ -98,6 +100,7 @@ impl Conversation {
             is_ended: false,
             has_outcome: false,
             is_closed: false,
+            lacks_texts: false,
         }
     }
 

@@ -32,6 +32,8 @@ const MAX_BYTES: usize = 128 * 1024 * 1024;
 const MAX_GRADED: usize = 512;
 /// A run that waits for a tool, or for the outcome of its `Folklore-Run`, may be idle this many times longer.
 const PATIENCE: u32 = 60;
+/// The number in the latest receipt of a conversation that its caller has ended.
+const ENDED: u64 = u64::MAX;
 
 impl Tracker {
     /// Ends the runs of a name. Each receiver tells whether the daemon has stored its end.
@@ -40,13 +42,14 @@ impl Tracker {
         labels: &Labels,
         grade: &Grade,
     ) -> Result<Vec<oneshot::Receiver<Option<Answer<Ended>>>>, NoAnswer> {
-        let latest = self.receipts.find(vec![Keys(labels).run()], Instant::now() + RECEIPT_WAIT).await;
-        let latest = latest.map(|found| found.map(|found| found.receipt));
-        let runs = self.runs_to_end(labels, latest.as_ref().ok().and_then(Option::as_ref));
-        if runs.is_empty() {
-            return latest.map(|_| Vec::new());
+        let deadline = Instant::now() + RECEIPT_WAIT;
+        let latest = self.receipts.find(vec![Keys(labels).run()], deadline).await?.map(|found| found.receipt);
+        self.recorder.queue.placements.apply(&mut self.table.lock());
+        if let Some(latest) = &latest {
+            self.forget_ended_elsewhere(labels, latest, deadline).await?;
         }
-        if let Ok(Some(latest)) = latest
+        let runs = self.runs_to_end(labels, latest.as_ref());
+        if let Some(latest) = latest
             && runs.iter().any(|run| run.session == latest.session && run.branch == latest.branch)
         {
             let keys = Keys(labels).of_run(&latest.project);
@@ -54,6 +57,27 @@ impl Tracker {
         }
         let mut table = self.table.lock();
         Ok(runs.iter().filter_map(|run| self.end(&mut table, run, grade.known_outcome(), Some(grade))).collect())
+    }
+
+    /// Forgets the earlier runs of a name that another gateway has ended, so that they keep their own grades.
+    async fn forget_ended_elsewhere(
+        &self,
+        labels: &Labels,
+        latest: &Receipt,
+        deadline: Instant,
+    ) -> Result<(), NoAnswer> {
+        let mut earlier = Vec::new();
+        for (id, conversation) in self.table.lock().continued_by(labels) {
+            if !conversation.is_closed && !conversation.is_in_run_of(latest) {
+                earlier.push((id, Keys(labels).conversation(&Receipt { subagent: None, ..conversation.receipt() })));
+            }
+        }
+        for (id, key) in earlier {
+            if self.receipts.find(vec![key], deadline).await?.is_some_and(|found| found.receipt.number == ENDED) {
+                self.table.lock().remove(id);
+            }
+        }
+        Ok(())
     }
 
     /// A receipt of each run that the end of a name applies to. The name's `latest` receipt may be another gateway's.
@@ -87,8 +111,10 @@ impl Tracker {
         for conversation in &mut conversations {
             conversation.is_closed = true;
             // Other gateways that have seen the conversation must not end it again.
-            let key = Keys(&conversation.labels).conversation(&conversation.receipt());
-            self.receipts.save(vec![key], Receipt { number: u64::MAX, ..Receipt::default() });
+            let own = conversation.receipt();
+            let first = Receipt { subagent: None, ..own.clone() };
+            let keys = [own, first].map(|receipt| Keys(&conversation.labels).conversation(&receipt));
+            self.receipts.save(keys.into(), Receipt { number: ENDED, ..Receipt::default() });
         }
         let (batch, mut conclusion) = conclude(&mut conversations, outcome)?;
         conclusion.grade = grade.cloned();
@@ -97,6 +123,7 @@ impl Tracker {
 
     /// Ends conversations without an outcome. A run ends with the last of its conversations.
     fn end_here(&self, table: &mut Table, is_over: impl Fn(u64, &Conversation) -> bool) {
+        self.recorder.queue.placements.apply(table);
         // The runs that may end, by session and branch.
         let mut runs: BTreeMap<String, BTreeMap<Option<String>, Vec<&mut Conversation>>> = BTreeMap::new();
         for (id, conversation) in &mut table.open {
@@ -154,11 +181,21 @@ impl Tracker {
         self.end_here(&mut self.table.lock(), |_, _| true);
     }
 
+    /// Delivers the last messages, or leaves them to a successor.
+    pub async fn close(&self) {
+        let sending = async {
+            self.recorder.drain().await;
+            self.receipts.drain().await;
+        };
+        self.recorder.queue.close(sending).await;
+    }
+
     /// Ends idle conversations, which stay known in case they go on, and applies the memory limit.
     pub fn sweep(&self) {
         let mut table = self.table.lock();
         let idle = self.recorder.settings.idle;
         self.end_here(&mut table, |_, it| idle_limit(it, idle).is_some_and(|limit| it.touched.elapsed() >= limit));
+        self.recorder.queue.placements.sweep();
         forget_old_graded(&mut table);
         let mut bytes: usize = table.open.values().map(Conversation::size_bytes).sum();
         while bytes > MAX_BYTES {

@@ -2,7 +2,7 @@
 
 use axum::{
     Json,
-    http::StatusCode,
+    http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use serde_json::json;
@@ -72,6 +72,10 @@ impl IntoResponse for GatewayError {
         let message = format!("folklore gateway: {self}");
         let error = json!({"type": "gateway_error", "message": message});
         // Amazon's clients look for the message at the top.
-        (status, Json(json!({"type": "error", "error": error, "message": message}))).into_response()
+        let mut response = (status, Json(json!({"type": "error", "error": error, "message": message}))).into_response();
+        if status == StatusCode::SERVICE_UNAVAILABLE {
+            response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+        }
+        response
     }
 }

@@ -74,7 +74,7 @@ impl Channel {
     }
 
     /// Holds back the next batch until the result is dropped.
-    pub fn hold(&mut self) -> oneshot::Sender<()> {
+    fn hold(&mut self) -> oneshot::Sender<()> {
         let (hold, released) = oneshot::channel();
         self.pending.push(released);
         hold

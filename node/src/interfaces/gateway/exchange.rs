@@ -59,6 +59,8 @@ pub(super) struct Exchange {
     may_be_stored: bool,
     /// Whether the answer goes to the daemon after the provider's own steps, and so not with the receipt.
     is_answer_sent: bool,
+    /// See [`Conversation::lacks_texts`].
+    lacks_texts: bool,
 }
 
 impl Exchange {
@@ -86,6 +88,7 @@ impl Exchange {
             is_queued: false,
             may_be_stored: call.request.api != Api::Messages || call.request.is_in_message_thread,
             is_answer_sent: false,
+            lacks_texts: conversation.lacks_texts,
         }
     }
 
@@ -255,9 +258,13 @@ impl Exchange {
     /// Ends the run if the request came with its outcome.
     fn end_if_graded(&self) {
         let mut table = self.tracker.table.lock();
-        let is_latest = table.open.get(&self.conversation).is_some_and(|it| it.latest_request == self.request);
-        if is_latest && self.labels.outcome.is_some() {
-            self.tracker.end(&mut table, &self.receipt, self.labels.outcome, None);
+        if let Some(conversation) = table.open.get(&self.conversation)
+            && conversation.latest_request == self.request
+            && self.labels.outcome.is_some()
+        {
+            // A provisional session may have been replaced since the request began.
+            let run = conversation.receipt();
+            self.tracker.end(&mut table, &run, self.labels.outcome, None);
         }
     }
 
@@ -266,7 +273,7 @@ impl Exchange {
         let tracker = self.tracker.clone();
         let id = self.conversation;
         let request = self.request;
-        let receipt = Receipt { reply: Some(ModelReply::Missing), ..self.receipt.clone() };
+        let receipt = Receipt { reply: Some(ModelReply::Missing), after: Some(self.chain), ..self.receipt.clone() };
         self.tracker.recorder.in_turn(conversation.channel.batch(), async move {
             let is_retried = tracker.table.lock().open.get(&id).is_some_and(|it| it.latest_request != request);
             if !is_retried {
@@ -292,16 +299,15 @@ impl Exchange {
             let ids = texts.iter().filter_map(|text| text.id);
             added.extend(ids.map(|text| AddedText { at: *at, turn: self.marks[*at], text }));
         }
-        // The daemon must have the reply before the next step, and before the run's end.
-        let mut hold = None;
-        self.update(|conversation| hold = Some(conversation.channel.hold()));
+        // The daemon must have the reply after its request, and before the next step or the run's end.
+        let mut turn = None;
+        self.update(|conversation| turn = Some(conversation.channel.batch()));
         let is_closed = self.labels.outcome.is_some();
         let reply = reply.filter(|_| self.receipt.is_reported);
-        self.tracker.receipts.save_holding(
-            keys,
-            Receipt { added, calls, reply, is_closed, ..self.receipt.clone() },
-            hold,
-        )
+        // The next request must find an earlier receipt, which has the texts.
+        let keys = if self.lacks_texts { self.latest_keys() } else { keys };
+        let receipt = Receipt { added, calls, reply, is_closed, after: Some(self.chain), ..self.receipt.clone() };
+        self.tracker.receipts.save_in_turn(keys, receipt, turn)
     }
 }
 

@@ -43,6 +43,8 @@ pub(super) struct Treatment {
     pub refused_thinking: Option<Mark>,
     /// The call's latest signature, if a refusal of its thinking could be a gateway's fault.
     pub doubtful_thinking: Option<Mark>,
+    /// See [`Unfollowed::may_be_refused`].
+    pub may_be_refused: bool,
 }
 
 impl Treatment {
@@ -84,6 +86,7 @@ impl Tracker {
         labels: &Labels,
         only_counts: bool,
     ) -> Result<Treatment, Unfollowed> {
+        self.recorder.queue.placements.apply(&mut self.table.lock());
         let (earlier, stored) = self.earlier(request, labels).await?;
         let mut call = Call::new(request, labels, earlier);
         if call.outline.marks.is_empty() {
@@ -104,9 +107,11 @@ impl Tracker {
         is_read_only |= is_side_call && labels.run.is_some();
         call.is_followed = !is_read_only && !is_side_call && self.is_task(&call);
         let anchor = match stored {
-            Some(found) => Some(Anchor { found, reply: 0 }),
-            None => self.anchor(&call, call.is_followed || is_read_only).await?,
+            Some(found) => Ok(Some(Anchor { found, reply: 0 })),
+            None => self.anchor(&call, call.is_followed || is_read_only).await,
         };
+        let lacks_texts = anchor.is_err();
+        let anchor = anchor.unwrap_or_default();
         if call.may_be_about_a_task() {
             // Unknown calls before a forced one are examples of the answer's form.
             let has_examples = labels.run.is_some() && request.tools.is_forced();
@@ -114,6 +119,11 @@ impl Tracker {
             call.is_followed &= !is_about_a_task;
         }
         let is_task = call.is_followed;
+        let may_be_refused = lacks_texts && call.outline.is_signed();
+        let may_be_graded = is_task && (labels.run.is_some() || labels.outcome.is_some());
+        if lacks_texts && !may_be_graded {
+            return Err(Unfollowed { reason: Unread::NoDaemon, may_be_refused });
+        }
         // A first call may still turn out to be a task, when its reply has an action.
         let may_become_task = !is_read_only && call.outline.replies.is_empty();
         if !is_task && !may_become_task {
@@ -125,10 +135,15 @@ impl Tracker {
             return Ok(Treatment { additions, ..Treatment::of_thinking(&call, &position.history) });
         }
         let deadline = self.recorder.deadline();
-        let may_join =
-            is_task && labels.run.is_some() && anchor.is_none() && self.table.lock().closest(&call).is_none();
-        let channel = if may_join { Some(self.join_run(labels, deadline).await) } else { None };
-        let (mut exchange, unreported, treatment) = self.begin(&call, anchor.as_ref(), channel, is_task);
+        let is_new = may_be_graded && anchor.is_none() && self.table.lock().closest(&call).is_none();
+        let channel = if is_new && lacks_texts {
+            Some(self.provisional_channel(&call, self.placement_of(&call)))
+        } else if is_new && labels.run.is_some() {
+            Some(self.join_run(&call, deadline).await)
+        } else {
+            None
+        };
+        let (mut exchange, unreported, treatment) = self.begin(&call, anchor.as_ref(), channel, lacks_texts);
         if let Some(unreported) = unreported {
             let (awaited, browser) = report::send(self, &call, unreported, deadline);
             exchange.update(|conversation| conversation.browser = Some(browser));
@@ -136,7 +151,7 @@ impl Tracker {
         }
         let additions = spots(&call, &exchange.additions);
         exchange.added_bytes = added_bytes(&call, &exchange.additions, &additions);
-        Ok(Treatment { additions, exchange: Some(exchange), is_task, ..treatment })
+        Ok(Treatment { additions, exchange: Some(exchange), is_task, may_be_refused, ..treatment })
     }
 
     fn is_known_agent(&self, call: &Call<'_>) -> bool {
@@ -194,10 +209,12 @@ impl Tracker {
     }
 
     /// The receipt of the call's latest reply that has one, unless the gateway's memory is enough.
-    async fn anchor(&self, call: &Call<'_>, may_be_followed: bool) -> Result<Option<Anchor>, Unfollowed> {
+    async fn anchor(&self, call: &Call<'_>, may_be_followed: bool) -> Result<Option<Anchor>, NoAnswer> {
         let is_signed = call.outline.is_signed();
         let known = self.table.lock().closest(call);
-        let is_certain = known.is_some_and(|known| known.is_certain);
+        let lacks_texts = call.conversation.is_none()
+            && known.is_some_and(|known| self.table.lock().open.get(&known.id).is_some_and(|it| it.lacks_texts));
+        let is_certain = !lacks_texts && known.is_some_and(|known| known.is_certain);
         let is_first = call.outline.replies.is_empty() && call.compaction.is_none();
         if is_first || is_certain || !(may_be_followed || is_signed) {
             return Ok(None);
@@ -217,9 +234,17 @@ impl Tracker {
             deadline = deadline.max(tokio::time::Instant::now() + RECEIPT_WAIT);
         }
         match self.receipts.find(keys.iter().map(|it| it.key).collect(), deadline).await {
-            Ok(found) => Ok(found.and_then(|found| Some(Anchor { reply: keys.get(found.key)?.at, found }))),
-            Err(NoAnswer) if known.is_some() => Ok(None),
-            Err(NoAnswer) => Err(Unfollowed { reason: Unread::NoDaemon, may_be_refused: is_signed }),
+            Ok(Some(found)) => {
+                if lacks_texts
+                    && call.is_followed
+                    && let Some(known) = known
+                {
+                    self.table.lock().remove(known.id);
+                }
+                Ok(keys.get(found.key).map(|key| Anchor { reply: key.at, found }))
+            }
+            Err(NoAnswer) if known.is_none() || lacks_texts => Err(NoAnswer),
+            Ok(None) | Err(NoAnswer) => Ok(None),
         }
     }
 
@@ -231,7 +256,7 @@ impl Tracker {
         call: &Call<'_>,
         anchor: Option<&Anchor>,
         channel: Option<Channel>,
-        is_task: bool,
+        lacks_texts: bool,
     ) -> (Exchange, Option<Unreported>, Treatment) {
         let mut table = self.table.lock();
         let request = table.next_id();
@@ -260,16 +285,26 @@ impl Tracker {
         conversation.answer = None;
         conversation.open_call = None;
         conversation.model = (call.request.api.provider().into(), call.request.model.clone());
+        conversation.lacks_texts = lacks_texts;
         let mut unreported = None;
-        if is_task {
+        if call.is_followed {
             let is_first = !conversation.is_reported && !anchor.is_some_and(|it| it.found.receipt.is_reported);
             conversation.is_reported = true;
             let opening = conversation.opening.take();
             let batch = conversation.channel.batch();
             let referenced = referenced_reply(call, &conversation, anchor);
             let browser = conversation.browser.clone();
-            unreported =
-                Some(Unreported { batch, browser, new_from, is_first, opening, is_branch, is_compacted, referenced });
+            unreported = Some(Unreported {
+                batch,
+                browser,
+                new_from,
+                is_first,
+                opening,
+                is_branch,
+                is_compacted,
+                referenced,
+                lacks_texts,
+            });
         } else if let Some(Turn::Prompt(text, _)) = call.turn(0) {
             conversation.opening = Some(shortened(call.prompt.as_ref().map_or(text, |prompt| &prompt.parts.rest)));
         }

@@ -63,12 +63,13 @@ impl Metrics {
         response.map(|body| Body::new(CountedBody { body, _open: open }))
     }
 
-    pub fn export(&self, counts: &Counts, daemon: DaemonState, is_draining: bool) -> Response {
+    pub fn export(&self, counts: &Counts, daemon: DaemonState, queued: usize, is_draining: bool) -> Response {
         let flag = |is_set: bool| ConstGauge::new(i64::from(is_set));
         let mut registry = Registry::with_prefix("folklore_gateway");
         registry.register("daemon_up", "Whether the daemon answers", flag(daemon != DaemonState::Unreachable));
         registry.register("daemon_ready", "Whether the daemon can record runs", flag(daemon == DaemonState::Ready));
         registry.register("draining", "Whether the gateway was told to stop", flag(is_draining));
+        registry.register("queued", "Deliveries that wait for the daemon", ConstGauge::new(queued as i64));
         registry.register("open_requests", "Requests under way, including streams", self.open_requests.clone());
         registry.register("responses", "Responses to calls, by HTTP status", self.responses.clone());
         registry.register("response_seconds", "Time until a response begins", self.response_seconds.clone());

@@ -7,7 +7,7 @@
 //!                                          the daemon's hook service ───────────────┘
 //! ```
 //!
-//! `proxy` takes each request along this path. The gateway keeps nothing on disk. Callers' headers go from
+//! `proxy` takes each request along this path. Only its `queue` is on disk. Callers' headers go from
 //! `access` to `upstream` and nowhere else.
 
 mod access;
@@ -27,6 +27,7 @@ mod events;
 mod exchange;
 mod follow;
 mod gemini;
+mod grading;
 mod history;
 mod hosted;
 mod interactions;
@@ -35,7 +36,9 @@ mod labels;
 mod metrics;
 mod named_run;
 mod own_token;
+mod placement;
 mod proxy;
+mod queue;
 mod rebuilt;
 mod receipts;
 mod recorder;

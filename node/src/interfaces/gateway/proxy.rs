@@ -37,14 +37,9 @@ use super::{
     traffic::{Traffic, Unread},
     upstream::Upstream,
 };
-use crate::{
-    api::{ErrorCode, Grade, GradeRequest, Graded, is_about_correction},
-    interfaces::{hooks::Relay, http::ProxyListener},
-};
+use crate::interfaces::{hooks::Relay, http::ProxyListener};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
-/// How long shutdown waits for events that are not delivered yet.
-const STOP_GRACE: Duration = Duration::from_secs(10);
 /// How much of the upstream's error the gateway quotes in its own.
 const MAX_QUOTED_BYTES: usize = 500;
 const NO_AUTHOR: &str = "no model reflects on conversations, so only errors that the rules recognise become lessons: \
@@ -57,7 +52,6 @@ struct Gateway {
     metrics_access: Option<Arc<Access>>,
     daemon: Arc<DaemonWatch>,
     tracker: Arc<Tracker>,
-    relay: Arc<Relay>,
     traffic: Traffic,
     metrics: Metrics,
     /// Cancelled when the gateway begins to drain.
@@ -99,7 +93,7 @@ pub(crate) async fn serve(
         is_remote.then(|| Arc::new(Access::new(purpose, daemon.clone(), relay.clone(), settings.bank.clone())))
     });
     let recorder = Arc::new(Recorder::new(relay.clone(), settings, is_remote));
-    let receipts = Arc::new(Receipts::new(relay.clone(), recorder.scope.clone()));
+    let receipts = Arc::new(Receipts::new(&recorder));
     let tracker = Arc::new(Tracker::new(recorder.clone(), receipts.clone()));
     let gateway = Arc::new(Gateway {
         upstream,
@@ -107,7 +101,6 @@ pub(crate) async fn serve(
         metrics_access,
         daemon: daemon.clone(),
         tracker: tracker.clone(),
-        relay,
         traffic: Traffic::default(),
         metrics: Metrics::new(),
         stop: stop.clone(),
@@ -132,9 +125,7 @@ pub(crate) async fn serve(
     let router = Router::new().fallback(handle).with_state(gateway.clone());
     tokio::join!(listener.serve(router, close.clone(), grace), draining, upkeep);
     tracker.end_all();
-    if tokio::time::timeout(STOP_GRACE, futures::future::join(recorder.drain(), receipts.drain())).await.is_err() {
-        tracing::warn!("the gateway stopped before the daemon had all its events and receipts");
-    }
+    tracker.close().await;
 }
 
 async fn handle(State(gateway): State<Arc<Gateway>>, request: Request) -> Response {
@@ -186,7 +177,8 @@ impl Gateway {
         if let Some(access) = &self.metrics_access {
             access.admit(token).await?;
         }
-        Ok(self.metrics.export(&self.traffic.counts(), self.daemon.state(), self.stop.is_cancelled()))
+        let queued = self.tracker.recorder.queue.waiting();
+        Ok(self.metrics.export(&self.traffic.counts(), self.daemon.state(), queued, self.stop.is_cancelled()))
     }
 
     async fn respond(
@@ -204,7 +196,7 @@ impl Gateway {
             labels.is_task.get_or_insert(true);
         }
         match own_route(&path) {
-            Some("end") if head.method == Method::POST => return self.end(labels, body).await,
+            Some("end") if head.method == Method::POST => return self.tracker.grade(labels, body).await,
             Some(_) => return Err(GatewayError::UnknownRoute),
             None => {}
         }
@@ -371,6 +363,9 @@ impl Gateway {
             Ok(followed) => followed,
             Err(Unfollowed { reason, may_be_refused }) => {
                 if !only_counts {
+                    if matches!(reason, Unread::NoDaemon | Unread::TooLong) {
+                        self.tracker.recorder.note_unread(labels);
+                    }
                     self.count_unread(reason, path);
                 }
                 return Ok(Outgoing { may_be_refused, ..Body::from(received).into() });
@@ -393,7 +388,8 @@ impl Gateway {
         };
         headers.insert(header::CONTENT_LENGTH, bytes.len().into());
         let response_to = treatment.exchange.map(|exchange| ResponseTo::Call(api, Box::new(exchange)));
-        Ok(Outgoing { response_to, doubtful_thinking, ..Body::from(bytes).into() })
+        let may_be_refused = treatment.may_be_refused;
+        Ok(Outgoing { response_to, may_be_refused, doubtful_thinking, body: bytes.into() })
     }
 
     fn count_unread(&self, reason: Unread, path: &str) {
@@ -412,76 +408,4 @@ impl Gateway {
         self.tracker.receipts.find(Vec::new(), Instant::now() + RECEIPT_WAIT).await.ok()?;
         self.has_author()
     }
-
-    async fn end(&self, labels: Labels, body: Body) -> Result<Response, GatewayError> {
-        let run = labels.run.clone().ok_or(GatewayError::NoRun)?;
-        let grade = body::grade(body, labels.outcome).await?;
-        let is_corrected = grade.correction.is_some() || grade.expected.is_some();
-        let mut reply = match self.end_own_run(&run, &labels, &grade).await? {
-            Some(reply) => reply,
-            None => self.grade_other_run(run, labels.project, grade).await?,
-        };
-        if !is_corrected {
-            reply.queued = None;
-        }
-        if let Some(warning) = &reply.warning {
-            tracing::warn!("{warning}");
-        }
-        Ok(Json(reply).into_response())
-    }
-
-    /// The end of a run that this gateway follows must come after the run's other events. `None` for any other run.
-    async fn end_own_run(&self, run: &str, labels: &Labels, grade: &Grade) -> Result<Option<EndReply>, GatewayError> {
-        let endings = self.tracker.end_run(labels, grade).await.map_err(|_| GatewayError::NotRecorded)?;
-        if endings.is_empty() {
-            return Ok(None);
-        }
-        let ended = futures::future::join_all(endings).await;
-        let stored: Option<Vec<_>> = ended.into_iter().map(|reply| reply.ok().flatten()).collect();
-        let replies = stored.ok_or(GatewayError::NotRecorded)?;
-        // The grade is about the latest run of the name. Earlier ones may have expired.
-        if let Some(Err(error)) = replies.last() {
-            return Err(error.clone().into());
-        }
-        let stored: Vec<_> = replies.into_iter().flatten().collect();
-        Ok(Some(EndReply {
-            run: run.to_owned(),
-            conversations: stored.len(),
-            queued: Some(stored.iter().filter_map(|ended| ended.queued).sum()),
-            warning: stored.into_iter().find_map(|ended| ended.warning),
-            site: None,
-        }))
-    }
-
-    /// Has the daemon find a run of another caller, route or node.
-    async fn grade_other_run(
-        &self,
-        run: String,
-        project: Option<String>,
-        grade: Grade,
-    ) -> Result<EndReply, GatewayError> {
-        let bank = self.tracker.recorder.settings.bank.clone();
-        let request = GradeRequest { run: run.clone(), bank, project, grade };
-        let Graded { ended, site } = match self.relay.grade(&request).await.ok_or(GatewayError::NotRecorded)? {
-            Err(error) if error.code == ErrorCode::NotFound => return Err(GatewayError::UnknownRun(run)),
-            graded => graded?,
-        };
-        let warning = ended.response.no_lesson.into_iter().map(|none| none.reason).find(|it| is_about_correction(it));
-        Ok(EndReply { run, conversations: 1, queued: Some(ended.response.queued), warning, site })
-    }
-}
-
-/// The response of `POST /folklore/end`.
-#[derive(serde::Serialize)]
-struct EndReply {
-    run: String,
-    conversations: usize,
-    /// The model jobs for the correction, if there is one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    queued: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    warning: Option<String>,
-    /// The other member that has the run.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    site: Option<String>,
 }

@@ -1,22 +1,27 @@
 //! Saves and finds [receipts](crate::conversations::receipts) at the daemon.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
-    },
-    time::Duration,
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
 use parking_lot::Mutex;
 use tokio::{
     sync::{Semaphore, oneshot},
-    time::{Instant, sleep, timeout_at},
+    time::{Instant, timeout_at},
 };
 use tokio_util::task::TaskTracker;
 
+use super::{
+    events::Batch,
+    queue::{Message, Queue},
+    recorder::Recorder,
+};
 use crate::{
-    conversations::receipts::{FindReceipt, FoundReceipt, Receipt, SaveReceipt, Scope},
+    conversations::{
+        gateways::RunTag,
+        receipts::{FindReceipt, FoundReceipt, Receipt, SaveReceipt, Scope},
+    },
     interfaces::hooks::Relay,
 };
 
@@ -24,14 +29,12 @@ use crate::{
 const MAX_CALLS: usize = 64;
 /// The receipts that may wait for the daemon.
 const MAX_WAITING: usize = 16_384;
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Receipts {
     relay: Arc<Relay>,
     scope: Scope,
     calls: Semaphore,
-    /// Lets one receipt at a time try whether the daemon is back.
-    retrying: Semaphore,
+    queue: Arc<Queue>,
     tasks: TaskTracker,
     /// Whether the daemon has a model that reflects on conversations. `None` until it has said so.
     has_author: Mutex<Option<bool>>,
@@ -43,16 +46,16 @@ pub(super) struct Receipts {
 /// The daemon did not answer in time.
 pub(super) struct NoAnswer;
 
-/// Closes when the first attempt to save a receipt is over.
+/// Closes when a receipt is saved or queued.
 pub(super) type Saving = oneshot::Receiver<()>;
 
 impl Receipts {
-    pub fn new(relay: Arc<Relay>, scope: Scope) -> Self {
+    pub fn new(recorder: &Recorder) -> Self {
         Self {
-            relay,
-            scope,
+            relay: recorder.relay.clone(),
+            scope: recorder.scope.clone(),
             calls: Semaphore::new(MAX_CALLS),
-            retrying: Semaphore::new(1),
+            queue: recorder.queue.clone(),
             tasks: TaskTracker::new(),
             has_author: Mutex::default(),
             is_overflowing: AtomicBool::new(false),
@@ -90,16 +93,11 @@ impl Receipts {
 
     /// Tries until the daemon has the receipt.
     pub fn save(self: &Arc<Self>, keys: Vec<u64>, receipt: Receipt) -> Saving {
-        self.save_holding(keys, receipt, None)
+        self.save_in_turn(keys, receipt, None)
     }
 
-    /// Like [`Self::save`], and drops `hold` after the first attempt.
-    pub fn save_holding(
-        self: &Arc<Self>,
-        keys: Vec<u64>,
-        receipt: Receipt,
-        hold: Option<oneshot::Sender<()>>,
-    ) -> Saving {
+    /// Like [`Self::save`], in the place of an empty batch.
+    pub fn save_in_turn(self: &Arc<Self>, keys: Vec<u64>, receipt: Receipt, mut turn: Option<Batch>) -> Saving {
         let (attempted, saving) = oneshot::channel::<()>();
         let is_full = self.tasks.len() >= MAX_WAITING;
         let was_full = self.is_overflowing.swap(is_full, Ordering::Relaxed);
@@ -111,21 +109,16 @@ impl Receipts {
         }
         let mut request = SaveReceipt { scope: self.scope.clone(), keys, receipt };
         request.receipt.sent_bytes = Some(self.sent_bytes.swap(0, Ordering::Relaxed)).filter(|bytes| *bytes > 0);
+        let session = request.receipt.session.clone();
+        let expected = self.queue.expect(RunTag::of_session(&session));
         let this = self.clone();
         self.tasks.spawn(async move {
-            let slot = this.calls.acquire().await;
-            let is_saved = this.relay.save_receipt(&request).await;
-            drop(slot);
-            drop(attempted);
-            drop(hold);
-            if !is_saved {
-                // By the time that the daemon is back, the conversation may have moved on.
-                request.receipt.reply = None;
-                let _turn = this.retrying.acquire().await;
-                while !this.relay.save_receipt(&request).await {
-                    sleep(RETRY_INTERVAL).await;
-                }
+            if let Some(batch) = &mut turn {
+                batch.await_turn().await;
             }
+            let _slot = this.calls.acquire().await;
+            this.queue.send(&session, Message::Receipt(request.into())).await;
+            drop((expected, attempted, turn));
         });
         saving
     }
@@ -134,7 +127,7 @@ impl Receipts {
         *self.has_author.lock()
     }
 
-    /// Waits until all receipts are saved.
+    /// Waits until all receipts are saved or queued.
     pub async fn drain(&self) {
         self.tasks.close();
         self.tasks.wait().await;

@@ -20,11 +20,12 @@ use tokio_util::task::TaskTracker;
 use super::{
     events::{Batch, Channel, Conclusion, PendingText},
     labels::Labels,
+    queue::{Message, Queue},
     settings::Settings,
 };
 use crate::{
     api::{Answer, TimeMs},
-    conversations::{Ended, Ending, Event, Judge, Kind, receipts::Scope},
+    conversations::{Ended, Ending, Event, Judge, Kind, gateways::RunTag, receipts::Scope},
     interfaces::hooks::{Context, Relay},
 };
 
@@ -39,7 +40,8 @@ const MAX_ENDINGS: usize = 2;
 
 pub(super) struct Recorder {
     pub settings: Settings,
-    relay: Arc<Relay>,
+    pub relay: Arc<Relay>,
+    pub queue: Arc<Queue>,
     pub scope: Scope,
     /// Makes session names differ from those of other gateways, and of earlier starts.
     instance: u32,
@@ -54,11 +56,14 @@ pub(super) struct Recorder {
 
 impl Recorder {
     pub fn new(relay: Arc<Relay>, settings: Settings, is_remote: bool) -> Self {
+        let scope = Scope { bank: settings.bank.clone(), confined: is_remote && settings.bank.is_some() };
+        let instance = getrandom::u32().unwrap_or(TimeMs::now().0 as u32);
         Self {
-            scope: Scope { bank: settings.bank.clone(), confined: is_remote && settings.bank.is_some() },
+            queue: Queue::start(relay.clone(), scope.clone(), instance.into()),
+            scope,
             settings,
             relay,
-            instance: getrandom::u32().unwrap_or(TimeMs::now().0 as u32),
+            instance,
             backlog: Arc::new(Semaphore::new(MAX_BACKLOG_BYTES)),
             calls: Semaphore::new(MAX_CALLS),
             endings: Semaphore::new(MAX_ENDINGS),
@@ -88,20 +93,39 @@ impl Recorder {
             self.relay.count_dropped(batch.events.len());
             batch.events.clear();
         }
+        let run = RunTag::of_session(&batch.origin.session);
+        let expected = self.queue.expect(run);
         let this = self.clone();
         self.tasks.spawn(async move {
+            if room.is_err() {
+                this.queue.note_gap(run).await;
+            }
             this.send(&mut batch).await;
-            drop(batch);
-            drop(room);
+            drop((batch, room, expected));
+        });
+    }
+
+    /// Notes that a call has passed unread, so that its run's grader is warned.
+    pub fn note_unread(&self, labels: &Labels) {
+        if labels.is_task == Some(false) {
+            return;
+        }
+        let Some(run) = labels.run.as_deref().map(RunTag::of_name) else { return };
+        let expected = self.queue.expect(run);
+        let queue = self.queue.clone();
+        self.tasks.spawn(async move {
+            queue.note_gap(run).await;
+            drop(expected);
         });
     }
 
     /// Does `work` in the place of an empty batch.
     pub fn in_turn(&self, mut batch: Batch, work: impl Future<Output = ()> + Send + 'static) {
+        let expected = self.queue.expect(RunTag::of_session(&batch.origin.session));
         self.tasks.spawn(async move {
             batch.await_turn().await;
             work.await;
-            drop(batch);
+            drop((batch, expected));
         });
     }
 
@@ -111,14 +135,17 @@ impl Recorder {
             let _slot = self.calls.acquire().await;
             let was_awaited = sender.is_some();
             if let Some(sender) = sender.filter(|sender| !sender.is_closed()) {
-                let Some(text) = self.relay.ask(event.clone()).await else { continue };
+                let urgent = Message::Event(Event { urgent: true, ..event.clone() }.into());
+                let Some(reply) = self.queue.send(&batch.origin.session, urgent).await else { continue };
                 self.note_answer();
+                let text = reply.context.map(|text| Context { id: reply.context_id, text: text.into() });
                 // Sending the event again tells the daemon that the model has not seen the text.
                 if sender.send(text).is_ok() {
                     continue;
                 }
             }
-            if self.relay.tell(event, was_awaited).await {
+            let unseen = Message::Event(Event { replayed: true, unawaited: !was_awaited, ..event }.into());
+            if self.queue.send(&batch.origin.session, unseen).await.is_some() {
                 self.note_answer();
             }
         }
@@ -150,7 +177,7 @@ impl Recorder {
     }
 
     /// Ends a run after its earlier events, unless `has_moved_on` finds that another gateway has continued it. The
-    /// receiver tells whether the daemon has stored the end.
+    /// receiver tells whether the daemon has stored a grade, which is never queued, because its sender can try again.
     pub fn end(
         self: &Arc<Self>,
         mut batch: Batch,
@@ -169,13 +196,17 @@ impl Recorder {
         self.tasks.spawn(async move {
             this.send(&mut batch).await;
             let _slot = this.endings.acquire().await;
-            let _ = sender.send(if has_moved_on.await { None } else { this.relay.end(ending).await });
+            if ending.grade.is_some() {
+                let _ = sender.send(this.relay.end(ending).await);
+            } else if !has_moved_on.await {
+                this.queue.send(&batch.origin.session, Message::End(ending.into())).await;
+            }
             drop(batch);
         });
         receiver
     }
 
-    /// Waits until all events are delivered.
+    /// Waits until all events are delivered or queued.
     pub async fn drain(&self) {
         self.tasks.close();
         self.tasks.wait().await;

@@ -39,6 +39,8 @@ pub(super) struct Unreported {
     pub is_compacted: bool,
     /// What is known of the latest reply, if the request only refers to its items.
     pub referenced: Option<Reply>,
+    /// Whether earlier added text is unknown, so that no new text may join it.
+    pub lacks_texts: bool,
 }
 
 /// Sends the events. Returns the replies that may have text, each with the position of the turn that would get it,
@@ -49,15 +51,24 @@ pub(super) fn send(
     unreported: Unreported,
     deadline: Instant,
 ) -> (Vec<(usize, PendingText)>, Browser) {
-    let Unreported { mut batch, browser, new_from, is_first, opening, is_branch, is_compacted, referenced } =
-        unreported;
+    let Unreported {
+        mut batch,
+        browser,
+        new_from,
+        is_first,
+        opening,
+        is_branch,
+        is_compacted,
+        referenced,
+        lacks_texts,
+    } = unreported;
     let fresh_from = call.outline.fresh_from();
     let end = call.outline.marks.len();
     let last = end - 1;
     let mut awaited = Vec::new();
     // The daemon's text for the event would go to the turn at `target`.
     let mut report = |batch: &mut Batch, id: String, kind: Kind, target: usize| {
-        if target >= fresh_from && call.spot(target).is_some() {
+        if !lacks_texts && target >= fresh_from && call.spot(target).is_some() {
             awaited.push((target, batch.push_awaited(id, kind, call.request.tools.closed_set(), deadline)));
         } else {
             batch.push(id, kind);

@@ -42,7 +42,7 @@ pub(super) struct Candidate {
     pub is_certain: bool,
     pub relation: Relation,
     shared_turns: usize,
-    id: u64,
+    pub id: u64,
 }
 
 /// A call's place in its conversation.
@@ -253,7 +253,12 @@ impl Table {
     fn locate_by_receipt(&self, call: &Call<'_>, Anchor { found, reply }: &Anchor) -> Position {
         let receipt = &found.receipt;
         let known = self.open.iter().rfind(|(_, it)| it.is_named_in(receipt));
-        let was_continued = known.is_some_and(|(_, it)| it.requests > receipt.number);
+        // A gateway that joins a conversation during an outage numbers its requests from the start.
+        let is_behind = |it: &Conversation| {
+            let marks = &it.history.marks;
+            (1..=*reply).contains(&marks.len()) && call.outline.marks.starts_with(marks)
+        };
+        let was_continued = known.is_some_and(|(_, it)| it.requests > receipt.number && !is_behind(it));
         let is_branch = was_continued || receipt.run != call.labels.run_hash();
         let history = History::from_receipt(&call.outline, *reply, found);
         let is_kept_by_server = call.request.continues.is_some();

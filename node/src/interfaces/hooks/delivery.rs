@@ -50,6 +50,8 @@ enum Target {
 pub(super) struct Delivery {
     home: PathBuf,
     target: Target,
+    /// A relay to a remote daemon keeps events in its gateway's queue. It only empties the outboxes of earlier releases.
+    has_own_queue: bool,
     progress: Progress,
     download: Mutex<DownloadNotice>,
 }
@@ -69,11 +71,18 @@ impl Delivery {
             (None, Sender::Hook(_)) => Target::Local,
             (None, Sender::Relay) => Target::CachedLocal(CachedClient::new(home)),
         };
+        let has_own_queue = remote.is_some() && matches!(sender, Sender::Relay);
         let progress = match sender {
             Sender::Hook(progress) => progress,
             Sender::Relay => Progress::default(),
         };
-        Ok(Self { home: home.to_owned(), target, progress, download: Mutex::new(DownloadNotice::Unneeded) })
+        Ok(Self {
+            home: home.to_owned(),
+            target,
+            has_own_queue,
+            progress,
+            download: Mutex::new(DownloadNotice::Unneeded),
+        })
     }
 
     pub fn drops(&self) -> Drops {
@@ -174,7 +183,9 @@ impl Delivery {
             }
             sleep(START_POLL).await;
         };
-        queue.push(Spooled { event: event.clone(), reply_lost: true }, time, &self.progress).await?;
+        if !self.has_own_queue {
+            queue.push(Spooled { event: event.clone(), reply_lost: true }, time, &self.progress).await?;
+        }
         Err(ClientError::Queued(reason))
     }
 

@@ -25,7 +25,7 @@ pub(crate) use client_error::ClientError;
 pub(crate) use deferred::{Call, Daemon};
 pub(crate) use failures::FailureLog;
 pub(crate) use progress::{Drops, Ending, Progress};
-pub(crate) use relay::{Context, Relay};
+pub(crate) use relay::{Context, Posted, Relay};
 pub(crate) use sandbox::Source;
 pub(crate) use starvation::Deadline;
 

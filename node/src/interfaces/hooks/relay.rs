@@ -1,23 +1,26 @@
 //! Delivers the events of a long-running client, such as the gateway. Like a hook, it starts the daemon and spools.
 
 use std::{
+    collections::HashMap,
     path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use reqwest::StatusCode;
 use serde::{
     Serialize,
     de::{DeserializeOwned, IgnoredAny},
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 
 use super::{
     delivery::{Delivery, Sender},
+    files::HOOKS_DIR,
     older_daemon,
     starvation::Deadline,
     throttle::Throttle,
@@ -25,18 +28,30 @@ use super::{
 use crate::{
     api::{Answer, ApiError, ErrorCode, GradeRequest, Graded},
     conversations::{
-        DropCause, Ended, Ending, Event, Reply,
+        DropCause, Ended, Ending, Event, Reply, digest,
+        gateways::{self, GatewayReply, GatewayRequest},
         receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
     },
-    interfaces::client::{CallError, remote::Remote},
+    interfaces::client::{CallError, Client, detach, remote::Remote},
 };
 
 /// After this time an event is spooled.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// The time between two attempts to end a run.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// The end of a run has no spool, so it waits this long for a daemon that restarts.
-const END_PATIENCE: Duration = Duration::from_secs(60);
+/// The end of a run waits for learning, and perhaps for another member.
+const END_TIMEOUT: Duration = Duration::from_secs(60);
+/// The same warning is logged once in this time.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What became of a message for the daemon.
+pub(crate) enum Posted {
+    Answered(Reply),
+    /// The home's daemon will read it from its spool.
+    Spooled,
+    /// It is counted as lost.
+    Dropped,
+    /// The caller must send it again.
+    Unanswered,
+}
 
 /// A text for the model.
 #[derive(Debug, Clone)]
@@ -47,8 +62,10 @@ pub(crate) struct Context {
 }
 
 pub(crate) struct Relay {
+    home: PathBuf,
     delivery: Delivery,
     warnings: Throttle,
+    recent_warnings: Mutex<HashMap<String, Instant>>,
     knows_daemon_is_older: AtomicBool,
 }
 
@@ -56,24 +73,78 @@ impl Relay {
     pub fn new(home: PathBuf, remote: Option<Remote>) -> Answer<Self> {
         Ok(Self {
             delivery: Delivery::new(Sender::Relay, &home, remote.as_ref())?,
+            home,
             warnings: Throttle::default(),
+            recent_warnings: Mutex::default(),
             knows_daemon_is_older: AtomicBool::new(false),
         })
     }
 
-    /// Records an event and returns the text for the model, without waiting for the disk. `None` if it was only queued.
-    pub async fn ask(&self, event: Event) -> Option<Option<Context>> {
-        let reply = self.deliver(Event { urgent: true, ..event }).await?;
-        for notice in &reply.notices {
-            tracing::info!("{notice}");
-        }
-        Some(reply.context.map(|text| Context { id: reply.context_id, text: text.into() }))
+    /// Where the gateways for this daemon and bank keep their queues. Without a bank, the token may select one.
+    pub fn queue_dir(&self, bank: Option<&str>) -> PathBuf {
+        let remote = if self.delivery.is_local() { None } else { self.delivery.client() };
+        let destination = match remote {
+            Some(client) => digest(&[client.base_url(), bank.unwrap_or(client.token())]),
+            None => digest(&[bank.unwrap_or_default()]),
+        };
+        self.home.join(HOOKS_DIR).join(format!("gateway-{destination}"))
     }
 
-    /// Records an event whose reply the model does not see, whether or not it `was_awaited`. Returns false if it was
-    /// only queued.
-    pub async fn tell(&self, event: Event, was_awaited: bool) -> bool {
-        self.deliver(Event { replayed: true, unawaited: !was_awaited, ..event }).await.is_some()
+    /// A client for calls that must not start a daemon.
+    pub fn running_client(&self) -> Option<Client> {
+        if !self.delivery.is_local() {
+            return self.delivery.client();
+        }
+        // After a crash the notice is stale, and its port may belong to another program.
+        let client = Client::find(&self.home).ok()?;
+        detach::is_active(&self.home).ok()?.then_some(client)
+    }
+
+    pub async fn record(&self, event: Event) -> Posted {
+        let deadline = Deadline::fixed(Instant::now() + CALL_TIMEOUT);
+        let error = match self.delivery.deliver(event, deadline).await {
+            Ok(reply) => {
+                for notice in &reply.notices {
+                    tracing::info!("{notice}");
+                }
+                return Posted::Answered(reply);
+            }
+            Err(error) => error,
+        };
+        self.warn(&error);
+        match error.drop_cause() {
+            Some(cause) => {
+                self.delivery.drops().add(cause, 1);
+                Posted::Dropped
+            }
+            None if self.delivery.is_local() => Posted::Spooled,
+            None => Posted::Unanswered,
+        }
+    }
+
+    /// `None` if the daemon does not answer. An older one holds no grade back.
+    pub async fn coordinate(&self, request: &GatewayRequest) -> Option<Answer<GatewayReply>> {
+        let client = self.delivery.client()?;
+        match timeout(CALL_TIMEOUT, client.try_post(gateways::ROUTE, request)).await.ok()? {
+            Ok(reply) => Some(Ok(reply)),
+            Err(error) if error.is_unknown_request() => Some(Ok(GatewayReply::default())),
+            Err(error) => self.refusal(&client, error).map(Err),
+        }
+    }
+
+    /// The daemon's own error, unless that is about the gateway's token or is a failure that may pass.
+    fn refusal(&self, client: &Client, error: CallError) -> Option<ApiError> {
+        match error {
+            CallError::Status(status, Some(error))
+                if status != StatusCode::UNAUTHORIZED && error.code != ErrorCode::Failed =>
+            {
+                Some(error)
+            }
+            error => {
+                self.warn(&self.delivery.handle_error(client, error));
+                None
+            }
+        }
     }
 
     /// Returns false if the daemon did not answer, so that another attempt may succeed.
@@ -114,77 +185,49 @@ impl Relay {
         }
     }
 
-    async fn deliver(&self, event: Event) -> Option<Reply> {
-        let deadline = Deadline::fixed(std::time::Instant::now() + CALL_TIMEOUT);
-        let error = match self.delivery.deliver(event, deadline).await {
-            Ok(reply) => return Some(reply),
-            Err(error) => error,
-        };
-        self.warn(&error);
-        if let Some(cause) = error.drop_cause() {
-            self.delivery.drops().add(cause, 1);
-        }
-        None
-    }
-
     /// Counts events that the gateway has given up on.
     pub fn count_dropped(&self, events: usize) {
         self.delivery.drops().add(DropCause::Gateway, events);
     }
 
-    /// `None` if the daemon has not stored the end, and an error if it lacks the graded run, so that no retry helps.
+    /// `None` if the daemon has not stored the end yet, and an error if no retry helps.
     pub async fn end(&self, mut ending: Ending) -> Option<Answer<Ended>> {
-        let began = Instant::now();
         let has_expected = ending.grade.as_ref().is_some_and(|grade| grade.expected.is_some());
+        let client = self.delivery.client()?;
         loop {
-            if let Some(client) = self.delivery.client() {
-                let error = match client.try_post::<Ended>("hook/end", &ending).await {
-                    Ok(mut ended) => {
-                        if has_expected && ending.grade.is_none() && ended.warning.is_none() {
-                            ended.warning = Some("the right answer was not kept: upgrade the daemon".into());
-                        }
-                        return Some(Ok(ended));
+            let error = match timeout(END_TIMEOUT, client.try_post::<Ended>("hook/end", &ending)).await.ok()? {
+                Ok(mut ended) => {
+                    if has_expected && ending.grade.is_none() && ended.warning.is_none() {
+                        ended.warning = Some("the right answer was not kept: upgrade the daemon".into());
                     }
-                    Err(error) => error,
-                };
-                if older_daemon::is_unknown_format(&error) && ending.grade.take().is_some() {
-                    continue;
+                    return Some(Ok(ended));
                 }
-                if older_daemon::is_unknown_format(&error)
-                    && let Some(plain) = older_daemon::without_newest_fields(&ending.event)
-                {
-                    ending.event = plain;
-                    continue;
-                }
-                let is_final = matches!(&error, CallError::Status(_, Some(it)) if it.code != ErrorCode::Unavailable);
-                let error = self.delivery.handle_error(&client, error);
-                if is_final && error.code != ErrorCode::Unavailable {
-                    tracing::warn!("cannot end a run: {error}");
-                    return (error.code == ErrorCode::NotFound).then_some(Err(error));
-                }
+                Err(error) => error,
+            };
+            if older_daemon::is_unknown_format(&error) && ending.grade.take().is_some() {
+                continue;
             }
-            if began.elapsed() > END_PATIENCE {
-                self.warn(&"cannot end a run: the daemon does not answer");
-                self.count_dropped(1);
-                return None;
+            if older_daemon::is_unknown_format(&error)
+                && let Some(plain) = older_daemon::without_newest_fields(&ending.event)
+            {
+                ending.event = plain;
+                continue;
             }
-            sleep(RETRY_INTERVAL).await;
+            let error = self.refusal(&client, error)?;
+            tracing::warn!("cannot end a run: {error}");
+            return (error.code != ErrorCode::Unavailable).then_some(Err(error));
         }
     }
 
     /// The daemon's answer to a grade, or `None` if it gives none.
     pub async fn grade(&self, request: &GradeRequest) -> Option<Answer<Graded>> {
         let client = self.delivery.client()?;
-        match timeout(END_PATIENCE, client.try_post("end", request)).await.ok()? {
+        match timeout(END_TIMEOUT, client.try_post("end", request)).await.ok()? {
             Ok(graded) => Some(Ok(graded)),
             Err(error) if error.is_unknown_request() => {
                 Some(Err(ApiError::not_found("the daemon is too old to search")))
             }
-            Err(CallError::Status(status, Some(error))) if status != StatusCode::UNAUTHORIZED => Some(Err(error)),
-            Err(error) => {
-                self.warn(&self.delivery.handle_error(&client, error));
-                None
-            }
+            Err(error) => self.refusal(&client, error).map(Err),
         }
     }
 
@@ -212,9 +255,13 @@ impl Relay {
         }
     }
 
-    fn warn(&self, error: &dyn std::fmt::Display) {
-        if self.warnings.admit() {
-            tracing::warn!("{error}");
+    pub fn warn(&self, error: &dyn std::fmt::Display) {
+        let warning = error.to_string();
+        let mut recent = self.recent_warnings.lock();
+        recent.retain(|_, logged| logged.elapsed() < REPEAT_INTERVAL);
+        if !recent.contains_key(&warning) && self.warnings.admit() {
+            tracing::warn!("{warning}");
+            recent.insert(warning, Instant::now());
         }
     }
 }

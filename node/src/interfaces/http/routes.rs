@@ -30,6 +30,7 @@ use crate::{
     api::{self, Answer, ApiError, Empty},
     conversations::{
         self, MAX_EVENT_BYTES,
+        gateways::{GatewayReply, GatewayRequest},
         receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
     },
     interfaces::access::{
@@ -148,6 +149,8 @@ fn runs() -> Vec<Route> {
         post("/v1/hook/end", RecordRuns, "End a conversation with its outcome", hook_end).body_limit(MAX_EVENT_BYTES),
         post("/v1/hook/receipts/save", RecordRuns, "Save what a gateway added to a request", save_receipt),
         post("/v1/hook/receipts/find", RecordRuns, "Find what a gateway added to a request", find_receipt),
+        post_async("/v1/hook/gateways", RecordRuns, "Order grades after the steps that gateways hold", gateway_call)
+            .body_limit(MAX_EVENT_BYTES),
         post("/v1/hook/why", ReadConversations, "Explain a conversation or a run", |s, q| {
             s.history.why(&s.conversations, &q)
         }),
@@ -397,7 +400,12 @@ fn reply_deadline(headers: &HeaderMap) -> Answer<Option<Instant>> {
 
 fn hook_end(s: &Authorized, ending: conversations::Ending) -> Answer<conversations::Ended> {
     ending.judge.iter().try_for_each(|_| s.require(ChooseModel))?;
-    s.jobs.end_conversation(&s.conversations, conversations::Ending { event: s.confine(ending.event)?, ..ending })
+    s.grades().end_for_gateway(conversations::Ending { event: s.confine(ending.event)?, ..ending })
+}
+
+async fn gateway_call(s: Authorized, GatewayRequest { scope, gateway, call }: GatewayRequest) -> Answer<GatewayReply> {
+    let probe = s.blocking(move |s| s.confine(conversations::Event::probe(scope.bank, scope.confined))).await?;
+    s.grades().answer_gateway(probe.origin, gateway, call).await
 }
 
 fn save_receipt(s: &Authorized, SaveReceipt { scope, keys, receipt }: SaveReceipt) -> Answer<Empty> {
@@ -579,15 +587,14 @@ struct Health {
     ok: bool,
 }
 
-/// A request extension that tells whether the node should be sent traffic. Without it, the node always should.
+/// A request extension that tells why the node should be sent no traffic. Without it, the node is always ready.
 #[derive(Clone)]
-pub(super) struct Readiness(pub Arc<dyn Fn() -> bool + Send + Sync>);
+pub(super) struct Readiness(pub Arc<dyn Fn() -> Option<&'static str> + Send + Sync>);
 
 fn ready(extensions: &Extensions) -> Response {
-    if extensions.get::<Readiness>().is_none_or(|is_ready| is_ready.0()) {
-        reply(&Health { ok: true })
-    } else {
-        error_response(ApiError::unavailable("writes are suspended: run 'folklore doctor'"))
+    match extensions.get::<Readiness>().and_then(|readiness| readiness.0()) {
+        None => reply(&Health { ok: true }),
+        Some(reason) => error_response(ApiError::unavailable(format!("{reason}: run 'folklore doctor'"))),
     }
 }
 

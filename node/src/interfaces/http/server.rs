@@ -29,6 +29,7 @@ use super::{
 use crate::{
     activity::Busy,
     api::ApiError,
+    conversations::gateways,
     interfaces::access::{Access, Authority},
 };
 
@@ -49,7 +50,7 @@ impl Server {
         let Self { local, remote, token, authority, extra } = self;
         tokio::spawn(authority.tokens().follow_files(stop.clone()));
         let (owner, probed) = (authority.owner(), authority.clone());
-        let readiness = Extension(Readiness(Arc::new(move || probed.is_ready())));
+        let readiness = Extension(Readiness(Arc::new(move || probed.unreadiness())));
         let router = router(Route::handle).layer(readiness).merge(extra.layer(middleware::from_fn(buffer_body)));
         let lasting: Authenticate<_> = Arc::new(move |secret| authority.authenticate(secret));
         let remote = remote.map(|RemoteListener { listener, tls, hosts }| {
@@ -118,9 +119,10 @@ where
     })
 }
 
-/// Wakes the background tasks, unless the request only reads, as a health probe does.
+/// Wakes the background tasks, unless the request only reads, as a health probe does, or is a gateway's poll.
 async fn note_activity(request: Request, next: Next) -> Response {
-    let _busy = (request.method() != Method::GET).then(Busy::begin);
+    let is_poll = request.uri().path().ends_with(gateways::ROUTE);
+    let _busy = (request.method() != Method::GET && !is_poll).then(Busy::begin);
     next.run(request).await
 }
 

@@ -14,7 +14,7 @@ use crate::{
         archive,
         grade_questions::{NameHash, RunQuery},
     },
-    conversations::{Alias, Ending, Event, Kind, NamedConversation, Origin},
+    conversations::{Alias, Ending, Event, Kind, NamedConversation, Origin, gateways::RunTag},
     memory::run_names,
     privacy::readers::PRIVATE_TAG,
 };
@@ -29,7 +29,7 @@ pub(super) enum Grader {
 }
 
 pub(super) struct Found {
-    pub began_ms: u64,
+    began_ms: u64,
     target: Target,
 }
 
@@ -46,7 +46,8 @@ impl Grades {
         if banks.view.run(&banks.store, &lease.name).is_err() {
             return Ok(None);
         }
-        self.end_recorded(lease, grade).map(Some)
+        let found = Found { began_ms: 0, target: Target::Open(lease.clone()) };
+        self.apply(found, Submission { grade, verdicts: Default::default() }, None).map(Some)
     }
 
     fn end_recorded(&self, lease: &Lease, grade: Grade) -> Answer<InBank<EndResponse>> {
@@ -77,6 +78,24 @@ impl Grades {
         Ok(conversation.into_iter().chain(recorded).max_by_key(|found| found.began_ms))
     }
 
+    /// How gateways refer to the run of `query`. `None` if it is known to be none of theirs.
+    pub(super) fn gateway_tag(&self, query: &RunQuery) -> Answer<Option<RunTag>> {
+        Ok(match self.find(query, Grader::Caller)?.map(|found| found.target) {
+            Some(Target::Conversation(conversation)) => conversation.gateway_tag(),
+            Some(Target::Open(_) | Target::Finished(_)) => None,
+            None => Some(query.name.into()),
+        })
+    }
+
+    /// The age for an offer. Of the parts of a gateway's run, the one with the latest step has the most.
+    pub(super) fn age_ms(&self, found: &Found) -> Answer<u64> {
+        let part = match &found.target {
+            Target::Conversation(conversation) => self.conversations.part_of(conversation)?,
+            Target::Open(_) | Target::Finished(_) => None,
+        };
+        Ok(self.memory.ingest().now_ms().saturating_sub(part.map_or(found.began_ms, |part| part.touched_ms)))
+    }
+
     fn gradable(&self, run: RunInfo, grader: Grader) -> Answer<Option<Found>> {
         let is_hidden = grader == Grader::Member && run.tags.has(PRIVATE_TAG);
         // After a takeover, the grade belongs to the other node's branch.
@@ -105,15 +124,25 @@ impl Grades {
         Ok(None)
     }
 
-    pub(super) fn apply(&self, found: Found, submission: Submission) -> Answer<InBank<EndResponse>> {
+    pub(super) fn apply(
+        &self,
+        found: Found,
+        submission: Submission,
+        warning: Option<&str>,
+    ) -> Answer<InBank<EndResponse>> {
         if !submission.verdicts.is_empty() {
             self.conversations.check_takes_evaluations()?;
         }
-        match found.target {
+        let is_plain_end = submission.grade.is_plain_end();
+        let mut ended = match found.target {
             Target::Open(lease) => self.end_recorded(&lease, submission.grade),
             Target::Finished(digest) => self.memory.services().runs.grade(digest_hex(&digest), submission.grade),
             Target::Conversation(conversation) => self.end_conversation(*conversation, submission),
+        }?;
+        if !is_plain_end {
+            self.add_warnings(&mut ended, warning);
         }
+        Ok(ended)
     }
 
     fn end_conversation(&self, found: NamedConversation, submission: Submission) -> Answer<InBank<EndResponse>> {

@@ -13,11 +13,16 @@ use super::{
 use crate::{
     activity::Busy,
     api::{self, Answer, ApiError, EndResponse},
-    banks::grade_questions::{ExchangeKey, GradeQuestion, GradeReceiver, Offer, RunQuery},
+    banks::{
+        blocking::wait,
+        grade_questions::{ExchangeKey, GradeQuestion, GradeReceiver, Offer, RunQuery},
+    },
 };
 
 /// Beyond this the oldest offer is dropped, and its sender is told to try again.
 const MAX_OFFERS: usize = 256;
+/// The age in an offer for a run that a gateway has yet to send. Any other offer outranks it.
+pub(super) const UNRECORDED_AGE_MS: u64 = u64::MAX;
 
 struct OpenOffer {
     key: OneTimeKey,
@@ -50,10 +55,13 @@ impl Receiver {
     }
 
     fn offer(&self, bank: BankId, query: RunQuery) -> Answer<Option<Offer>> {
-        let Some(found) = self.grades.within(bank).find(&query, Grader::Member)? else { return Ok(None) };
+        let age_ms = match self.grades.within(bank).find(&query, Grader::Member)? {
+            Some(found) => self.grades.age_ms(&found)?,
+            None if self.grades.conversations.gateways.may_bring(query.name.into(), bank) => UNRECORDED_AGE_MS,
+            None => return Ok(None),
+        };
         let key = OneTimeKey::generate()?;
-        let offer =
-            Offer { key: key.public, age_ms: self.grades.memory.ingest().now_ms().saturating_sub(found.began_ms) };
+        let offer = Offer { key: key.public, age_ms };
         self.keep(OpenOffer { key, bank, query, envelope: Vec::new() });
         Ok(Some(offer))
     }
@@ -96,9 +104,11 @@ impl Receiver {
             .map_err(|error| ApiError::bad_request(format!("cannot read the grade ({error}): upgrade that node")))?;
         submission.grade = submission.grade.checked()?;
         let _busy = Busy::begin();
+        let settled = wait(grades.settle(*query, None))?;
+        let found = grades.find(query, Grader::Member)?;
         let found =
-            grades.find(query, Grader::Member)?.ok_or_else(|| ApiError::not_found("the run has been deleted"))?;
-        let mut ended = grades.apply(found, submission)?.response;
+            found.ok_or_else(|| ApiError::unavailable("the run is not recorded there: send the grade again"))?;
+        let mut ended = grades.apply(found, submission, settled.warning)?.response;
         tracing::info!(%sender, outcome = %ended.outcome, "a member has graded a run of this node");
         // The other reasons and the redactions describe the run's steps, which stay here.
         ended.no_lesson.retain(|none| api::is_about_correction(&none.reason));

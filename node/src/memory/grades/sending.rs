@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// Only a member that is connected and does not answer makes the search take this long.
-const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 /// The reply to the last piece waits for the holder's disk.
 const PIECE_TIMEOUT_MS: u64 = 20_000;
 /// Leaves room for the other fields in a survey's question.
@@ -37,9 +37,15 @@ const MAX_NAMED: usize = 3;
 /// A member that has the run.
 pub(super) struct Holder {
     bank: BankInfo,
-    member: AuthorId,
+    pub member: AuthorId,
     route: Vec<AuthorId>,
     offer: Offer,
+}
+
+impl Holder {
+    pub fn age_ms(&self) -> u64 {
+        self.offer.age_ms
+    }
 }
 
 /// No node that has answered has the run.
@@ -75,9 +81,10 @@ impl Missing {
 }
 
 /// What a survey of one bank has shown.
-struct Search {
-    holders: Vec<Holder>,
-    silent: Vec<AuthorId>,
+#[derive(Default)]
+pub(super) struct Search {
+    pub holders: Vec<Holder>,
+    pub silent: Vec<AuthorId>,
 }
 
 impl Grades {
@@ -91,15 +98,16 @@ impl Grades {
     pub(super) async fn find_holder(&self, query: RunQuery) -> Answer<Result<Holder, Missing>> {
         let mut banks = self.blocking(|this| Ok(this.memory.banks().all())).await?;
         banks.retain(|bank| !bank.is_public() && !local_bank::is_local(bank));
-        let searches: Vec<_> = banks.iter().map(|bank| self.search(bank, query)).collect();
+        let searches: Vec<_> =
+            banks.iter().map(|bank| self.search(bank, query, timing::wait(SEARCH_TIMEOUT))).collect();
         let searches = try_join_all(searches).await?;
         self.blocking(move |this| Ok(this.choose_holder(&banks, searches))).await
     }
 
-    async fn search(&self, bank: &BankInfo, query: RunQuery) -> Answer<Search> {
+    pub(super) async fn search(&self, bank: &BankInfo, query: RunQuery, wait: Duration) -> Answer<Search> {
         let engine = &self.memory.banks().engine;
         let question = Question::Grade(GradeQuestion::Find(query));
-        let survey = engine.survey(bank.id, &question, timing::wait(SEARCH_TIMEOUT).as_millis() as u64).await?;
+        let survey = engine.survey(bank.id, &question, wait.as_millis() as u64).await?;
         // A member that has announced its stop still has its runs.
         let mut silent: Vec<AuthorId> =
             engine.presence(bank.id).await?.members.iter().map(|member| member.id).collect();
@@ -123,7 +131,7 @@ impl Grades {
                 silent.insert(member, site_name(&names, &member));
             }
         }
-        let latest = holders.into_iter().min_by_key(|holder| holder.offer.age_ms);
+        let latest = holders.into_iter().min_by_key(Holder::age_ms);
         let is_query_only = banks.iter().any(|bank| self.memory.banks().catalogue.query_only(&bank.id).is_some());
         latest.ok_or_else(|| Missing { silent: silent.into_values().collect(), is_query_only })
     }

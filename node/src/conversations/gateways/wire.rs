@@ -1,0 +1,84 @@
+//! The request and response of `POST /v1/hook/gateways`.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    banks::grade_questions::NameHash,
+    conversations::{names::run_name, receipts::Scope},
+};
+
+pub(crate) const ROUTE: &str = "hook/gateways";
+/// The longest time for which the daemon keeps a report open.
+pub(crate) const POLL: Duration = Duration::from_secs(10);
+
+/// A short hash of a run's name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "HookRunTag")]
+pub(crate) struct RunTag(u64);
+
+impl RunTag {
+    pub fn of_name(name: &str) -> Self {
+        NameHash::of(name).into()
+    }
+
+    /// A session without a run's name stands for itself.
+    pub fn of_session(session: &str) -> Self {
+        Self::of_name(run_name(session).unwrap_or(session))
+    }
+}
+
+impl From<NameHash> for RunTag {
+    fn from(name: NameHash) -> Self {
+        Self(u64::from_le_bytes(name.0.first_chunk().copied().unwrap_or_default()))
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "HookGatewayRequest")]
+pub(crate) struct GatewayRequest {
+    pub scope: Scope,
+    /// A random number that names the gateway's process.
+    pub gateway: u64,
+    pub call: GatewayCall,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "type", rename_all = "kebab-case")]
+#[schemars(rename = "HookGatewayCall")]
+pub(crate) enum GatewayCall {
+    /// Lists the runs with unsent messages. The reply comes when the daemon wants the next report.
+    Report {
+        /// That of the previous reply, or 0.
+        round: u64,
+        unsent: Vec<RunTag>,
+        /// The stopped gateways whose messages this one has adopted.
+        replaces: Vec<u64>,
+    },
+    /// The gateway stops, and has sent everything.
+    Leave { replaces: Vec<u64> },
+    /// The gateway has lost steps of a run.
+    Gap { run: RunTag },
+    /// Precedes a grade. Fails as `unavailable` while other gateways have unsent messages of the run.
+    Settle {
+        run: String,
+        project: Option<String>,
+        /// Whether the grade is a failure, or has a correction or a right answer.
+        teaches: bool,
+    },
+}
+
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(rename = "HookGatewayReply")]
+pub(crate) struct GatewayReply {
+    /// The round that the next report answers.
+    pub round: u64,
+    /// The run has gone on at another member, so its grade must go to `/v1/end`.
+    pub is_elsewhere: bool,
+    /// What the run's grader must be told.
+    pub warnings: Vec<String>,
+}
