@@ -3,16 +3,17 @@
 import logging
 import os
 import re
+import time
 from contextlib import closing
 from typing import Literal
 from uuid import UUID
 
 import httpx
 
-from ._errors import FolkloreError
+from ._errors import BY_STATUS, FolkloreError, UnavailableError
 from ._grades import expected_text, grader_text, outcome_name, score_field
 from ._proxy import proxy_for
-from ._transport import Connections, decode_response, encode_body
+from ._transport import FIRST_BACKOFF_S, Connections, decode_response, encode_body
 from ._types import Json
 
 BASE_URL_VARIABLES = (
@@ -25,6 +26,7 @@ BASE_URL_VARIABLES = (
 # What every model client can send in a header, within the gateway's limit.
 _RUN_NAME = re.compile(r"[!-~]([ -~]{0,198}[!-~])?")
 _TOKEN = re.compile(r"[!-~]+")
+_MAX_BACKOFF_S = 2
 
 logger = logging.getLogger("folklore_memory")
 
@@ -39,6 +41,7 @@ def report_outcome(
     gateway: str | httpx.URL | None = None,
     token: str | None = None,
     timeout: float = 10,
+    retry_for: float | None = None,
 ) -> bool:
     """Grade a run through any gateway of its fleet, and return whether its outcome and correction were stored.
 
@@ -55,6 +58,8 @@ def report_outcome(
             $ANTHROPIC_BASE_URL, $GOOGLE_GEMINI_BASE_URL and $AZURE_OPENAI_ENDPOINT.
         token: The token, if the model calls had it in the header `Folklore-Token` and not in their base URL.
         timeout: Seconds to wait for each answer of the gateway.
+        retry_for: Seconds to keep trying while the gateway is away or cannot store the grade yet. Defaults to six
+            times `timeout`, but at most a minute.
     """
     if isinstance(run, int | UUID):
         run = str(run)
@@ -73,8 +78,9 @@ def report_outcome(
     texts = {"correction": grader_text(correction) or None}
     if answer := expected_text(expected):
         texts["expected"] = answer
+    deadline = time.monotonic() + (min(6 * timeout, 60) if retry_for is None else retry_for)
     try:
-        ended = _end(root, headers, texts | score_field(outcome, pass_mark), timeout)
+        ended = _end_with_retries(root, headers, texts | score_field(outcome, pass_mark), timeout, deadline)
     except (FolkloreError, httpx.HTTPError, OSError) as error:
         # The URL's path may hold a token.
         address = httpx.URL(root).netloc.decode()
@@ -83,7 +89,7 @@ def report_outcome(
     if warning := ended.get("warning"):
         logger.warning("Run %s: %s", run, warning)
         # A correction that is queued can have a warning too, if older ones are left out.
-        return not any(texts.values()) or bool(ended.get("queued"))
+        return not any(texts.values()) or bool(ended.get("queued") or ended.get("stored"))
     return True
 
 
@@ -101,6 +107,19 @@ def _root_url(gateway: str | None) -> str:
     return re.sub(r"(/v1(beta)?)?/*$", "", base_url)
 
 
+def _end_with_retries(root: str, headers: dict[str, str], fields: Json, timeout: float, deadline: float) -> Json:
+    """A run counts once, however often its grade arrives."""
+    backoff = FIRST_BACKOFF_S
+    while True:
+        try:
+            return _end(root, headers, fields, timeout)
+        except (UnavailableError, httpx.TimeoutException, httpx.NetworkError, httpx.RemoteProtocolError) as error:
+            if "CERTIFICATE_VERIFY_FAILED" in str(error) or time.monotonic() + backoff >= deadline:
+                raise
+        time.sleep(backoff)
+        backoff = min(2 * backoff, _MAX_BACKOFF_S)
+
+
 def _end(root: str, headers: dict[str, str], fields: Json, timeout: float) -> Json:
     with closing(Connections(os.environ.get("FOLKLORE_CA_FILE"), proxy_for(root))) as connections:
         client = connections.client()
@@ -114,6 +133,8 @@ def _end(root: str, headers: dict[str, str], fields: Json, timeout: float) -> Js
 
 
 def _is_gateway(health: httpx.Response) -> bool:
+    if BY_STATUS.get(health.status_code) is UnavailableError:
+        raise UnavailableError(f"the gateway is unavailable (HTTP {health.status_code})")
     try:
         return health.json()["ok"] is True
     except (ValueError, LookupError, TypeError):

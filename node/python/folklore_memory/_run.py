@@ -20,7 +20,7 @@ logger = logging.getLogger("folklore_memory")
 
 
 def end_run(transport: Transport, request: Json, correction: str, expected: str = "") -> RunResult:
-    """Send a run's end. Warn if no model will read its correction or an earlier one, or if an example is left out."""
+    """Send a run's end. Warn of a correction that no model will read, a missing example, or a partial run."""
     texts = {"correction": correction, "expected": expected}
     # An older daemon refuses the fields that it does not know.
     request = request | {name: text for name, text in texts.items() if text}
@@ -33,7 +33,7 @@ def end_run(transport: Transport, request: Json, correction: str, expected: str 
         ended = transport.call("end", request)
     for skipped in ended["no_lesson"]:
         is_unread = correction and (not ended["queued"] or "correction" in skipped["reason"])
-        if is_unread or "right answer" in skipped["reason"]:
+        if is_unread or "right answer" in skipped["reason"] or skipped["reason"].startswith("the grade is stored"):
             logger.warning("run %s: %s", ended["name"], skipped["reason"])
     return decode(RunResult, ended)
 

@@ -57,8 +57,19 @@ def test_another_server_does_not_get_the_correction_and_an_absent_one_does_not_r
     assert [(request.path, request.body) for request in provider.received] == [("/folklore/health", b"")]
     assert "no Folklore gateway" in caplog.text
     caplog.clear()
-    assert not report_outcome("job", "failure", gateway=provider.url)
+    assert not report_outcome("job", "failure", gateway=provider.url, retry_for=0.2)
     assert "may not have been stored at 127.0.0.1" in caplog.text
+
+
+def test_a_grade_is_sent_again_until_it_is_stored(caplog: pytest.LogCaptureFixture) -> None:
+    # Each attempt asks for the gateway's health first.
+    statuses = [502, 200, 503, 200, 200]
+    body = json.dumps({"ok": True, "queued": 0, "stored": True, "warning": "its run may lack steps"}).encode()
+    with serving() as balancer:
+        balancer.respond = lambda handler, _: handler.reply(body, statuses.pop(0))
+        assert report_outcome("job", "failure", "Ask first.", gateway=balancer.url, timeout=TIMEOUT)
+    assert not statuses
+    assert "may lack steps" in caplog.text
 
 
 @pytest.mark.parametrize(

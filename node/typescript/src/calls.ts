@@ -13,7 +13,7 @@ export async function selectLessons(transport: Transport, request: RequestOf<"/v
   return context;
 }
 
-/** Sends a run's end. Warns if no model will read its correction or an earlier one, or if an example is left out. */
+/** Sends a run's end. Warns of a correction that no model will read, a missing example, or a partial run. */
 export async function endRun(transport: Transport, request: RequestOf<"/v1/end">): Promise<RunResult> {
   const result = await transport.call("/v1/end", request).catch((error: unknown) => {
     if (!messageOf(error).includes("unknown field `score`")) {
@@ -24,7 +24,7 @@ export async function endRun(transport: Transport, request: RequestOf<"/v1/end">
   });
   for (const { reason } of result.no_lesson) {
     const isUnread = request.correction && (!result.queued || reason.includes("correction"));
-    if (isUnread || reason.includes("right answer")) {
+    if (isUnread || reason.includes("right answer") || reason.startsWith("the grade is stored")) {
       warn(`Run ${result.name}: ${reason}`);
     }
   }

@@ -1,8 +1,11 @@
 // Reports the outcome of a run whose model calls went through the gateway.
 
+import { setTimeout as sleep } from "node:timers/promises";
+
 import { FolkloreError, isUnavailable, warn } from "./errors.js";
 import { expectedText, gradeOptions, graderText, outcomeName, scoreOf } from "./grades.js";
 import { checkedToken, checkUrl, requestJson } from "./http.js";
+import { FIRST_BACKOFF_MS } from "./transport.js";
 
 const BASE_URL_VARIABLES = [
   "FOLKLORE_GATEWAY",
@@ -13,6 +16,7 @@ const BASE_URL_VARIABLES = [
 ];
 /** What every model client can send in a header, within the gateway's limit. */
 const RUN_NAME = /^[!-~]([ -~]{0,198}[!-~])?$/;
+const MAX_BACKOFF_MS = 2_000;
 
 export interface ReportOptions {
   /** What would have been right, in at most 16 KiB, or `null`. Other values are converted to text. */
@@ -28,14 +32,20 @@ export interface ReportOptions {
   gateway?: string | URL | null;
   /** The token, if the model calls had it in the header `Folklore-Token` and not in their base URL. */
   token?: string | null;
-  /** Defaults to 10 seconds. */
+  /** The time for each attempt. Defaults to 10 seconds. */
   timeoutMs?: number;
+  /**
+   * How long to keep trying while the gateway is away or cannot store the grade yet. Defaults to six times
+   * `timeoutMs`, but at most a minute.
+   */
+  retryForMs?: number;
 }
 
 /** The reply of `POST /folklore/end`. The gateway's routes are not in the daemon's OpenAPI file. */
 interface Ended {
   queued?: number;
   warning?: string;
+  stored?: boolean;
 }
 
 /**
@@ -72,14 +82,11 @@ export async function reportOutcome(
   const correction = graderText(options.correction);
   const expected = expectedText(options.expected);
   const score = scoreOf(outcome, options.passMark);
-  const signal = AbortSignal.timeout(options.timeoutMs ?? 10_000);
+  const timeoutMs = options.timeoutMs ?? 10_000;
+  const retryForMs = options.retryForMs ?? Math.min(6 * timeoutMs, 60_000);
   let ended: Ended;
   try {
-    // The base URL may be a model provider's own, which must not get the correction.
-    if (!(await isGateway(root, signal))) {
-      throw new FolkloreError("not-found", "that is no Folklore gateway: use the base URL of `folklore gateway`");
-    }
-    ended = await requestJson(`${root}/folklore/end`, { headers, body: { score, correction, expected }, signal });
+    ended = await withRetries(retryForMs, () => end(root, headers, { score, correction, expected }, timeoutMs));
   } catch (error) {
     if (!(error instanceof FolkloreError)) {
       throw error;
@@ -91,9 +98,33 @@ export async function reportOutcome(
   if (ended.warning) {
     warn(`Run ${run}: ${ended.warning}`);
     // A correction that is queued can have a warning too, if older ones are left out.
-    return !(correction || expected) || Boolean(ended.queued);
+    return !(correction || expected) || Boolean(ended.queued || ended.stored);
   }
   return true;
+}
+
+/** A run counts once, however often its grade arrives. */
+async function withRetries(retryForMs: number, attempt: () => Promise<Ended>): Promise<Ended> {
+  const deadlineMs = performance.now() + retryForMs;
+  for (let backoffMs = FIRST_BACKOFF_MS; ; backoffMs = Math.min(2 * backoffMs, MAX_BACKOFF_MS)) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isUnavailable(error) || performance.now() + backoffMs >= deadlineMs) {
+        throw error;
+      }
+      await sleep(backoffMs);
+    }
+  }
+}
+
+async function end(root: string, headers: Record<string, string>, body: object, timeoutMs: number): Promise<Ended> {
+  const signal = AbortSignal.timeout(timeoutMs);
+  // The base URL may be a model provider's own, which must not get the correction.
+  if (!(await isGateway(root, signal))) {
+    throw new FolkloreError("not-found", "that is no Folklore gateway: use the base URL of `folklore gateway`");
+  }
+  return requestJson(`${root}/folklore/end`, { headers, body, signal });
 }
 
 function rootUrl(gateway: string | undefined): string {

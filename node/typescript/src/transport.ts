@@ -8,7 +8,7 @@ import { isUnavailable } from "./errors.js";
 import { requestJson } from "./http.js";
 import type { RequestOf, ResponseOf, Route } from "./types.js";
 
-const FIRST_BACKOFF_MS = 100;
+export const FIRST_BACKOFF_MS = 100;
 
 export class Transport {
   constructor(

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { after, test } from "node:test";
 
 import { createOpenAI } from "@ai-sdk/openai";
@@ -57,13 +59,28 @@ test("a server that is no gateway does not get the correction, and an absent one
   const warnings = collectWarnings(t);
   const provider = await startModel();
   t.after(provider.stop);
-  const elsewhere = { ...options, gateway: `${provider.url}/v1`, correction: "Ask first." };
+  const elsewhere = { ...options, gateway: `${provider.url}/v1`, correction: "Ask first.", retryForMs: 200 };
   assert.equal(await reportOutcome("job", "failure", elsewhere), false);
   assert.deepEqual(provider.requests, ["/folklore/health "]);
   assert.match(warnings(), /no Folklore gateway/);
   provider.stop();
   assert.equal(await reportOutcome("job", "failure", elsewhere), false);
   assert.match(warnings(), /no answer from 127\.0\.0\.1/);
+});
+
+test("a grade is sent again until it is stored", async (t) => {
+  const warnings = collectWarnings(t);
+  // Each attempt asks for the gateway's health first.
+  const statuses = [502, 200, 503, 200, 200];
+  const body = JSON.stringify({ ok: true, queued: 0, stored: true, warning: "its run may lack steps" });
+  const server = createServer((_, response) => response.writeHead(statuses.shift() ?? 400).end(body));
+  t.after(() => server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
+  const details = { ...options, gateway: `http://127.0.0.1:${port}`, correction: "Ask first." };
+  assert.equal(await reportOutcome("job", "failure", details), true);
+  assert.deepEqual(statuses, []);
+  assert.match(warnings(), /may lack steps/);
 });
 
 test("malformed arguments throw", async () => {
