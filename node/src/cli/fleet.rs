@@ -12,7 +12,8 @@ use std::{
 
 use clap::{Args, Subcommand, builder::BoolishValueParser};
 
-use self::{options::SiteArgs, report::Report};
+pub(super) use self::options::SiteArgs;
+use self::report::Report;
 use super::{
     Context,
     bank::{self, CustomerDataRule},
@@ -63,7 +64,7 @@ pub(super) enum FleetCommand {
     Set(SiteArgs),
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(super) struct InitArgs {
     #[command(flatten)]
     site: SiteArgs,
@@ -105,7 +106,10 @@ impl InitArgs {
 pub(super) async fn run(command: FleetCommand, context: &mut Context) -> Answer<u8> {
     match command {
         FleetCommand::Init(args) => init(args, context).await,
-        FleetCommand::Join { ticket, site } => join(&ticket, site, context).await,
+        FleetCommand::Join { ticket, site } => {
+            let (report, head) = join_bank(&ticket, site, context).await?;
+            context.show_own(&report, |report| report.after_join(&head))
+        }
         FleetCommand::Set(mut site) => {
             site::apply(&mut site, false, context).await?;
             let report = Report::of_site(context).await?;
@@ -114,7 +118,27 @@ pub(super) async fn run(command: FleetCommand, context: &mut Context) -> Answer<
     }
 }
 
-async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
+/// Joins with the ticket. Without one, starts a fleet unless the site is in one. Prints nothing on stdout.
+pub(super) async fn set_up(mut site: SiteArgs, ticket: Option<&str>, context: &mut Context) -> Answer<()> {
+    if let Some(ticket) = ticket {
+        let (_, head) = join_bank(ticket, site, context).await?;
+        context.out.note(&head);
+    } else if is_member(context)? {
+        site::apply(&mut site, false, context).await?;
+    } else {
+        let bank = prepare_bank(InitArgs { site, ..InitArgs::default() }, context).await?;
+        site::use_bank(&bank, context).await?;
+        context.out.note("Started a fleet. 'folklore fleet init' prints a ticket for another site.");
+    }
+    Ok(())
+}
+
+fn is_member(context: &Context) -> Answer<bool> {
+    Ok(home_config(&context.data()?)?.gateway.bank.is_some())
+}
+
+/// Applies the options, and returns the id of the fleet's bank, which is created if need be.
+async fn prepare_bank(mut args: InitArgs, context: &mut Context) -> Answer<String> {
     let settings = home_config(&context.data()?)?.gateway;
     args.site.fix_gateway_port(&settings);
     let is_new = settings.bank.is_none();
@@ -142,13 +166,19 @@ async fn init(mut args: InitArgs, context: &mut Context) -> Answer<u8> {
         }
     };
     close(&client, &bank, &args, is_new_bank, context).await?;
+    Ok(bank)
+}
+
+async fn init(args: InitArgs, context: &mut Context) -> Answer<u8> {
+    let is_new = !is_member(context)?;
+    let bank = prepare_bank(args, context).await?;
     let request = InviteRequest {
         bank: Some(bank.clone()),
         max_uses: Some(NonZeroU32::MIN),
         expires_in_seconds: NonZeroU64::new(TICKET_DAYS * 24 * 3600),
         ..InviteRequest::default()
     };
-    let invited: Invited = typed(&client.post("bank/invite", &request).await?)?;
+    let invited: Invited = typed(&context.client()?.post("bank/invite", &request).await?)?;
     site::use_bank(&bank, context).await?;
     let report = Report::of_site(context).await?.with_ticket(invited.ticket.ticket.clone());
     if !context.out.is_json() {
@@ -187,7 +217,8 @@ async fn close(client: &Client, bank: &str, args: &InitArgs, is_new_bank: bool, 
     Ok(())
 }
 
-async fn join(ticket: &str, mut site: SiteArgs, context: &mut Context) -> Answer<u8> {
+/// Returns the site's set-up, and a sentence on how far the first sync got.
+async fn join_bank(ticket: &str, mut site: SiteArgs, context: &mut Context) -> Answer<(Report, String)> {
     // Terminals and mail programs wrap long lines.
     let ticket: String = ticket.split_whitespace().collect();
     let tickets: Tickets = ticket.parse().map_err(|error: TicketError| ApiError::bad_request(error.to_string()))?;
@@ -220,7 +251,7 @@ async fn join(ticket: &str, mut site: SiteArgs, context: &mut Context) -> Answer
             "Joined the fleet, but no other site has answered. Lessons stay here until one does.".to_owned()
         }
     };
-    context.show_own(&report, |report| report.after_join(&head))
+    Ok((report, head))
 }
 
 /// Returns the state of the least advanced shard that has a holder, and warns of those that have none.

@@ -1,7 +1,8 @@
-//! `folklore service`: has the system's service manager keep the daemon running.
+//! `folklore service`: has the system's service manager keep the daemon and its gateways running.
 
 mod definition;
 mod manager;
+mod site;
 
 use std::{
     env,
@@ -13,7 +14,10 @@ use clap::{Args, Parser, Subcommand};
 use folklore_os::private;
 use serde::Serialize;
 
-use self::manager::{Manager, Service, ServiceError};
+use self::{
+    manager::{Manager, Service, ServiceError},
+    site::{GatewayChange, GatewayPlan, SiteOptions, installed_gateways},
+};
 use super::{
     Cli, Command, Context,
     background::{ensure_running, probe},
@@ -23,7 +27,7 @@ use super::{
     words::fields,
 };
 use crate::{
-    api::Answer,
+    api::{Answer, ApiError},
     config::{Config, environment::service_variables, home::Home},
     interfaces::client::detach,
 };
@@ -38,13 +42,16 @@ const HEADLESS_WARNING: &str = "folklore: warning: you are not logged in on this
 pub(super) enum ServiceCommand {
     /// Start the daemon now and after every reboot, and save the flags of 'up' for every later start
     ///
-    /// Without such flags, those saved earlier and those of a running daemon are kept.
+    /// Without such flags, those saved earlier and those of a running daemon are kept. With the options of 'fleet init'
+    /// or --ticket, it first sets up a fleet's site, whose gateways become services too.
     #[command(mut_arg("detach", |arg| arg.hide(true)))]
     Install {
         #[command(flatten)]
         target: Target,
         #[command(flatten)]
         up: Box<UpArgs>,
+        #[command(flatten)]
+        site: Box<SiteOptions>,
     },
     /// Stop and remove the service and its saved flags; lessons are kept
     Uninstall(Target),
@@ -79,6 +86,14 @@ struct Status {
     /// Of the home's daemon, however it was started.
     pid: Option<u32>,
     flags: Vec<String>,
+    gateways: Vec<GatewayStatus>,
+}
+
+#[derive(Serialize)]
+struct GatewayStatus {
+    name: String,
+    /// False if the manager reports that it has ended.
+    running: bool,
 }
 
 /// The output of `--dry-run`.
@@ -89,6 +104,7 @@ struct Plan {
     contents: Option<String>,
     flags: Vec<String>,
     commands: Vec<String>,
+    gateways: Vec<GatewayPlan>,
 }
 
 pub(super) async fn run(command: ServiceCommand, context: &mut Context) -> Answer<u8> {
@@ -97,13 +113,19 @@ pub(super) async fn run(command: ServiceCommand, context: &mut Context) -> Answe
     | ServiceCommand::Status(choice)) = &command;
     let service = Service::of(&context.data()?, choice.manager)?;
     match command {
-        ServiceCommand::Install { target, up } => install(&service, &up, target.dry_run, context).await,
+        ServiceCommand::Install { target, up, site } => install(&service, &up, &site, target.dry_run, context).await,
         ServiceCommand::Uninstall(target) => uninstall(&service, target.dry_run, context).await,
         ServiceCommand::Status(_) => context.show_own(&status(&service).await?, |it| status_text(it, &service)),
     }
 }
 
-async fn install(service: &Service, up: &UpArgs, dry_run: bool, context: &mut Context) -> Answer<u8> {
+async fn install(
+    service: &Service,
+    up: &UpArgs,
+    site: &SiteOptions,
+    dry_run: bool,
+    context: &mut Context,
+) -> Answer<u8> {
     let dir = &service.home;
     if dir.metadata().is_ok_and(|home| !private::is_own(&home)) {
         return Err(ServiceError::ForeignHome(dir.clone()).into());
@@ -113,13 +135,33 @@ async fn install(service: &Service, up: &UpArgs, dry_run: bool, context: &mut Co
     if flags.flags.is_empty() {
         flags = saved.clone()?.under(running.clone().unwrap_or_default());
     }
-    let config = flags.parse()?.config_alone(dir)?;
+    let mut config = flags.parse()?.config_alone(dir)?;
+    if site.changes_site() && flags.parse()?.names_file() {
+        return Err(ApiError::bad_request(
+            "a site's options are saved in the home's folklore.toml: leave out --config",
+        ));
+    }
+    let gateways = site.gateway_changes(service, &config.gateway)?;
+    if site.changes_site() {
+        if dry_run {
+            context.out.note("Would first set up the site, as 'folklore fleet' does.");
+        } else {
+            site.set_up(service, context).await?;
+            config = flags.parse()?.config_alone(dir)?;
+        }
+    }
     warn_about_variables(&config, context)?;
     let contents = service.definition()?;
     if dry_run {
         let commands = service.install_commands();
-        let plan =
-            Plan { file: service.file.display().to_string(), contents: Some(contents), flags: flags.flags, commands };
+        let gateways = gateways.iter().map(GatewayChange::plan).collect::<Answer<_>>()?;
+        let plan = Plan {
+            file: service.file.display().to_string(),
+            contents: Some(contents),
+            flags: flags.flags,
+            commands,
+            gateways,
+        };
         return context.show_own(&plan, |plan| plan_text(plan, dir));
     }
     Home::create_for_user(dir, &config.bank.name)?;
@@ -135,6 +177,9 @@ async fn install(service: &Service, up: &UpArgs, dry_run: bool, context: &mut Co
     }
     if service.is_headless() {
         context.out.note(HEADLESS_WARNING);
+    }
+    for change in &gateways {
+        change.apply().await?;
     }
     context.show_own(&status(service).await?, |it| status_text(it, service))
 }
@@ -200,10 +245,16 @@ async fn roll_back(
 
 async fn uninstall(service: &Service, dry_run: bool, context: &mut Context) -> Answer<u8> {
     let (dir, was_installed) = (&service.home, service.is_installed());
+    let gateways: Vec<_> = installed_gateways(service, 1).into_iter().map(GatewayChange::Remove).collect();
     if dry_run {
         let commands = service.uninstall_commands();
-        let plan = Plan { file: service.file.display().to_string(), contents: None, flags: Vec::new(), commands };
+        let gateways = gateways.iter().map(GatewayChange::plan).collect::<Answer<_>>()?;
+        let plan =
+            Plan { file: service.file.display().to_string(), contents: None, flags: Vec::new(), commands, gateways };
         return context.show_own(&plan, |plan| plan_text(plan, dir));
+    }
+    for change in &gateways {
+        change.apply().await?;
     }
     if was_installed {
         service.remove()?;
@@ -227,6 +278,10 @@ async fn status(service: &Service) -> Answer<Status> {
         running: installed && pid.is_some() && is_managed,
         pid,
         flags: SavedFlags::read(&service.home)?.flags,
+        gateways: installed_gateways(service, 1)
+            .into_iter()
+            .map(|gateway| GatewayStatus { running: gateway.check_alive().is_ok(), name: gateway.name })
+            .collect(),
     })
 }
 
@@ -242,10 +297,19 @@ fn status_text(status: &Status, service: &Service) -> String {
         (_, None) => "stopped or still starting: see its log; 'folklore service install' restarts it".to_owned(),
     };
     let (flags, log) = (status.flags.join(" "), service.log());
-    fields(&[("service", &status.name), ("state", &state), ("file", &status.file), ("flags", &flags), ("log", &log)])
+    let describe = |it: &GatewayStatus| format!("{} ({})", it.name, if it.running { "running" } else { "stopped" });
+    let gateways = status.gateways.iter().map(describe).collect::<Vec<_>>().join(", ");
+    fields(&[
+        ("service", &status.name),
+        ("state", &state),
+        ("file", &status.file),
+        ("flags", &flags),
+        ("log", &log),
+        ("gateways", &gateways),
+    ])
 }
 
-fn plan_text(Plan { file, contents, flags, commands }: &Plan, dir: &Path) -> String {
+fn plan_text(Plan { file, contents, flags, commands, gateways }: &Plan, dir: &Path) -> String {
     let mut parts = vec![match contents {
         Some(contents) => format!("Would write {file}:\n\n{contents}"),
         None => format!("Would remove {file} and the saved flags, if they exist."),
@@ -253,5 +317,11 @@ fn plan_text(Plan { file, contents, flags, commands }: &Plan, dir: &Path) -> Str
     let saved = SavedFlags::path(dir);
     parts.extend((!flags.is_empty()).then(|| format!("Would save in {}: {}", saved.display(), flags.join(" "))));
     parts.push(format!("Would stop a running daemon, and run:\n  {}", commands.join("\n  ")));
+    for GatewayPlan { file, contents, commands } in gateways {
+        if let Some(contents) = contents {
+            parts.push(format!("Would write {file}:\n\n{contents}"));
+        }
+        parts.push(format!("Would run:\n  {}", commands.join("\n  ")));
+    }
     parts.join("\n")
 }

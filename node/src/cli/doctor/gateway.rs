@@ -20,7 +20,9 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// The response of `/folklore/health`.
 #[derive(Deserialize)]
 struct Health {
-    calls: Calls,
+    ok: bool,
+    /// Absent if the gateway demands a token.
+    calls: Option<Calls>,
 }
 
 #[derive(Deserialize)]
@@ -41,8 +43,11 @@ pub(super) async fn check(context: &Context) -> Option<Check> {
         Err(_) => String::new(),
     };
     let address = settings.address();
-    Some(match calls(address).await {
-        Some(calls) => Check::new(NAME, true, format!("answers at http://{address}, {}{bank}", describe(&calls))),
+    Some(match health(address).await {
+        Some(Health { calls: None, .. }) => Check::new(NAME, true, format!("answers at http://{address}{bank}")),
+        Some(Health { calls: Some(calls), .. }) => {
+            Check::new(NAME, true, format!("answers at http://{address}, {}{bank}", describe(&calls)))
+        }
         None => Check::new(
             NAME,
             false,
@@ -51,11 +56,11 @@ pub(super) async fn check(context: &Context) -> Option<Check> {
     })
 }
 
-async fn calls(address: SocketAddr) -> Option<Calls> {
+async fn health(address: SocketAddr) -> Option<Health> {
     let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
     let http = http.tls_certs_only([]).timeout(timing::wait(TIMEOUT)).build().ok()?;
     let body = http.get(format!("http://{address}/folklore/health")).send().await.ok()?.bytes().await.ok()?;
-    Some(serde_json::from_slice::<Health>(&body).ok()?.calls)
+    serde_json::from_slice::<Health>(&body).ok().filter(|health| health.ok)
 }
 
 fn describe(Calls { tasks, plain, unread }: &Calls) -> String {

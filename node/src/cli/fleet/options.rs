@@ -22,11 +22,11 @@ use crate::{
     service::{ChatProvider, Endpoint, Secret, chat::check_model_name},
 };
 
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Default, PartialEq, Args)]
 pub(in crate::cli) struct SiteArgs {
     /// Base URL of the model server that your agents call
     #[arg(long, value_name = "URL")]
-    upstream: Option<String>,
+    pub upstream: Option<String>,
     /// The model that reads this site's finished runs and corrections, and writes lessons [default: none, so that
     /// only the fixes of errors are learned]
     #[arg(long, value_name = "NAME", value_parser = model_name)]
@@ -45,10 +45,10 @@ pub(in crate::cli) struct SiteArgs {
     address: Option<SiteAddress>,
     /// The gateway's port on 127.0.0.1 [default: 7878]
     #[arg(long, value_name = "PORT")]
-    gateway_port: Option<NonZeroU16>,
+    pub gateway_port: Option<NonZeroU16>,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 struct SiteAddress {
     announce: String,
     listen: SocketAddr,

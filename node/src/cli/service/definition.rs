@@ -1,7 +1,9 @@
-//! The text that defines a service, for each manager. The flags are not part of it: `up` reads them from the home.
+//! The text that defines a service, for each manager. It lacks the daemon's flags, which `up` reads from the home.
 
 /// Longer than a clean stop, which lets calls finish for 20 s.
-const STOP_SECONDS: u32 = 45;
+const DAEMON_STOP_SECONDS: u32 = 45;
+/// A gateway lets answers finish for ten minutes.
+const GATEWAY_STOP_SECONDS: u32 = 630;
 
 /// No field holds a control character.
 pub(super) struct Definition<'a> {
@@ -9,11 +11,37 @@ pub(super) struct Definition<'a> {
     pub program: String,
     pub home: String,
     pub variables: Vec<(&'static str, String)>,
+    pub role: &'a Role,
+}
+
+/// The process that a service runs.
+pub(super) enum Role {
+    Daemon,
+    /// `daemon` is the name of the daemon's service.
+    Gateway {
+        daemon: String,
+        flags: Vec<String>,
+    },
 }
 
 impl Definition<'_> {
-    fn words(&self) -> [&str; 5] {
-        [&self.program, "--data", &self.home, "up", "--service"]
+    fn words(&self) -> Vec<&str> {
+        let mut words = vec![self.program.as_str(), "--data", self.home.as_str()];
+        match self.role {
+            Role::Daemon => words.extend(["up", "--service"]),
+            Role::Gateway { flags, .. } => {
+                words.push("gateway");
+                words.extend(flags.iter().map(String::as_str));
+            }
+        }
+        words
+    }
+
+    fn stop_seconds(&self) -> u32 {
+        match self.role {
+            Role::Daemon => DAEMON_STOP_SECONDS,
+            Role::Gateway { .. } => GATEWAY_STOP_SECONDS,
+        }
     }
 
     /// Retries for ever, because an address may appear long after boot. Exit code 2 means invalid settings.
@@ -23,11 +51,17 @@ impl Definition<'_> {
         let shell = ["/bin/sh", "-c", r#"exec "$0" "$@""#].into_iter().filter(|_| !is_plain);
         let command: Vec<_> = shell.chain(self.words()).map(|word| systemd_word(&word.replace('$', "$$"))).collect();
         let variable = |(name, value): &(_, _)| format!("Environment={}\n", systemd_word(&format!("{name}={value}")));
+        let stop_seconds = self.stop_seconds();
+        let (description, after) = match self.role {
+            Role::Daemon => ("node", "local-fs.target".to_owned()),
+            // At shutdown the order is reversed, so the daemon still records the last answers.
+            Role::Gateway { daemon, .. } => ("gateway", format!("{daemon}.service")),
+        };
         format!(
             "# Written by `folklore service install`, which replaces this file.\n\
-             [Unit]\nDescription=Folklore node\nAfter=network.target local-fs.target\nStartLimitIntervalSec=0\n\n\
+             [Unit]\nDescription=Folklore {description}\nAfter=network.target {after}\nStartLimitIntervalSec=0\n\n\
              [Service]\nType=exec\nExecStart={}\n{}Restart=on-failure\nRestartSec=10\nRestartPreventExitStatus=2\n\
-             KillMode=mixed\nTimeoutStopSec={STOP_SECONDS}\nUMask=0077\nLimitCORE=0\n\n\
+             KillMode=mixed\nTimeoutStopSec={stop_seconds}\nUMask=0077\nLimitCORE=0\n\n\
              [Install]\nWantedBy={wanted_by}\n",
             command.join(" "),
             self.variables.iter().map(variable).collect::<String>(),
@@ -39,7 +73,9 @@ impl Definition<'_> {
         let session = if is_headless { "\n  <key>LimitLoadToSessionType</key><string>Background</string>" } else { "" };
         let string = |text: &str| format!("<string>{}</string>", xml_text(text));
         let variable = |(name, value): &(_, String)| format!("<key>{name}</key>{}", string(value));
-        let (name, log, words) = (string(self.name), string(log), self.words().map(string).concat());
+        let (name, log) = (string(self.name), string(log));
+        let words: String = self.words().into_iter().map(string).collect();
+        let stop_seconds = self.stop_seconds();
         let variables: String = self.variables.iter().map(variable).collect();
         format!(
             r#"<?xml version="1.0" encoding="UTF-8"?>
@@ -50,7 +86,7 @@ impl Definition<'_> {
   <key>EnvironmentVariables</key><dict>{variables}</dict>
   <key>RunAtLoad</key><true/>{session}
   <key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>
-  <key>ExitTimeOut</key><integer>{STOP_SECONDS}</integer>
+  <key>ExitTimeOut</key><integer>{stop_seconds}</integer>
   <key>StandardOutPath</key>{log}
   <key>StandardErrorPath</key>{log}
 </dict>

@@ -11,7 +11,7 @@ use clap::ValueEnum;
 use folklore_os::{Replacement, dirs, private};
 use serde::Serialize;
 
-use super::definition::Definition;
+use super::definition::{Definition, Role};
 use crate::{api::ApiError, cli::install::program_path, config::private_files::optional, interfaces::client::detach};
 
 /// What the daemon needs to find `git`, a coding agent, its models and certificates. None holds a secret.
@@ -60,6 +60,8 @@ pub(super) enum ServiceError {
     Command { command: String, output: String },
     #[error("the daemon ended while starting, so nothing was changed: see {0}")]
     Ended(String),
+    #[error("the daemon's service is installed, but a gateway ended while starting: see {0}")]
+    GatewayEnded(String),
 }
 
 impl From<ServiceError> for ApiError {
@@ -75,13 +77,14 @@ struct Step {
     may_fail: bool,
 }
 
-/// The service of one home, whether or not it is installed.
+/// A service of one home, whether or not it is installed.
 pub(super) struct Service {
     pub manager: Manager,
     /// Holds a hash of the home's path, so that several homes can each have a service.
     pub name: String,
     pub file: PathBuf,
     pub home: PathBuf,
+    role: Role,
     is_headless: OnceLock<bool>,
 }
 
@@ -109,7 +112,20 @@ impl Service {
             Manager::Launchd => user()?.join(format!("Library/LaunchAgents/{name}.plist")),
             Manager::TaskScheduler => home.join(format!("{name}.xml")),
         };
-        Ok(Self { manager, name, file, home, is_headless: OnceLock::new() })
+        Ok(Self { manager, name, file, home, role: Role::Daemon, is_headless: OnceLock::new() })
+    }
+
+    /// The service of one of this daemon's gateways, which are numbered from 1.
+    pub fn gateway(&self, number: u16, flags: Vec<String>) -> Self {
+        let name = format!("{}-gateway-{number}", self.name);
+        Self {
+            manager: self.manager,
+            file: self.file.with_file_name(&name).with_extension(self.file.extension().unwrap_or_default()),
+            name,
+            home: self.home.clone(),
+            role: Role::Gateway { daemon: self.name.clone(), flags },
+            is_headless: self.is_headless.clone(),
+        }
     }
 
     pub fn is_installed(&self) -> bool {
@@ -134,7 +150,13 @@ impl Service {
         let program = program_path().map_err(|source| ServiceError::Io { path: "folklore".into(), source })?;
         let variable = |name| Some((name, text(env::var_os(name)?.as_ref()).ok()?));
         let variables = VARIABLES.into_iter().filter_map(variable).collect();
-        let definition = Definition { name: &self.name, program: text(&program)?, home: text(&self.home)?, variables };
+        let definition = Definition {
+            name: &self.name,
+            program: text(&program)?,
+            home: text(&self.home)?,
+            variables,
+            role: &self.role,
+        };
         match self.manager {
             Manager::Systemd => Ok(definition.systemd_unit("multi-user.target")),
             Manager::SystemdUser => Ok(definition.systemd_unit("default.target")),
@@ -168,14 +190,18 @@ impl Service {
         self.startup().iter().try_for_each(Step::run)
     }
 
-    /// Fails if the manager knows that the daemon has ended.
+    /// Fails if the manager knows that the process has ended.
     pub fn check_alive(&self) -> Result<(), ServiceError> {
         let has_ended = match self.manager {
             Manager::Systemd | Manager::SystemdUser => self.step(&["is-active", &self.name]).run().is_err(),
             Manager::Launchd => self.step(&["print", &self.launchd_target()]).output().is_ok_and(|it| has_exited(&it)),
             Manager::TaskScheduler => false,
         };
-        if has_ended { Err(ServiceError::Ended(self.log())) } else { Ok(()) }
+        match self.role {
+            _ if !has_ended => Ok(()),
+            Role::Daemon => Err(ServiceError::Ended(self.log())),
+            Role::Gateway { .. } => Err(ServiceError::GatewayEnded(self.log())),
+        }
     }
 
     /// Has systemd start a user's services at boot, and not only at login.
@@ -193,11 +219,15 @@ impl Service {
         self.registration().iter().chain(&self.startup()).chain(&self.lingering()).map(Step::line).collect()
     }
 
+    pub fn start_commands(&self) -> Vec<String> {
+        self.startup().iter().map(Step::line).collect()
+    }
+
     pub fn uninstall_commands(&self) -> Vec<String> {
         self.removal().iter().chain(&self.reload()).map(Step::line).collect()
     }
 
-    /// Where the daemon's log is.
+    /// Where the process's log is.
     pub fn log(&self) -> String {
         match self.manager {
             Manager::Systemd => format!("journalctl -u {}", self.name),
