@@ -1,6 +1,6 @@
 apiVersion: v2
 name: folklore
-description: Replicas of one Folklore bank, serving agents over HTTP
+description: A site of a Folklore fleet, or replicas of one bank
 type: application
 version: 0.1.5
 appVersion: 0.1.5

@@ -1,3 +1,27 @@
+# With an upstream, the release is one site of a fleet: one daemon and several gateways. Needs Helm 3.17 or later.
+site:
+  # The model server that your agents call, such as https://api.openai.com.
+  upstream: ""
+  # The model that writes lessons, and its server and API if they are not the upstream's.
+  model: ""
+  modelUrl: ""
+  modelApi: ""
+  # A Secret whose key "key" holds that server's API key.
+  keySecret: ""
+  # HOST:PORT at which other sites reach the daemon, through the Service NAME-sync. Without it, the site only dials.
+  address: ""
+  syncService: { type: LoadBalancer, annotations: {} }
+  # Pass it only when you install the first site. An empty volume then never starts a second fleet.
+  # The other sites set bank.ticketSecret.
+  newFleet: false
+  gateways: 3
+  # Each gateway's volume, for the events that wait for the daemon.
+  queueSize: 1Gi
+  # For the daemon and the gateways, such as a private CA that SSL_CERT_FILE in extraEnv names.
+  extraVolumes: []
+  extraVolumeMounts: []
+
+# Without site.upstream, the release is this many daemons that share a bank.
 replicas: 3
 
 # Build it from deploy/Containerfile and push it to your registry.
@@ -36,13 +60,14 @@ config: |
   [network.limits]
   memory_mib = 1536
 
-# Further variables, such as FOLKLORE_LLM_KEY from a Secret.
+# Further variables, such as FOLKLORE_LLM_KEY from a Secret. A site's gateways get them too.
 extraEnv: []
 
-# With an upstream, such as http://vllm:8000, each pod also runs a gateway, on port 7878 of the Service.
 gateway:
+  # Gives each replica a gateway of its own, on port 7878 of the Service. That can split runs: prefer site.upstream.
   upstream: ""
   extraArgs: []
+  extraEnv: []
   resources:
     requests: { cpu: 100m, memory: 64Mi }
     limits: { memory: 1Gi }

@@ -3,11 +3,16 @@ kind: Service
 metadata: {{- include "folklore.metadata" . | nindent 2 }}
 spec:
   selector: {{- include "folklore.labels" . | nindent 4 }}
+  {{- if (.Values.site).upstream }}
+  # No other daemon can take over, and one that is not ready still gives lessons and tells graders what is wrong.
+  publishNotReadyAddresses: true
+  {{- else }}
   # The steps of a run must reach the pod that began it.
   sessionAffinity: ClientIP
+  {{- end }}
   ports:
     - { name: http, port: 8080, targetPort: http }
-    {{- if .Values.gateway.upstream }}
+    {{- if and .Values.gateway.upstream (not (.Values.site).upstream) }}
     - { name: gateway, port: 7878, targetPort: gateway }
     {{- end }}
 ---

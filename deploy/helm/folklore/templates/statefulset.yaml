@@ -1,3 +1,4 @@
+{{- if not (.Values.site).upstream }}
 {{- $name := include "folklore.name" . }}
 {{- $peers := printf "%s-peers.%s.svc.%s" $name .Release.Namespace .Values.clusterDomain }}
 {{- $service := print $name "." .Release.Namespace }}
@@ -124,6 +125,9 @@ spec:
             - { name: FOLKLORE_DATA, value: /tmp/gateway }
             - name: FOLKLORE_TOKEN
               valueFrom: { secretKeyRef: { name: {{ include "folklore.secret" $ }}, key: agents } }
+            {{- with $.Values.gateway.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - { name: gateway, containerPort: 7878 }
           readinessProbe:
@@ -156,3 +160,4 @@ spec:
         {{- end }}
         resources:
           requests: { storage: {{ .Values.persistence.size }} }
+{{- end }}
