@@ -31,6 +31,7 @@ mod lesson_use;
 mod library;
 mod local_pins;
 mod matcher;
+mod neighbor_cache;
 pub(crate) mod network_recall;
 mod package_banks;
 mod path_index;

@@ -46,7 +46,7 @@ const SETTING_ENDINGS: [&str; 8] = ["path", "flags", "home", "dir", "file", "opt
 const PASSWORDS: &str = "password passwd passphrase passcode passwort kennwort contraseña contrasena senha wachtwoord \
     lösenord adgangskode passord salasana hasło hasła hasłem heslo jelszó şifre parola парол κωδικ 密码 密碼 口令 \
     パスワード 暗証番号 비밀번호 암호 รหัสผ่าน पासवर्ड סיסמ المرور khẩu sandi";
-const SHORT_PASSWORDS: &str = "pw pwd pin passe clave phrase mnemonic";
+const SHORT_PASSWORDS: WordList = WordList::new("pw pwd pin passe clave phrase mnemonic");
 /// Words that may announce a credential in a sentence but often mean something else, and words for logging in.
 const OTHER_CUES: WordList = WordList::new(
     "pass key token secret credential credentials creds code otp login log sign auth authenticate \
@@ -103,18 +103,21 @@ pub(super) fn is_credential_word(word: &str) -> bool {
 /// Whether a word of a sentence means "password" in one of the listed languages.
 pub(super) fn is_password_word(word: &str) -> bool {
     static CUES: LazyLock<Vec<&str>> = LazyLock::new(|| PASSWORDS.split(' ').collect());
-    let has_cue = || {
-        let lower = word.to_lowercase();
-        CUES.iter().any(|cue| {
-            if cue.is_ascii() {
-                lower.trim_end_matches('s').ends_with(cue)
-            } else {
-                !word.is_ascii() && lower.contains(cue)
+    let has_cue =
+        || {
+            if word.is_ascii() {
+                let stem = word.trim_end_matches(['s', 'S']).as_bytes();
+                return CUES
+                    .iter()
+                    .any(|cue| stem[stem.len().saturating_sub(cue.len())..].eq_ignore_ascii_case(cue.as_bytes()));
             }
-        })
-    };
+            let lower = word.to_lowercase();
+            CUES.iter().any(|cue| {
+                if cue.is_ascii() { lower.trim_end_matches('s').ends_with(cue) } else { lower.contains(cue) }
+            })
+        };
     let is_word = !word.contains(|c: char| c.is_ascii_punctuation() && c != '-') && !word.starts_with('-');
-    is_word && (among(word, SHORT_PASSWORDS) || word.len() >= 5 && has_cue())
+    is_word && (SHORT_PASSWORDS.contains(word) || word.len() >= 5 && has_cue())
 }
 
 /// Whether a word of a sentence is one of the weaker cues for a credential.

@@ -2,7 +2,11 @@
 
 use folklore_fixes::ToolKind;
 
-use super::{names::mentions_credential, shape::Shape, words::among};
+use super::{
+    names::mentions_credential,
+    shape::Shape,
+    words::{WordList, among},
+};
 
 /// Whether a call reads a program's help or a project's documentation.
 pub(super) fn reads_manual(action: &str) -> bool {
@@ -13,14 +17,18 @@ pub(super) fn reads_manual(action: &str) -> bool {
 
 /// The values that a failed step's output tells the reader to use, as in "try --revision 3f9a1c2e".
 pub(super) fn proposals(output: &str) -> impl Iterator<Item = &str> {
-    const VERBS: &str = "use try set pass add run rerun re-run retry export specify mean expected available";
+    const VERBS: WordList =
+        WordList::new("use try set pass add run rerun re-run retry export specify mean expected available");
     /// Words between the verb and the value.
     const REACH: usize = 4;
-    output.lines().filter(|line| !mentions_credential(line)).flat_map(|line| {
+    output.lines().flat_map(|line| {
         let words: Vec<&str> = line.split([' ', '=', '`', '\'', '"', ',']).filter(|word| !word.is_empty()).collect();
         let is_verb = |at: usize| {
-            among(words[at].trim_matches([':', '(']), VERBS) && (at == 0 || !among(words[at - 1], "not cannot to"))
+            VERBS.contains(words[at].trim_matches([':', '('])) && (at == 0 || !among(words[at - 1], "not cannot to"))
         };
+        if !(0..words.len()).any(is_verb) || mentions_credential(line) {
+            return Vec::new();
+        }
         let offered = (0..words.len()).filter(|at| (at.saturating_sub(REACH)..*at).any(is_verb));
         let offered = offered.map(|at| words[at].trim_end_matches(['.', ')', '?', ';']));
         offered.filter(|word| Shape::of(word) != Shape::Common).collect::<Vec<_>>()

@@ -63,19 +63,24 @@ fn letter_pairs(word: &str) -> impl Iterator<Item = (usize, usize)> {
 
 /// Whether `word` is in a space-separated list, ignoring ASCII case.
 pub(crate) fn among(word: &str, list: &str) -> bool {
+    const CASE_BIT: u8 = b'a' ^ b'A';
     // This is redaction's hottest loop. With iterators, an unoptimised build makes several calls for each byte.
     let word = word.as_bytes();
     let list = list.as_bytes();
+    let [first, ..] = word else { return list.split(|byte| *byte == b' ').any(<[u8]>::is_empty) };
     let mut start = 0;
-    while start <= list.len() {
-        let mut end = start;
-        while end < list.len() && list[end] != b' ' {
-            end += 1;
+    let mut end = word.len();
+    while end <= list.len() {
+        // The first letter rules out nearly every position, so the processor predicts this branch.
+        if list[start] | CASE_BIT == *first | CASE_BIT
+            && (start == 0 || list[start - 1] == b' ')
+            && (end == list.len() || list[end] == b' ')
+            && list[start..end].eq_ignore_ascii_case(word)
+        {
+            return !word.contains(&b' ');
         }
-        if end - start == word.len() && list[start..end].eq_ignore_ascii_case(word) {
-            return true;
-        }
-        start = end + 1;
+        start += 1;
+        end += 1;
     }
     false
 }

@@ -20,6 +20,7 @@ mod visit;
 use std::{
     fs,
     path::{Path, PathBuf},
+    sync::LazyLock,
 };
 
 use folklore_fixes::tags::PROJECT_PREFIX;
@@ -28,7 +29,10 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
     lesson::MAX_TAG_BYTES,
 };
-use folklore_store::redact::{Classes, fires};
+use folklore_store::{
+    memo::Memo,
+    redact::{Classes, fires},
+};
 
 pub(crate) use self::{
     anchors::Anchor,
@@ -110,8 +114,12 @@ pub(crate) fn tags(name: &str, aliases: &[String]) -> Vec<String> {
 
 /// The tag for a project name. A name that would be cut or redacted is hashed, so that projects stay distinct.
 pub(crate) fn tag(name: &str) -> String {
+    // Every event asks for its project's tag many times.
+    static IS_HARMLESS: LazyLock<Memo<String, bool>> = LazyLock::new(|| Memo::new(256));
     let plain = normalise(&format!("{PROJECT_PREFIX}{name}").to_lowercase(), Lines::One);
-    if plain.len() <= MAX_TAG_BYTES && fires(&plain, Classes::ALL).is_none() {
+    if plain.len() <= MAX_TAG_BYTES
+        && IS_HARMLESS.get_or_compute(plain.clone(), || fires(&plain, Classes::ALL).is_none())
+    {
         return plain;
     }
     format!("{PROJECT_PREFIX}{}", &blake3::hash(name.as_bytes()).to_hex()[..16])

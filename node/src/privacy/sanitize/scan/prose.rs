@@ -191,7 +191,7 @@ impl<'t> Scan<'t> {
                 self.statement(&Cue { text: word.text, is_password: true, before, after });
             } else if is_other_cue(word.text) {
                 self.statement(&Cue { text: word.text, is_password: false, before, after });
-            } else if !word.is_quoted && !is_named_thing(before) {
+            } else if !word.is_quoted && !is_only_letters(word.text) && !is_named_thing(before) {
                 self.unexplained(word.text);
             }
         }
@@ -370,9 +370,9 @@ fn qualifies_subject(cue: &str, after: &[Word<'_>]) -> bool {
 fn is_verb(cue: &str, before: &[Word<'_>], after: &[Word<'_>]) -> bool {
     let previous = before.last().filter(|word| !word.ends_clause).map_or("", |word| word.text);
     let next = after.first().map_or("", |word| word.text);
-    let may_be_verb = previous.is_empty() || among(previous, "must should to will not and so then always tests");
+    let may_be_verb = || previous.is_empty() || among(previous, "must should to will not and so then always tests");
     match cue {
-        "pin" | "Pin" => may_be_verb && !is_digits(next) && !among(next, COPULAS),
+        "pin" | "Pin" => may_be_verb() && !is_digits(next) && !among(next, COPULAS),
         "pass" | "Pass" => {
             next.starts_with('-') || next.contains('=') || among(previous, "must should will tests only")
         }
@@ -399,6 +399,11 @@ fn takes_password(word: &str) -> bool {
 
 fn is_latin(word: &str) -> bool {
     word.starts_with(|c: char| c < '\u{250}')
+}
+
+/// Most words are, and without a cue none of them is taken for a password.
+fn is_only_letters(word: &str) -> bool {
+    word.bytes().all(|b| b.is_ascii_alphabetic())
 }
 
 fn is_lower_case(word: &str) -> bool {
@@ -484,6 +489,14 @@ fn split(line: &str) -> Vec<Word<'_>> {
     let mut words = Vec::new();
     let mut rest = line;
     loop {
+        // Most words are plain letters before a space, which need none of the checks below.
+        rest = rest.trim_ascii_start();
+        let letters = rest.bytes().take(MAX_VALUE_BYTES).take_while(u8::is_ascii_alphabetic).count();
+        if letters > 0 && rest[letters..].starts_with(' ') {
+            words.push(Word { text: &rest[..letters], is_quoted: false, ends_clause: false });
+            rest = &rest[letters..];
+            continue;
+        }
         rest = rest.trim_start_matches(|c: char| c.is_whitespace() || "(,，、（）".contains(c));
         let Some(first) = rest.chars().next() else { return words };
         let quoted = quotation(rest);

@@ -1,0 +1,43 @@
+//! Keeps the lessons that are nearest to a text until the catalogue changes. Agents repeat many of their calls.
+
+use std::sync::Arc;
+
+use folklore_protocol::{BankId, LessonId};
+use folklore_store::{memo::Memo, recall::Scored};
+
+use super::library::Library;
+
+const MAX_SEARCHES: usize = 256;
+
+type Neighbors = Arc<[(LessonId, Scored)]>;
+
+#[derive(PartialEq, Eq, Hash)]
+struct Search {
+    revision: u64,
+    bank: BankId,
+    text: blake3::Hash,
+    count: usize,
+}
+
+/// A search during which a read failed is kept as `None`, because it may have left a lesson out.
+#[derive(Clone)]
+pub(super) struct NeighborCache(Arc<Memo<Search, Option<Neighbors>>>);
+
+impl Default for NeighborCache {
+    fn default() -> Self {
+        Self(Arc::new(Memo::new(MAX_SEARCHES)))
+    }
+}
+
+impl NeighborCache {
+    pub fn get(&self, library: &Library, bank: BankId, text: &str, count: usize) -> Neighbors {
+        let key = Search { revision: library.catalogue.revision(), bank, text: blake3::hash(text.as_bytes()), count };
+        let search = || Neighbors::from(library.catalogue.neighbors(&bank, text, count));
+        let kept = self.0.get_or_compute(key, || {
+            let reads = library.store.watch_reads();
+            let found = search();
+            reads.check().is_ok().then_some(found)
+        });
+        kept.unwrap_or_else(search)
+    }
+}
