@@ -109,6 +109,11 @@ pub(crate) fn sync(path: &Path) -> Result<(), FileError> {
     file.map_or(Ok(()), |file| at(path, || file.sync_all().and_then(|()| sync_parents(path))))
 }
 
+/// Like [`sync`], for a file whose name is durable.
+pub(crate) fn sync_contents(path: &Path) -> Result<(), FileError> {
+    at(path, || optional(fs::File::options().write(true).open(path))?.map_or(Ok(()), |file| file.sync_data()))
+}
+
 /// Returns whether the file existed.
 pub(crate) fn remove(path: &Path) -> Result<bool, FileError> {
     at(path, || Ok(optional(fs::remove_file(path))?.is_some()))

@@ -60,6 +60,8 @@ type Slots = HashMap<String, (Arc<Slot>, Instant)>;
 /// All journals of a home, with a bounded cache of loaded ones.
 pub(super) struct Journals {
     dir: PathBuf,
+    /// Whether the directory's own name is known to be durable.
+    is_dir_durable: AtomicBool,
     /// By id, each with the time of its latest use. Every event takes this lock, so it is held only briefly.
     slots: Mutex<Slots>,
     /// The journals that were created since the start, and after the first search all others.
@@ -81,6 +83,7 @@ impl Journals {
     pub fn new(dir: PathBuf) -> Self {
         Self {
             dir,
+            is_dir_durable: AtomicBool::new(false),
             slots: Mutex::default(),
             names: Mutex::default(),
             are_all_named: Mutex::new(false),
@@ -171,7 +174,12 @@ impl Journals {
         files::at(&path, || {
             file.sync_data()?;
             if !is_name_synced.load(Ordering::Acquire) {
-                files::sync_parents(&path)?;
+                if self.is_dir_durable.load(Ordering::Acquire) {
+                    file::sync(&self.dir)?;
+                } else {
+                    files::sync_parents(&path)?;
+                    self.is_dir_durable.store(true, Ordering::Release);
+                }
                 is_name_synced.store(true, Ordering::Release);
             }
             Ok(())
@@ -325,6 +333,8 @@ pub(super) struct Journal {
     is_name_synced: Arc<AtomicBool>,
     /// By subagent, most recently used last. Derived from the session's steps.
     watches: Vec<(Option<String>, Watch)>,
+    /// The latest step that was found to need no extraction.
+    pub checked_step: Option<u32>,
 }
 
 impl Journal {
@@ -350,6 +360,11 @@ impl Journal {
 
     pub fn is_ended(&self) -> bool {
         self.ended
+    }
+
+    /// Whether the rules have seen the latest step.
+    pub fn is_examined(&self) -> bool {
+        self.session.unlearned == 0 || self.checked_step == Some(self.session.steps)
     }
 
     pub fn session(&self) -> &Session {

@@ -1,6 +1,7 @@
 //! The conversation service: records events, learns from them and builds the replies. All calls block.
 
 mod counting;
+mod delayed_syncs;
 mod explain;
 pub(super) mod finish;
 mod follow_up;
@@ -127,6 +128,7 @@ impl Conversations {
             sender: sender,
             receiver: receiver.into(),
             replaying: Mutex::default(),
+            delayed: Default::default(),
         );
         let recorder = part!(Recorder: ingest, episodes, reflections, journals, settings, routing, counters, backlog;
             spool: Spool::new(home.dir()),
@@ -235,7 +237,9 @@ impl Conversations {
         let notices = if event.urgent {
             let notices = announce(Vec::new());
             // A gateway holds up a model call while it waits for the reply.
-            if reply.context.is_some() || event.origin.unattended {
+            if event.origin.unattended {
+                self.backlog.postpone_sharing_sync(follow_up)
+            } else if reply.context.is_some() {
                 self.backlog.postpone(follow_up)
             } else {
                 self.backlog.postpone_briefly(follow_up)

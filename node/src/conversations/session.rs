@@ -558,6 +558,15 @@ impl Session {
         subagents.into_iter().map(run).collect()
     }
 
+    /// Up to `count` steps that end with step `last` and are of its agent, and how many of them were learned from.
+    pub fn run_up_to(&self, last: u32, count: usize) -> Option<(Run, usize)> {
+        let (_, agent, _) = self.numbered_steps().find(|(n, ..)| *n == last)?;
+        let own: Vec<_> = self.numbered_steps().filter(|(n, subagent, _)| *n <= last && *subagent == agent).collect();
+        let recent = &own[own.len().saturating_sub(count)..];
+        let learned = recent.iter().filter(|(n, ..)| *n as usize + self.unlearned <= self.steps as usize).count();
+        Some((self.run(self.context(agent), recent.iter().map(|(.., step)| *step).collect()), learned))
+    }
+
     /// The recent steps of all agents as one unlabelled run.
     pub fn recent_run(&self) -> Run {
         self.run(&self.main, self.window.iter().map(|it| &it.step).collect())

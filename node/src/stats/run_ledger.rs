@@ -135,13 +135,17 @@ struct State {
     log: LineLog,
     /// The lines of the file after it was last rewritten, apart from its rows.
     base_lines: usize,
+    /// The number of writes since the start.
+    writes: u64,
+    /// How many of them are durable. `None` while even the file's name may not be.
+    synced_writes: Option<u64>,
 }
 
 impl RunLedger {
     pub fn open(home: &Path) -> Self {
         let (log, lines) = LineLog::open::<Line>(home.join(HOOKS_DIR).join(FILE));
         let base_lines = lines.iter().filter(|line| !matches!(line, Line::Run(_))).count();
-        Self(Mutex::new(State { table: Table::replay(lines), log, base_lines }))
+        Self(Mutex::new(State { table: Table::replay(lines), log, base_lines, writes: 0, synced_writes: None }))
     }
 
     /// Enters a run in the trials of some lessons, each with the arm that its draw gives. Returns the arms in force,
@@ -263,8 +267,19 @@ impl RunLedger {
 
     /// Waits for the disk outside the lock, so that no selection of lessons does.
     pub fn flush(&self) -> Result<(), FileError> {
-        let path = self.0.lock().log.path.clone();
-        files::sync(&path)
+        let state = self.0.lock();
+        let path = state.log.path.clone();
+        let writes = state.writes;
+        // A rewrite syncs the file's name, unless it fails.
+        let synced_writes = if state.log.is_intact() { state.synced_writes } else { None };
+        drop(state);
+        match synced_writes {
+            Some(synced) if synced == writes => return Ok(()),
+            Some(_) => files::sync_contents(&path)?,
+            None => files::sync(&path)?,
+        }
+        self.0.lock().synced_writes = Some(writes);
+        Ok(())
     }
 
     fn sync(&self, outcome: Outcome, counted: Vec<Counted>) -> Result<Vec<Counted>, FileError> {
@@ -287,6 +302,7 @@ impl State {
 
     /// Stores and applies lines, without a sync.
     fn write(&mut self, new: Vec<Line>) -> Result<Vec<Counted>, FileError> {
+        self.writes += 1;
         let is_appendable = self.log.is_intact() && self.log.lines < self.base_lines + MAX_APPENDED_LINES;
         let appended = if is_appendable { self.log.append(&new, false) } else { Ok(()) };
         // Memory changes even if the disk fails. The caller's retry then rewrites the file.

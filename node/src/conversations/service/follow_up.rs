@@ -14,7 +14,7 @@ use folklore_protocol::LessonId;
 use tokio::sync::{Mutex, mpsc};
 use tokio_util::sync::CancellationToken;
 
-use super::{Learner, blocking, learner::Learning, logged};
+use super::{Learner, blocking, delayed_syncs::DelayedSyncs, learner::Learning, logged};
 use crate::{
     api::Answer,
     conversations::{files, journal::Journals},
@@ -51,6 +51,7 @@ pub(super) struct Backlog {
     pub receiver: Mutex<mpsc::Receiver<FollowUp>>,
     /// The spool's files that are recorded, and wait for their journal's sync.
     pub replaying: parking_lot::Mutex<HashSet<PathBuf>>,
+    pub delayed: DelayedSyncs,
     pub episodes: Episodes,
     pub journals: Arc<Journals>,
     pub learner: Arc<Learner>,
@@ -64,8 +65,13 @@ impl Backlog {
         announce: impl FnOnce(Vec<LessonId>) -> Answer<T>,
     ) -> Answer<T> {
         follow_up.writes.run(&self.episodes);
-        let synced = follow_up.conversation.as_ref().map_or(Ok(()), |id| self.journals.sync(id));
-        self.conclude(follow_up, synced.map_err(Into::into), announce)
+        let synced = follow_up.conversation.as_ref().map_or(Ok(()), |id| self.sync(id));
+        self.conclude(follow_up, synced, announce)
+    }
+
+    fn sync(&self, conversation: &str) -> Answer<()> {
+        self.delayed.cancel(conversation);
+        Ok(self.journals.sync(conversation)?)
     }
 
     /// Leaves `follow_up` to the background task.
@@ -73,6 +79,20 @@ impl Backlog {
         // The queue is full, or the daemon is stopping.
         if let Err(refused) = self.sender.try_send(follow_up) {
             logged("sync a run", self.complete(refused.into_inner(), |learned| self.episodes.announce_later(&learned)));
+        }
+    }
+
+    /// Like [`Self::postpone`], but delays the sync if no learning waits for it.
+    pub(super) fn postpone_sharing_sync(&self, mut follow_up: FollowUp) {
+        if let (Some(id), None) = (&follow_up.conversation, follow_up.learning) {
+            self.delayed.add(id);
+            // The background task takes the last delayed syncs after it has closed the queue.
+            if !self.sender.is_closed() {
+                follow_up.conversation = None;
+            }
+        }
+        if follow_up.conversation.is_some() || !follow_up.writes.is_empty() {
+            self.postpone(follow_up);
         }
     }
 
@@ -88,6 +108,9 @@ impl Backlog {
 
     /// Waits for the follow-ups that are postponed now.
     pub(super) fn await_backlog(&self) {
+        for id in self.delayed.take_all() {
+            self.postpone(FollowUp::of(id));
+        }
         // The first marker is reached once the earlier writes are done. The second lands in a later batch, which starts
         // only after the syncs and the learning.
         for _ in 0..2 {
@@ -102,9 +125,17 @@ impl Backlog {
         let mut receiver = self.receiver.lock().await;
         loop {
             let mut batch = Vec::new();
-            if stop.run_until_cancelled(receiver.recv_many(&mut batch, MAX_BACKLOG)).await.is_none() {
+            let due = tokio::select! {
+                _ = receiver.recv_many(&mut batch, MAX_BACKLOG) => Vec::new(),
+                due = self.delayed.take_due() => due,
+                () = stop.cancelled() => Vec::new(),
+            };
+            batch.extend(due.into_iter().map(FollowUp::of));
+            if stop.is_cancelled() {
                 receiver.close();
-                if receiver.recv_many(&mut batch, MAX_BACKLOG).await == 0 {
+                receiver.recv_many(&mut batch, MAX_BACKLOG).await;
+                batch.extend(self.delayed.take_all().into_iter().map(FollowUp::of));
+                if batch.is_empty() {
                     return;
                 }
             }
@@ -123,7 +154,7 @@ impl Backlog {
         }
         let mut synced = BTreeMap::new();
         for id in batch.iter().filter_map(|follow_up| follow_up.conversation.clone()) {
-            synced.entry(id).or_insert_with_key(|id| self.journals.sync(id).map_err(Into::into));
+            synced.entry(id).or_insert_with_key(|id| self.sync(id));
         }
         for follow_up in batch {
             let synced = follow_up.conversation.as_ref().and_then(|id| synced.get(id)).cloned().unwrap_or(Ok(()));

@@ -19,7 +19,7 @@ use crate::{
     },
     learning::{
         episodes::Episodes,
-        ingest::Ingest,
+        ingest::{Ingest, unattended},
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
         reflections::{Conversation, Digest, Reflections, Source},
     },
@@ -30,6 +30,8 @@ use crate::{
 
 /// A conversation is queued whenever it has grown by this many steps, which is half of what its journal keeps.
 pub(super) const PART_STEPS: u32 = 128;
+/// The steps that are checked for a new fix. The rules look for a retry up to 24 steps after its failure.
+const FIX_STEPS: usize = 32;
 
 /// Why a conversation is learned from.
 #[derive(Clone, Copy)]
@@ -38,6 +40,10 @@ pub(super) enum Learning {
     Window,
     /// It has grown by as much as one reflection reads.
     Part,
+    /// This step of an unattended agent may have got past an error.
+    Fix {
+        step: u32,
+    },
     Turn,
     End,
 }
@@ -59,7 +65,8 @@ impl Learner {
             Learning::Window if !self.journals.with(id, |journal| Ok(journal.session().is_window_due()))? => {
                 Ok(Vec::new())
             }
-            Learning::Window | Learning::Turn => self.learn(id),
+            Learning::Fix { step } if !self.needs_extraction(id, step)? => Ok(Vec::new()),
+            Learning::Window | Learning::Fix { .. } | Learning::Turn => self.learn(id),
             Learning::Part => {
                 let learned = self.learn(id);
                 logged("queue a reflection", self.reflect_at(id, false));
@@ -67,6 +74,24 @@ impl Learner {
             }
             Learning::End => self.expire(id, Expiry::End).map(|()| Vec::new()),
         }
+    }
+
+    /// Most successes after an error show no new fix, and the last steps tell that much faster than the whole window.
+    /// They stay unlearned, so the next extraction still reads them with all their context.
+    fn needs_extraction(&self, id: &str, step: u32) -> Answer<bool> {
+        let recent = self.journals.read(id, |session| {
+            if session.steps as usize <= FIX_STEPS || session.is_window_due() {
+                return None;
+            }
+            session.run_up_to(step, FIX_STEPS).map(|(run, learned)| (without_user(&session.origin, run), learned))
+        })?;
+        if recent.flatten().is_none_or(|(run, learned)| unattended::has_new_fix(run, learned)) {
+            return Ok(true);
+        }
+        self.journals.with(id, |journal| {
+            journal.checked_step = Some(step);
+            Ok(false)
+        })
     }
 
     /// Extracts lessons from the recent steps by the rules. The caller holds the conversation's lock for learning.
@@ -243,7 +268,7 @@ impl Learner {
         for episode in self.episodes.unanswered(before_ms)? {
             let id = &episode.conversation;
             let is_due = idle.contains(id) && !self.reflections.queue.was_hastened(&episode.id);
-            if is_due && self.journals.with(id, |journal| Ok(journal.session().unlearned == 0))? {
+            if is_due && self.journals.with(id, |journal| Ok(journal.is_examined()))? {
                 let queued = self
                     .reflect_at(id, false)
                     .and_then(|()| self.reflections.queue.note_hastened(episode.bank, &episode.id));

@@ -126,7 +126,7 @@ impl Recorder {
         Ok(if session.steps > 0 && session.steps.is_multiple_of(PART_STEPS) && self.reflections.plan().is_some() {
             Some(Learning::Part)
         } else if learns_now {
-            Some(Learning::Turn)
+            Some(Learning::Fix { step: session.steps })
         } else if session.is_window_due() {
             Some(Learning::Window)
         } else {

@@ -15,7 +15,7 @@ use folklore_store::{
 use crate::{
     learning::induction::obstacle::{is_bare_message, is_refusal, tool_of},
     privacy::sanitize::{
-        placeholder,
+        placeholder, restore_proposed,
         words::{is_function_word, pieces},
     },
     recall::triggers::set_phrases,
@@ -117,6 +117,18 @@ pub(super) fn unmarked_fixes(run: &Run, given: Given<'_>) -> Vec<Draft> {
         draft.fields.tags.extend([UNCONFIRMED.to_owned(), UNMARKED_ERROR.to_owned()]);
     }
     drafts
+}
+
+/// Whether the rules find a fix in `run` that they do not find in its first `known` steps.
+pub(crate) fn has_new_fix(mut run: Run, known: usize) -> bool {
+    let fixes = |run: &Run| -> Vec<LessonDraft> {
+        let drafts = learn::from_run(run, &|_| None).lessons.into_iter().chain(unmarked_fixes(run, &|_| None));
+        drafts.map(|draft| draft.fields).collect()
+    };
+    restore_proposed(&mut run.steps);
+    let found = fixes(&run);
+    run.steps.truncate(known);
+    !found.is_empty() && found != fixes(&run)
 }
 
 /// Whether a result is JSON or a mere acknowledgement. A tool that answers like this uses sentences for its errors.
