@@ -46,7 +46,7 @@ pub struct Place {
 }
 
 /// One turn of a conversation.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub enum Turn {
     /// Consecutive texts of the user, and the place of the last one.
     Prompt(String, Place),
@@ -57,7 +57,7 @@ pub enum Turn {
 }
 
 /// A call's result, as the client sent it.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct ToolResult {
     /// The call, as in a step.
@@ -199,20 +199,32 @@ impl Reply {
 
 /// The turns of `messages`. `earlier` is the reply that they follow, if a server keeps the history.
 pub fn read(messages: &[Value], earlier: Option<Reply>) -> Vec<Turn> {
-    let mut reader = Reader { turns: Vec::from_iter(earlier.map(Turn::Reply)), ..Reader::default() };
-    for (at, message) in messages.iter().enumerate() {
-        let place = Place { message: at, part: None };
-        match Role::of(message) {
-            _ if is_result(message) => reader.result(message, place),
-            Some(Role::System) => join(&mut reader.system_prompt, &text_of(&message["content"])),
-            Some(Role::Tool) => reader.result(message, place),
-            Some(Role::User) => reader.user(&message["content"], place),
-            _ => reader.reply(message),
-        }
+    Reader { turns: Vec::from_iter(earlier.map(Turn::Reply)), ..Reader::default() }.read(messages, 0)
+}
+
+/// Makes `turns` those of `messages`, and returns how many of them it has left as they were.
+///
+/// They must have been [`read`], with no earlier reply, from a list that shares its first `shared` messages with this one.
+pub fn update(turns: &mut Vec<Turn>, messages: &[Value], shared: usize) -> usize {
+    // No message can change the turns before the start of a reply, so reading resumes at the last shared one.
+    let reply_after = |(at, turn): (usize, &Turn)| {
+        let (Turn::Prompt(_, place) | Turn::Result(_, place)) = turn else { return None };
+        let next = place.message + 1;
+        (next < shared && role_of(messages.get(next)?) == Role::Assistant).then_some((at + 1, next))
+    };
+    let (kept, from) = turns.iter().enumerate().rev().find_map(reply_after).unwrap_or_default();
+    turns.truncate(kept);
+    *turns = Reader { turns: std::mem::take(turns), ..Reader::default() }.read(messages, from);
+    kept
+}
+
+/// An item without a role is the model's, unless it is a result.
+fn role_of(message: &Value) -> Role {
+    match Role::of(message) {
+        _ if is_result(message) => Role::Tool,
+        Some(role @ (Role::System | Role::Tool | Role::User)) => role,
+        _ => Role::Assistant,
     }
-    // A reply at the end is the start that the client prescribes for the next one.
-    reader.turns.pop_if(|last| matches!(last, Turn::Reply(_)));
-    reader.turns
 }
 
 #[derive(Default)]
@@ -224,6 +236,23 @@ struct Reader {
 }
 
 impl Reader {
+    /// The reader already has the turns of the messages before `from`.
+    fn read(mut self, messages: &[Value], from: usize) -> Vec<Turn> {
+        for (at, message) in messages.iter().enumerate() {
+            let place = Place::of_message(at);
+            match role_of(message) {
+                Role::System => join(&mut self.system_prompt, &text_of(&message["content"])),
+                _ if at < from => {}
+                Role::Tool => self.result(message, place),
+                Role::User => self.user(&message["content"], place),
+                _ => self.reply(message),
+            }
+        }
+        // A reply at the end is the start that the client prescribes for the next one.
+        self.turns.pop_if(|last| matches!(last, Turn::Reply(_)));
+        self.turns
+    }
+
     fn reply(&mut self, item: &Value) {
         if let Some(Turn::Reply(reply)) = self.turns.last_mut() {
             return reply.add(item);

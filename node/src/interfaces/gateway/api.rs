@@ -55,6 +55,24 @@ pub(super) enum Operation<'a> {
 }
 
 impl Api {
+    /// The field of a request that has its messages.
+    pub fn messages_field(self) -> &'static str {
+        match self {
+            Self::Responses | Self::Interactions => "input",
+            Self::Gemini => "contents",
+            Self::Chat | Self::Messages | Self::Converse | Self::Ollama => "messages",
+        }
+    }
+
+    /// The field in which a message can list further tools.
+    pub fn tools_field(self) -> Option<&'static str> {
+        match self {
+            Self::Responses => Some("tools"),
+            Self::Interactions => Some("added_tools"),
+            Self::Chat | Self::Messages | Self::Gemini | Self::Converse | Self::Ollama => None,
+        }
+    }
+
     /// The name under which the daemon reaches a model of this API.
     pub fn provider(self) -> &'static str {
         match self {

@@ -1,8 +1,8 @@
 //! Receives a request's body, decompresses it, and checks its size.
 
 use axum::{
-    body::{Body, Bytes},
-    http::HeaderMap,
+    body::{Body, BodyDataStream, Bytes, HttpBody},
+    http::{HeaderMap, header::CONTENT_LENGTH},
 };
 use folklore_protocol::Outcome;
 use futures::{StreamExt, stream};
@@ -14,24 +14,46 @@ use crate::{
     interfaces::decompress::{self, DecompressError},
 };
 
-/// A longer request is not read, whether it has this length before or after decompression.
+/// A longer request is not followed, whether it has this length before or after decompression.
 const MAX_READ_BYTES: usize = 32 * 1024 * 1024;
 /// Nor is a request with more JSON values, each of which takes up to a kilobyte once it is parsed.
-const MAX_VALUES: usize = 250_000;
+pub(super) const MAX_VALUES: usize = 250_000;
+/// The memory that a request gets on the word of its `Content-Length`.
+const MAX_RESERVED_BYTES: u64 = 8 * 1024 * 1024;
 
 pub(super) enum Received {
     Whole(Bytes),
-    /// A stream of the same bytes.
-    TooLong(Body),
+    /// The start, and the rest.
+    TooLong(Bytes, BodyDataStream),
+}
+
+pub(super) fn rejoin(start: Bytes, rest: BodyDataStream) -> Body {
+    Body::from_stream(stream::iter([Ok(start)]).chain(rest))
+}
+
+pub(super) fn of_pieces(pieces: Vec<Bytes>) -> Body {
+    Body::from_stream(stream::iter(pieces.into_iter().map(Ok::<Bytes, axum::Error>)))
+}
+
+/// Raises `Content-Length`, if the request has one.
+pub(super) fn add_to_length(headers: &mut HeaderMap, bytes: usize) {
+    if let Some(length) = headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<u64>().ok()) {
+        headers.insert(CONTENT_LENGTH, length.saturating_add(bytes as u64).into());
+    }
+}
+
+/// Each request of a conversation is a little longer. Rounding up lets the allocator reuse the last one's memory.
+fn buffer_for(bytes: usize) -> Vec<u8> {
+    Vec::with_capacity(bytes.next_power_of_two())
 }
 
 pub(super) async fn receive(body: Body) -> Result<Received, GatewayError> {
+    let mut bytes = buffer_for(body.size_hint().lower().min(MAX_RESERVED_BYTES) as usize);
     let mut chunks = body.into_data_stream();
-    let mut bytes = Vec::new();
     while let Some(chunk) = chunks.next().await {
         bytes.extend_from_slice(&chunk.map_err(|_| GatewayError::IncompleteBody)?);
         if bytes.len() > MAX_READ_BYTES {
-            return Ok(Received::TooLong(Body::from_stream(stream::iter([Ok(Bytes::from(bytes))]).chain(chunks))));
+            return Ok(Received::TooLong(bytes.into(), chunks));
         }
     }
     Ok(Received::Whole(bytes.into()))
@@ -84,28 +106,27 @@ pub(super) fn decompress(headers: &HeaderMap, bytes: &Bytes) -> Result<Bytes, Un
     })
 }
 
+pub(super) fn check_values(json: &[u8]) -> Result<(), Unread> {
+    if count_values(json) > MAX_VALUES { Err(Unread::TooLong) } else { Ok(()) }
+}
+
 /// Counts the values of a JSON text without parsing it.
 ///
 /// A string that starts like JSON counts with its contents, because the arguments and results of calls are parsed too.
-pub(super) fn check_values(json: &[u8]) -> Result<(), Unread> {
+pub(super) fn count_values(json: &[u8]) -> usize {
+    let count = |bytes: &[u8]| bytes.iter().filter(|byte| matches!(byte, b'{' | b'[' | b',')).count();
+    let is_escaped = |at: usize| json[..at].iter().rev().take_while(|byte| **byte == b'\\').count() % 2 == 1;
+    let mut quotes = memchr::memchr_iter(b'"', json).filter(|at| !is_escaped(*at));
     let mut values = 0;
-    let mut is_in_string = false;
-    let mut is_text = false;
-    let mut bytes = json.iter();
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'\\' => {
-                bytes.next();
-            }
-            b'"' => {
-                is_in_string = !is_in_string;
-                is_text = is_in_string && !matches!(bytes.as_slice().trim_ascii_start().first(), Some(b'{' | b'['));
-            }
-            b'{' | b'[' | b',' if !is_text => values += 1,
-            _ => {}
+    let mut counted = 0;
+    while let Some(opening) = quotes.next() {
+        let closing = quotes.next().unwrap_or(json.len());
+        if !matches!(json[opening + 1..closing].trim_ascii_start().first(), Some(b'{' | b'[')) {
+            values += count(&json[counted..opening]);
+            counted = closing;
         }
     }
-    if values > MAX_VALUES { Err(Unread::TooLong) } else { Ok(()) }
+    values + count(&json[counted..])
 }
 
 #[cfg(test)]

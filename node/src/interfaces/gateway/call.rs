@@ -1,6 +1,6 @@
 //! A model request as turns of a conversation, and whether it belongs to an agent's task.
 
-use std::{collections::HashSet, sync::Arc};
+use std::{borrow::Cow, collections::HashSet, sync::Arc};
 
 use serde_json::json;
 
@@ -25,7 +25,7 @@ pub(super) struct Call<'a> {
     pub request: &'a ModelRequest<'a>,
     pub labels: &'a Labels,
     pub outline: Outline,
-    turns: Vec<Turn>,
+    turns: Cow<'a, [Turn]>,
     /// The position of the first of `turns`. The request does not repeat the earlier ones.
     pub first: usize,
     /// Whether the call is taken for an agent's task.
@@ -64,10 +64,13 @@ pub(super) struct Earlier {
 impl<'a> Call<'a> {
     pub fn new(request: &'a ModelRequest<'a>, labels: &'a Labels, earlier: Earlier) -> Self {
         let program_calls = program_calls(request, &earlier);
-        let mut turns = turns::read(&request.messages, earlier.reply.clone());
-        if turns.is_empty() {
-            // A request without messages resumes a reply that the server has paused.
-            turns.extend(earlier.reply.map(Turn::Reply));
+        let mut turns = Cow::Borrowed(request.messages.turns.as_slice());
+        if let Some(reply) = earlier.reply {
+            turns = turns::read(&request.messages, Some(reply.clone())).into();
+            if turns.is_empty() {
+                // A request without messages resumes a reply that the server has paused.
+                turns.to_mut().push(Turn::Reply(reply));
+            }
         }
         let summary = if request.continues.is_none() { Compaction::find(&request.messages) } else { None };
         let begins_with_summary = summary.is_some() && !matches!(turns.first(), Some(Turn::Prompt(..)));
@@ -75,7 +78,7 @@ impl<'a> Call<'a> {
         if let Some(Compaction { mark, message, text }) = summary {
             let mut at = turns::read(&request.messages[..message], None).len();
             if begins_with_summary {
-                turns.insert(0, Turn::Prompt(text.to_owned(), Place::of_message(message)));
+                turns.to_mut().insert(0, Turn::Prompt(text.to_owned(), Place::of_message(message)));
                 at += 1;
             }
             compaction = Some((mark, at.min(turns.len() - 1)));
@@ -83,10 +86,14 @@ impl<'a> Call<'a> {
         let has_prompt = request.continues.is_some() || turns.iter().any(|turn| matches!(turn, Turn::Prompt(..)));
         if !has_prompt && !request.system_text().trim().is_empty() {
             // The task is in the system message, which also takes its lessons unless media follow it.
-            turns.insert(0, Turn::Prompt(String::new(), request.system_place()));
+            turns.to_mut().insert(0, Turn::Prompt(String::new(), request.system_place()));
         }
         let first = earlier.marks.len();
-        let outline = Outline::new(earlier.marks, &turns, labels.run.is_some());
+        let mut outline = match &turns {
+            Cow::Borrowed(_) if first == 0 => request.messages.outline.clone(),
+            _ => Outline::new(earlier.marks, &turns, false),
+        };
+        outline.is_named = labels.run.is_some();
         let prompt = match &turns[..] {
             [Turn::Prompt(text, _)] if request.continues.is_none() && compaction.is_none() => {
                 Some(Arc::new(rebuilt::Prompt::new(&request.system_text(), text, outline.marks[first])))
@@ -116,7 +123,7 @@ impl<'a> Call<'a> {
     pub fn continue_step(&mut self, conversation: u64, marks: Vec<Mark>, reply: Reply, result: &str) {
         let Some(Turn::Prompt(_, place)) = self.turns.first() else { return };
         self.rebuilt_at = Some(*place);
-        self.turns = turns::read(&[json!({"role": "tool", "content": result})], Some(reply));
+        self.turns = turns::read(&[json!({"role": "tool", "content": result})], Some(reply)).into();
         self.first = marks.len();
         self.outline = Outline::new(marks, &self.turns, self.labels.run.is_some());
         self.conversation = Some(conversation);

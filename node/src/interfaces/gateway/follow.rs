@@ -26,7 +26,7 @@ use crate::{
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.
 const MAX_CONVERSATIONS: usize = 8_192;
-/// A request with more turns passes through unread.
+/// A request with more turns is not recorded, and gets no new text.
 const MAX_TURNS: usize = 8_192;
 const MAX_AGENT_PROMPTS: usize = 4_096;
 /// A prompt that is rebuilt at each step gets the first text that was added, and this many of the latest.
@@ -39,6 +39,8 @@ pub(super) struct Treatment {
     /// `None` if the reply is of no interest.
     pub exchange: Option<Exchange>,
     pub is_task: bool,
+    /// Whether the call exceeds a limit, and only keeps the texts that its conversation has.
+    pub is_too_long: bool,
     /// See [`History::refused_thinking`].
     pub refused_thinking: Option<Mark>,
     /// The call's latest signature, if a refusal of its thinking could be a gateway's fault.
@@ -92,8 +94,8 @@ impl Tracker {
         if call.outline.marks.is_empty() {
             return Err(Unread::Malformed.into());
         }
-        if call.outline.marks.len() > MAX_TURNS {
-            return Err(Unread::TooLong.into());
+        if request.is_too_long || call.outline.marks.len() > MAX_TURNS {
+            return self.keep_texts(call, only_counts).await;
         }
         let mut is_read_only = only_counts || labels.is_task == Some(false);
         let mut is_side_call = false;
@@ -152,6 +154,24 @@ impl Tracker {
         let additions = spots(&call, &exchange.additions);
         exchange.added_bytes = added_bytes(&call, &exchange.additions, &additions);
         Ok(Treatment { additions, exchange: Some(exchange), is_task, may_be_refused, ..treatment })
+    }
+
+    /// Gives a call that is too long to follow the texts that its conversation got while it was shorter.
+    async fn keep_texts(&self, mut call: Call<'_>, only_counts: bool) -> Result<Treatment, Unfollowed> {
+        // The last receipt is that of the reply to the longest request that was followed.
+        call.outline.truncate(MAX_TURNS + 1);
+        call.compaction.take_if(|(_, at)| *at > MAX_TURNS);
+        let no_daemon = Unfollowed { reason: Unread::NoDaemon, may_be_refused: call.outline.is_signed() };
+        let anchor = self.anchor(&call, true).await.or(Err(no_daemon))?;
+        let history = self.table.lock().locate(&call, anchor.as_ref()).history;
+        let additions = spots(&call, &history.additions);
+        if !only_counts {
+            self.recorder.note_unread(call.labels);
+            self.receipts.count_sent(added_bytes(&call, &history.additions, &additions));
+        }
+        // Removing thinking takes memory for every message, also for those beyond the limit.
+        let refused_thinking = if call.request.is_too_long { None } else { history.refused_thinking };
+        Ok(Treatment { additions, is_too_long: true, refused_thinking, ..Treatment::default() })
     }
 
     fn is_known_agent(&self, call: &Call<'_>) -> bool {

@@ -51,6 +51,8 @@ pub(super) struct ReplyOutline {
     pub call_id: Option<Mark>,
     /// Its last item, if the client has left the content of any item to the server.
     pub reference: Option<Mark>,
+    /// Whether it identifies a conversation by itself.
+    is_distinct: bool,
 }
 
 impl ReplyOutline {
@@ -70,44 +72,59 @@ impl ReplyOutline {
             signature: reply.signature.as_deref().map(mark_of_signature),
             call_id: call_id.map(|id| hash("call", [id])),
             reference: if reply.has_references { mark_of_item(reply) } else { None },
+            is_distinct: call_id.is_some() || (reply.calls.is_empty() && reply.text.len() >= DISTINCT_TEXT_BYTES),
         }
     }
 }
 
 /// The hashes of a request's turns.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Outline {
     pub marks: Vec<Mark>,
     /// For each turn, the hash of all turns up to and including it.
     pub chains: Vec<Mark>,
     pub replies: Vec<ReplyOutline>,
     mark_set: HashSet<Mark>,
-    /// Whether the latest reply identifies a conversation by itself.
-    is_distinct: bool,
+    /// Whether the request names its run.
+    pub is_named: bool,
 }
 
 impl Outline {
     /// `kept` are the turns before `turns` that the request does not repeat.
     pub fn new(kept: Vec<Mark>, turns: &[Turn], is_named: bool) -> Self {
-        let mut outline = Self::default();
+        let mut outline = Self { is_named, ..Self::default() };
         for mark in kept {
             outline.push(mark);
         }
+        outline.extend(turns);
+        outline
+    }
+
+    pub fn extend(&mut self, turns: &[Turn]) {
         for turn in turns {
             let mark = match turn {
                 Turn::Prompt(text, _) => hash("prompt", [text.as_str()]),
                 Turn::Result(result, _) => hash("result", [result.action.as_str(), result.output.as_str()]),
                 Turn::Reply(reply) => {
-                    let latest = ReplyOutline::new(reply, outline.marks.len(), outline.chain());
-                    let is_long = reply.calls.is_empty() && reply.text.len() >= DISTINCT_TEXT_BYTES;
-                    outline.is_distinct = is_named || is_long || latest.call_id.is_some();
-                    outline.replies.push(latest);
+                    let latest = ReplyOutline::new(reply, self.marks.len(), self.chain());
+                    self.replies.push(latest);
                     latest.mark
                 }
             };
-            outline.push(mark);
+            self.push(mark);
         }
-        outline
+    }
+
+    pub fn truncate(&mut self, turns: usize) {
+        self.marks.truncate(turns);
+        self.chains.truncate(turns);
+        self.replies.retain(|reply| reply.at < turns);
+        self.mark_set = self.marks.iter().copied().collect();
+    }
+
+    /// Whether the latest reply is enough to identify the conversation.
+    fn is_distinct(&self) -> bool {
+        self.replies.last().is_some_and(|reply| self.is_named || reply.is_distinct)
     }
 
     fn push(&mut self, mark: Mark) {
@@ -251,7 +268,7 @@ impl History {
             if self.state == RequestState::Failed { Relation::Retried } else { Relation::Repeated }
         } else if common == old.len() && is_seen_reply(common) {
             Relation::Continued
-        } else if is_seen_reply(reply) && (request.is_distinct || is_subsequence(&new[..reply], old)) {
+        } else if is_seen_reply(reply) && (request.is_distinct() || is_subsequence(&new[..reply], old)) {
             Relation::TrimmedWithReply
         } else if common == old.len() {
             Relation::Extended

@@ -66,7 +66,7 @@ struct Outgoing {
     /// See [`Unfollowed::may_be_refused`].
     may_be_refused: bool,
     /// The body again and its latest signature, if it may have to be sent without its thinking.
-    doubtful_thinking: Option<(Bytes, Mark)>,
+    doubtful_thinking: Option<(Vec<Bytes>, Mark)>,
 }
 
 impl From<Body> for Outgoing {
@@ -114,6 +114,7 @@ pub(crate) async fn serve(
         loop {
             tokio::time::sleep(SWEEP_INTERVAL).await;
             tracker.sweep();
+            tracker.message_cache.sweep();
         }
     });
     let close = CancellationToken::new();
@@ -239,7 +240,7 @@ impl Gateway {
             return Err(GatewayError::AdditionsUnknown);
         }
         if is_refused && let Some((body, signature)) = doubtful_thinking {
-            response = self.retry_without_thinking(url, head, &body, signature, response).await?;
+            response = self.retry_without_thinking(url, head, &body.concat(), signature, response).await?;
             if response.status().is_success() {
                 self.traffic.count_removed_thinking();
                 if let Some(ResponseTo::Call(_, exchange)) = &mut response_to {
@@ -294,7 +295,7 @@ impl Gateway {
     ) -> Result<Response, GatewayError> {
         let request = match body::receive(body).await? {
             Received::Whole(bytes) => bytes,
-            Received::TooLong(stream) => return self.upstream.send(url, head, stream).await,
+            Received::TooLong(start, rest) => return self.upstream.send(url, head, body::rejoin(start, rest)).await,
         };
         let decoded = body::decompress(&head.headers, &request).unwrap_or_default();
         if body::check_values(&decoded).is_err() || !caches::offers_tools(&decoded) {
@@ -313,7 +314,7 @@ impl Gateway {
         };
         let request = match body::receive(body).await? {
             Received::Whole(bytes) => bytes,
-            Received::TooLong(stream) => return self.upstream.send(url, head, stream).await,
+            Received::TooLong(start, rest) => return self.upstream.send(url, head, body::rejoin(start, rest)).await,
         };
         let decoded = body::decompress(&head.headers, &request).unwrap_or_default();
         response::accept_readable_encodings(&mut head.headers);
@@ -344,19 +345,26 @@ impl Gateway {
     ) -> Result<Outgoing, GatewayError> {
         let received = match body::receive(body).await? {
             Received::Whole(bytes) => bytes,
-            Received::TooLong(stream) => {
+            Received::TooLong(start, rest) => {
+                if !only_counts {
+                    self.tracker.recorder.note_unread(labels);
+                }
                 self.count_unread(Unread::TooLong, path);
-                return Ok(stream.into());
+                let edited =
+                    self.with_earlier_texts(api, only_counts, path, &start, labels).await.unwrap_or(start.clone());
+                body::add_to_length(headers, edited.len() - start.len());
+                return Ok(body::rejoin(edited, rest).into());
             }
         };
         let followed = async {
             let decoded = body::decompress(headers, &received)?;
-            body::check_values(&decoded)?;
-            let mut request = ModelRequest::parse(api, path, &decoded).ok_or(Unread::Malformed)?;
+            let known = &self.tracker.message_cache;
+            let mut request = ModelRequest::read(api, path, &decoded, true, |list| known.take(api, labels, list))?;
             if let Some(cache) = &request.cache {
                 request.has_cached_tools = self.tracker.cache_has_tools(labels, cache).await;
             }
             let treatment = self.tracker.follow(&request, labels, only_counts).await?;
+            known.put(api, labels, &decoded, request.messages);
             Ok::<(Bytes, _), Unfollowed>((decoded.clone(), treatment))
         };
         let (decoded, treatment) = match followed.await {
@@ -371,25 +379,43 @@ impl Gateway {
                 return Ok(Outgoing { may_be_refused, ..Body::from(received).into() });
             }
         };
-        if !only_counts {
+        if !only_counts && treatment.is_too_long {
+            self.count_unread(Unread::TooLong, path);
+        } else if !only_counts {
             self.traffic.count(treatment.is_task);
         }
         let is_unchanged = treatment.additions.is_empty() && treatment.refused_thinking.is_none();
-        let mut edited = if is_unchanged { decoded } else { splice::splice(&decoded, treatment.additions) };
-        if let Some(signature) = treatment.refused_thinking {
-            edited = thinking::remove_through(&edited, signature).unwrap_or(edited);
+        let mut edited = splice::pieces(&decoded, treatment.additions);
+        if let Some(signature) = treatment.refused_thinking
+            && let Some(shorter) = thinking::remove_through(&edited.concat(), signature)
+        {
+            edited = vec![shorter];
         }
         let doubtful_thinking = treatment.doubtful_thinking.map(|signature| (edited.clone(), signature));
-        let bytes = if is_unchanged {
-            received
+        let pieces = if is_unchanged {
+            vec![received]
         } else {
             headers.remove(header::CONTENT_ENCODING);
             edited
         };
-        headers.insert(header::CONTENT_LENGTH, bytes.len().into());
+        headers.insert(header::CONTENT_LENGTH, pieces.iter().map(Bytes::len).sum::<usize>().into());
         let response_to = treatment.exchange.map(|exchange| ResponseTo::Call(api, Box::new(exchange)));
         let may_be_refused = treatment.may_be_refused;
-        Ok(Outgoing { response_to, may_be_refused, doubtful_thinking, body: bytes.into() })
+        Ok(Outgoing { response_to, may_be_refused, doubtful_thinking, body: body::of_pieces(pieces) })
+    }
+
+    /// The `start` of a request that is too long to hold in memory, with the texts that its conversation was given.
+    async fn with_earlier_texts(
+        &self,
+        api: Api,
+        only_counts: bool,
+        path: &str,
+        start: &Bytes,
+        labels: &Labels,
+    ) -> Option<Bytes> {
+        let request = ModelRequest::read(api, path, start, false, |_| Default::default()).ok()?;
+        let additions = self.tracker.follow(&request, labels, only_counts).await.ok()?.additions;
+        (!additions.is_empty()).then(|| splice::pieces(start, additions).concat().into())
     }
 
     fn count_unread(&self, reason: Unread, path: &str) {

@@ -2,24 +2,27 @@
 
 use std::{iter, slice, sync::OnceLock};
 
-use serde::Deserialize;
-use serde_json::{Value, json, value::RawValue};
+use serde::{Deserialize, de::value::MapDeserializer};
+use serde_json::{Value, value::RawValue};
 
 use super::{
     api::{self, Api},
-    bedrock, gemini, interactions,
-    splice::{Spot, elements, field, is_media, one_or_more},
-    thinking,
+    body::{MAX_VALUES, count_values},
+    messages::{Messages, decode},
+    scan::Scanner,
+    splice::{Spot, elements, field, is_media, one_or_more, span},
     tools::Tools,
+    traffic::Unread,
 };
-use crate::{formats::turns::Place, interfaces::hooks::client::without_surrogates};
+use crate::formats::turns::Place;
 
 /// The parts of a request that identify its conversation.
 pub(super) struct ModelRequest<'a> {
     pub api: Api,
     pub model: String,
-    /// The first one has the system prompt, in the APIs that keep that apart.
-    pub messages: Vec<Value>,
+    pub messages: Messages,
+    /// Whether it exceeds a limit. Its first messages can still tell which texts its conversation was given.
+    pub is_too_long: bool,
     /// The id of the response or conversation whose history the server keeps.
     pub continues: Option<String>,
     /// The id of the server's conversation, which the response extends.
@@ -33,22 +36,14 @@ pub(super) struct ModelRequest<'a> {
     pub tools: Tools<'a>,
     body: &'a [u8],
     raw_system: Option<&'a RawValue>,
-    /// The messages after the first.
-    raw: Vec<&'a RawValue>,
-    /// Whether they are in a list, to which another can be added.
+    /// Whether the messages are in a list, to which another can be added.
     is_list: bool,
-    /// The spot in each part of each of these. A message is read once, however many of its parts get text.
+    /// The spot in each part of each message after the first. A message is read once, however many parts get text.
     part_spots: Vec<OnceLock<Vec<Option<Spot>>>>,
 }
 
 #[derive(Deserialize)]
 struct Envelope<'a> {
-    #[serde(borrow)]
-    messages: Option<&'a RawValue>,
-    #[serde(borrow)]
-    input: Option<&'a RawValue>,
-    #[serde(borrow)]
-    contents: Option<&'a RawValue>,
     #[serde(borrow, alias = "instructions", alias = "systemInstruction", alias = "system_instruction")]
     system: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -76,53 +71,103 @@ struct Envelope<'a> {
 }
 
 impl<'a> Envelope<'a> {
-    /// `input` are the request's messages, among which two of the APIs can list further tools.
+    /// `input` are the messages that list further tools.
     fn tools(&self, api: Api, input: &[&'a RawValue]) -> Tools<'a> {
         let mut lists = Vec::from_iter(self.tools.or(self.functions));
-        match api {
-            Api::Responses => lists.extend(input.iter().copied().filter_map(|item| field(item, "tools"))),
-            Api::Interactions => lists.extend(input.iter().copied().filter_map(|step| field(step, "added_tools"))),
-            Api::Converse => lists.extend(self.tool_choice.and_then(|config| field(config, "tools"))),
-            Api::Chat | Api::Messages | Api::Gemini | Api::Ollama => {}
+        lists.extend(input.iter().copied().filter_map(|item| field(item, api.tools_field()?)));
+        if api == Api::Converse {
+            lists.extend(self.tool_choice.and_then(|config| field(config, "tools")));
         }
         let choice = self.tool_choice.or_else(|| field(self.generation_config?, "tool_choice"));
         Tools::new(lists, &choice.and_then(decode).unwrap_or_default())
     }
 }
 
+/// The fields of a request's JSON object.
+#[derive(Default)]
+struct Fields<'a> {
+    messages: Option<Messages>,
+    is_list: bool,
+    others: Vec<(String, &'a RawValue)>,
+    /// The JSON values in `others`.
+    values: usize,
+}
+
+impl<'a> Fields<'a> {
+    /// `None` if it has stopped before the end, with the fields so far.
+    fn read(&mut self, api: Api, mut scanner: Scanner<'a>, known: impl Fn(&[u8]) -> Messages) -> Option<()> {
+        let mut separator = b'{';
+        while self.values <= MAX_VALUES && scanner.take(separator) {
+            separator = b',';
+            let name = scanner.name()?;
+            if name != api.messages_field() || scanner.rest().starts_with(b"null") {
+                let (value, _) = scanner.value()?;
+                self.values += 1 + count_values(value.get().as_bytes());
+                self.others.push((name, value));
+            } else if self.messages.is_some() {
+                return None;
+            } else if scanner.take(b'[') {
+                self.is_list = true;
+                self.messages.insert(known(&scanner.json[scanner.offset..])).read_list(api, &mut scanner)?;
+            } else if name == "messages" {
+                // Only the other APIs take a single message in place of a list.
+                return None;
+            } else {
+                self.messages.insert(Messages::default()).read_one(api, &mut scanner)?;
+            }
+        }
+        (scanner.take(b'}') && scanner.rest().is_empty()).then_some(())
+    }
+
+    fn envelope(&self) -> Result<Envelope<'a>, Unread> {
+        if self.values > MAX_VALUES {
+            return Err(Unread::TooLong);
+        }
+        let fields = self.others.iter().map(|(name, value)| (name.as_str(), *value));
+        Envelope::deserialize(MapDeserializer::<_, serde_json::Error>::new(fields)).map_err(|_| Unread::Malformed)
+    }
+}
+
 impl<'a> ModelRequest<'a> {
+    #[cfg(test)]
     pub fn parse(api: Api, path: &str, body: &'a [u8]) -> Option<Self> {
-        let mut envelope: Envelope = serde_json::from_slice(body).ok()?;
-        if let Some(inner) = envelope.counted {
-            envelope = serde_json::from_str(inner.get()).ok()?;
+        Self::read(api, path, body, true, |_| Messages::default()).ok()
+    }
+
+    /// `body` is only the request's start unless it `is_whole`. `known` gives the messages with which a list begins, as
+    /// far as they have been read before.
+    pub fn read(
+        api: Api,
+        path: &str,
+        body: &'a [u8],
+        is_whole: bool,
+        known: impl Fn(&[u8]) -> Messages,
+    ) -> Result<Self, Unread> {
+        let mut fields = Fields::default();
+        let mut is_valid = fields.read(api, Scanner { json: body, offset: 0 }, &known).is_some();
+        let mut envelope = fields.envelope()?;
+        if let Some(inner) = envelope.counted.map(|inner| span(body, inner)) {
+            fields = Fields::default();
+            is_valid &= fields.read(api, Scanner { json: &body[..inner.end], offset: inner.start }, &known).is_some();
+            envelope = fields.envelope()?;
         }
-        let raw = match api {
-            Api::Responses | Api::Interactions => one_or_more(envelope.input?),
-            Api::Gemini => one_or_more(envelope.contents?),
-            Api::Chat | Api::Messages | Api::Converse | Api::Ollama => elements(envelope.messages?)?,
-        };
-        let system = envelope.system.and_then(decode).unwrap_or_default();
-        let system = if system.get("parts").is_some() { gemini::message(&system)["content"].take() } else { system };
-        let mut messages = vec![json!({"role": "system", "content": system})];
-        for message in &raw {
-            messages.push(match decode(message)? {
-                Value::String(text) => json!({"role": "user", "content": text}),
-                content if api == Api::Gemini => gemini::message(&content),
-                step if api == Api::Interactions => interactions::message(&step),
-                message if api == Api::Converse => bedrock::message(&message),
-                message if api == Api::Chat => thinking::with_routed_block(message),
-                message => message,
-            });
+        if is_whole && !is_valid {
+            return Err(Unread::Malformed);
         }
-        let tools = envelope.tools(api, &raw);
+        let mut messages = fields.messages.ok_or(Unread::Malformed)?;
+        messages.is_cut |= !is_whole;
+        messages.finish(envelope.system.and_then(decode).unwrap_or_default());
+        let with_tools = messages.sources.iter().filter(|source| source.lists_tools);
+        let with_tools: Vec<_> = with_tools.filter_map(|source| messages.raw(body, source)).collect();
+        let tools = envelope.tools(api, &with_tools);
         let conversation = &envelope.conversation;
         let thread = conversation.as_str().or(conversation["id"].as_str()).map(String::from);
         let message_thread = if api == Api::Messages { &envelope.thread } else { &Value::Null };
         let previous_message = message_thread["previous_message_id"].as_str().map(String::from);
-        Some(Self {
+        Ok(Self {
             api,
             model: envelope.model.or_else(|| api::model_in(path).map(String::from)).unwrap_or_default(),
-            messages,
+            is_too_long: messages.is_cut || fields.values + messages.value_count() > MAX_VALUES,
             continues: envelope.previous_response_id.or(previous_message).or(thread.clone()),
             thread,
             is_in_message_thread: message_thread.is_object(),
@@ -131,10 +176,15 @@ impl<'a> ModelRequest<'a> {
             tools,
             body,
             raw_system: envelope.system,
-            is_list: envelope.input.or(envelope.contents).is_none_or(|input| input.get().starts_with('[')),
-            part_spots: vec![OnceLock::new(); raw.len()],
-            raw,
+            is_list: fields.is_list,
+            part_spots: vec![OnceLock::new(); messages.sources.len()],
+            messages,
         })
+    }
+
+    /// The JSON of a message, counted from the one after the system prompt's.
+    fn raw(&self, at: usize) -> Option<&'a RawValue> {
+        self.messages.raw(self.body, self.messages.sources.get(at)?)
     }
 
     /// The system prompt, as JSON.
@@ -166,7 +216,7 @@ impl<'a> ModelRequest<'a> {
         let is_users = |at: &usize| self.messages[*at]["role"] == "user";
         let first = (1..=place.message).rev().take_while(is_users).last().unwrap_or(place.message + 1);
         let mut hasher = blake3::Hasher::new();
-        for message in (first..self.messages.len()).take_while(is_users).map(|at| self.raw[at - 1]) {
+        for message in (first..self.messages.len()).take_while(is_users).filter_map(|at| self.raw(at - 1)) {
             let parts = one_or_more(self.content_of(message).unwrap_or(message));
             // Ollama lists a message's images apart.
             let images = field(message, "images").and_then(elements).unwrap_or_default();
@@ -194,10 +244,11 @@ impl<'a> ModelRequest<'a> {
     /// Where text can be appended to `place`.
     pub fn spot(&self, place: Place) -> Option<Spot> {
         let Some(at) = place.message.checked_sub(1) else { return self.spot_in(self.raw_system?) };
-        let message = *self.raw.get(at)?;
-        let Some(part) = place.part else { return self.spot_in(message).or_else(|| self.spot_after_screenshot(at)) };
-        let spots = self.part_spots[at].get_or_init(|| {
-            let parts = self.content_of(message).map(one_or_more).unwrap_or_default();
+        let Some(part) = place.part else {
+            return self.spot_in(self.raw(at)?).or_else(|| self.spot_after_screenshot(at));
+        };
+        let spots = self.part_spots.get(at)?.get_or_init(|| {
+            let parts = self.raw(at).and_then(|message| self.content_of(message)).map(one_or_more).unwrap_or_default();
             let spot = |(index, part): (usize, &&RawValue)| {
                 let is_text = self.messages[place.message]["content"][index]["text"].is_string();
                 let following = if is_text { &parts[index + 1..] } else { &[] };
@@ -210,19 +261,20 @@ impl<'a> ModelRequest<'a> {
 
     /// Like [`Self::spot`], for a prompt that may go on in messages that have only media.
     pub fn spot_of_prompt(&self, place: Place) -> Option<Spot> {
-        let after_media = |(message, raw): (&Value, &&RawValue)| {
+        let after_media = |(at, message): (usize, &Value)| {
             if message["role"] != "user" {
                 return None;
             }
+            let raw = self.raw(at)?;
             let parts = match self.content_of(raw) {
                 Some(content) => elements(content)?,
                 // In Interactions, the input may be a list of parts.
-                None if self.is_list => vec![*raw],
+                None if self.is_list => vec![raw],
                 None => return None,
             };
             Spot::after_media(self.api, self.body, &parts)
         };
-        let following = self.messages[1..].iter().zip(&self.raw).skip(place.message);
+        let following = self.messages[1..].iter().enumerate().skip(place.message);
         following.map_while(after_media).last().or_else(|| self.spot(place))
     }
 
@@ -230,7 +282,7 @@ impl<'a> ModelRequest<'a> {
     fn spot_after_screenshot(&self, at: usize) -> Option<Spot> {
         let kind = |at: usize| self.messages.get(at + 1).and_then(|item| item["type"].as_str()).unwrap_or_default();
         let is_last_result = kind(at) == "computer_call_output" && !kind(at + 1).ends_with("_output");
-        (self.is_list && is_last_result).then(|| Spot::after_item(self.body, self.raw[at]))
+        if self.is_list && is_last_result { Some(Spot::after_item(self.body, self.raw(at)?)) } else { None }
     }
 
     fn spot_in(&self, value: &RawValue) -> Option<Spot> {
@@ -247,12 +299,10 @@ pub(super) fn with_parts(message: &Value) -> impl Iterator<Item = &Value> {
     iter::once(message).chain(message["content"].as_array().into_iter().flatten())
 }
 
-fn decode(raw: &RawValue) -> Option<Value> {
-    serde_json::from_str(raw.get()).or_else(|_| serde_json::from_str(&without_surrogates(raw.get()))).ok()
-}
-
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

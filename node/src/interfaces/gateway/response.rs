@@ -47,7 +47,7 @@ pub(super) async fn with_text(response: Response) -> Result<(Response, String), 
             let decoded = body::decompress(&head.headers, &bytes).unwrap_or_default();
             Ok((Response::from_parts(head, bytes.into()), String::from_utf8_lossy(&decoded).into_owned()))
         }
-        Received::TooLong(stream) => Ok((Response::from_parts(head, stream), String::new())),
+        Received::TooLong(start, rest) => Ok((Response::from_parts(head, body::rejoin(start, rest)), String::new())),
     }
 }
 

@@ -122,7 +122,7 @@ pub(super) fn is_media(part: &RawValue) -> bool {
 }
 
 /// The position of `value`, which is a slice of `source`.
-fn span(source: &[u8], value: &RawValue) -> Range<usize> {
+pub(super) fn span(source: &[u8], value: &RawValue) -> Range<usize> {
     let start = value.get().as_ptr().addr() - source.as_ptr().addr();
     start..start + value.get().len()
 }
@@ -162,14 +162,19 @@ pub(super) fn one_or_more(value: &RawValue) -> Vec<&RawValue> {
     elements(value).unwrap_or_else(|| vec![value])
 }
 
-/// Texts for the same spot keep their order.
+#[cfg(test)]
 pub(super) fn splice(body: &[u8], additions: Vec<(Spot, Arc<str>)>) -> Bytes {
+    pieces(&Bytes::copy_from_slice(body), additions).concat().into()
+}
+
+/// The slices of `body` with the texts between them. Texts for the same spot keep their order.
+pub(super) fn pieces(body: &Bytes, additions: Vec<(Spot, Arc<str>)>) -> Vec<Bytes> {
     let mut by_spot = BTreeMap::<Spot, Vec<Arc<str>>>::new();
     for (spot, text) in additions {
         by_spot.entry(spot).or_default().push(text);
     }
-    let mut spliced = Vec::with_capacity(body.len());
-    let mut copied = 0;
+    let mut spliced = Vec::new();
+    let mut start = 0;
     for (Spot { offset, kind }, texts) in by_spot {
         let quoted = Value::from(texts.join("\n\n")).to_string();
         let inserted = match kind {
@@ -178,12 +183,12 @@ pub(super) fn splice(body: &[u8], additions: Vec<(Spot, Arc<str>)>) -> Bytes {
             SpotKind::EndOfObject { is_empty: false } => format!(",\"{NOTE_FIELD}\":{quoted}"),
             SpotKind::NewElement { opening } => format!(",{opening}{quoted}}}"),
         };
-        spliced.extend_from_slice(&body[copied..offset]);
-        spliced.extend_from_slice(inserted.as_bytes());
-        copied = offset;
+        spliced.push(body.slice(start..offset));
+        spliced.push(inserted.into());
+        start = offset;
     }
-    spliced.extend_from_slice(&body[copied..]);
-    spliced.into()
+    spliced.push(body.slice(start..));
+    spliced
 }
 
 #[cfg(test)]

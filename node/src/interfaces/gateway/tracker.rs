@@ -4,7 +4,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 
-use super::{history::Mark, receipts::Receipts, recorder::Recorder, table::Table};
+use super::{history::Mark, message_cache::MessageCache, receipts::Receipts, recorder::Recorder, table::Table};
 use crate::prompts::SystemMessages;
 
 /// The least wait for a receipt without which the provider may refuse the request, or an outcome would be lost.
@@ -17,6 +17,7 @@ pub(super) struct Tracker {
     /// The system prompts of agents that write their actions. Their first call looks like any other.
     pub agent_prompts: Mutex<HashSet<Mark>>,
     pub system_messages: SystemMessages,
+    pub message_cache: MessageCache,
 }
 
 impl Tracker {
@@ -27,6 +28,7 @@ impl Tracker {
             table: Mutex::default(),
             agent_prompts: Mutex::default(),
             system_messages: SystemMessages::default(),
+            message_cache: MessageCache::default(),
         }
     }
 }
