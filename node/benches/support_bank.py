@@ -10,6 +10,7 @@ from local_api import await_reranker
 
 # A rule of the project, which every briefing has.
 RULE = "Never promise a refund before the ledger shows it."
+RULE_LESSON = {"kind": "strategy", "title": RULE, "content": RULE, "tags": [f"project:{PROJECT}", "project-fact"]}
 
 
 def read_questions(path: Path) -> list[tuple[str, str]]:
@@ -34,15 +35,18 @@ def tasks(data: Path) -> list[str]:
     return [question for question, _ in read_questions(data / "test.csv")]
 
 
-def make_home(program: Path, home: Path, data: Path, count: int, is_fleet: bool = False) -> None:
-    """Fills a new home. One that exists is kept, so that several benchmarks can share its vectors."""
-    if home.exists():
-        return
+def init_home(program: Path, home: Path, is_fleet: bool) -> None:
     subprocess.run([program, "--data", home, "init"], check=True, capture_output=True)
     if is_fleet:
         for words in ["fleet", "init"], ["down"]:
             subprocess.run([program, "--data", home, *words], check=True, input=b"", capture_output=True)
-    rule = {"kind": "strategy", "title": RULE, "content": RULE, "tags": [f"project:{PROJECT}", "project-fact"]}
+
+
+def make_home(program: Path, home: Path, data: Path, count: int, is_fleet: bool = False) -> None:
+    """Fills a new home. One that exists is kept, so that several benchmarks can share its vectors."""
+    if home.exists():
+        return
+    init_home(program, home, is_fleet)
     with daemon(program, home):
-        import_lines(program, home, [rule, *lessons(data, count - 1)])
+        import_lines(program, home, [RULE_LESSON, *lessons(data, count - 1)])
         await_reranker(home)
