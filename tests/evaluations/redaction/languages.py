@@ -21,7 +21,7 @@ from .customers import LESSON_FIELDS
 
 logger = logging.getLogger(__package__)
 
-RUNS = Path(__file__).with_suffix(".jsonl")
+RUNS = Path(__file__).with_suffix(".2.jsonl")
 GREETINGS = {"English": "Good morning.", "German": "Guten Morgen.", "Chinese": "早上好。"}
 # The default for a hosted API. Through the trial's proxy on loopback, a site would make one call at a time.
 CONCURRENCY = 4
@@ -58,8 +58,8 @@ class Findings:
         }
 
 
-def read_runs() -> dict[str, list[Json]]:
-    runs = [json.loads(line) for line in RUNS.read_text(encoding="utf-8").splitlines()]
+def read_runs(path: Path) -> dict[str, list[Json]]:
+    runs = [json.loads(line) for line in path.read_text(encoding="utf-8").splitlines()]
     return {language: [run for run in runs if run["language"] == language] for language in GREETINGS}
 
 
@@ -149,11 +149,12 @@ def table(findings: dict[str, Findings]) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(prog=f"python -m {__package__}.languages", description=__doc__)
     add_model_arguments(parser)
+    parser.add_argument("--runs", type=Path, default=RUNS, help="[the second set]")
     parser.add_argument("--output", type=Path, default=Path("target/languages"), help="[%(default)s]")
     arguments = command.parse_arguments(parser)
 
     models = desk_writers(arguments.terminals.resolve()) if arguments.terminals else choose_models(arguments)
-    findings = run_trial(arguments.program, models, read_runs())
+    findings = run_trial(arguments.program, models, read_runs(arguments.runs))
     for language, found in findings.items():
         write_whole(arguments.output / f"{language}.json", json.dumps(asdict(found), indent=1, ensure_ascii=False))
     write_whole(arguments.output / "report.md", table(findings) + "\n")
