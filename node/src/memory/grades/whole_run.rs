@@ -127,6 +127,8 @@ impl Grades {
             }
         }
         let wait = if part.looks_complete { SHORT_SEARCH } else { SEARCH_TIMEOUT };
+        // The members measure their ages at some time during the search.
+        let idle_before_ms = self.memory.ingest().now_ms().saturating_sub(part.touched_ms);
         let named = self.search_parts(part, query, wait).await?;
         let idle_ms = self.memory.ingest().now_ms().saturating_sub(part.touched_ms);
         let mut may_be_split = !part.looks_complete && !named.silent.is_empty();
@@ -140,8 +142,9 @@ impl Grades {
                 if !later.is_empty() && !part.is_graded {
                     return Ok(later.into_iter().min_by_key(Holder::age_ms));
                 }
-                may_be_split = true;
-            } else {
+                may_be_split |= !later.is_empty() || other_idle_ms < idle_before_ms;
+            }
+            if !may_be_split {
                 // This part has repeated the earlier ones that have its task.
                 let alike = self.search_parts(part, with_mark(part.opening_mark), wait).await?.holders;
                 may_be_split |= alike.len() < named.holders.len();
