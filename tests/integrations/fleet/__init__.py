@@ -1,1 +1,1 @@
-"""Runs the compose file and the Helm chart as processes in network namespaces. See docs/guides/deployment.md."""
+"""Runs the files in deploy/ as processes in network namespaces. See docs/internals/checks.md."""

@@ -1,4 +1,4 @@
-"""Usage, as root: python3 -m tests.integrations.fleet [compose] [helm]"""
+"""Usage, as root: python3 -m tests.integrations.fleet [compose] [helm] [guide] [restarts]"""
 
 import json
 import os
@@ -14,15 +14,17 @@ from .clients import Agent, Client, Prometheus, wait_until
 from .containers import DEPLOY, ROOT, Container
 from .manifests import Release, compose_up
 from .network import API_PORT, Network
+from .production import guide, restarts
 
 LOSS_PERCENT = 3
 TIME_LIMIT_SECONDS = 1800
 TOOLS = ["bwrap", "docker-compose", "helm", "ip", "nft", "prometheus", "promtool", "setpriv", "sysctl"]
+TOOLS += ["curl", "nginx", "openssl", "socat", "tinyproxy"]
 
 
 def compose(network: Network, volumes: Path) -> None:
     network.lose_packets(LOSS_PERCENT)
-    services = compose_up(network, volumes, behind_nat="site-c")
+    services = compose_up(network, volumes, "compose.yaml", behind_nat="site-c")
     sites = a, b, c = [services[f"site-{letter}"] for letter in "abc"]
     wait_until(
         "the sites and the relay are healthy", lambda: all(it.is_healthy() for it in [*sites, services["relay"]])
@@ -68,7 +70,7 @@ def compose(network: Network, volumes: Path) -> None:
 
 def helm(network: Network, volumes: Path) -> None:
     release = Release(network, volumes, "memory")
-    followers = [release.start_pod(ordinal) for ordinal in range(1, release.spec["replicas"])]
+    followers = [release.start_pod(ordinal) for ordinal in range(1, release.workload()["replicas"])]
     wait_until("the other pods wait for pod 0", lambda: all(pod.log.read_text() for pod in followers))
     pods = [release.start_pod(0), *followers]
     wait_until("the pods are up", lambda: all(pod.is_healthy() for pod in pods))
@@ -141,14 +143,14 @@ def check_outcome(sites: list[Container], agents: list[Agent], tokens: list[str]
 
 
 def main() -> None:
-    scenarios = {"compose": compose, "helm": helm}
+    scenarios = {"compose": compose, "helm": helm, "guide": guide, "restarts": restarts}
     chosen = sys.argv[1:] or list(scenarios)
     if os.geteuid() != 0 or not set(chosen) <= set(scenarios):
         sys.exit(__doc__)
     tools = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"), "deploy-tools")
     os.environ["PATH"] += f":{tools}/conda/bin:{tools}/usr/bin"
     if missing := [tool for tool in TOOLS if not shutil.which(tool)]:
-        sys.exit(f"install {', '.join(missing)}: see docs/guides/deployment.md")
+        sys.exit(f"install {', '.join(missing)}: see docs/internals/checks.md")
     for stop in (signal.SIGALRM, signal.SIGHUP, signal.SIGTERM):
         signal.signal(stop, lambda number, _: sys.exit(f"stopped by {signal.Signals(number).name}"))
     signal.alarm(TIME_LIMIT_SECONDS)

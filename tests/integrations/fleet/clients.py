@@ -98,7 +98,7 @@ class Agent:
             self.runs[task] = self._call("end", run=run, outcome="success")["digest"]
 
     def _call(self, operation: str, **request: object) -> Any:
-        """Repeat a request until it is answered, as docs/guides/fleets.md advises."""
+        """Repeat a request until it is answered, as docs/reference/api.md advises."""
         headers = {"Idempotency-Key": self._words(3)}
         while True:
             try:

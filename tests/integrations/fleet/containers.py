@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import signal
 import subprocess
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -12,7 +13,8 @@ from .network import Network
 ROOT = Path(__file__).resolve().parents[3]
 DEPLOY = ROOT / "deploy"
 CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt"
-PROMETHEUS_UID = 65534
+STOP_SECONDS = 120
+NOBODY = 65534
 
 
 @dataclass(frozen=True)
@@ -55,17 +57,18 @@ def folklore_image() -> Spec:
     )
 
 
-def prometheus_image() -> Spec:
-    program = Path(shutil.which("prometheus") or "prometheus").resolve(strict=True)
-    return Spec(PROMETHEUS_UID, "/prometheus", [Mount(program, "/usr/local/bin/prometheus")], entrypoint=["prometheus"])
+def tool_image(name: str, volume: str = "") -> Spec:
+    program = Path(shutil.which(name) or name).resolve(strict=True)
+    return Spec(NOBODY, volume, [Mount(program, f"/usr/local/bin/{name}")], entrypoint=[name])
 
 
 class Container:
     """Starts at once, and is killed when its network is removed."""
 
-    def __init__(self, network: Network, host: str, spec: Spec) -> None:
+    def __init__(self, network: Network, host: str, spec: Spec, name: str = "") -> None:
         self.network, self.host, self.spec = network, host, spec
-        self.log = network.hosts_file.with_name(f"{host}.log")
+        self.name = name or host.split(".")[0]
+        self.log = network.hosts_file.with_name(f"{self.name}.log")
         self.start()
         network.cleanup.callback(self.kill)
 
@@ -77,6 +80,17 @@ class Container:
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()
+
+    def send(self, number: signal.Signals) -> None:
+        """Signal the command itself, which is the child of bubblewrap's init process."""
+        pid = self.process.pid
+        for _ in range(2):
+            pid = int(Path(f"/proc/{pid}/task/{pid}/children").read_text().split()[0])
+        os.kill(pid, number)
+
+    def stop(self) -> None:
+        self.send(signal.SIGTERM)
+        assert self.process.wait(STOP_SECONDS) == 0, f"{self.name}: {self.log.read_text()[-2000:]}"
 
     def run(self, *command: str) -> subprocess.CompletedProcess[str]:
         """Like `docker exec`."""

@@ -36,9 +36,12 @@ class Network:
             inward = f"type nat hook prerouting priority -100; iifname eth0 tcp dport {API_PORT} dnat to 192.168.7.2;"
             self._run(edge, f"nft table ip nat {{ chain outward {{ {outward} }}; chain inward {{ {inward} }}; }}")
         self.addresses[host] = f"{subnet}.2"
-        with self.hosts_file.open("a") as hosts:
-            hosts.write(f"{subnet}.2 {host}\n")
+        self.add_name(host, host)
         return self.addresses[host]
+
+    def add_name(self, name: str, host: str) -> None:
+        with self.hosts_file.open("a") as hosts:
+            hosts.write(f"{self.addresses[host]} {name}\n")
 
     def enter(self, host: str) -> None:
         """Move this thread, and those that it starts, to a host."""
