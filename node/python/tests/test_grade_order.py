@@ -235,7 +235,9 @@ def test_a_refused_node_is_not_ready_and_warns_its_graders(new_daemon: Callable[
     refused.cli("init", "--join", ticket)
     refused.start()
     wait_for(lambda: "does not accept" in HTTP.get(f"{refused.url}/readyz").text, "the refusal")
-    assert [HTTP.get(f"{node.url}/readyz").status_code for node in (member, reader, refused)] == [200, 200, 503]
+    # Readiness is checked in the background, and an admission takes a moment to reach all members.
+    wait_for(lambda: all(HTTP.get(f"{node.url}/readyz").is_success for node in (member, reader)), "the admissions")
+    assert HTTP.get(f"{refused.url}/readyz").status_code == 503
     with gateway(refused, model, "--bank=fleet") as url:
         assert "does not accept" in Agent("job").ask(url, ANSWER).grade(url)["warning"]
     assert "does not accept" in refused.cli("end", "job", "--outcome=success")["no_lesson"][0]["reason"]
