@@ -99,8 +99,8 @@ impl HasKind for LogLevel {
 }
 
 section! {
-    /// [Tokens that you supply](../guides/fleets.md#tokens), so that several nodes accept the same one. `NAME` is yours
-    /// to choose.
+    /// [Tokens that you supply](../guides/deployment.md#tokens), so that several nodes accept the same one. `NAME` is
+    /// yours to choose.
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct TokenSettings {
@@ -201,7 +201,7 @@ section! {
 }
 
 section! {
-    /// A second listener for the HTTP API, which [serves other machines](../guides/fleets.md).
+    /// A second listener for the HTTP API, which [serves other machines](../guides/deployment.md#serve-other-machines).
     #[derive(Debug, Clone, Deserialize)]
     #[serde(default, deny_unknown_fields)]
     pub(crate) struct ServeSettings {

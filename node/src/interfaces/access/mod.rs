@@ -1,4 +1,4 @@
-//! Authorisation: what each token may do. See `docs/guides/fleets.md`.
+//! Authorisation: what each token may do. See `docs/guides/deployment.md`.
 //!
 //! Network interfaces never hold a bare `Memory`. The [`Authority`] exchanges a token for a [`Caller`], whose one
 //! method checks an [`Action`] against the table in `policy`. Only its result, [`Authorized`], reaches the services,
