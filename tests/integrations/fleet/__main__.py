@@ -87,7 +87,8 @@ def helm(network: Network, volumes: Path) -> None:
     pods.append(second.start_pod(0))
     agents.append(Agent(pods[-1], second.tokens["agents"]))
     wait_until(
-        "a second release joins with a ticket", lambda: "3 of 3 peers" in pods[1].run("folklore", "doctor").stdout
+        "a second release joins with a ticket",
+        lambda: "3 of 3 other members" in pods[1].run("folklore", "peers").stdout,
     )
     check_replication("between the releases", agents[-1], agents[1])
 

@@ -113,7 +113,7 @@ class Container:
         for mount in [*mounts, Mount(self.network.hosts_file, "/etc/hosts"), *self.spec.mounts]:
             words += ["--dir", os.path.dirname(mount.target)]
             words += ["--ro-bind" if mount.read_only else "--bind", str(mount.source), mount.target]
-        for name, value in {"PATH": "/usr/local/bin:/usr/bin:/bin", **self.spec.env}.items():
+        for name, value in {"PATH": "/usr/local/bin:/usr/bin:/bin", "HF_HUB_OFFLINE": "1", **self.spec.env}.items():
             words += ["--setenv", name, value]
         user = [f"--reuid={self.spec.user}", f"--regid={self.spec.user}", "--clear-groups"]
         return [*words, "--remount-ro", "/", "setpriv", *user, "--inh-caps=-all", "--bounding-set=-all", *command]

@@ -16,8 +16,6 @@ from .network import API_PORT, Network
 
 GATEWAY_PORTS = [7878, 7879, 7880]
 BALANCER_PORT = 8443
-# Namespaces reach no model hub.
-OFFLINE = "HF_HUB_OFFLINE"
 
 
 @dataclass
@@ -96,7 +94,7 @@ class Site:
 def chart_site(network: Network, volumes: Path, ticket: str = "") -> Site:
     values = [
         f"site.upstream={model.URL},site.model={model.NAME},site.keySecret=model,bank.name=fleet",
-        f"site.address=chart-folklore-sync:4001,extraEnv[0].name={OFFLINE},extraEnv[0].value=yes",
+        "site.address=chart-folklore-sync:4001",
         "bank.ticketSecret=ticket" if ticket else "site.newFleet=true",
     ]
     release = Release(network, volumes, "chart", "--set", ",".join(values))
@@ -140,7 +138,7 @@ def _gateway(container: Container) -> Server:
 def _etc_folklore(volumes: Path, ticket: str, *variables: str) -> tuple[Path, str]:
     """Return the folder with a site's options and secrets, and the agents' token."""
     etc = empty_volume(volumes)
-    lines = [f"SITE_UPSTREAM={model.URL}", f"SITE_MODEL={model.NAME}", f"{OFFLINE}=1", *variables]
+    lines = [f"SITE_UPSTREAM={model.URL}", f"SITE_MODEL={model.NAME}", *variables]
     if not ticket:
         lines.append("SITE_NEW_FLEET=true")
     (etc / "site.env").write_text((DEPLOY / "site/site.env").read_text() + "\n".join(lines))
