@@ -183,6 +183,27 @@ def test_a_grade_waits_for_the_answer_that_a_stopped_replica_has_on_disk(cluster
     assert "look up" not in after_last_step
 
 
+def test_steps_that_die_in_a_gateways_memory_are_warned_of(cluster: Cluster) -> None:
+    first, second, _ = cluster.replicas
+    agent = Agent("job").ask(first.url, "Which parcel?")
+    first.stop()
+    second.stop()
+    second.command[-1] = "--wait-ms=300"
+    second.start()
+    listed = cluster.site.daemon.home / "hooks/gateways.json"
+    wait_for(lambda: listed.read_text().count("number") == 2, "the new gateway's report")
+    os.kill(json.loads((cluster.site.daemon.home / "daemon.json").read_text())["pid"], signal.SIGSTOP)
+    try:
+        agent.ask(second.url, ANSWER)
+        wait_for(lambda: any(lock.stat().st_size for lock in second.home.glob("hooks/gateway-*/*.lock")), "the note")
+        second.stop(signal.SIGKILL)
+    finally:
+        cluster.site.daemon.kill()
+    cluster.start_daemon()
+    second.start()
+    assert "may lack steps" in agent.grade(second.url)["warning"]
+
+
 def test_a_name_that_is_used_again_keeps_its_earlier_grade(cluster: Cluster) -> None:
     first, second, _ = cluster.replicas
     Agent("job").ask(first.url, ANSWER).grade(second.url, "success")

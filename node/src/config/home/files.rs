@@ -243,7 +243,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     )
     .expires("when delivered"),
     left_out(&["hooks/gateway-*", "hooks/gateways.json"], Unchecked, Separate, "each gateway's queue, and their list")
-        .expires("when delivered; a missing gateway, after an hour"),
+        .expires("when delivered; delete a retired gateway's queue by hand"),
     copied(&["hooks/traces"], Document, Separate, "OpenTelemetry traces that wait for their last spans")
         .expires("when they become conversations"),
     copied(&["hooks/evaluations"], Document, Separate, "OpenTelemetry evaluations that wait for their runs")

@@ -371,7 +371,7 @@ impl Gateway {
             Ok(followed) => followed,
             Err(Unfollowed { reason, may_be_refused }) => {
                 if !only_counts {
-                    if matches!(reason, Unread::NoDaemon | Unread::TooLong) {
+                    if matches!(reason, Unread::NoDaemon | Unread::TooLong | Unread::Encoding) {
                         self.tracker.recorder.note_unread(labels);
                     }
                     self.count_unread(reason, path);

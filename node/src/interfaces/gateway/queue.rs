@@ -10,16 +10,23 @@ mod upkeep;
 use std::{
     collections::{HashMap, VecDeque},
     path::PathBuf,
+    pin::pin,
     sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 
 use parking_lot::Mutex;
-use tokio::{sync::Notify, time::sleep};
+use tokio::{
+    sync::Notify,
+    time::{sleep, timeout},
+};
 use tokio_util::sync::CancellationToken;
 
 pub(super) use self::message::Message;
-use self::{disk::Disk, message::Entry};
+use self::{
+    disk::{Disk, Unsaved},
+    message::Entry,
+};
 use super::placement::Placements;
 use crate::{
     conversations::{Reply, gateways::RunTag, receipts::Scope},
@@ -31,6 +38,8 @@ const MAX_BYTES: usize = 128 * 1024 * 1024;
 /// Further room for noting which runs have lost messages.
 const GAP_BYTES: usize = 32 * 1024 * 1024;
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// A message that the daemon has not taken by then counts as waiting in memory.
+const SLOW_POST: Duration = Duration::from_secs(1);
 
 pub(super) struct Queue {
     /// This process's name at the daemon.
@@ -71,6 +80,7 @@ struct Lane {
 struct Waiting {
     entry: Entry,
     file: Option<PathBuf>,
+    _unsaved: Option<Unsaved>,
 }
 
 /// Holds back a run's grade while a task has messages that it has not sent yet.
@@ -151,7 +161,8 @@ impl Queue {
         let run = RunTag::of_session(session);
         let mut entry = Entry { run, placement: self.placements.of(session), message };
         let attempt = async { if self.flush(run).await { self.post(&entry).await } else { Posted::Unanswered } };
-        match self.closed.run_until_cancelled(attempt).await.unwrap_or(Posted::Unanswered) {
+        let (posted, _unsaved) = self.await_post(self.closed.run_until_cancelled(Box::pin(attempt))).await;
+        match posted.unwrap_or(Posted::Unanswered) {
             Posted::Answered(reply) => return Some(reply),
             Posted::Spooled => {}
             Posted::Dropped => self.note_gap(run).await,
@@ -164,6 +175,16 @@ impl Queue {
             }
         }
         None
+    }
+
+    /// If `post` is slow, its message counts as unsaved until the guard is dropped.
+    async fn await_post<T>(&self, post: impl Future<Output = T>) -> (T, Option<Unsaved>) {
+        let mut post = pin!(post);
+        if let Ok(posted) = timeout(SLOW_POST, post.as_mut()).await {
+            return (posted, None);
+        }
+        let unsaved = self.disk.clone().map(Disk::note_unsaved);
+        (post.await, unsaved)
     }
 
     /// Has the daemon warn the run's grader that some of its steps are lost.
@@ -185,7 +206,8 @@ impl Queue {
                 Err(error) => self.relay.warn(&error),
             }
         }
-        self.state.lock().push(Waiting { entry, file });
+        let unsaved = if file.is_none() { self.disk.clone().map(Disk::note_unsaved) } else { None };
+        self.state.lock().push(Waiting { entry, file, _unsaved: unsaved });
         true
     }
 

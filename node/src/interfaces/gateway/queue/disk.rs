@@ -1,13 +1,18 @@
 //! The queue's files. Each gateway has a directory `ID` with a file for each message, and locks `ID.lock` while it runs.
+//! The length of that file counts the messages that wait only in memory, because it can be set on a full disk.
 
 use std::{
     fs::{self, File},
     io,
     path::{Path, PathBuf},
-    sync::atomic::{AtomicU64, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use folklore_os::{file, private};
+use parking_lot::Mutex;
 
 use super::{Waiting, message::Entry};
 use crate::{
@@ -20,7 +25,17 @@ pub(super) struct Disk {
     dir: PathBuf,
     id: u64,
     next_number: AtomicU64,
-    _lock: File,
+    lock: File,
+    unsaved: Mutex<u64>,
+}
+
+/// While this exists, a successor would count a message as lost.
+pub(super) struct Unsaved(Arc<Disk>);
+
+impl Drop for Unsaved {
+    fn drop(&mut self) {
+        self.0.count_unsaved(-1);
+    }
 }
 
 impl Disk {
@@ -36,7 +51,28 @@ impl Disk {
             private::create_dir(&dir)?;
             Ok(lock)
         })?;
-        Ok(Self { root, dir, id, next_number: AtomicU64::new(0), _lock: lock })
+        Ok(Self { root, dir, id, next_number: AtomicU64::new(0), lock, unsaved: Mutex::new(0) })
+    }
+
+    pub fn note_unsaved(self: Arc<Self>) -> Unsaved {
+        self.count_unsaved(1);
+        Unsaved(self)
+    }
+
+    /// Tells a successor of any unsaved messages, whatever is dropped as the process ends.
+    pub fn abandon_unsaved(&self) {
+        let has_unsaved = *self.unsaved.lock() > 0;
+        if has_unsaved {
+            self.count_unsaved(1);
+        }
+    }
+
+    fn count_unsaved(&self, change: i64) {
+        let mut count = self.unsaved.lock();
+        *count = count.saturating_add_signed(change);
+        if let Err(error) = self.lock.set_len(*count) {
+            tracing::debug!(%error, "cannot note that messages wait in memory");
+        }
     }
 
     fn next_path(&self) -> PathBuf {
@@ -56,8 +92,8 @@ impl Disk {
         Ok(ids.filter(|id| *id != self.id).collect())
     }
 
-    /// Takes over another gateway's messages, oldest first, and passes `None` for a damaged one. Returns false if that
-    /// gateway is running.
+    /// Takes over another gateway's messages, oldest first, and passes `None` for a damaged or unsaved one. Returns
+    /// false if that gateway is running.
     pub fn adopt(&self, id: u64, mut take: impl FnMut(Option<Waiting>)) -> Result<bool, FileError> {
         let dir = self.root.join(id.to_string());
         let lock_path = dir.with_extension("lock");
@@ -65,6 +101,9 @@ impl Disk {
         let Some(lock) = lock else { return Ok(false) };
         if lock.try_lock().is_err() || !lock_path.exists() {
             return Ok(false);
+        }
+        if files::at(&lock_path, || lock.metadata())?.len() > 0 {
+            take(None);
         }
         for name in files::list(&dir)? {
             let old = dir.join(name);
@@ -76,7 +115,7 @@ impl Disk {
             };
             let path = self.next_path();
             files::at(&old, || file::rename(&old, &path))?;
-            take(Some(Waiting { entry, file: Some(path) }));
+            take(Some(Waiting { entry, file: Some(path), _unsaved: None }));
         }
         files::at(&self.dir, || file::sync(&self.dir))?;
         files::at(&dir, || delete(&dir))?;

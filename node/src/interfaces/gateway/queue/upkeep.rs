@@ -128,6 +128,9 @@ impl Queue {
         } else {
             tracing::warn!("the gateway stopped before the daemon had all its events and receipts");
         }
+        if let Some(disk) = &self.disk {
+            disk.abandon_unsaved();
+        }
     }
 
     /// If the daemon does not hear this, the files stay, and a successor tells it.
