@@ -65,9 +65,9 @@ use folklore_protocol::{
 use parking_lot::RwLockReadGuard;
 
 #[doc(hidden)]
-pub use self::example_search::{ExampleQuery, NearestExamples, StoredExample};
+pub use self::bank_state::VersionOverride;
 #[doc(hidden)]
-pub use self::overrides::VersionOverride;
+pub use self::example_search::{ExampleQuery, NearestExamples, StoredExample};
 pub use self::{
     embedders::{Embedding, Unembedded},
     erasure::TracesLeft,

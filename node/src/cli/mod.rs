@@ -55,6 +55,7 @@ mod restart;
 mod resume;
 mod retention;
 mod review;
+mod running;
 mod runs;
 mod scan;
 mod service;

@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Subcommand};
 use folklore_os::private;
 use serde::Serialize;
 
@@ -19,10 +19,10 @@ use self::{
     site::{GatewayChange, GatewayPlan, SiteOptions, installed_gateways},
 };
 use super::{
-    Cli, Command, Context,
-    background::{ensure_running, probe},
+    Context,
+    background::ensure_running,
     down,
-    restart::process_of,
+    running::{daemon_pid, running_flags},
     up::{SavedFlags, UpArgs},
     words::fields,
 };
@@ -182,23 +182,6 @@ async fn install(
         change.apply().await?;
     }
     context.show_own(&status(service).await?, |it| status_text(it, service))
-}
-
-/// The flags of the daemon that runs now, if one does. Empty if they cannot be read.
-pub(super) async fn running_flags(dir: &Path) -> Answer<Option<SavedFlags>> {
-    let flags_of = |pid| {
-        let process = process_of(pid)?;
-        let Command::Up(args) = Cli::try_parse_from(process.flags).ok()?.command else { return None };
-        args.flags(&process.directory.or_else(|| env::current_dir().ok())?).ok()
-    };
-    Ok(daemon_pid(dir).await?.map(|pid| flags_of(pid).unwrap_or_default()))
-}
-
-async fn daemon_pid(dir: &Path) -> Answer<Option<u32>> {
-    if !detach::is_active(dir).unwrap_or(false) {
-        return Ok(None);
-    }
-    Ok(probe(dir).await?.map(|daemon| daemon.pid))
 }
 
 /// A service has its own environment, and a definition that other users may read is no place for keys.

@@ -6,33 +6,20 @@
 
 mod plan;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use folklore_fixes::tags::PROPOSES_PREFIX;
 use folklore_protocol::{BankId, Basis, History, Lesson, LessonId};
 use folklore_store::{bank::BankInfo, catalogue::VersionOverride};
-use parking_lot::Mutex;
 
-use self::plan::{HeldVersion, Plan, Planner};
-use super::{Approvals, Library, decisions::has_decisions, rules::RULE_TAG};
+use self::plan::Planner;
+use super::{
+    Approvals, Library,
+    decisions::has_decisions,
+    fallback_cache::{Cached, HeldVersion, Plan},
+    rules::RULE_TAG,
+};
 use crate::api::short_id;
-
-/// What [`Fallbacks`] remembers between calls. Nothing of it is stored.
-#[derive(Default)]
-pub(super) struct FallbackCache(Mutex<Cached>);
-
-#[derive(Default)]
-struct Cached {
-    /// The catalogue's revision and the number of holds for which `plans` hold.
-    inputs: Option<(u64, usize)>,
-    /// The position in the catalogue up to which rules have been checked for danger.
-    rules_read: usize,
-    /// The number of holds that have been read.
-    findings_read: usize,
-    /// The replacements that this node has ever held.
-    suspects: BTreeSet<LessonId>,
-    plans: BTreeMap<BankId, Plan>,
-}
 
 #[derive(Clone, Copy)]
 pub(crate) struct Fallbacks<'a> {

@@ -13,7 +13,7 @@ use folklore_store::{
 use super::{
     answer_scans::AnswerScans,
     decisions::{DecisionIndex, Decisions},
-    fallbacks::FallbackCache,
+    fallback_cache::FallbackCache,
     local_pins::Pins,
     neighbor_cache::NeighborCache,
     package_banks::PackageBankIndex,

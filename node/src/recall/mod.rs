@@ -18,6 +18,7 @@ mod earlier_holds;
 mod eligibility;
 pub(crate) mod embedders;
 pub(crate) mod examples;
+mod fallback_cache;
 pub(crate) mod fallbacks;
 mod findings;
 mod folding;

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use folklore_protocol::{BankId, LessonId};
-use folklore_store::{memo::Memo, recall::Scored};
-
-use super::library::Library;
+use folklore_store::{bank::Store, catalogue::Catalogue, memo::Memo, recall::Scored};
 
 const MAX_SEARCHES: usize = 256;
 
@@ -30,11 +28,11 @@ impl Default for NeighborCache {
 }
 
 impl NeighborCache {
-    pub fn get(&self, library: &Library, bank: BankId, text: &str, count: usize) -> Neighbors {
-        let key = Search { revision: library.catalogue.revision(), bank, text: blake3::hash(text.as_bytes()), count };
-        let search = || Neighbors::from(library.catalogue.neighbors(&bank, text, count));
+    pub fn get(&self, store: &Store, catalogue: &Catalogue, bank: BankId, text: &str, count: usize) -> Neighbors {
+        let key = Search { revision: catalogue.revision(), bank, text: blake3::hash(text.as_bytes()), count };
+        let search = || Neighbors::from(catalogue.neighbors(&bank, text, count));
         let kept = self.0.get_or_compute(key, || {
-            let reads = library.store.watch_reads();
+            let reads = store.watch_reads();
             let found = search();
             reads.check().is_ok().then_some(found)
         });

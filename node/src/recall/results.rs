@@ -18,7 +18,7 @@ use folklore_store::{
 };
 
 pub(crate) use super::result_index::BankView;
-use super::{Candidate, Library, Selection, Selector, compact::GUESS_TAG, danger, triggers::ONE_SUBJECT_TAG};
+use super::{Candidate, Library, Selection, compact::GUESS_TAG, danger, triggers::ONE_SUBJECT_TAG};
 use crate::{
     api::{Answer, short_id},
     privacy::sanitize::is_automatic,
@@ -108,7 +108,7 @@ impl Library {
     }
 
     /// Whether no trial and no stop may keep a lesson from the recipients.
-    fn is_exempt(&self, Candidate { lesson, bank, standing }: &Candidate, recipients: Recipients) -> bool {
+    pub(super) fn is_exempt(&self, Candidate { lesson, bank, standing }: &Candidate, recipients: Recipients) -> bool {
         !self.is_open_to_trials(lesson, standing) || self.is_pinned(bank, &lesson.id(), recipients)
     }
 
@@ -207,16 +207,6 @@ impl Candidate {
         let is_marked =
             tags.is_users_word() || tags.has(SAFETY_TAG) || tags.has(GUESS_TAG) || tags.errors().next().is_some();
         !is_marked && self.standing.evidence.iter().all(is_reflected)
-    }
-}
-
-impl Selector<'_> {
-    /// Notes the selected lessons that a trial may withhold.
-    pub(super) fn note_trials(&mut self) {
-        let is_in_trial =
-            |it: &&Candidate| self.library.runs_trials(&it.bank) && !self.library.is_exempt(it, Recipients::ThisNode);
-        let in_trials = self.selection.injected.iter().filter(is_in_trial).map(|it| it.lesson.id()).collect();
-        self.selection.in_trials = in_trials;
     }
 }
 

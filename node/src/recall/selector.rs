@@ -9,6 +9,7 @@ use folklore_protocol::{BankId, Lesson, LessonId, RankedLesson};
 use folklore_store::sameness::identity;
 
 use super::{
+    Recipients,
     eligibility::{Eligibility, Status},
     lesson_use::Counts,
     library::Library,
@@ -109,5 +110,13 @@ impl<'a> Selector<'a> {
         self.selection.injected.extend(versions);
         exceptions.retain(|it| self.is_new(&it.lesson) && !self.eligibility.is_stopped(it));
         self.selection.injected.extend(exceptions);
+    }
+
+    /// Notes the selected lessons that a trial may withhold.
+    pub(super) fn note_trials(&mut self) {
+        let is_in_trial =
+            |it: &&Candidate| self.library.runs_trials(&it.bank) && !self.library.is_exempt(it, Recipients::ThisNode);
+        let in_trials = self.selection.injected.iter().filter(is_in_trial).map(|it| it.lesson.id()).collect();
+        self.selection.in_trials = in_trials;
     }
 }

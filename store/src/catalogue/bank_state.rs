@@ -10,11 +10,22 @@ use folklore_protocol::{
     Usage, Viewer, Voice,
 };
 
-use super::{
-    VersionOverride,
-    claim_keys::{Claims, author_prefix},
-};
+use super::claim_keys::{Claims, author_prefix};
 use crate::{search::index::SlotSet, storage::bank::BankInfo};
+
+/// How this node treats one version of a lesson.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum VersionOverride {
+    /// The lesson is replaced, but stays in use unless it is also withdrawn for another reason.
+    Fallback,
+    /// The lesson is replaced, but its text is still sent, because another node may need it as a fallback.
+    Shared,
+    /// The lesson is a held replacement. It is listed, but is no lesson's current version or rival.
+    Pending,
+    /// The lesson counts as replaced, although no record says so yet.
+    Replaced,
+}
 
 /// The catalogue's state for one bank.
 pub(super) struct BankState {

@@ -7,26 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::{Assessment, BankId, Basis, Disclosure, LessonId, State, Tally};
 
 use super::{
-    Catalogue,
+    Catalogue, VersionOverride,
     entries::{Entry, View},
     history,
     state::Inner,
 };
 use crate::storage::bank::Store;
-
-/// How this node treats one version of a lesson.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum VersionOverride {
-    /// The lesson is replaced, but stays in use unless it is also withdrawn for another reason.
-    Fallback,
-    /// The lesson is replaced, but its text is still sent, because another node may need it as a fallback.
-    Shared,
-    /// The lesson is a held replacement. It is listed, but is no lesson's current version or rival.
-    Pending,
-    /// The lesson counts as replaced, although no record says so yet.
-    Replaced,
-}
 
 /// Overrides of versions.
 #[doc(hidden)]

@@ -9,7 +9,7 @@ use crate::{
         Context,
         background::{ensure_running, probe},
         download_notice, restart,
-        service::running_flags,
+        running::running_flags,
         up::home_config,
         words::short_hash,
     },

@@ -10,7 +10,6 @@
 mod body;
 mod budget;
 mod calls;
-mod certificate;
 mod compat;
 mod connections;
 mod dashboard;

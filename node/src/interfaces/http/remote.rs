@@ -3,13 +3,16 @@
 //! It is separate from the loopback listener. Remote clients therefore cannot use up the local CLI's connections, and
 //! the per-start token is invalid here even if a proxy connects from loopback.
 
+mod certificate;
+
 use std::{net::IpAddr, path::PathBuf};
 
 use axum::http::uri::Authority;
 use tokio::net::TcpListener;
 use tokio_rustls::{TlsAcceptor, rustls};
 
-use super::{BindError, certificate::acceptor, guard::canonical_host};
+use self::certificate::acceptor;
+use super::{BindError, guard::canonical_host};
 use crate::{api::ApiError, config::settings::ServeSettings};
 
 #[derive(Debug, thiserror::Error)]

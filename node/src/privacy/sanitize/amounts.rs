@@ -4,6 +4,8 @@ use std::{collections::BTreeSet, ops::Range, sync::LazyLock};
 
 use regex::{Match, Regex};
 
+/// Numbers that convert between units, such as the days of a year, and so say nothing about a case.
+pub(super) const UNIT_FACTORS: [&str; 6] = ["100", "360", "365", "1000", "1024", "3600"];
 const NUMBER: &str = r"\d+(?:,\d{3})*(?:\.\d+)?";
 
 static ANY_NUMBER: LazyLock<Regex> = LazyLock::new(|| Regex::new(NUMBER).expect("the pattern is valid"));

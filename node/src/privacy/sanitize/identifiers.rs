@@ -12,8 +12,6 @@ mod caseless;
 mod records;
 mod run_words;
 #[cfg(test)]
-mod script_tests;
-#[cfg(test)]
 mod tests;
 
 use std::{collections::HashSet, ops::Range};
@@ -21,10 +19,11 @@ use std::{collections::HashSet, ops::Range};
 pub(super) use self::run_words::Side;
 use self::run_words::{RunWords, is_among_upper_case, key_of, may_begin_with_name, significant_digits};
 use super::{
+    amounts::UNIT_FACTORS,
     codes::{is_amount, is_record_id},
     judgement::WordJudgement,
     labels::Labels,
-    lexicon::{Lexicon, WordClass, is_everyday_word, stem},
+    lexicon::{Lexicon, WordClass, has_form_of, is_everyday_word, stem},
     operator::Operator,
     placeholder,
     script::{find_folded, fold, is_stop_word},
@@ -34,7 +33,6 @@ use super::{
     span::is_within,
     text::range_in,
     usage::excludes_name,
-    vocabulary::{UNIT_FACTORS, has_form_of},
     word_ranges::word_ranges,
     words::{is_digits, is_english_function_word, is_listed, pieces, segments},
 };

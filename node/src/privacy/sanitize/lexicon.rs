@@ -3,7 +3,10 @@
 //! A frequent word is a single token of the embedder, and the vector of a frequent name is close to other names. The
 //! vector of a rarer word is a sum of fragments, and does not tell a surname from a drug.
 
-use std::{collections::HashMap, sync::LazyLock};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::LazyLock,
+};
 
 use folklore_store::{
     embed::{BuiltinEmbedder, Embedder},
@@ -138,4 +141,9 @@ pub(super) fn stem(word: &str) -> String {
         [token] => token.term.clone(),
         _ => word.to_owned(),
     }
+}
+
+/// Whether `words` have `word` or its singular or plural.
+pub(super) fn has_form_of(words: &BTreeSet<String>, word: &str) -> bool {
+    [word, word.trim_end_matches('s'), &format!("{word}s")].iter().any(|form| words.contains(*form))
 }

@@ -9,8 +9,10 @@ use folklore_store::run::Step;
 use regex::{Match, Regex};
 
 use super::{
+    amounts::UNIT_FACTORS,
     correction::CorrectionWords,
     labels::Labels,
+    lexicon::has_form_of,
     operator::Operator,
     sources::{RunData, Sources},
     strictness::Strictness,
@@ -21,8 +23,6 @@ use super::{
 
 /// Words of a line in which a search may repeat its query.
 const ECHOES: &str = "query search searched searching result results match matches matching found keywords terms";
-/// Numbers that convert between units, such as the days of a year, and so say nothing about a case.
-pub(super) const UNIT_FACTORS: [&str; 6] = ["100", "360", "365", "1000", "1024", "3600"];
 const MAX_ACRONYM_BYTES: usize = 6;
 
 /// A field and its value, in JSON or as a keyword argument.
@@ -261,11 +261,6 @@ fn begins_phrase(word: &str) -> bool {
 fn is_possessive(word: &str) -> bool {
     let owner = word.strip_suffix("'s").or(word.strip_suffix("’s"));
     owner.is_some_and(|owner| !is_function_word(owner) && !among(owner, "he she name"))
-}
-
-/// Whether `words` have `word` or its singular or plural.
-pub(super) fn has_form_of(words: &BTreeSet<String>, word: &str) -> bool {
-    [word, word.trim_end_matches('s'), &format!("{word}s")].iter().any(|form| words.contains(*form))
 }
 
 /// The identifiers of `text` that stand where the name of a tool does.

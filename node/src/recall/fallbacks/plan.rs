@@ -11,25 +11,13 @@ use folklore_store::catalogue::VersionOverride;
 
 use crate::{
     privacy::sanitize::is_automatic,
-    recall::{Approvals, Library, decisions::Decisions, results::may_be_persons_word},
+    recall::{
+        Approvals, Library,
+        decisions::Decisions,
+        fallback_cache::{HeldVersion, Plan},
+        results::may_be_persons_word,
+    },
 };
-
-#[derive(Default)]
-pub(super) struct Plan {
-    pub overrides: BTreeMap<LessonId, VersionOverride>,
-    /// The latest first.
-    pub held: Vec<HeldVersion>,
-    /// This node's proposals that a verdict has cleared, and that still lack a claim.
-    pub cleared: Vec<LessonId>,
-}
-
-/// A writer's replacement that this node holds.
-#[derive(Clone)]
-pub(crate) struct HeldVersion {
-    pub id: LessonId,
-    /// Its fallbacks, and the lessons that it proposes to replace, apart from held ones. Some may be withdrawn.
-    pub earlier: BTreeSet<LessonId>,
-}
 
 /// Whether a version lets an earlier one take its place, from least to most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -71,7 +71,8 @@ impl Selector<'_> {
 
     /// A bank's trusted lessons above the threshold, with their scores.
     fn standing_out(&self, bank: &BankId, text: &str, is_prompt: bool) -> Vec<(f32, Candidate)> {
-        let neighbors = self.library.neighbors.get(self.library, *bank, text, COMPARED_SCORES);
+        let neighbors =
+            self.library.neighbors.get(&self.library.store, &self.library.catalogue, *bank, text, COMPARED_SCORES);
         let scores: Vec<f32> = neighbors.iter().map(|(_, scored)| scored.score).collect();
         let threshold = Threshold::of(&scores, is_prompt);
         let above =

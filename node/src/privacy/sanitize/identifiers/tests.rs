@@ -1,14 +1,16 @@
 //! Tests what a lesson keeps in a new fleet. All people and secrets are invented.
 
+mod scripts;
+
 use crate::privacy::sanitize::{
     Strictness,
     correction::tests::{Case, NEW_BANK, assert_name_goes},
     placeholder,
 };
 
-pub(super) const FLEET: Case = Case { strictness: Strictness::Identifiers, ..NEW_BANK };
+const FLEET: Case = Case { strictness: Strictness::Identifiers, ..NEW_BANK };
 
-pub(super) fn assert_keeps(case: Case, lesson: &str) {
+fn assert_keeps(case: Case, lesson: &str) {
     assert_eq!(case.stored(lesson).content, lesson);
 }
 

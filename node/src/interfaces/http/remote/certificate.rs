@@ -19,7 +19,7 @@ use tokio_rustls::{
     },
 };
 
-use super::remote::RemoteError;
+use super::RemoteError;
 
 /// A handshake reads the files again if none has for this long.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);

@@ -1,6 +1,6 @@
 //! Tests redaction in other scripts and languages than English. All people and secrets are invented.
 
-use super::tests::{FLEET, assert_keeps};
+use super::{FLEET, assert_keeps};
 use crate::privacy::sanitize::{Strictness, correction::tests::Case, mask_prompt, placeholder};
 
 struct Language {
