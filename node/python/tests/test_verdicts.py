@@ -65,7 +65,8 @@ def test_a_verdict_clears_prose_at_every_site_until_a_curator_overrules_it(fleet
     wait_for(lambda: "lid" in owner.advice() and "lid" in judge.advice(), "the verdict")
     assert [len(notes) for notes in fleet.asked] == [len(CHECK), 1]
     owner.restart()
-    assert "lid" in owner.advice() and not held(owner)
+    assert "lid" in owner.advice()
+    assert not held(owner)
     assert "model found it harmless" in owner.post("review", all=True)["lessons"][0]["reason"]
 
     owner.daemon.cli("bank", "policy", "--verdicts", "off")
@@ -109,7 +110,8 @@ def test_a_model_that_fails_the_check_gives_no_verdict_and_says_so(fleet: Judged
     site = fleet.add_site(screen="true")
     lesson = teach(site, HARMLESS)
     assert "failed the built-in check" in wait_for(lambda: site.jobs().get("verdicts_paused"), "the check")
-    assert held(site)[lesson]["awaits_verdict"] and len(fleet.asked) == 1
+    assert held(site)[lesson]["awaits_verdict"]
+    assert len(fleet.asked) == 1
 
 
 def test_only_a_new_fleets_bank_has_verdicts(new_daemon: Callable[[], Daemon]) -> None:

@@ -60,7 +60,7 @@ export function ReviewPage() {
 }
 
 function Item({ item }: { item: ReviewItem }) {
-  const { id, bank, bank_name, reason, text, actions, finding, stopped, remedy } = item;
+  const { id, bank, bank_name, reason, text, actions, finding, stopped, remedy, project, held_words } = item;
   return (
     <li class="stack tight">
       <div class="heading">
@@ -71,9 +71,18 @@ function Item({ item }: { item: ReviewItem }) {
         ) : (
           <strong>{sentence(reason)}</strong>
         )}
-        <span class="meta">in bank {bank_name}</span>
+        <span class="meta">
+          in bank {bank_name}
+          {project && `, project ${project}`}
+        </span>
       </div>
       <pre>{text}</pre>
+      {held_words && (
+        <p>
+          Held for the words <q>{held_words}</q>
+        </p>
+      )}
+      {item.awaits_verdict && <p>A member's model could clear it, but none has judged it yet.</p>}
       {finding && <p>{sentence(reason)}</p>}
       {remedy && (
         <p>
