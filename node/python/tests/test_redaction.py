@@ -181,9 +181,9 @@ def test_a_word_of_a_gateways_lost_system_prompt_stays_out(
             if is_down_during_call:
                 daemon.stop()
             client.post("/v1/chat/completions", json={"model": "m", "messages": messages}).raise_for_status()
-            wait_for(lambda: daemon.has_on_disk(b"Which group?"), "the recorded or queued prompt")
-            if not is_down_during_call:
-                daemon.stop()
+            # The gateway's queue keeps the system prompt, so only a restart after its delivery loses it.
+            wait_for(lambda: Daemon(daemon.home / "hooks/runs").has_on_disk(b"first group"), "the recorded answer")
+            daemon.stop()
             # In both cases, the gateway starts the daemon again.
             outcome = {"Folklore-Outcome": "failure"}
             client.post("/folklore/end", json={"correction": SECOND}, headers=outcome).raise_for_status()
