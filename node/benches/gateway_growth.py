@@ -20,15 +20,13 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from http.client import HTTPConnection
-from http.server import BaseHTTPRequestHandler
 from itertools import islice
 from pathlib import Path
-from typing import Any
 
 from events import QUIET, Json, cpu_seconds, daemon, import_lines
 from gateway import gateway, upstream
-from gateway_load import SETTLE_SECONDS, SYSTEM_PROMPT, TOOLS, is_listening, post
-from support_bank import RULE, RULE_LESSON, init_home
+from gateway_load import SETTLE_SECONDS, SYSTEM_PROMPT, TOOLS, MockModel, is_listening, post
+from support_bank import RULE_LESSON, init_home
 
 WORDS = ["the", "of", "account", "ledger", "payment", "was", "settled", "on", "card", "and", "customer", "transfer"]
 # The number of requests that one figure averages.
@@ -36,25 +34,11 @@ WINDOW = 10
 RANDOM = random.Random(0)
 
 
-class Model(BaseHTTPRequestHandler):
-    """Sends the message in the header `Reply`, and says whether it has seen the rule."""
+class Model(MockModel):
+    """Sends the message in the header `Reply`."""
 
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-
-    def do_POST(self) -> None:
-        request = self.rfile.read(int(self.headers["Content-Length"]))
-        choice = {"index": 0, "message": json.loads(self.headers["Reply"]), "finish_reason": "tool_calls"}
-        body = json.dumps({"choices": [choice]}).encode()
-        self.send_response(200)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.send_header("Briefed", str(RULE.encode() in request))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_: Any) -> None:
-        """Requests are not logged."""
+    def completion(self, _request: bytes) -> Json:
+        return {"choices": [{"index": 0, "message": json.loads(self.headers["Reply"]), "finish_reason": "tool_calls"}]}
 
 
 @dataclass

@@ -40,25 +40,18 @@ START_SECONDS = 300
 BRIEFED_SHARE = 0.99
 
 
-class Model(BaseHTTPRequestHandler):
-    """Makes `tool_calls` calls, and then answers. A header of its response says whether it has seen the briefing."""
+class MockModel(BaseHTTPRequestHandler):
+    """Sends a subclass's completion. A header of the response says whether the request had the briefing."""
 
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
-    tool_calls = 0
+
+    def completion(self, request: bytes) -> Json:
+        raise NotImplementedError
 
     def do_POST(self) -> None:
         request = self.rfile.read(int(self.headers["Content-Length"]))
-        results = sum(message["role"] == "tool" for message in json.loads(request)["messages"])
-        unique = os.urandom(8).hex()
-        choice: Json = {"message": {"role": "assistant", "content": "I have filed your case."}, "finish_reason": "stop"}
-        if results < self.tool_calls:
-            function = {"name": "get_account", "arguments": json.dumps({"page": results})}
-            calls = [{"id": f"call_{unique}", "type": "function", "function": function}]
-            choice = {"message": {"role": "assistant", "tool_calls": calls}, "finish_reason": "tool_calls"}
-        usage = {"prompt_tokens": 500, "completion_tokens": 10, "total_tokens": 510}
-        head = {"id": unique, "object": "chat.completion", "created": 0, "model": "gpt-4o", "usage": usage}
-        body = json.dumps(head | {"choices": [choice | {"index": 0}]}).encode()
+        body = json.dumps(self.completion(request)).encode()
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(body)))
@@ -68,6 +61,24 @@ class Model(BaseHTTPRequestHandler):
 
     def log_message(self, *_: Any) -> None:
         """Requests are not logged."""
+
+
+class Model(MockModel):
+    """Makes `tool_calls` calls, and then answers."""
+
+    tool_calls = 0
+
+    def completion(self, request: bytes) -> Json:
+        results = sum(message["role"] == "tool" for message in json.loads(request)["messages"])
+        unique = os.urandom(8).hex()
+        choice: Json = {"message": {"role": "assistant", "content": "I have filed your case."}, "finish_reason": "stop"}
+        if results < self.tool_calls:
+            function = {"name": "get_account", "arguments": json.dumps({"page": results})}
+            calls = [{"id": f"call_{unique}", "type": "function", "function": function}]
+            choice = {"message": {"role": "assistant", "tool_calls": calls}, "finish_reason": "tool_calls"}
+        usage = {"prompt_tokens": 500, "completion_tokens": 10, "total_tokens": 510}
+        head = {"id": unique, "object": "chat.completion", "created": 0, "model": "gpt-4o", "usage": usage}
+        return head | {"choices": [choice | {"index": 0}]}
 
 
 @dataclass

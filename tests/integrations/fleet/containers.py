@@ -14,7 +14,7 @@ ROOT = Path(__file__).resolve().parents[3]
 DEPLOY = ROOT / "deploy"
 CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt"
 STOP_SECONDS = 120
-NOBODY = 65534
+UNPRIVILEGED_UID = 65534
 
 
 @dataclass(frozen=True)
@@ -59,7 +59,7 @@ def folklore_image() -> Spec:
 
 def tool_image(name: str, volume: str = "") -> Spec:
     program = Path(shutil.which(name) or name).resolve(strict=True)
-    return Spec(NOBODY, volume, [Mount(program, f"/usr/local/bin/{name}")], entrypoint=[name])
+    return Spec(UNPRIVILEGED_UID, volume, [Mount(program, f"/usr/local/bin/{name}")], entrypoint=[name])
 
 
 class Container:
