@@ -36,6 +36,8 @@ const RECONNECT_WAIT: Duration = Duration::from_secs(1);
 /// How long a grade waits for its run's messages.
 const SETTLE_WAIT: Duration = Duration::from_secs(4);
 const ASK_INTERVAL: Duration = Duration::from_millis(50);
+/// A report of unsent runs is soon outdated. If its gateway were killed, it would hold back their grades.
+const UNSENT_POLL: Duration = Duration::from_millis(250);
 /// A gateway that owes a report for this long is missing.
 const MISSING_AFTER_MS: u64 = 3_000;
 /// A missing gateway may come back within this time. After it, its balancer is taken to have dropped it.
@@ -199,11 +201,12 @@ impl Gateways {
         }
     }
 
-    /// Waits until a round other than `answered` begins, or at most for [`POLL`].
-    pub async fn next_round(&self, answered: u64) -> Answer<u64> {
+    /// Waits until a round other than `answered` begins, or until the gateway's report needs renewing.
+    pub async fn next_round(&self, answered: u64, has_unsent: bool) -> Answer<u64> {
+        let poll = if has_unsent { UNSENT_POLL } else { POLL };
         let mut rounds = self.round.subscribe();
         if *rounds.borrow_and_update() == answered {
-            self.closed.run_until_cancelled(timeout(POLL, rounds.changed())).await;
+            self.closed.run_until_cancelled(timeout(poll, rounds.changed())).await;
         }
         self.check_open()?;
         Ok(*self.round.borrow())
@@ -221,6 +224,9 @@ impl Gateways {
         let deadline = Instant::now() + SETTLE_WAIT;
         if Instant::now() < self.reconnected {
             sleep_until(self.reconnected).await;
+        }
+        if let Some(gateway) = self.state.lock().gateways.iter_mut().find(|gateway| Some(gateway.id) == asking) {
+            gateway.unsent.remove(&run);
         }
         let mut round = self.begin_round(asking);
         loop {
@@ -281,5 +287,22 @@ impl Gateways {
             }
         }
         arrival
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_run_that_its_gateway_has_sent_no_longer_counts_as_queued() {
+        let folder = tempfile::tempdir().unwrap();
+        let gateways = Gateways::open(folder.path().join("gateways.json"));
+        let id = GatewayId { bank: None, number: 1 };
+        let [sent, unsent] = ["sent", "unsent"].map(RunTag::of_name);
+        gateways.report(id, 0, vec![sent, unsent]);
+        gateways.await_run(sent, &[], Some(id)).await.unwrap();
+        assert!(!gateways.arrival(sent, &[], None, 0).is_queued);
+        assert!(gateways.arrival(unsent, &[], None, 0).is_queued);
     }
 }

@@ -32,7 +32,7 @@ const TASK: &str = "Quote the freight rate.";
 
 /// A running `folklore gateway`.
 struct Gateway {
-    _process: KilledOnDrop,
+    process: KilledOnDrop,
     address: SocketAddr,
     /// What it had written to stderr when it began to serve.
     said: String,
@@ -48,12 +48,19 @@ impl Gateway {
         BufReader::new(process.0.stdout.take().unwrap()).read_line(&mut url).unwrap();
         let said = fs::read_to_string(log).unwrap();
         let address = url.trim().trim_start_matches("http://").parse().expect(&said);
-        Self { _process: process, address, said }
+        Self { process, address, said }
     }
 
     /// Starts one without `folklore fleet`.
     fn with_flags(node: &Node, model: &Model, args: &[&str]) -> Self {
         Self::start(node, &[&["--upstream", &url_of(model), "--listen", "127.0.0.1:0"], args].concat())
+    }
+
+    /// Lets it leave in order. After a kill, the daemon may ask graders to try again.
+    fn stop(mut self) {
+        let signal = format!("kill -s TERM {}", self.process.0.id());
+        assert!(std::process::Command::new("sh").args(["-c", &signal]).status().unwrap().success());
+        assert!(self.process.0.wait().unwrap().success());
     }
 
     /// Sends the last request of a run, in which each call has had its result.

@@ -30,7 +30,7 @@ fn runs_of_both_kinds_count_once_through_new_grades_a_crash_and_an_upgrade() {
         gateway.play(run, TASK, &[("rates", "12 euros")]);
         gateway.end(run, "failure", &json!({}));
     }
-    drop(gateway);
+    gateway.stop();
     let run = post(&node, "begin", json!({"task": "Book it.", "name": "booking", "tags": ["project:desk"]}));
     post(&node, "end", json!({"run": run["run"], "outcome": false}));
     for run in ["quote-1", "booking", "booking"] {

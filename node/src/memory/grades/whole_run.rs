@@ -51,12 +51,13 @@ impl Grades {
         let mut reply = GatewayReply::default();
         match call {
             GatewayCall::Report { round, unsent, replaces } => {
+                let has_unsent = !unsent.is_empty();
                 self.update_gateways(move |gateways| {
                     gateways.report(id, round, unsent);
                     gateways.remove(bank, &replaces);
                 })
                 .await?;
-                reply.round = self.conversations.gateways.next_round(round).await?;
+                reply.round = self.conversations.gateways.next_round(round, has_unsent).await?;
             }
             GatewayCall::Leave { mut replaces } => {
                 replaces.push(number);
