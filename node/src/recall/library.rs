@@ -66,7 +66,7 @@ pub(crate) struct Library {
 
 impl Library {
     pub fn new(home: &Home, me: AuthorId, store: Store, catalogue: Arc<Catalogue>, engine: EngineHandle) -> Self {
-        let has_wide_window = home.config().induction.as_ref().is_ok_and(|it| it.tuning.window() > 1);
+        let has_wide_window = home.config().induction.as_ref().is_ok_and(|it| it.tuning.has_wide_window());
         let sightings = Arc::new(LessonSightings::new(store.clone()));
         Self {
             me,

@@ -183,8 +183,9 @@ impl Tuning {
         check_range("concurrency", self.concurrency, 1..=MAX_CONCURRENCY)
     }
 
-    pub(crate) fn window(&self) -> usize {
-        self.window.unwrap_or(1)
+    /// Whether the writer may read different tasks together.
+    pub(crate) fn has_wide_window(&self) -> bool {
+        self.window > Some(1)
     }
 
     /// How long an episode is left to its agent. `None` if reflection is off.

@@ -237,7 +237,11 @@ impl Induction {
 
     /// The value of `induction.sample`. A wide window implies it.
     pub(crate) fn sample_setting(&self) -> Option<bool> {
-        if self.tuning.sample.is_none() && self.tuning.window() > 1 { Some(true) } else { self.tuning.sample }
+        if self.tuning.sample.is_none() && self.tuning.has_wide_window() { Some(true) } else { self.tuning.sample }
+    }
+
+    pub(crate) fn has_wide_window(&self) -> bool {
+        self.tuning.has_wide_window()
     }
 
     /// The value of `induction.window`.

@@ -467,7 +467,7 @@ impl<'a> Bulk<'a> {
                 pipeline.contrast_task(task)?;
             } else if let Some(work) = plan.and_then(|plan| pipeline.contrast_job(task, plan))
                 && !waiting.contains(&work.runs)
-                && !(self.ingest.induction.window_setting() > Some(1)
+                && !(self.ingest.induction.has_wide_window()
                     && work.runs.iter().all(|run| self.reflected.contains(run)))
                 && (relabelled.contains(task)
                     || pipeline.log.is_some_and(|log| log.restores(&work.runs))

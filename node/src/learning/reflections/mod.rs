@@ -135,7 +135,7 @@ impl Reflections {
 
     /// Whether `induction.window` lets the writer read different tasks together.
     pub fn writes_rules(&self) -> bool {
-        self.queue.induction.window_setting() > Some(1)
+        self.queue.induction.has_wide_window()
     }
 
     /// How long an unanswered episode is left to its agent. `None` if reflection is off.
