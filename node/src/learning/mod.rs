@@ -1,8 +1,29 @@
-//! Turns runs and conversations into lessons.
+//! Turns runs into lessons. See `docs/concepts/learning.md`.
 //!
-//! A lesson has one of three authors: the agent at work ([`episodes`]), a model that reads a finished run or
-//! conversation ([`induction`] and [`reflections`]), or the rules. Every lesson is then redacted, deduplicated and
-//! committed by [`ingest`]. See `docs/concepts/learning.md`.
+//! # Vocabulary
+//!
+//! - A *run* is an agent's work on one task. Its *grade* has an outcome, and perhaps a *correction*, which says what
+//!   would have been right.
+//! - A *job* is a durable request that a model, the *writer*, read a run. [`job_plan`] decides which jobs a run gets.
+//! - In a *reflection* ([`reflections`]), the writer sees the current lessons too, and changes them. A lesson that it
+//!   works out from many runs is a *rule*.
+//! - In *induction* ([`induction`]), it draws lessons from a run's outcome without seeing the current ones.
+//! - An *episode* ([`episodes`]) is an error that recurred or was overcome. The agent at work is asked for its lesson.
+//! - The *extractor* finds the fixes of errors without a model.
+//!
+//! Whoever drafts a lesson, [`ingest`] redacts, deduplicates and commits it.
+//!
+//! # Example
+//!
+//! A fleet's agent books a refund to `returns`. Its grader says: "A damaged parcel is booked to the reserve account."
+//!
+//! 1. [`job_plan::plan_jobs`] sees the correction, and plans one reflection and no induction.
+//! 2. [`reflections`] queues the job on disk. The grader gets its reply without waiting for the model.
+//! 3. The worker in [`induction`], which runs both kinds of job, calls the writer. The prompt has the run, its
+//!    correction, the agent's earlier runs and the current lessons.
+//! 4. The writer adds "Book damaged parcels to `reserve`". Its answer passes the checks, because it quotes the
+//!    correction and invents no command.
+//! 5. [`ingest`] signs and stores the lesson. Peers get it, and [`crate::recall`] can select it.
 
 pub(crate) mod episodes;
 pub(crate) mod induce;

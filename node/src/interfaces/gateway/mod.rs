@@ -9,6 +9,27 @@
 //!
 //! `proxy` takes each request along this path. Only its `queue` is on disk. Callers' headers go from
 //! `access` to `upstream` and nowhere else.
+//!
+//! # Vocabulary
+//!
+//! - The *upstream* is the model server. A *call* is one request to it, read as *turns* that are alike for all APIs.
+//! - A call is *plain* if it belongs to no agent's task. It is forwarded unchanged, and not recorded.
+//! - A *conversation* is a series of calls that continue one history. Those with one `Folklore-Run` name are a *run*.
+//! - An *event* reports a new prompt or tool result to the daemon, which may answer with text to add.
+//! - A *receipt* records the text that was added to a request. The daemon keeps it under keys from the model's reply.
+//!
+//! # Example
+//!
+//! An agent sends "Order 31 came as a damaged parcel. Refund it.", with the header `Folklore-Run: job-2`.
+//!
+//! 1. [`follow`] finds no conversation that the call continues, and starts one. [`recorder`] sends the prompt as an
+//!    event, and the daemon answers with a lesson.
+//! 2. [`splice`] appends the lesson to the prompt, and leaves the request's other bytes as they are.
+//! 3. The model calls the tool `refund`. [`response`] passes that reply on unchanged, and [`exchange`] saves a receipt.
+//! 4. The agent sends its history again, with the tool's result. It never saw the lesson, so the gateway adds the same
+//!    text in the same place, which keeps the provider's prompt cache valid. Another replica would find that text
+//!    through the receipt.
+//! 5. A grader posts to `/folklore/end`. [`grading`] waits until the daemon has every step, and hands it the grade.
 
 mod access;
 mod api;
