@@ -78,11 +78,6 @@ def link(command: str) -> str:
     return f"[`{command}`](#folklore-{command.replace(' ', '-')})"
 
 
-def command_table(entries: Entries) -> str:
-    rows = [[link(name), markdown.escape(summary)] for name, summary in entries.items()]
-    return markdown.table(["command", "purpose"], rows)
-
-
 class ParameterTables:
     """Writes each command's arguments and options. For a group that an earlier table has, it links to that table."""
 
@@ -141,7 +136,8 @@ def render(program: Program) -> str:
     tables = ParameterTables()
     blocks = [INTRODUCTION, "## Options of every command", entry_table("option", global_options)]
     for heading, commands in groups.items():
-        blocks += [f"## {heading}", command_table(commands)]
+        links = ", ".join(link(name) for name in commands)
+        blocks += [f"## {heading}", f"Commands: {links}."]
         for name in commands:
             blocks += describe(program, [name], tables)
     return markdown.page("Commands", blocks)
