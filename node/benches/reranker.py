@@ -1,7 +1,11 @@
 #!/usr/bin/env python3
 """The daemon's CPU time for a query after a restart, and its encoder's speed beside ONNX Runtime's. Linux only.
 
-The encoder's time is all that the daemon spends on importing and embedding lessons of one text each.
+The encoder's time is all that the daemon spends on importing and embedding lessons of one text each. The daemon
+computes the last layer only for the token that it reads, while ONNX Runtime computes all.
+
+Needs `pip install numpy onnx onnxruntime==1.32.0 safetensors tokenizers==0.23.3`. The model's folder is
+`~/.cache/huggingface/hub/models--ibm-granite--granite-embedding-30m-english/snapshots/9b5b096*`.
 """
 
 import argparse

@@ -1,6 +1,17 @@
 """Grows one bank through the daemon and measures it at several sizes, beside LanceDB. Linux only.
 
-Prints one JSON line per measurement. docs/internals/benchmarks.md describes the method.
+Prints one JSON line per measurement. Needs `pip install numpy lancedb==0.42.1`, and 10 GB for two million lessons.
+
+Each lesson has about 500 characters. A short query is one sentence of a lesson and a long query is four, with the words
+shuffled and half of them dropped or replaced. A warm query is asked a second time. A lesson is found if it is among the
+first ten hits, which tests the indexes and not relevance. Only Folklore may abstain, which counts as not found.
+
+LanceDB runs hybrid search in this process. With `--only-refined`, it probes 50 lists of IVF-PQ, and rescores ten times
+as many candidates as it returns. It stores one vector for each lesson instead of two, and does not parse, embed, redact
+or sign.
+
+`--procedures --lancedb-up-to 0` loads pairs of a subquestion and its subroutine, as in Reasoning Memory. It recalls
+them as the Python client does: by kind, and without a threshold.
 """
 
 import argparse

@@ -1,4 +1,4 @@
-//! Counts that the crash tests print for `docs/internals/benchmarks.md`.
+//! Counts that the crash tests print. `tests/README.md` has their commands.
 
 use std::fmt;
 

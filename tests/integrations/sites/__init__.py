@@ -1,1 +1,1 @@
-"""Checks that daemons in three sites give equal advice after partitions. See docs/internals/benchmarks.md."""
+"""Checks that daemons in three sites give equal advice after partitions. See README.md."""

@@ -1,5 +1,7 @@
 """Measures joining a large team and syncing one lesson.
 
+The host is `git http-backend` on loopback. Bytes are those of HTTP requests and responses, without TLS.
+
 Usage: python3 -m tests.integrations.team.measure PROGRAM [LESSONS [CI_JOBS]]
 
 With `--year` after the program, it measures joining after a year of small pushes instead.
