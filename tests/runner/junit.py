@@ -12,6 +12,8 @@ from .process import ROOT, Finished, run, succeeds
 from .tally import Tally
 
 BROWSERS = (
+    # It opens no browser window for each test, and so takes much less CPU time.
+    "chromium-headless-shell",
     "chromium",
     "chromium-browser",
     "google-chrome",
