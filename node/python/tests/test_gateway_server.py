@@ -99,6 +99,7 @@ def test_metrics_count_calls_and_need_a_token(daemon: Daemon, upstream: Upstream
     scraper = daemon.cli("token", "create", "prometheus", "--scope=read")["token"]
     with gateway(daemon, upstream.url, "--behind-proxy") as url:
         Conversation(url, upstream, "Build geo", Run="r", Token=agent).ask().end(Outcome="success")
+        await_state(url, "ready")
         expected = {'calls_total{kind="task"}', 'responses_total{code="200"}', 'grades_total{code="200"}', "daemon_up"}
         assert expected <= {name for name, value in metrics(url, scraper).items() if value == 1}
         assert call(url, scraper) == 401
@@ -190,6 +191,26 @@ def test_a_run_stays_whole_while_its_token_rotates(new_daemon: NewDaemon, upstre
         agent.result("linked").end(Outcome="success")
     (steps,) = steps_by_run(daemon)
     assert all(text in json.dumps(steps) for text in ("undefined reference", "linked"))
+
+
+def test_a_step_waits_while_the_gateways_token_file_lags(
+    new_daemon: NewDaemon, upstream: Upstream, tmp_path: Path
+) -> None:
+    old, new = secrets.token_hex(32), secrets.token_hex(32)
+    at_daemon, at_gateway = tmp_path / "daemon.token", tmp_path / "gateway.token"
+    at_daemon.write_text(old)
+    at_gateway.write_text(old)
+    (config := tmp_path / "folklore.toml").write_text(f"[tokens.agents]\nfile = '{at_daemon}'\n")
+    daemon = new_daemon().start(f"--config={config}")
+    with gateway(new_daemon(), upstream.url, f"--url={daemon.url}", f"--token-file={at_gateway}") as url:
+        agent = Conversation(url, upstream, "Build geo", Run="r").ask()
+        at_daemon.write_text(new)
+        await_state(url, "token_refused")
+        agent.fail()
+        at_gateway.write_text(new)
+        await_state(url, "ready")
+        agent.end(Outcome="failure")
+    assert "undefined reference" in json.dumps(steps_by_run(daemon))
 
 
 def test_a_renewed_certificate_is_served_once_its_key_matches(

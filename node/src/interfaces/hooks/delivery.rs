@@ -8,6 +8,7 @@ use std::{
 
 use clap::ArgMatches;
 use parking_lot::Mutex;
+use reqwest::StatusCode;
 use tokio::time::{sleep, timeout_at};
 
 use super::{
@@ -239,9 +240,14 @@ impl Delivery {
             Ok(reply) => return Outcome::Answered(reply),
             Err(error) => error,
         };
+        let is_unknown_token = matches!(error, CallError::Status(StatusCode::UNAUTHORIZED, _));
         match &self.target {
             Target::Local => Outcome::of_local_error(client, error),
             Target::CachedLocal(_) => Outcome::Outage(self.handle_error(client, error).message),
+            // The daemon may retire a secret before this process has switched to the next one in its token file.
+            Target::Remote(remote, _) if is_unknown_token && remote.token.is_some() => {
+                Outcome::Outage(client.explain(error).message)
+            }
             Target::Remote(remote, _) => Outcome::of_remote_error(remote, client, error),
         }
     }
