@@ -6,7 +6,7 @@ from typing import Any
 
 import httpx
 
-from daemons import TIMEOUT, Daemon
+from daemons import TIMEOUT, Daemon, wait_for
 from gateways import KEY, Json, Upstream, link_error
 
 CHAT = "/v1/chat/completions"
@@ -46,6 +46,16 @@ class Conversation:
     def end(self, **labels: str) -> None:
         headers = self.headers | {f"Folklore-{name}": value for name, value in labels.items()}
         HTTP.post(f"{self.url}/folklore/end", headers=headers).raise_for_status()
+
+
+def end_with_retries(url: str, headers: dict[str, str], body: Json, client: httpx.Client = HTTP) -> Json:
+    """Follows the reply "try again", which a gateway gives if a restart takes long."""
+
+    def attempt() -> Json | None:
+        response = client.post(f"{url}/folklore/end", json=body, headers=headers)
+        return None if response.status_code == 503 else response.raise_for_status().json()
+
+    return wait_for(attempt, "the run's end")
 
 
 def learn(url: str, upstream: Upstream, library: str = "geo", project: str = "elsewhere") -> None:

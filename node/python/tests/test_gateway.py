@@ -18,7 +18,7 @@ import httpx
 import pytest
 
 from daemons import PROGRAM, TIMEOUT, Daemon, wait_for
-from gateway_agents import CHAT, HTTP, Conversation, learn, steps_by_run
+from gateway_agents import CHAT, HTTP, Conversation, end_with_retries, learn, steps_by_run
 from gateways import KEY, LESSON, Handler, Json, Received, Upstream, chat, gateway, link_error, serving
 
 unix_only = pytest.mark.skipif(os.name != "posix", reason="needs Unix")
@@ -256,7 +256,8 @@ def test_a_killed_or_hung_daemon_costs_no_request_and_no_step(daemon: Daemon, up
             assert agent.fail().sent == agent.messages[:-1]
         finally:
             os.kill(daemon.pid, signal.SIGKILL)
-        agent.result("linked").end()
+        agent.result("linked")
+        end_with_retries(url, agent.headers, {})
         assert daemon.cli("status")["pid"] != daemon.pid
         wait_for(lambda: LESSON in Conversation(url, upstream, "Build geo").ask().fail().sent[2]["content"], "a lesson")
 
@@ -285,7 +286,7 @@ def test_events_that_the_gateway_cannot_queue_are_counted(daemon: Daemon, upstre
     for spool in ("spool", "spool-newer"):
         (daemon.home / "hooks" / spool).touch()
     with gateway(daemon, upstream.url) as url:
-        os.kill(daemon.pid, signal.SIGKILL)
+        daemon.kill()
         Conversation(url, upstream, "Build geo", Task="true").ask()
         wait_for(lambda: (daemon.home / "hooks/losses/queue").exists(), "the drop")
         notice = wait_for(lambda: successor_of(daemon), "the daemon that the gateway starts")

@@ -4,19 +4,18 @@ import itertools
 import json
 import os
 import signal
-import socket
 import subprocess
 import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-import httpx
 import pytest
 
 from claims import Fleet, Site
 from daemons import PROGRAM, TIMEOUT, Daemon, wait_for
-from gateway_agents import CHAT, HTTP
+from gateway_agents import CHAT, HTTP, end_with_retries
 from gateways import Handler, Json, Received, Upstream, chat, gateway, serving
+from readme_fleet import reserved_port
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs Unix")
 
@@ -45,16 +44,8 @@ class Agent:
         self.messages += [reply, sender | {"content": f"turn {len(self.messages) // 2}"}]
         return self
 
-    def try_grade(self, url: str, outcome: str = "failure", correction: str = "") -> httpx.Response:
-        body = {"outcome": outcome, "correction": correction}
-        return HTTP.post(f"{url}/folklore/end", json=body, headers={"Folklore-Run": self.name})
-
     def grade(self, url: str, outcome: str = "failure", correction: str = "") -> Json:
-        def attempt() -> Json | None:
-            response = self.try_grade(url, outcome, correction)
-            return None if response.status_code == 503 else response.raise_for_status().json()
-
-        return wait_for(attempt, "the grade")
+        return end_with_retries(url, {"Folklore-Run": self.name}, {"outcome": outcome, "correction": correction})
 
 
 class Replica:
@@ -81,15 +72,17 @@ class Cluster:
 
     def __init__(self, site: Site, model: str) -> None:
         self.site = site
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.address = f"127.0.0.1:{free.getsockname()[1]}"
+        self.address = f"127.0.0.1:{reserved_port()}"
         token = site.daemon.cli("token", "create", "agents", "--bank=fleet")["token"]
         site.daemon.stop()
         self.start_daemon()
         flags = [f"--url=http://{self.address}", f"--upstream={model}", "--bank=fleet", f"--wait-ms={TIMEOUT}000"]
         self.replicas = [Replica(site.daemon.home.with_suffix(f".{n}"), flags, token) for n in range(3)]
-        listed = site.daemon.home / "hooks/gateways.json"
-        wait_for(lambda: listed.exists() and listed.read_text().count("number") == 3, "the gateways' reports")
+        self.await_gateways(3)
+
+    def await_gateways(self, count: int) -> None:
+        listed = self.site.daemon.home / "hooks/gateways.json"
+        wait_for(lambda: listed.exists() and listed.read_text().count("number") == count, f"{count} gateways")
 
     def start_daemon(self) -> None:
         self.site.daemon.start("--serve", self.address, "--behind-proxy")
@@ -163,12 +156,13 @@ def test_a_grade_waits_for_the_answer_that_a_stopped_replica_has_on_disk(cluster
     assert Daemon(second.home).has_on_disk(ANSWER.encode())
     assert not Daemon(second.home).has_on_disk(SECRET.encode())
     cluster.start_daemon()
-    early = agent.try_grade(third.url)
+    early = HTTP.post(f"{third.url}/folklore/end", json={"outcome": "failure"}, headers={"Folklore-Run": agent.name})
     assert (early.status_code, early.headers["Retry-After"]) == (503, "1")
     assert "try again" in early.text
 
     # The answer arrives before the reply that preceded it.
     second.start()
+    wait_for(lambda: any(outcome for outcome, _ in runs_of(cluster.site, "labelled")), "the queued outcome")
     wait_for(lambda: not Daemon(second.home).has_on_disk(ANSWER.encode()), "the queue")
     assert runs_of(cluster.site, "labelled") == [("success", 0)]
     doubtful = Agent("labelled").grade(third.url, "success")
@@ -188,10 +182,10 @@ def test_steps_that_die_in_a_gateways_memory_are_warned_of(cluster: Cluster) -> 
     agent = Agent("job").ask(first.url, "Which parcel?")
     first.stop()
     second.stop()
+    cluster.await_gateways(1)
     second.command[-1] = "--wait-ms=300"
     second.start()
-    listed = cluster.site.daemon.home / "hooks/gateways.json"
-    wait_for(lambda: listed.read_text().count("number") == 2, "the new gateway's report")
+    cluster.await_gateways(2)
     os.kill(json.loads((cluster.site.daemon.home / "daemon.json").read_text())["pid"], signal.SIGSTOP)
     try:
         agent.ask(second.url, ANSWER)

@@ -11,6 +11,7 @@ from langchain_core.messages import AIMessage
 from daemons import TIMEOUT, Daemon, wait_for
 from folklore_memory import Memory, RefusedError
 from folklore_memory.langchain import FolkloreMiddleware
+from gateway_agents import end_with_retries
 from gateways import chat, gateway, serving
 from test_langchain import Scripted
 
@@ -185,8 +186,7 @@ def test_a_word_of_a_gateways_lost_system_prompt_stays_out(
             wait_for(lambda: Daemon(daemon.home / "hooks/runs").has_on_disk(b"first group"), "the recorded answer")
             daemon.stop()
             # In both cases, the gateway starts the daemon again.
-            outcome = {"Folklore-Outcome": "failure"}
-            client.post("/folklore/end", json={"correction": SECOND}, headers=outcome).raise_for_status()
+            end_with_retries(url, {"Folklore-Outcome": "failure"}, {"correction": SECOND}, client)
     settle(daemon)
     assert stored(daemon) == []
     assert [item["private_words"] for item in waiting(daemon)] == [["neuropathy"]]

@@ -26,7 +26,7 @@ pub(crate) use self::wire::{GatewayCall, GatewayReply, GatewayRequest, POLL, ROU
 use super::files;
 use crate::{
     api::{Answer, ApiError, TimeMs},
-    integrity,
+    integrity, timing,
 };
 
 const MAX_GATEWAYS: usize = 1024;
@@ -221,7 +221,7 @@ impl Gateways {
 
     /// Waits briefly until no gateway of `banks` has messages of the run. The `asking` one has sent its own.
     pub async fn await_run(&self, run: RunTag, banks: &[BankId], asking: Option<GatewayId>) -> Answer<Arrival> {
-        let deadline = Instant::now() + SETTLE_WAIT;
+        let deadline = Instant::now() + timing::wait(SETTLE_WAIT);
         if Instant::now() < self.reconnected {
             sleep_until(self.reconnected).await;
         }

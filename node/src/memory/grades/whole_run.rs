@@ -19,6 +19,7 @@ use crate::{
         Origin, RunPart,
         gateways::{GatewayCall, GatewayId, GatewayReply, Gateways, RunTag},
     },
+    timing,
 };
 
 pub(super) const STILL_QUEUED: &str =
@@ -127,7 +128,7 @@ impl Grades {
                 return Ok(None);
             }
         }
-        let wait = if part.looks_complete { SHORT_SEARCH } else { SEARCH_TIMEOUT };
+        let wait = timing::wait(if part.looks_complete { SHORT_SEARCH } else { SEARCH_TIMEOUT });
         // The members measure their ages at some time during the search.
         let idle_before_ms = self.memory.ingest().now_ms().saturating_sub(part.touched_ms);
         let named = self.search_parts(part, query, wait).await?;
