@@ -221,7 +221,11 @@ fn fitting<'r>(runs: &[&'r ShownRun], detail: &Detail, room: usize) -> (Vec<&'r 
     let mut chosen = Vec::new();
     let mut used = 0;
     for run in runs {
-        let size = runs::size(run, detail);
+        let mut size = runs::size(run, detail);
+        // Attempts at a task share most of their text, and a new one that is left out needs a further call.
+        if run.place.task.is_some() && !run.place.is_earlier {
+            size -= runs::shared_size(run, &chosen, detail);
+        }
         if used + size <= room {
             used += size;
             chosen.push(*run);

@@ -95,6 +95,13 @@ pub(super) fn size(run: &ShownRun, detail: &Detail) -> usize {
     LABEL_BYTES + texts.sum::<usize>() + render_remarks(run, detail).len()
 }
 
+/// The part of a run's [`size`] that it saves by referring to the texts of `others`.
+pub(super) fn shared_size(run: &ShownRun, others: &[&ShownRun], detail: &Detail) -> usize {
+    let shown: Vec<_> = others.iter().flat_map(|other| other.transcript.texts()).map(|(_, text)| text).collect();
+    let shared = run.transcript.texts().into_iter().filter(|(_, text)| shown.contains(text));
+    shared.map(|(voice, text)| detail.size(voice, text)).filter(|size| *size >= MIN_SHARED_BYTES).sum()
+}
+
 /// What the grader has said. Only an earlier run's correction is ever shortened.
 fn render_remarks(run: &ShownRun, detail: &Detail) -> String {
     match &run.correction {
