@@ -6,7 +6,7 @@ use super::{Command, Context, teach::is_agents_shell};
 use crate::{
     api::{ApiError, ErrorCode},
     interfaces::{
-        client::{Client, detach},
+        client::Client,
         hooks::{Call, Daemon},
     },
 };
@@ -62,7 +62,7 @@ fn seems_sandboxed(Daemon { home, remote }: Daemon<'_>) -> bool {
     if remote.is_some() {
         return is_agents_shell();
     }
-    let is_running = detach::is_active(home).unwrap_or(false) && Client::find(home).is_ok();
+    let is_running = Client::find_running(home).is_some();
     let is_read_only = |kind| matches!(kind, ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem);
     is_running || tempfile::tempfile_in(home).is_err_and(|error| is_read_only(error.kind()))
 }

@@ -12,6 +12,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
 
 use super::{
+    detach,
     outdated::Outdated,
     remote::{self, Remote, RemoteError, RotatingToken, TOKEN_VARIABLE, root_cause},
 };
@@ -87,6 +88,12 @@ impl Client {
         // Plain HTTP needs no root certificates, and loading them would take longer than a hook's call.
         Self::new(daemon, format!("http://{}", notice.http), notice.token, Some(Vec::new()))
             .map_err(|error| ApiError::failed(format!("cannot create an HTTP client: {error}")))
+    }
+
+    /// `None` unless the home's daemon runs. After a crash its notice is stale, and another program may have the port.
+    pub fn find_running(dir: &Path) -> Option<Self> {
+        let client = Self::find(dir).ok()?;
+        detach::is_active(dir).ok()?.then_some(client)
     }
 
     /// A client for `remote`, with its token or else the one from the environment.

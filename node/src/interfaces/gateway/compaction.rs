@@ -8,9 +8,7 @@ use super::{
     history::{Mark, hash},
     request::with_parts,
 };
-use crate::privacy::sanitize::strip_injected;
-
-const BLOCK_START: &str = "BEGIN FOLKLORE";
+use crate::privacy::sanitize::{BLOCK_START, strip_injected};
 
 /// The latest summary in a request.
 pub(super) struct Compaction<'a> {

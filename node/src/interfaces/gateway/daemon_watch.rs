@@ -10,7 +10,7 @@ use serde::{Serialize, de::IgnoredAny};
 use tokio::time::{sleep, timeout};
 
 use super::own_token::OwnToken;
-use crate::interfaces::client::{CallError, Client, detach};
+use crate::interfaces::client::{CallError, Client};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const POLL_TIMEOUT: Duration = Duration::from_secs(3);
@@ -103,12 +103,7 @@ impl DaemonWatch {
     }
 
     fn client(&self) -> Option<Client> {
-        match &self.remote {
-            Some(client) => Some(client.clone()),
-            // After a crash the notice is stale, and its port may belong to another program.
-            None if detach::is_active(&self.home).ok()? => Client::find(&self.home).ok(),
-            None => None,
-        }
+        self.remote.clone().or_else(|| Client::find_running(&self.home))
     }
 }
 

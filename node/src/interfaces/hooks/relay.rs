@@ -32,7 +32,7 @@ use crate::{
         gateways::{self, GatewayReply, GatewayRequest},
         receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
     },
-    interfaces::client::{CallError, Client, detach, remote::Remote},
+    interfaces::client::{CallError, Client, remote::Remote},
 };
 
 /// After this time an event is spooled.
@@ -92,12 +92,7 @@ impl Relay {
 
     /// A client for calls that must not start a daemon.
     pub fn running_client(&self) -> Option<Client> {
-        if !self.delivery.is_local() {
-            return self.delivery.client();
-        }
-        // After a crash the notice is stale, and its port may belong to another program.
-        let client = Client::find(&self.home).ok()?;
-        detach::is_active(&self.home).ok()?.then_some(client)
+        if self.delivery.is_local() { Client::find_running(&self.home) } else { self.delivery.client() }
     }
 
     pub async fn record(&self, event: Event) -> Posted {

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-const BLOCK_START: &str = "BEGIN FOLKLORE";
+pub(crate) const BLOCK_START: &str = "BEGIN FOLKLORE";
 /// The start of a one-line request for a lesson.
 pub(crate) const REQUEST_START: &str = "Folklore asks";
 /// The start of the one-line invitation to teach, and of its reminder.
