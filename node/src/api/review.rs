@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankLabel, ShowRequest, ShowResponse};
+use super::{BankLabel, ShowRequest, ShowResponse, Span, TimeMs};
 
 /// Marks a lesson that is offered to a public bank's curators. It is stored in signed lessons, so never edit it.
 pub(crate) const CONTRIBUTION_TAG: &str = "contribution";
@@ -68,6 +68,44 @@ pub(crate) struct ReviewQueue {
     /// Whether dangerous lessons may be missing. Each further request continues the check.
     #[serde(default)]
     pub partial: bool,
+    /// The other sites at which lessons need a person, and this one if the caller may not read its waiting lessons.
+    /// They do not count towards `total`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sites: Vec<SiteBacklog>,
+    /// The names of the fleet's sites that cannot be reached, at which more may wait. Untrusted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreached_sites: Vec<String>,
+    /// Whether one of the banks is a fleet's.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fleet: bool,
+}
+
+/// How many lessons of one bank need a person at one site, as that site last reported.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct SiteBacklog {
+    #[serde(flatten)]
+    pub bank: BankLabel,
+    #[serde(flatten)]
+    pub site: super::Author,
+    /// Lessons that need a word that may be private. Their text stays at the site.
+    pub waiting: u32,
+    /// Lessons that the site holds as dangerous. Only a fleet's other sites report them.
+    pub held: u32,
+    /// Whether the site cannot be reached, so that the counts may have changed.
+    pub stale: bool,
+    /// When a path last led to the site, if that is known.
+    pub last_contact: Option<TimeMs>,
+}
+
+/// A change that waits for a curator's approval.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ProposedChange {
+    /// Whether the lesson is to be removed.
+    pub removal: bool,
+    /// Ids of the approved versions that it would replace.
+    pub replaces: Vec<String>,
+    /// From the text that agents get now to the one that they would get.
+    pub diff: Vec<Span>,
 }
 
 /// A lesson that waits for a person's decision.
@@ -95,6 +133,9 @@ pub(crate) struct ReviewItem {
     pub project: String,
     /// The commands open to this node, among `approve`, `endorse`, `dispute` and `withdraw`.
     pub actions: Vec<String>,
+    /// Present if the bank's changes need approval, and this one has none yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proposal: Option<ProposedChange>,
     /// Present if it disagrees with other lessons, or seems to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conflict: Option<Conflict>,

@@ -4,12 +4,12 @@ use clap::Args;
 
 use super::{
     Context, rate, share,
-    words::{bank_label, indent},
+    words::{bank_label, count, indent},
 };
 use crate::{
     api::{
         Answer, ConflictKind, DisputeRequest, DisputeResponse, EndorseRequest, MAX_LIST_LIMIT, ReviewItem, ReviewQueue,
-        ReviewRequest, short_id,
+        ReviewRequest, SiteBacklog, Span, short_id,
     },
     interfaces::client::typed,
     recall::{Approval, ApproveRequest},
@@ -72,9 +72,11 @@ pub(super) async fn approve(ApproveArgs { id, revoke, local }: ApproveArgs, cont
     context.post("hook/approve", &ApproveRequest { id, revoke, local }, approval).await
 }
 
-fn approval(Approval { lesson, banks, stored_in }: &Approval) -> String {
+fn approval(Approval { lesson, banks, stored_in, proposed_in }: &Approval) -> String {
     let reach = if let Some(bank) = stored_in {
         format!("stored with these words in {}", bank_label(bank))
+    } else if banks.is_empty() && !proposed_in.is_empty() {
+        format!("for all members of {}", proposed_in.iter().map(bank_label).collect::<Vec<_>>().join(" and "))
     } else if banks.is_empty() {
         "on this node only".to_owned()
     } else {
@@ -106,11 +108,36 @@ pub(super) async fn dispute(DisputeArgs { lesson, reason }: DisputeArgs, context
 }
 
 fn queue(queue: &ReviewQueue) -> String {
-    if queue.total == 0 {
-        return "no lesson needs review".to_owned();
+    let mut parts = Vec::from_iter(queue.lessons.iter().map(item));
+    if queue.total == 0 && queue.sites.is_empty() {
+        parts.push("no lesson needs review".to_owned());
     }
-    let more = queue.next.map(|next| format!("{} more: review --offset {next}", queue.total.saturating_sub(next)));
-    queue.lessons.iter().map(item).chain(more).collect::<Vec<_>>().join("\n\n")
+    parts.extend(queue.next.map(|next| format!("{} more: review --offset {next}", queue.total.saturating_sub(next))));
+    parts.extend(queue.sites.iter().map(backlog));
+    if queue.sites.iter().any(|site| site.held > 0) {
+        parts.push("A curator's approval releases a held lesson at the sites that set bank.accept_approvals.".into());
+    }
+    if !queue.unreached_sites.is_empty() {
+        let sites = count(queue.unreached_sites.len() as u64, "site");
+        parts.push(format!("{sites} cannot be reached, and may have more to review: see 'folklore peers'"));
+    }
+    parts.join("\n\n")
+}
+
+fn backlog(SiteBacklog { bank, site, waiting, held, stale, last_contact }: &SiteBacklog) -> String {
+    let kinds = [(*waiting, "waiting lesson"), (*held, "held lesson")].into_iter().filter(|(number, _)| *number > 0);
+    let lessons = Vec::from_iter(kinds.map(|(number, noun)| count(number.into(), noun))).join(" and ");
+    let bank = bank_label(bank);
+    if site.own {
+        return format!("this site has {lessons} for {bank}\n  to decide, use an admin token for all banks");
+    }
+    let name = site.name.as_ref().unwrap_or(&site.node);
+    let age = match (stale, last_contact) {
+        (false, _) => String::new(),
+        (true, Some(time)) => format!(" (may be outdated: last reached {time})"),
+        (true, None) => " (may be outdated: not reached)".to_owned(),
+    };
+    format!("site {name} has {lessons} for {bank}{age}\n  to decide, run 'folklore review' there")
 }
 
 fn item(item: &ReviewItem) -> String {
@@ -123,6 +150,12 @@ fn item(item: &ReviewItem) -> String {
         let place = format!("on this node only, for {place}");
         let remedy = indent(&item.remedy.as_deref().unwrap_or_default().replace(". ", ".\n"), "  ");
         return format!("waiting {id} ({reason})\n{}\n  {place}\n{remedy}", indent(text, "  | "));
+    }
+    if let Some(proposal) = &item.proposal {
+        let changes = indent(&Span::marked(&proposal.diff), "  | ");
+        let held = item.held_words.as_ref().map_or_else(String::new, |it| format!("\n  held for the words: {it}"));
+        let remedy = item.remedy.as_deref().unwrap_or_default().replace('`', "'");
+        return format!("proposed {id} ({reason})\n{changes}{held}\n  in {place}\n  {remedy}");
     }
     let is_held = item.approved || actions.iter().any(|action| action == "approve");
     let mut text = match (&item.conflict, &item.finding) {

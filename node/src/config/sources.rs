@@ -259,6 +259,10 @@ impl Sources {
         self.overridden.contains(&section)
     }
 
+    pub fn is_set(&self, key: &str) -> bool {
+        self.entries.contains_key(key)
+    }
+
     pub fn is_flag(&self, key: &str) -> bool {
         self.entries.get(key).is_some_and(|entry| entry.source == Source::Flag)
     }

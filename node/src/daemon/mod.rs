@@ -184,7 +184,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 19] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 20] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
         let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
@@ -200,6 +200,7 @@ impl Node {
             (spawn(self.induction.clone().work(memory.clone(), stop.clone())), "the job worker stopped unexpectedly"),
             (spawn(memory.services().jobs.clone().revise_lessons(stop.clone())), "revising lessons failed"),
             (spawn(memory.clone().maintain_rules(stop.clone())), "merging rules failed"),
+            (spawn(memory.clone().publish_backlogs(stop.clone())), "counting lessons for review failed"),
             (spawn(conversations.clone().maintain(stop.clone())), "hook maintenance failed"),
             (spawn(memory.mailboxes().clone().maintain(stop.clone())), "syncing with git remotes failed"),
             (spawn(memory.services().governance.clone().renew_guest_quotas(stop.clone())), "renewing quotas failed"),
@@ -274,7 +275,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 19],
+    tasks: [Task; 20],
     stop: CancellationToken,
 }
 

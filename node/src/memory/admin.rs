@@ -7,6 +7,7 @@ mod fleet;
 mod health;
 mod load;
 mod recovery;
+mod review;
 mod secrets;
 mod shards;
 mod stores;
@@ -23,7 +24,7 @@ use crate::{
     api::{self, Answer, ApiError},
     banks::{blocking::wait, engine::Snapshot, peers::Peers, service::Banks},
     embedding::reranker::{self, Reranker},
-    learning::induction::Induction,
+    learning::{induction::Induction, ingest::Ingest},
     network::{NetworkHandle, Route},
     recall::{embedders::Embedders, examples::corrected::ScanAge, review::Review},
     sharing::mailbox::Mailboxes,
@@ -34,6 +35,7 @@ pub(crate) struct Admin {
     pub(super) network: NetworkHandle,
     pub(super) metrics: Arc<Metrics>,
     pub(super) induction: Arc<Induction>,
+    pub(super) ingest: Ingest,
     pub(super) banks: Arc<Banks>,
     pub(super) peers: Arc<Peers>,
     pub(super) embedders: Arc<Embedders>,
@@ -144,6 +146,11 @@ impl Admin {
 
     fn health_sample(&self, snapshot: &Snapshot) -> Answer<HealthSample> {
         let api::NetworkHealth { mut banks, duplicate_identities, .. } = self.health_at(snapshot)?;
+        // The other series are needed most when the disk fails.
+        let review = self.review_sample(&banks).unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot count the lessons that need review");
+            metrics::ReviewSample { banks: Vec::new(), is_partial: true }
+        });
         // Labels are limited, and alerts need the banks in trouble.
         banks.sort_by_key(|bank| (bank.problem.is_none(), bank.shard.is_none(), bank.known_peers == 0));
         let sample = |health: api::BankHealth| {
@@ -167,6 +174,7 @@ impl Admin {
         Ok(HealthSample {
             threads: threads.count,
             overdue_threads,
+            review,
             banks: banks.into_iter().filter_map(sample).take(MAX_BANK_LABELS).collect(),
             duplicate_identities: duplicate_identities.len() as u64,
             load: self.load(),

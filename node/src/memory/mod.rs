@@ -7,6 +7,7 @@
 mod admin;
 mod agents_md;
 mod attempts;
+mod backlog;
 mod briefings;
 mod compat;
 mod context;
@@ -21,6 +22,7 @@ mod jobs;
 mod lessons;
 mod lost_rules;
 mod recall;
+pub(crate) mod restoration;
 pub(crate) mod retention;
 mod rule_upkeep;
 mod run_erasure;

@@ -110,10 +110,10 @@ impl Shared {
         let Parts { key, store, catalogue, engine, metrics, induction, .. } = parts.clone();
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
         let ingest = Ingest::new(&parts.home, key, store, catalogue, engine, metrics, induction.clone());
-        let adviser: Arc<dyn Adviser> = Arc::new(Holder::new(ingest.library().clone()));
-        parts.engine.set_adviser(&adviser);
         let accepts_curators = parts.home.config().bank.accept_approvals;
         let approvals = Approvals::new(parts.home.dir(), ingest.library().clone(), accepts_curators);
+        let adviser: Arc<dyn Adviser> = Arc::new(Holder::new(ingest.library().clone(), approvals.clone()));
+        parts.engine.set_adviser(&adviser);
         let episodes = Episodes::open(parts.home.dir(), ingest.clone(), approvals.clone());
         let reflections = Reflections::open(parts.home.dir(), ingest.clone(), induction.clone(), episodes.clone());
         induction
@@ -126,6 +126,7 @@ impl Shared {
             ingest,
             approvals,
             episodes,
+            lineage: reflections.lineage(),
             reflections,
             deliveries,
             mailboxes,
@@ -133,7 +134,6 @@ impl Shared {
             deciding: Arc::default(),
             taking_over: Arc::default(),
             conflicts: Arc::default(),
-            lineage: Arc::default(),
             tidying: Arc::default(),
             searches: Arc::default(),
             _adviser: adviser,
@@ -240,7 +240,7 @@ impl Services {
             inbox: wire!(Inbox: banks, episodes),
             history: wire!(History: banks, runs, states, finder, episodes, reflections, jobs, searches),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
-            admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, reranker, jobs, review, mailboxes, threads, http, opening, verifying),
+            admin: wire!(Admin: network, metrics, induction, ingest, banks, peers, embedders, reranker, jobs, review, mailboxes, threads, http, opening, verifying),
             episodes: episodes.clone(),
             reflections: reflections.clone(),
             ingest: ingest.clone(),

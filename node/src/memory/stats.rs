@@ -36,7 +36,7 @@ impl Services {
             error.fix_held = approvals.holds(&lesson).is_some();
         }
         stats.examples = banks.iter().map(|bank| catalogue.example_count(bank) as u64).sum();
-        stats.ranking = Some(self.lessons.ranking(request.bank.as_deref())?);
+        stats.ranking = Some(self.lessons.ranking(request.bank.as_deref(), stats.grades.counts.graded > 0)?);
         Ok(stats)
     }
 }

@@ -51,6 +51,7 @@ impl Waiting {
             awaits_verdict: false,
             project: project::main_name(lesson.placement.as_ref().map_or(&lesson.fields.tags, |it| &it.projects)),
             actions: vec!["approve".into()],
+            proposal: None,
             conflict: None,
             finding: None,
             stopped: false,
@@ -70,9 +71,11 @@ impl Waiting {
                 request.id
             )));
         }
-        let id = self.episodes.release(&lesson)?.to_string();
-        let lesson = HeldLesson { id, reason: reason(&lesson), text: shown_text(&lesson), approved: true };
-        Ok(Some(Approval { lesson, banks: Vec::new(), stored_in: Some((&bank).into()) }))
+        let id = self.episodes.release(&lesson)?;
+        self.episodes.accept_released(&bank.id, id)?;
+        let lesson =
+            HeldLesson { id: id.to_string(), reason: reason(&lesson), text: shown_text(&lesson), approved: true };
+        Ok(Some(Approval { lesson, banks: Vec::new(), stored_in: Some((&bank).into()), proposed_in: Vec::new() }))
     }
 
     /// Deletes the waiting lesson with this id or prefix, and returns its id.

@@ -59,7 +59,7 @@ impl Selector<'_> {
             {
                 format!("Replaces {} where it applies.", labels(&[wider]))
             } else if let Some(other) = others()
-                .find(|other| !were_compared(candidate, other) && may_conflict(&candidate.lesson, &other.lesson))
+                .find(|other| !are_reconciled(candidate, other) && may_conflict(&candidate.lesson, &other.lesson))
             {
                 let is_later = |one, other| self.eligibility.is_later(one, other);
                 let order = match (is_later(candidate, other), is_later(other, candidate)) {
@@ -77,6 +77,11 @@ impl Selector<'_> {
         }
         self.selection.conflicts.extend(notes);
     }
+}
+
+/// A curator who endorses both lessons has decided that they agree, and so has a writer that keeps both rules.
+pub(super) fn are_reconciled(one: &Candidate, other: &Candidate) -> bool {
+    (one.standing.endorsed_by_curator && other.standing.endorsed_by_curator) || were_compared(one, other)
 }
 
 /// Whether two lessons read like opposites, and neither their scopes nor an author has settled which holds where.

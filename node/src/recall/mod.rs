@@ -1,12 +1,31 @@
-//! Chooses the lessons that an agent is given. Hooks, MCP, `/v1/context` and exports share these rules.
+//! Chooses the lessons that an agent is given. The gateway, hooks, MCP, `/v1/context` and exports share these rules.
 //!
-//! [`Eligibility`] decides which lessons of the [`Library`] one [`Audience`] may be given. A [`Selector`] searches among
-//! those and makes one [`Selection`]: the [`matcher`] says how a prompt, a failure or a command finds lessons.
-//! [`compact`] renders the result. Nothing here writes a lesson.
+//! # Vocabulary
+//!
+//! - The [`Library`] reads this node's lessons. Nothing here writes a lesson.
+//! - An [`Audience`] is the conversation that lessons are chosen for: its bank, its project and what it has seen.
+//! - A [`Candidate`] is a lesson from a trusted source. [`Eligibility`] decides whether the audience may get it.
+//! - A lesson is *held* while it waits for [`approval`], and *stopped* once its [`results`] show that it does harm.
+//! - A [`Selector`] searches for candidates, and collects the eligible ones in a [`Selection`]. The [`matcher`] says
+//!   how a prompt, a failure or a command finds them.
+//! - The [`briefing`] is what an agent gets with its first prompt.
+//!
+//! # Example
+//!
+//! A fleet's agent starts on "Order 31 came as a damaged parcel. Refund it."
+//!
+//! 1. The [advisor](crate::advisor) calls [`Selector::for_task`] with that prompt.
+//! 2. The matcher strips the text that this agent puts around every task, and searches for the nearest lessons. It
+//!    finds "Book damaged parcels to `reserve`" and "Refund damaged parcels in cash".
+//! 3. The second lesson is stopped, so only the first is eligible.
+//! 4. Unless a trial withholds that lesson from this run, [`compact`] renders it as a quoted block for the prompt.
+//! 5. The advisor marks it as [`Seen`], so the run's next search does not give it again.
 
 mod answer_scans;
 mod approval;
 mod audience;
+pub(crate) mod authorship;
+pub(crate) mod backlogs;
 mod briefing;
 mod closest;
 pub(crate) mod compact;
@@ -40,6 +59,7 @@ mod personal;
 mod phrase_search;
 mod pins;
 mod prompt_injection;
+pub(crate) mod proposals;
 mod ranked;
 mod ranking;
 mod record_cursor;

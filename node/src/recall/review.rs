@@ -5,6 +5,7 @@ mod contenders;
 mod examples;
 mod leftovers;
 mod lineage;
+mod mentions;
 mod suspects;
 
 use std::{
@@ -13,23 +14,23 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{Assessment, LessonId, State, Vote, results::Evaluation};
+use folklore_protocol::{Assessment, AuthorId, LessonId, State, Vote, results::Evaluation};
 use folklore_store::bank::BankInfo;
 
 use self::{conflicts::Party, examples::Doubt, leftovers::Leftover};
 pub(crate) use self::{
     conflicts::{Conflicts, Parties},
-    lineage::Lineage,
+    lineage::{Lineage, Restoration},
 };
 use crate::{
-    api::{self, Answer, ApiError, CONTRIBUTION_TAG, ConflictKind, short_id},
+    api::{self, Answer, ApiError, CONTRIBUTION_TAG, ConflictKind, Span, short_id},
     banks::{
         service::Banks,
         views::{to_claim, voice_name},
     },
     recall::{
-        Approvals, Library, Recipients, danger::held_words, examples::corrected::ScanAge, fallbacks::Fallbacks,
-        reliance, results::wording, shown_text,
+        Approvals, Library, Recipients, backlogs::Backlog, danger::held_words, examples::corrected::ScanAge,
+        fallbacks::Fallbacks, proposals::Proposal, reliance, results::wording, shown_text,
     },
     workspace::project,
 };
@@ -44,9 +45,19 @@ pub(crate) struct Review {
     pub(crate) lineage: Arc<Lineage>,
 }
 
-/// Why a lesson is in the queue, apart from any danger.
+/// The stored lessons in one bank's queue. Each counts once, under the first kind that applies.
+#[derive(Default)]
+pub(crate) struct QueueCounts {
+    pub held: u64,
+    pub proposed: u64,
+    pub other: u64,
+}
+
+/// Why a lesson is in the queue.
 #[derive(Default)]
 struct Waiting {
+    is_dangerous: bool,
+    proposal: Option<Proposal>,
     /// Its assessment, if it needs a curator.
     undecided: Option<Assessment>,
     party: Option<Party>,
@@ -78,7 +89,43 @@ impl Review {
             lessons.extend(self.item(bank, id, waiting)?);
         }
         let next = Some(request.offset.saturating_add(limit)).filter(|end| *end < total);
-        Ok(api::ReviewQueue { lessons, total, next, partial })
+        let fleet = banks.iter().any(|bank| self.library.is_fleet_bank(&bank.id));
+        Ok(api::ReviewQueue { lessons, total, next, partial, sites: Vec::new(), unreached_sites: Vec::new(), fleet })
+    }
+
+    /// Continues the search for dangerous lessons for a moment, and returns whether it is complete.
+    pub fn scan_briefly(&self) -> bool {
+        self.approvals.scan(Some(Instant::now() + PARTIAL_SCAN))
+    }
+
+    /// The length of each bank's queue, with the dangerous lessons that have been found so far.
+    pub fn counts(&self) -> Answer<Vec<(BankInfo, QueueCounts)>> {
+        let request = api::ReviewRequest { allow_partial: true, ..api::ReviewRequest::default() };
+        self.fallbacks().refresh();
+        let leftovers = self.leftovers()?;
+        let mut banks = Vec::new();
+        for bank in self.banks.all() {
+            let mut counts = QueueCounts::default();
+            for (_, waiting) in self.waiting(&bank, &request, &leftovers)? {
+                if waiting.is_dangerous {
+                    counts.held += 1;
+                } else if waiting.proposal.is_some() {
+                    counts.proposed += 1;
+                } else {
+                    counts.other += 1;
+                }
+            }
+            banks.push((bank, counts));
+        }
+        Ok(banks)
+    }
+
+    /// What the members have reported to need a person. Strangers in a public bank must not raise an alarm.
+    pub fn backlogs(&self, bank: &BankInfo) -> Answer<BTreeMap<AuthorId, Backlog>> {
+        if bank.is_public() {
+            return Ok(BTreeMap::new());
+        }
+        self.library.decisions.backlogs(&self.banks.store, &bank.id, &self.banks.roster(bank))
     }
 
     /// A bank's dangerous lessons, those with bad results, its rival corrections, its `leftovers`, and what needs a
@@ -91,7 +138,12 @@ impl Review {
     ) -> Answer<Vec<(LessonId, Waiting)>> {
         let all = request.all;
         let dangerous = self.approvals.in_bank(bank)?.into_iter().filter(|(_, held)| all || !held.approved);
-        let mut waiting: BTreeMap<_, _> = dangerous.map(|(id, _)| (id, Waiting::default())).collect();
+        let mut waiting: BTreeMap<_, _> =
+            dangerous.map(|(id, _)| (id, Waiting { is_dangerous: true, ..Waiting::default() })).collect();
+        for proposal in self.fallbacks().proposals(&bank.id) {
+            let entry = waiting.entry(proposal.id).or_default();
+            entry.proposal = Some(proposal);
+        }
         let decides = all || self.curates(bank);
         if decides {
             for (id, assessment) in
@@ -132,11 +184,23 @@ impl Review {
         self.parties(bank, self.curates(bank))
     }
 
-    /// Any member can settle rival corrections. The other conflicts are for a node that `decides`.
+    /// A member sees the conflicts that its agents are told of, if it can settle them. A node that `decides` sees all.
     fn parties(&self, bank: &BankInfo, decides: bool) -> Parties {
         let parties = self.conflicts.of(&self.banks.store, &self.banks.catalogue, &bank.id);
-        let listed = parties.iter().filter(|(_, party)| decides || party.kind == ConflictKind::Rivals);
-        listed.map(|(id, party)| (*id, party.clone())).collect()
+        let listed = parties.iter().filter(|(_, party)| match party.kind {
+            ConflictKind::Rivals => true,
+            ConflictKind::Opposites => decides || !bank.is_public(),
+            ConflictKind::Folded => decides,
+        });
+        let mut listed: Parties = listed.map(|(id, party)| (*id, party.clone())).collect();
+        // No agent gets a proposal, so it conflicts with nothing yet.
+        if let Ok(Some(freeze)) = self.library.freeze(&bank.id) {
+            listed.retain(|id, party| {
+                party.others.retain(|other| !freeze.is_proposed(other));
+                !freeze.is_proposed(id) && !party.others.is_empty()
+            });
+        }
+        listed
     }
 
     pub fn describe_conflict(&self, bank: &BankInfo, id: &LessonId, party: &Party) -> api::Conflict {
@@ -175,19 +239,41 @@ impl Review {
         self.banks.roster(bank).role(&self.banks.me).curator
     }
 
-    fn item(&self, bank: &BankInfo, id: &LessonId, waiting: &Waiting) -> Answer<Option<api::ReviewItem>> {
-        let Waiting { undecided, party, results, leftover, doubt } = waiting;
-        let is_nominated = party.as_ref().is_some_and(|party| party.kind != ConflictKind::Rivals);
-        let Some(lesson) = self.banks.catalogue.lesson(id)? else { return Ok(None) };
-        let (danger, curates) = (self.approvals.describe(&lesson), self.curates(bank));
-        let approved = danger.as_ref().is_some_and(|held| held.approved);
+    /// The commands with which this node can decide on a lesson.
+    fn actions(&self, bank: &BankInfo, waiting: &Waiting, is_held: bool) -> Vec<String> {
+        let curates = self.curates(bank);
         let may_write = self.banks.roster(bank).may_write(&self.banks.me);
+        let is_nominated = waiting.party.as_ref().is_some_and(|party| party.kind != ConflictKind::Rivals);
+        let is_removal = waiting.proposal.as_ref().is_some_and(|proposal| proposal.is_removal);
+        let is_proposed = waiting.proposal.is_some() && !is_removal;
+        let needs_curator = waiting.undecided.is_some() || is_nominated || is_removal;
         let actions = [
-            ("approve", danger.is_some() && !approved),
-            ("endorse", ((undecided.is_some() || is_nominated) && curates) || (leftover.is_some() && may_write)),
+            ("approve", if is_proposed { curates } else { is_held }),
+            ("endorse", (needs_curator && curates) || (waiting.leftover.is_some() && may_write)),
             ("dispute", may_write),
             ("withdraw", curates),
         ];
+        actions.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name.into()).collect()
+    }
+
+    fn describe_proposal(&self, proposal: &Proposal, text: &str) -> Answer<api::ProposedChange> {
+        let mut in_use = Vec::new();
+        for id in &proposal.replaces {
+            if let Some(lesson) = self.banks.catalogue.lesson(id)? {
+                in_use.push(shown_text(&lesson));
+            }
+        }
+        let diff = if proposal.is_removal { Span::between(text, "") } else { Span::between(&in_use.join("\n"), text) };
+        let replaces = proposal.replaces.iter().map(ToString::to_string).collect();
+        Ok(api::ProposedChange { removal: proposal.is_removal, replaces, diff })
+    }
+
+    fn item(&self, bank: &BankInfo, id: &LessonId, waiting: &Waiting) -> Answer<Option<api::ReviewItem>> {
+        let Waiting { undecided, party, results, leftover, doubt, proposal, .. } = waiting;
+        let Some(lesson) = self.banks.catalogue.lesson(id)? else { return Ok(None) };
+        let danger = self.approvals.describe(&lesson);
+        let approved = danger.as_ref().is_some_and(|held| held.approved);
+        let actions = self.actions(bank, waiting, danger.is_some() && !approved);
         let conflict = party.as_ref().map(|party| self.describe_conflict(bank, id, party));
         let held_words = danger.as_ref().and_then(|held| held_words(&held.text));
         let awaits_verdict = danger.is_some() && !approved && self.approvals.awaits_verdict(&lesson);
@@ -195,7 +281,7 @@ impl Review {
         if approved && self.approvals.is_cleared(&lesson) {
             reasons.push("a member's model found it harmless".into());
         }
-        reasons.extend(self.versions_in_use(bank, id));
+        reasons.extend(proposal.as_ref().map(Proposal::reason).or_else(|| self.versions_in_use(bank, id)));
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
         if self.library.is_in_disagreement(&bank.id, id) {
             reasons.push("the sites' graders disagree, so each site keeps its own version until you decide".into());
@@ -205,26 +291,29 @@ impl Review {
         reasons.extend(leftover.as_ref().map(Leftover::reason));
         reasons.extend(doubt.as_ref().map(|it| it.reason.clone()));
         let stopped = self.library.is_stopped(&bank.id, id, Recipients::ThisNode);
-        let remedy = match leftover {
-            Some(leftover) => Some(self.remedy(bank, id, leftover)?),
-            None => results.as_ref().and_then(|it| wording::remedy(it.finding, stopped, id)),
+        let remedy = match (leftover, proposal) {
+            (Some(leftover), _) => Some(self.remedy(bank, id, leftover)?),
+            (None, Some(proposal)) => Some(proposal.remedy()),
+            (None, None) => results.as_ref().and_then(|it| wording::remedy(it.finding, stopped, id)),
         };
+        let text = shown_text(&lesson);
         Ok(Some(api::ReviewItem {
             id: id.to_string(),
             bank: bank.into(),
             reason: reasons.join("; "),
+            proposal: proposal.as_ref().map(|it| self.describe_proposal(it, &text)).transpose()?,
             conflict,
             finding: results.as_ref().map(|it| it.finding.as_str().into()),
             stopped,
             erased: leftover.map(|it| it.erased.to_string()),
             remedy: remedy.or_else(|| doubt.as_ref().map(|it| it.remedy.clone())),
             private_words: Vec::new(),
-            text: shown_text(&lesson),
+            text,
             approved,
             held_words,
             awaits_verdict,
             project: project::main_name(&lesson.tags),
-            actions: actions.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name.into()).collect(),
+            actions,
         }))
     }
 
@@ -243,7 +332,7 @@ impl Review {
                 reason: store.record(&vote.record)?.and_then(|record| to_claim(&record).reason),
             })
         };
-        let held = catalogue.lesson(id)?.and_then(|lesson| self.approvals.describe(&lesson)).filter(|it| !it.approved);
+        let held = catalogue.lesson(id)?.and_then(|lesson| self.approvals.holds(&lesson));
         Ok(api::TrustExplanation {
             basis: assessment.basis.as_str().into(),
             summary: assessment.basis.to_string(),
@@ -252,7 +341,7 @@ impl Review {
             injectable: held.is_none()
                 && assessment.injectable(bank.is_public())
                 && !self.library.is_stopped(&bank.id, id, Recipients::ThisNode),
-            held: held.map(|held| held.reason),
+            held: held.as_ref().map(ToString::to_string),
             votes: assessment.votes.iter().take(limit).map(describe).collect::<Answer<_>>()?,
             total_votes: assessment.votes.len(),
         })

@@ -40,10 +40,14 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
     if starts_sampling(&config, is_new, names_model) {
         changes.push(Change::Set("induction.sample", true.into()));
     }
+    let lacks_home = download_notice::lacks_home(context);
+    // The setting covers all private banks, and an existing home may have some whose curators it does not trust.
+    if is_new && lacks_home && !config.sources.is_set("bank.accept_approvals") {
+        changes.push(Change::Set("bank.accept_approvals", true.into()));
+    }
     let needs_restart = TomlEdit::prepare(&dir, &for_daemon)?.changes_values();
     changes.extend(for_daemon.iter().cloned());
     let edit = TomlEdit::prepare(&dir, &changes)?;
-    let lacks_home = download_notice::lacks_home(context);
     if lacks_home {
         download_notice::for_new_home(context);
     }

@@ -38,7 +38,7 @@ section! {
         /// on the bank's holders.
         pub shard_copies: u64 = 2,
         /// Give agents the held lessons that a [curator has approved](../concepts/banks.md#pins-and-approvals), in every
-        /// private bank of this node.
+        /// private bank of this node. The `fleet` commands set it in a home that they create.
         pub accept_approvals: bool,
         /// Publish how often runs passed with each lesson in public banks too, and take part in their
         /// [trials](../concepts/results.md). Anyone can read these counts.

@@ -91,6 +91,10 @@ fn lessons() -> Vec<Route> {
         }),
         post("/v1/lessons/edit", WriteLessons, "Reword a lesson and its copies", |s, q| s.lessons.edit(&q))
             .body_limit(MAX_TEACH_BYTES),
+        post("/v1/lessons/restore", Approve, "Preview or restore earlier versions", |s, q| {
+            crate::memory::restoration::restore(s, &q)
+        })
+        .large_response(),
         deletion("/v1/lessons/remove", WriteLessons, "Remove lessons and their copies", remove)
             .body_limit(MAX_TEACH_BYTES),
         post("/v1/rate", WriteLessons, "Rate a lesson", |s, q| s.lessons.rate(q)),
@@ -151,9 +155,7 @@ fn runs() -> Vec<Route> {
         post("/v1/hook/receipts/find", RecordRuns, "Find what a gateway added to a request", find_receipt),
         post_async("/v1/hook/gateways", RecordRuns, "Order grades after the steps that gateways hold", gateway_call)
             .body_limit(MAX_EVENT_BYTES),
-        post("/v1/hook/why", ReadConversations, "Explain a conversation or a run", |s, q| {
-            s.history.why(&s.conversations, &q)
-        }),
+        post_async("/v1/hook/why", ReadConversations, "Explain a conversation or a run", why),
         get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals.list())
             .watch_reads(true),
         post("/v1/review/discard", Approve, "Delete a lesson that waits for a private word", discard),
@@ -240,6 +242,9 @@ fn membership() -> Vec<Route> {
         post("/v1/bank/members", ReadBank, "List members and invitations", |s, q| s.governance.members(&q)),
         post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| s.governance.policy(&q)),
         post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q: api::PolicyUpdate| {
+            if q.approval == Some(false) {
+                s.episodes.settle_proposals()?;
+            }
             let set = |bank| s.governance.set_policy(&api::PolicyUpdate { bank, ..q.clone() });
             let change = s.governance.in_all_shards(q.bank.clone(), set)?;
             s.episodes.release_declared().map(|()| change)
@@ -313,6 +318,15 @@ fn dashboard() -> Vec<Route> {
         }),
         post("/v1/show/sources", ReadConversations, "List the runs behind a lesson", |s, q: api::SourcesRequest| {
             s.history.sources(&s.conversations, &s.lessons.resolve(&q.id)?)
+        }),
+        post("/v1/show/history", ReadBank, "List a lesson's versions, with their changed words", rule_history),
+        post("/v1/handbooks", ReadBank, "List the projects that have lessons or runs", |s, q| {
+            s.history.backfill_index(&s.conversations)?;
+            s.lessons.handbooks(&q)
+        }),
+        post("/v1/handbook", ReadBank, "Show a project's rules, changes and pass rate", |s, q| {
+            s.history.backfill_index(&s.conversations)?;
+            s.lessons.handbook(&q)
         }),
         get("/v1/projects", InspectNode, "List the projects of this node", |s| s.briefings.projects(&s.conversations)),
         post("/v1/briefing", InspectNode, "Preview a project's briefing", |s, q| {
@@ -423,8 +437,21 @@ fn find_receipt(s: &Authorized, FindReceipt { scope, keys, or_begin }: FindRecei
 
 fn review(s: &Authorized, request: api::ReviewRequest) -> Answer<api::ReviewQueue> {
     let may_see_words = s.require(Approve).is_ok();
-    let unstored = if may_see_words { s.waiting.review_items(request.bank.as_deref())? } else { Vec::new() };
-    s.review.queue(&request, unstored)
+    let unstored = if may_see_words { Some(s.waiting.review_items(request.bank.as_deref())?) } else { None };
+    s.admin.review_queue(&request, unstored)
+}
+
+/// A run stays at its site, so the error for another site's run names that site.
+async fn why(s: Authorized, request: api::WhyRequest) -> Answer<api::WhyResponse> {
+    let name = request.conversation.clone();
+    let answer = s.blocking(move |s| s.history.why(&s.conversations, &request)).await;
+    if answer.as_ref().is_err_and(|error| error.code == api::ErrorCode::NotFound)
+        && let Some(name) = name
+        && let Ok(Some(site)) = s.grades().site_of(&name).await
+    {
+        return Err(api::ApiError::not_found(format!("this run is at site {site}: repeat the command there")));
+    }
+    answer
 }
 
 /// Needs the same permission as approval, because a dashboard login may not call `forget`.
@@ -549,6 +576,14 @@ fn show(s: &Authorized, request: api::DetailedShowRequest) -> Answer<api::Detail
         return s.lessons.show(request, None);
     }
     s.lessons.show(request, Some(&|id| Ok(s.history.sources(&s.conversations, id)?.runs)))
+}
+
+fn rule_history(s: &Authorized, request: api::RuleHistoryRequest) -> Answer<api::RuleHistory> {
+    if s.require(ReadConversations).is_err() {
+        return s.lessons.history(&request, None);
+    }
+    let mut supporters = s.history.supporters(&s.conversations)?;
+    s.lessons.history(&request, Some(&mut |bank, id, limit| supporters.of(bank, id, limit)))
 }
 
 fn recent_runs(s: &Authorized, request: api::RecentRunsRequest) -> Answer<api::RecentRuns> {

@@ -19,6 +19,7 @@ mod origins;
 mod personal;
 mod pipeline;
 mod prepare;
+mod proposed_removals;
 mod provenance;
 mod provenance_index;
 mod relabel;
@@ -59,10 +60,10 @@ pub(crate) use self::{
     pipeline::{Pipeline, Report},
     prepare::Rejected,
     provenance::Provenance,
-    retraction::{CORRECTED, OUTDATED, RETIRED, UNDONE},
+    retraction::{CORRECTED, OUTDATED, RETIRED, UNDONE, is_retraction},
     sources::{LessonSources, Relation},
     transcripts::is_continued,
-    waiting::{DIR as WAITING_DIR, Placement, WaitingLesson, WaitingLessons},
+    waiting::{DIR as WAITING_DIR, Placement, WaitingBanks, WaitingLesson, WaitingLessons},
     writer::Ingest,
 };
 pub(crate) use super::source_id::SourceId;
@@ -272,6 +273,11 @@ impl Ingest {
         let taught =
             |(lesson, evidence): (Lesson, Evidence)| (Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson));
         self.claim_at(bank, lessons.into_iter().map(taught), None)
+    }
+
+    /// Commits claims and their lessons atomically. The lessons must have been redacted before.
+    pub fn claim_together(&self, bank: &BankId, claims: Vec<(Claim, Option<Lesson>)>) -> Result<()> {
+        self.commit(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None).map(drop)
     }
 
     /// Commits any number of claims in batches. `stamp_ms` is the timestamp of the import that they belong to.

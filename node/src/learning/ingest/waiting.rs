@@ -3,6 +3,7 @@
 //! Such a word may be a customer's. So each lesson is a private file outside the store, where no peer can reach it.
 
 use std::{
+    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
 };
@@ -16,6 +17,7 @@ use super::{
     error::{IngestError, Result},
 };
 use crate::{
+    activity,
     config::private_files::{self as files, FileError},
     integrity,
     scope::StatedScope,
@@ -68,6 +70,10 @@ impl WaitingLesson {
     }
 }
 
+/// The bank of each file that has been counted, or `None` for a damaged one. A file's bank never changes.
+#[derive(Default)]
+pub(crate) struct WaitingBanks(BTreeMap<String, Option<BankId>>);
+
 pub(crate) struct WaitingLessons(PathBuf);
 
 impl WaitingLessons {
@@ -82,6 +88,7 @@ impl WaitingLessons {
             return Err(IngestError::TooManyWaiting(MAX_WAITING));
         }
         files::replace_json(&path, lesson).map_err(IngestError::Waiting)?;
+        activity::note();
         tracing::warn!(id = %lesson.id(), "a lesson needs a word that redaction would take; see 'folklore review'");
         Ok(())
     }
@@ -90,20 +97,42 @@ impl WaitingLessons {
         Ok(self.names().map_err(IngestError::Waiting)?.len())
     }
 
+    /// How many wait for each bank. It reads only the files that `known` lacks.
+    pub fn count_by_bank(&self, known: &mut WaitingBanks) -> Result<BTreeMap<BankId, u32>> {
+        let names = self.names().map_err(IngestError::Waiting)?;
+        known.0.retain(|name, _| names.binary_search(name).is_ok());
+        let mut counts = BTreeMap::new();
+        for name in names {
+            let bank = match known.0.get(&name) {
+                Some(bank) => *bank,
+                None => self.read(&name)?.map(|lesson| lesson.bank),
+            };
+            known.0.insert(name, bank);
+            if let Some(bank) = bank {
+                *counts.entry(bank).or_default() += 1;
+            }
+        }
+        Ok(counts)
+    }
+
     /// In the order of their ids.
     pub fn all(&self) -> Result<Vec<WaitingLesson>> {
         let mut lessons = Vec::new();
         for name in self.names().map_err(IngestError::Waiting)? {
-            let path = self.0.join(name);
-            // A person may have decided on it meanwhile.
-            let bytes = files::at(&path, || files::optional(fs::read(&path))).map_err(IngestError::Waiting)?;
-            match bytes.map(|bytes| integrity::decode(&path, &bytes)) {
-                Some(Ok(lesson)) => lessons.push(lesson),
-                Some(Err(error)) => tracing::warn!(path = %path.display(), %error, "a waiting lesson is damaged"),
-                None => {}
-            }
+            lessons.extend(self.read(&name)?);
         }
         Ok(lessons)
+    }
+
+    /// `None` if the file is damaged, or if a person has decided on it meanwhile.
+    fn read(&self, name: &str) -> Result<Option<WaitingLesson>> {
+        let path = self.0.join(name);
+        let bytes = files::at(&path, || files::optional(fs::read(&path))).map_err(IngestError::Waiting)?;
+        Ok(bytes.and_then(|bytes| {
+            integrity::decode(&path, &bytes)
+                .inspect_err(|error| tracing::warn!(path = %path.display(), %error, "a waiting lesson is damaged"))
+                .ok()
+        }))
     }
 
     pub fn remove(&self, id: &LessonId) -> Result<()> {

@@ -136,11 +136,20 @@ impl Grades {
         latest.ok_or_else(|| Missing { silent: silent.into_values().collect(), is_query_only })
     }
 
+    /// The name of another site that has a run of this name, if one answers.
+    pub async fn site_of(&self, run: &str) -> Answer<Option<String>> {
+        let Ok(holder) = self.find_holder(RunQuery::in_any_project(run)).await? else { return Ok(None) };
+        self.name_of(holder).await.map(Some)
+    }
+
+    async fn name_of(&self, Holder { bank, member, .. }: Holder) -> Answer<String> {
+        self.blocking(move |this| Ok(site_name(&SiteNames::new(this.memory.banks(), &bank), &member))).await
+    }
+
     pub(super) async fn send(&self, holder: Holder, submission: &Submission) -> Answer<Graded> {
         let result = self.exchange(&holder, submission).await;
         let bank = Some((&holder.bank).into());
-        let name = move |this: &Self| Ok(site_name(&SiteNames::new(this.memory.banks(), &holder.bank), &holder.member));
-        let site = self.blocking(name).await?;
+        let site = self.name_of(holder).await?;
         match result {
             Ok(ended) => Ok(Graded { ended: InBank { response: printable(ended), bank }, site: Some(site) }),
             Err(error) => Err(ApiError::new(error.code, format!("the run is at {site}: {}", line(&error.message)))),

@@ -28,8 +28,9 @@ struct Candidate<'a> {
 }
 
 impl Lessons {
-    /// Ranks the lessons of the named bank, or of all banks that the caller can see.
-    pub fn ranking(&self, bank: Option<&str>) -> Answer<api::LessonRanking> {
+    /// Ranks the lessons of the named bank, or of all banks that the caller can see. The hint depends on whether
+    /// this site `has_grades`.
+    pub fn ranking(&self, bank: Option<&str>, has_grades: bool) -> Answer<api::LessonRanking> {
         let library = self.ingest.library();
         let banks = self.banks.preferred(bank)?;
         let mut helping = Vec::new();
@@ -56,10 +57,15 @@ impl Lessons {
         let is_undecided = |lesson: &RankedLesson| lesson.finding == Finding::Undecided.as_str();
         costing.sort_by_key(|it| (is_undecided(it), Reverse(it.uses.saturating_mul(it.tokens_per_use))));
         costing.truncate(MAX_RANKED_LESSONS);
-        Ok(api::LessonRanking { earning, costing, hint: self.hint(&graded_banks)? })
+        Ok(api::LessonRanking { earning, costing, hint: self.hint(&graded_banks, has_grades)? })
     }
 
-    fn hint(&self, graded_banks: &[&BankInfo]) -> Answer<Option<String>> {
+    fn hint(&self, graded_banks: &[&BankInfo], has_grades: bool) -> Answer<Option<String>> {
+        if graded_banks.is_empty() && has_grades {
+            let hint =
+                "No graded run has had a lesson yet. Results appear once agents with lessons end runs with an outcome.";
+            return Ok(Some(hint.into()));
+        }
         if graded_banks.is_empty() {
             return Ok(Some(format!("To see which lessons earn their tokens, {}.", wording::HOW_TO_GRADE)));
         }

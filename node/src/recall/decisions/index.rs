@@ -1,12 +1,12 @@
-//! Finds the decisions, reports, results and run handovers among a bank's records. Each record is read once, and a bank
-//! that has not changed costs two comparisons.
+//! Finds the decisions, reports, results, backlogs and run handovers among a bank's records. Each record is read once,
+//! and a bank that has not changed costs two comparisons.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use folklore_protocol::{BankId, LessonId, Record, RecordId, Roster, canonical};
+use folklore_protocol::{AuthorId, BankId, LessonId, Record, RecordId, Roster, canonical};
 use folklore_store::{
     bank::{BankInfo, MAX_SETTING_BYTES, Store},
     catalogue::Catalogue,
@@ -19,6 +19,7 @@ use crate::{
     api::Answer,
     banks::{engine::local_bank, handovers::Handovers},
     recall::{
+        backlogs::{Backlog, Backlogs},
         reports::Reports,
         result_index::{BankView, ResultIndex},
     },
@@ -26,7 +27,7 @@ use crate::{
 
 /// Starts the name of the store setting with a bank's [`Checkpoint`]. It must change whenever the index reads a further
 /// kind of record, because an earlier release's checkpoint skips those.
-const SETTING_PREFIX: &str = "extensions-read-8:";
+const SETTING_PREFIX: &str = "extensions-read-9:";
 /// A checkpoint is saved after this many further records, so that a start need not read the whole bank.
 const CHECKPOINT_RECORDS: usize = 10_000;
 /// If more than one in this many records is unread, one pass over the bank is quicker than reading each by its id.
@@ -90,6 +91,10 @@ impl DecisionIndex {
         Ok(read(current(&mut self.0.lock(), store, &bank.id)?.results.view(roster, bank.is_public())))
     }
 
+    pub fn backlogs(&self, store: &Store, bank: &BankId, roster: &Roster) -> Answer<BTreeMap<AuthorId, Backlog>> {
+        Ok(current(&mut self.0.lock(), store, bank)?.backlogs.open(roster))
+    }
+
     pub fn reports(&self, store: &Store, bank: &BankId) -> Answer<Arc<Reports>> {
         Ok(current(&mut self.0.lock(), store, bank)?.reports.clone())
     }
@@ -117,6 +122,7 @@ struct BankIndex {
     evaluated: Option<(Arc<Roster>, Arc<Decisions>)>,
     reports: Arc<Reports>,
     results: ResultIndex,
+    backlogs: Backlogs,
     handovers: Arc<Handovers>,
 }
 
@@ -176,6 +182,7 @@ impl BankIndex {
         }
         Arc::make_mut(&mut self.reports).add(record);
         self.results.add(record);
+        self.backlogs.add(record);
         Arc::make_mut(&mut self.handovers).add(record);
         if Decision::of(record.claim()).is_some() && self.records.insert(record.id(), record.clone()).is_none() {
             self.evaluated = None;
@@ -185,7 +192,8 @@ impl BankIndex {
     /// A failure only makes the next start read more.
     fn save(&mut self, store: &Store, bank: &BankId) {
         self.saved = self.read;
-        let counts: BTreeSet<RecordId> = self.reports.records().chain(self.results.records()).collect();
+        let counts: BTreeSet<RecordId> =
+            self.reports.records().chain(self.results.records()).chain(self.backlogs.records()).collect();
         let records = self.records.keys().copied().chain(counts).chain(self.handovers.records()).collect();
         let checkpoint = Checkpoint { read: self.read as u64, last: self.last, records };
         if let Err(error) = store.set_setting(&setting(bank), &canonical::encode(&checkpoint)) {

@@ -93,12 +93,10 @@ impl Search<'_> {
         }
     }
 
-    /// A curator who endorses both lessons has decided that they agree, and so has a writer that keeps both rules.
     fn add_opposites(&mut self, suspects: &Suspects) {
         for (one, other) in suspects.opposites() {
             let are_current = self.contenders.has(&one) && self.contenders.has(&other);
-            let are_endorsed = self.contenders.is_endorsed(&one) && self.contenders.is_endorsed(&other);
-            if are_current && !are_endorsed && !self.contenders.were_compared(&one, &other) {
+            if are_current && !self.contenders.are_reconciled(&one, &other) {
                 self.add(ConflictKind::Opposites, one, other);
                 self.add(ConflictKind::Opposites, other, one);
             }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use folklore_protocol::{Assessment, BankId, Basis, Lesson, LessonId, State};
 use folklore_store::catalogue::Catalogue;
 
-use crate::recall::{Candidate, rules};
+use crate::recall::{Candidate, conflicts};
 
 /// The rivals, the latest rules of one project, or the latest lessons for one phrase, that are compared with each other.
 pub(super) const MAX_COMPARED: usize = 64;
@@ -38,12 +38,12 @@ impl<'a> Contenders<'a> {
         self.get(id).is_some()
     }
 
-    pub fn were_compared(&mut self, one: &LessonId, other: &LessonId) -> bool {
+    pub fn are_reconciled(&mut self, one: &LessonId, other: &LessonId) -> bool {
         let mut candidate = |id| {
             let (bank, _, standing) = self.catalogue.standing(id, Some(self.bank))?;
             Some(Candidate { lesson: self.get(id)?, bank, standing })
         };
-        candidate(one).zip(candidate(other)).is_some_and(|(one, other)| rules::were_compared(&one, &other))
+        candidate(one).zip(candidate(other)).is_some_and(|(one, other)| conflicts::are_reconciled(&one, &other))
     }
 
     pub fn is_endorsed(&self, id: &LessonId) -> bool {

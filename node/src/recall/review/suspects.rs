@@ -7,7 +7,10 @@ use folklore_fixes::tags::{CORRECTION, FOLDS_PREFIX, SUPERSEDES_PREFIX, TRIGGERS
 use folklore_protocol::{Lesson, LessonId};
 use folklore_store::{bank::Store, sameness::Profile};
 
-use super::contenders::{Contenders, MAX_COMPARED};
+use super::{
+    contenders::{Contenders, MAX_COMPARED},
+    mentions::Mentions,
+};
 use crate::recall::{
     conflicts::share_scope,
     record_cursor::{Changes, RecordCursor},
@@ -19,7 +22,7 @@ const MAX_EXAMINED: usize = 2_000;
 /// The index starts afresh once it has this many lessons.
 const MAX_KEPT: usize = 4 * MAX_EXAMINED;
 
-/// Only lessons of one topic are compared: a project's rules, or its lessons for one phrase.
+/// Lessons of one topic are compared with each other: a project's rules, or its lessons for one phrase.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Topic {
     project: Option<String>,
@@ -36,13 +39,14 @@ pub(super) struct Suspects {
     /// Each topic's lessons, by their order of arrival.
     members: BTreeMap<Topic, BTreeMap<usize, LessonId>>,
     opposites: BTreeMap<Topic, Vec<(LessonId, LessonId)>>,
+    mentions: Mentions,
     /// The start of a lesson's id, and the correction that it is folded under.
     folds: BTreeSet<(String, LessonId)>,
 }
 
 impl Suspects {
     pub fn opposites(&self) -> impl Iterator<Item = (LessonId, LessonId)> {
-        self.opposites.values().flatten().copied()
+        self.opposites.values().flatten().chain(&self.mentions.opposites).copied()
     }
 
     pub fn folds(&self) -> impl Iterator<Item = &(String, LessonId)> {
@@ -51,9 +55,12 @@ impl Suspects {
 
     pub fn update(&mut self, store: &Store, contenders: &mut Contenders<'_>) {
         let mut topics = BTreeSet::new();
-        for id in self.changed_lessons(store, contenders) {
-            topics.extend(self.examine(id, contenders));
+        let mut changed = self.changed_lessons(store, contenders);
+        for id in &changed {
+            topics.extend(self.examine(*id, contenders));
         }
+        changed.retain(|id| self.examined.contains(id));
+        self.mentions.update(&changed, contenders);
         for topic in topics {
             self.compare(topic, contenders);
         }

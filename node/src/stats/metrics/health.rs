@@ -9,7 +9,7 @@ use prometheus_client::{
     metrics::{MetricType, counter::ConstCounter, gauge::ConstGauge},
 };
 
-use crate::api::{BankHealth, BankState, LoadHealth, MemberState, TimeMs};
+use crate::api::{BankHealth, BankState, LoadHealth, MemberState, SiteBacklog, TimeMs};
 
 /// The members per bank that get a series. Those in trouble come first.
 const MAX_MEMBER_SERIES: usize = 128;
@@ -27,6 +27,23 @@ pub(crate) struct HealthSample {
     pub threads: u64,
     /// Those with too few copies, unless they were written a moment ago.
     pub overdue_threads: u64,
+    pub review: ReviewSample,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct ReviewSample {
+    pub banks: Vec<QueueSample>,
+    /// Whether the counts may be too low.
+    pub is_partial: bool,
+}
+
+/// The lessons of one bank that need a person.
+#[derive(Debug)]
+pub(crate) struct QueueSample {
+    pub label: String,
+    /// This node's queue, by kind.
+    pub kinds: [(&'static str, u64); 4],
+    pub sites: Vec<SiteBacklog>,
 }
 
 #[derive(Debug)]
@@ -75,6 +92,7 @@ impl Collector for HealthGauges {
         encode_states(&mut encoder, &sample.banks)?;
         encode_members(&mut encoder, &sample.banks)?;
         encode_corrected(&mut encoder, &sample.banks)?;
+        encode_review(&mut encoder, &sample.review.banks)?;
         encode_load(&mut encoder, &sample.load)?;
         for (name, help, read) in BANK_GAUGES {
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
@@ -88,6 +106,7 @@ impl Collector for HealthGauges {
             ("folklore_damaged_files", "Files that are known to be damaged", sample.damaged_files),
             ("folklore_store_bytes", "Size of the database file", sample.store_bytes),
             ("folklore_disk_free_bytes", "Free space on the home's disk, or 0 if unknown", sample.free_bytes),
+            ("folklore_review_partial", "Whether the review counts may be too low", sample.review.is_partial.into()),
             ("folklore_threads", "Threads stored", sample.threads),
             ("folklore_threads_too_few_copies", "Shared threads that no connected member has", sample.overdue_threads),
         ] {
@@ -167,6 +186,27 @@ fn encode_corrected(encoder: &mut DescriptorEncoder<'_>, banks: &[BankSample]) -
         for (answer, corrections) in bank.corrected.iter().take(MAX_ANSWER_SERIES) {
             let labels = [("bank", bank.label.as_str()), ("answer", answer.as_str())];
             gauge(u64::from(*corrections)).encode(family.encode_family(&labels)?)?;
+        }
+    }
+    Ok(())
+}
+
+fn encode_review(encoder: &mut DescriptorEncoder<'_>, banks: &[QueueSample]) -> fmt::Result {
+    let help = "Lessons that 'folklore review' lists on this node";
+    let mut family = encoder.encode_descriptor("folklore_review_lessons", help, None, MetricType::Gauge)?;
+    for bank in banks {
+        for (kind, count) in bank.kinds {
+            gauge(count).encode(family.encode_family(&[("bank", bank.label.as_str()), ("kind", kind)])?)?;
+        }
+    }
+    let help = "Lessons that need a person at another site, as it last reported";
+    let mut family = encoder.encode_descriptor("folklore_member_review_lessons", help, None, MetricType::Gauge)?;
+    for bank in banks {
+        for SiteBacklog { site, waiting, held, .. } in bank.sites.iter().take(MAX_MEMBER_SERIES) {
+            for (kind, count) in [("waiting", *waiting), ("held", *held)] {
+                let labels = [("bank", bank.label.as_str()), ("member", site.node.as_str()), ("kind", kind)];
+                gauge(count.into()).encode(family.encode_family(&labels)?)?;
+            }
         }
     }
     Ok(())

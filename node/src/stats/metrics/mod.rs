@@ -33,7 +33,7 @@ use prometheus_client::{
 
 use self::{health::HealthGauges, induction::Meter, overview::Overview};
 pub(crate) use self::{
-    health::{BankSample, HealthSample},
+    health::{BankSample, HealthSample, QueueSample, ReviewSample},
     text_format::to_prometheus_text,
 };
 

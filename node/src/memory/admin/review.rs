@@ -1,0 +1,101 @@
+//! Joins this node's review queue with what the other sites have reported, for `review` and the metrics.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_protocol::BankId;
+use folklore_store::bank::BankInfo;
+
+use super::Admin;
+use crate::{
+    api::{self, Answer, BankHealth, MemberState, SiteBacklog},
+    banks::names::SiteNames,
+    learning::ingest::WaitingBanks,
+    stats::metrics::{MAX_BANK_LABELS, QueueSample, ReviewSample, bank_label},
+};
+
+impl Admin {
+    /// `unstored` has this node's waiting lessons. A caller who may not read them gets their number instead.
+    pub fn review_queue(
+        &self,
+        request: &api::ReviewRequest,
+        unstored: Option<Vec<api::ReviewItem>>,
+    ) -> Answer<api::ReviewQueue> {
+        let unlisted = if unstored.is_none() { self.waiting_counts()? } else { BTreeMap::new() };
+        let mut queue = self.review.queue(request, unstored.unwrap_or_default())?;
+        let health = self.replication_health()?.banks;
+        let mut unreached = BTreeMap::new();
+        for bank in self.banks.within(self.banks.search_filter(request.bank.as_deref())?) {
+            if let Some(&waiting) = unlisted.get(&bank.id) {
+                let site = SiteNames::new(&self.banks, &bank).of(&self.banks.me);
+                let bank = (&bank).into();
+                queue.sites.push(SiteBacklog { bank, site, waiting, held: 0, stale: false, last_contact: None });
+            }
+            let Some(health) = health_of(&health, &bank) else { continue };
+            queue.sites.extend(self.other_sites(&bank, health)?);
+            if !bank.is_public() && self.review.library.is_fleet_bank(&bank.id) {
+                let away =
+                    health.members.iter().filter(|it| !it.state.is_reachable() && it.state != MemberState::Mailbox);
+                unreached.extend(away.map(|member| (&member.id, member.label())));
+            }
+        }
+        queue.unreached_sites = unreached.into_values().collect();
+        queue.unreached_sites.sort();
+        Ok(queue)
+    }
+
+    pub(super) fn review_sample(&self, health: &[BankHealth]) -> Answer<ReviewSample> {
+        let is_partial = !self.review.scan_briefly();
+        let waiting = self.waiting_counts()?;
+        let mut banks = Vec::new();
+        for (bank, counts) in self.review.counts()? {
+            let waiting = u64::from(waiting.get(&bank.id).copied().unwrap_or(0));
+            banks.push(QueueSample {
+                label: bank_label(&bank.name, &bank.id),
+                kinds: [
+                    ("waiting", waiting),
+                    ("held", counts.held),
+                    ("proposed", counts.proposed),
+                    ("other", counts.other),
+                ],
+                sites: match health_of(health, &bank) {
+                    Some(health) => self.other_sites(&bank, health)?,
+                    None => Vec::new(),
+                },
+            });
+        }
+        // Labels are limited, and alerts need the banks in which something waits.
+        banks.sort_by_key(|bank| bank.sites.is_empty() && bank.kinds.iter().all(|(_, count)| *count == 0));
+        banks.truncate(MAX_BANK_LABELS);
+        Ok(ReviewSample { banks, is_partial })
+    }
+
+    fn waiting_counts(&self) -> Answer<BTreeMap<BankId, u32>> {
+        Ok(self.ingest.waiting().count_by_bank(&mut WaitingBanks::default())?)
+    }
+
+    fn other_sites(&self, bank: &BankInfo, health: &BankHealth) -> Answer<Vec<SiteBacklog>> {
+        let names = SiteNames::new(&self.banks, bank);
+        // Query-only members are only among the peers.
+        let connected = health.peers.iter().filter(|peer| peer.connected).map(|peer| &peer.id);
+        let reachable = health.members.iter().filter(|member| member.state.is_reachable()).map(|member| &member.id);
+        let reached: BTreeSet<&String> = connected.chain(reachable).collect();
+        let mut sites = Vec::new();
+        for (key, backlog) in self.review.backlogs(bank)?.into_iter().filter(|(key, _)| *key != self.banks.me) {
+            let site = names.of(&key);
+            sites.push(SiteBacklog {
+                bank: bank.into(),
+                waiting: backlog.waiting,
+                held: backlog.held,
+                stale: !reached.contains(&site.node),
+                last_contact: health.members.iter().find(|it| it.id == site.node).and_then(|it| it.last_contact),
+                site,
+            });
+        }
+        Ok(sites)
+    }
+}
+
+fn health_of<'a>(banks: &'a [BankHealth], bank: &BankInfo) -> Option<&'a BankHealth> {
+    let id = bank.id.to_string();
+    banks.iter().find(|health| health.id == id)
+}
