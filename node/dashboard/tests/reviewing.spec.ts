@@ -128,11 +128,13 @@ test("markup in a run, its grade and its example stays text", async ({ ui, daemo
   await finish(daemon, markup("task"), markup("answer"), grade, markup("project"));
   await ui.setViewportSize(SCREENS["a dark phone"].viewport);
   await expect(card(ui, "Pass rate")).toContainText(markup("project"));
-  await card(ui, "Pass rate").getByRole("link").click();
+  await card(ui, "Pass rate")
+    .getByRole("link", { name: /^\d+ runs?$/ })
+    .click();
   await finishedRuns(ui).click();
   await ui.getByRole("textbox", { name: "Right answer" }).fill(markup("expected"));
   await button(ui, "Fail and correct").click();
-  for (const title of ["Grade", "What it taught"]) await expect(card(ui, title)).toContainText(markup("expected"));
+  for (const title of ["Answer", "What it taught"]) await expect(card(ui, title)).toContainText(markup("expected"));
   for (const field of ["task", "answer", "reason", "judge", "project"]) {
     await expect(ui.getByRole("main")).toContainText(markup(field));
   }

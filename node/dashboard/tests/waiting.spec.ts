@@ -3,7 +3,7 @@ import { button, card, expectAccessible, open, submit, test } from "./fixtures";
 
 const CORRECTION = "The expected answer is the second group.";
 
-test("a lesson that needs a private word is shared or discarded", async ({ ui, daemon, serve }) => {
+test("a lesson that needs a private word is shared or discarded", async ({ ui, daemon, serve, startDaemon }) => {
   const add = (text: string) => ({ quote: CORRECTION, action: "add", kind: "convention", text });
   const operations = [add("Send <b>neuropathy</b> to the second group."), add("Ask Mrs Brandvold first.")];
   const url = await serve((_, response) => {
@@ -14,6 +14,16 @@ test("a lesson that needs a private word is shared or discarded", async ({ ui, d
   const run = await daemon.record("Mrs Brandvold has neuropathy. Which group?", [["respond: The first.", "Sure?"]]);
   await daemon.post("end", { run, outcome: "failure", correction: CORRECTION });
   await expect.poll(() => daemon.cli("review").match(/^waiting /gm)?.length).toBe(2);
+  const lab = await startDaemon();
+  daemon.invite(lab, "lab");
+  await expect.poll(() => lab.cli("review")).toContain("2 waiting lessons");
+  const atLab = await ui.context().newPage();
+  await atLab.goto(lab.cli("ui"));
+  await open(atLab, "Review");
+  await expect(card(atLab, "Waiting at each site")).toContainText("2 waiting lessons");
+  await expect(atLab.getByRole("navigation", { name: "Views" })).toContainText("Review2");
+  await expectAccessible(atLab);
+  await atLab.close();
   await ui.goto("about:blank");
   await ui.goto(daemon.cli("ui"));
 
@@ -21,6 +31,7 @@ test("a lesson that needs a private word is shared or discarded", async ({ ui, d
   const items = card(ui, "Review queue").getByRole("listitem");
   const useful = items.filter({ hasText: "Send <b>neuropathy</b>" });
   await expect(useful).toContainText('Its model needs "neuropathy", which may be private');
+  await expect(useful.locator("mark")).toHaveText("neuropathy");
   await expectAccessible(ui);
   await button(useful, "Share").click();
   await submit(ui, "Share");

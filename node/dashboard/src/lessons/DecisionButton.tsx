@@ -11,8 +11,10 @@ interface Definition {
   send: (request: { id: string; bank: string; reason: string }) => Promise<string>;
 }
 
-/** The last two are for a lesson that is in no bank yet, because it has words that may be private. */
-type Choice = Decision | "share" | "discard";
+/** For a lesson that is in no bank yet, because it has words that may be private. */
+type PrivacyChoice = "share" | "discard";
+type ProposalChoice = "accept" | "reject" | "keep";
+export type Choice = Decision | PrivacyChoice | ProposalChoice;
 
 const DECISIONS: Record<Choice, Definition> = {
   approve: {
@@ -48,6 +50,25 @@ const DECISIONS: Record<Choice, Definition> = {
       const { standing } = await call("withdraw", request);
       return standing.state === "withdrawn" ? "Withdrawn." : "You withdrew it, but another author still teaches it.";
     },
+  },
+  accept: {
+    label: "Approve",
+    effect: "Agents at all sites will get this text, in place of any earlier version.",
+    isAllowed: () => may("admin", "node"),
+    send: ({ id }) => call("hook/approve", { id }).then(() => "Approved."),
+  },
+  reject: {
+    label: "Reject",
+    effect: "Agents will not get this text. They keep the approved rules.",
+    takesReason: true,
+    isAllowed: () => may("write"),
+    send: (request) => call("withdraw", request).then(() => "Rejected."),
+  },
+  keep: {
+    label: "Keep",
+    effect: "You reject its removal, and vouch for it to all members of the bank.",
+    isAllowed: () => may("admin"),
+    send: ({ id, bank }) => call("endorse", { id, bank }).then(() => "Kept."),
   },
   share: {
     label: "Share",

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import type { GradeStats, ProjectGrades } from "../api/types";
 import { number, passRate, plural } from "../format";
 import { NO_PROJECT } from "../lessons/filters";
-import { href } from "../router";
+import { href, projectHref } from "../router";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { axisBottom, TrendChart, TrendLine } from "./TrendChart";
@@ -69,7 +69,9 @@ function ProjectTable({ projects }: { projects: ProjectGrades[] }) {
         <tbody>
           {shown.map((grades) => (
             <tr key={grades.project}>
-              <td>{grades.project || "No project"}</td>
+              <td>
+                <ProjectName project={grades.project} />
+              </td>
               <td class="wide-only">
                 <TrendLine trend={grades.trend} bottom={bottom} />
               </td>
@@ -89,6 +91,11 @@ function ProjectTable({ projects }: { projects: ProjectGrades[] }) {
       )}
     </>
   );
+}
+
+function ProjectName({ project }: { project: string }) {
+  if (project === OTHER_PROJECTS) return <>{project}</>;
+  return <a href={projectHref(project)}>{project || "No project"}</a>;
 }
 
 function FailedRuns({ project, graded, passed }: ProjectGrades) {

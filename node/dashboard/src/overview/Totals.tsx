@@ -8,9 +8,9 @@ export function Totals({ totals, examples }: { totals: Counts; examples: number 
     [
       "Lessons learned",
       learned,
-      `plus ${number(received)} from peers${imported ? `, ${number(imported)} imported` : ""}`,
+      `here, counting each version; plus ${number(received)} from peers${imported ? `, ${number(imported)} imported` : ""}`,
     ],
-    ["Given to agents", given, `${plural(errors, "error")} seen`],
+    ["Given to agents", given, `at this site only; ${plural(errors, "error")} seen`],
     ["Rated helpful", helped, `${number(hurt)} rated harmful`],
     ["Examples given", examples_given, `${number(examples)} stored, from all sites`],
   ];

@@ -1,0 +1,69 @@
+import type { ReviewItem } from "../api/types";
+import { plural, sentence } from "../format";
+import { lessonHref, projectHref } from "../router";
+import { ChangedWords } from "../ui/ChangedWords";
+import { Prose } from "../ui/Prose";
+import { type Choice, DecisionButton } from "./DecisionButton";
+import { FindingBadge } from "./Results";
+
+/** One lesson of the review queue. A held text is shown verbatim, because an approval covers each character. */
+export function QueueItem({ item }: { item: ReviewItem }) {
+  const { id, bank, bank_name, reason, text, finding, stopped, remedy, project, proposal } = item;
+  const marked = item.held_words ? [item.held_words] : item.private_words;
+  return (
+    <li class="stack tight">
+      <div class="heading">
+        {finding && !proposal ? (
+          <span>
+            <FindingBadge finding={finding} stopped={stopped} />
+          </span>
+        ) : (
+          <strong>{heading(item)}</strong>
+        )}
+        <p class="meta">
+          {project && <a href={projectHref(project, bank)}>project {project}</a>}
+          <span>in bank {bank_name}</span>
+        </p>
+      </div>
+      {proposal && <ChangedWords words={proposal.diff} labels={["Agents get now", "Proposed"]} />}
+      {(!proposal || marked) && <pre>{marked ? markPassages(text, marked) : text}</pre>}
+      {item.held_words && <p>The marked words keep it from agents until it is approved.</p>}
+      {item.awaits_verdict && <p>A member's model could clear it, but none has judged it yet.</p>}
+      {(finding ?? proposal) && <p>{sentence(reason)}</p>}
+      {remedy && !proposal && (
+        <p>
+          <Prose text={remedy} />
+        </p>
+      )}
+      <div class="actions">
+        {choices(item).map((choice) => (
+          <DecisionButton key={choice} decision={choice} id={id} bank={bank} text={text} />
+        ))}
+        {!item.private_words && (
+          <a href={lessonHref(id, bank)}>{finding ? "Results at each site" : "Evidence and history"}</a>
+        )}
+      </div>
+    </li>
+  );
+}
+
+function heading({ proposal, reason }: ReviewItem): string {
+  if (!proposal) return sentence(reason);
+  if (proposal.removal) return "Proposed removal";
+  if (proposal.replaces.length > 1) return `Proposed merge of ${plural(proposal.replaces.length, "rule")}`;
+  return proposal.replaces.length === 1 ? "Proposed change" : "Proposed new rule";
+}
+
+function choices({ private_words, proposal, actions }: ReviewItem): Choice[] {
+  if (private_words) return ["share", "discard"];
+  if (!proposal || !actions.includes("withdraw")) return actions;
+  return proposal.removal ? ["withdraw", "keep"] : ["accept", "reject"];
+}
+
+/** The daemon reports a passage with single spaces, whatever the text has. */
+function markPassages(text: string, passages: string[]) {
+  const longestFirst = passages.toSorted((a, b) => b.length - a.length);
+  const patterns = longestFirst.map((it) => it.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replace(/\s+/g, "\\s+"));
+  const parts = text.split(new RegExp(`(${patterns.join("|")})`, "i"));
+  return parts.map((part, index) => (index % 2 === 1 ? <mark key={index}>{part}</mark> : part));
+}
