@@ -12,15 +12,16 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
-from http.client import HTTPConnection
+from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import ClassVar
 
 from busy import name
 from corrections import POLL_SECONDS, Client
-from events import QUIET, Json, daemon
+from events import Json, daemon
+from gateway import gateway
+from sampled_grades import post
 
 MAX_RATIO = 1.3
 RECORDS = 40
@@ -47,8 +48,8 @@ class Model(BaseHTTPRequestHandler):
 class Run:
     """A conversation that has fetched its task's records."""
 
-    def __init__(self, gateway: str, task: int, number: int, *, same_records: bool) -> None:
-        self.gateway = gateway
+    def __init__(self, address: str, task: int, number: int, *, same_records: bool) -> None:
+        self.address = address
         self.name = f"task-{task}-{number}"
         prompt = f"Work out the quarterly spoilage rate of each {name(task)} depot from the records. Answer in JSON."
         self.messages: list[Json] = [{"role": "user", "content": prompt}]
@@ -70,12 +71,7 @@ class Run:
         self.messages.append(reply)
 
     def post(self, path: str, body: Json) -> None:
-        with closing(HTTPConnection(self.gateway)) as connection:
-            connection.request("POST", path, json.dumps(body), {"Folklore-Run": self.name})
-            response = connection.getresponse()
-            reply = response.read().decode()
-        if response.status != 200:
-            raise SystemExit(f"{path}: status {response.status}: {reply}")
+        post(self.address, path, body, {"Folklore-Run": self.name})
 
 
 @contextmanager
@@ -87,14 +83,8 @@ def site(program: Path, home: Path) -> Iterator[tuple[Client, str]]:
         url = f"http://127.0.0.1:{model.server_port}"
         for command in [f"fleet init --model writer --model-url {url} --trials off", "down"]:
             subprocess.run([*folklore, *command.split()], check=True, capture_output=True)
-        arguments = [*folklore, "gateway", f"--upstream={url}", "--listen=127.0.0.1:0", "--wait-ms=60000"]
-        with daemon(program, home) as pid, subprocess.Popen(arguments, stdout=subprocess.PIPE, env=QUIET) as gateway:
-            try:
-                if not (gateway.stdout and (address := gateway.stdout.readline().decode().strip())):
-                    raise SystemExit("the gateway did not start")
-                yield Client(home, pid), address.removeprefix("http://")
-            finally:
-                gateway.terminate()
+        with daemon(program, home) as pid, gateway(program, home, url.removeprefix("http://")) as (address, _):
+            yield Client(home, pid), address
         model.shutdown()
 
 
@@ -105,11 +95,11 @@ def settle(client: Client, *counts: str) -> None:
             time.sleep(POLL_SECONDS)
 
 
-def play(client: Client, gateway: str, options: argparse.Namespace, *, separate: bool) -> None:
+def play(client: Client, address: str, options: argparse.Namespace, *, separate: bool) -> None:
     for task in range(options.tasks):
         for attempt in range(options.attempts):
             if separate or attempt == 0:
-                run = Run(gateway, task, attempt, same_records=not options.other_records)
+                run = Run(address, task, attempt, same_records=not options.other_records)
             run.answer(attempt)
             score = attempt / options.attempts
             if separate or attempt + 1 == options.attempts:

@@ -74,11 +74,15 @@ def upstream(model: type[BaseHTTPRequestHandler] = Upstream) -> Iterator[str]:
 
 
 @contextmanager
-def gateway(program: Path, home: Path, model: str, wait_ms: int | None = 60_000) -> Iterator[tuple[str, int]]:
+def gateway(
+    program: Path, home: Path, model: str, wait_ms: int | None = 60_000, bank: str = ""
+) -> Iterator[tuple[str, int]]:
     """Runs a gateway, and gives its address and process id. Without `wait_ms`, it has its default wait."""
     options = ["--listen=127.0.0.1:0", f"--upstream=http://{model}", f"--project={PROJECT}"]
     if wait_ms is not None:
         options.append(f"--wait-ms={wait_ms}")
+    if bank:
+        options.append(f"--bank={bank}")
     command = [str(program), "--data", str(home), "gateway", *options]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=QUIET) as process:
         try:

@@ -24,7 +24,8 @@ from pathlib import Path
 
 from busy import name
 from corrections import POLL_SECONDS, Client
-from events import QUIET, Json, daemon
+from events import Json, daemon
+from gateway import gateway
 
 ADVICE = "Add a tenth to the"
 PASS_RATE_WITH = 0.2
@@ -67,13 +68,17 @@ class Agent:
 
     def post(self, path: str, run: int, body: Json, outcome: str = "") -> str:
         headers = {"Folklore-Run": f"{self.subject}-{run}", "Folklore-Project": self.subject}
-        with closing(HTTPConnection(self.gateway)) as connection:
-            connection.request("POST", path, json.dumps(body), {**headers, "Folklore-Outcome": outcome})
-            response = connection.getresponse()
-            reply = response.read().decode()
-        if response.status != 200:
-            raise SystemExit(f"{path}: status {response.status}: {reply}")
-        return reply
+        return post(self.gateway, path, body, {**headers, "Folklore-Outcome": outcome})
+
+
+def post(address: str, path: str, body: Json, headers: dict[str, str]) -> str:
+    with closing(HTTPConnection(address)) as connection:
+        connection.request("POST", path, json.dumps(body), headers)
+        response = connection.getresponse()
+        reply = response.read().decode()
+    if response.status != 200:
+        raise SystemExit(f"{path}: status {response.status}: {reply}")
+    return reply
 
 
 @contextmanager
@@ -89,14 +94,8 @@ def site(program: Path, home: Path) -> Iterator[tuple[Client, str]]:
         with daemon(program, home) as pid:
             for command in ["create fleet", "policy fleet --trials on --customer-data no"]:
                 subprocess.run([*folklore, "bank", *command.split()], check=True, capture_output=True)
-            flags = [f"--upstream={url}", "--listen=127.0.0.1:0", "--bank=fleet", "--wait-ms=60000"]
-            with subprocess.Popen([*folklore, "gateway", *flags], stdout=subprocess.PIPE, env=QUIET) as gateway:
-                try:
-                    if not (gateway.stdout and (address := gateway.stdout.readline().decode().strip())):
-                        raise SystemExit("the gateway did not start")
-                    yield Client(home, pid), address.removeprefix("http://")
-                finally:
-                    gateway.terminate()
+            with gateway(program, home, url.removeprefix("http://"), bank="fleet") as (address, _):
+                yield Client(home, pid), address
         model.shutdown()
 
 
@@ -137,8 +136,8 @@ def main() -> int:
         counts = []
         for number in range(options.repetitions):
             with tempfile.TemporaryDirectory() as scratch, site(options.program, Path(scratch, "home")) as started:
-                client, gateway = started
-                counts.append(graded_runs_until_stop(client, Agent(gateway, name(number)), share, delay_runs))
+                client, address = started
+                counts.append(graded_runs_until_stop(client, Agent(address, name(number)), share, delay_runs))
         means.append(statistics.mean(counts))
         print(f"{label:14} mean {means[-1]:.1f} graded runs: {sorted(counts)}", flush=True)
     ratio = means[1] / means[0]
