@@ -23,10 +23,9 @@ pub(crate) use self::{
     pattern::{PathPattern, split_patterns},
     stated::StatedScope,
 };
-pub(crate) use crate::packages::{PACKAGE_TAG, package_of};
 use crate::{
     api::{Answer, ApiError, short_id},
-    packages::{PACKAGE_LINE, PackageVersions},
+    packages::{PACKAGE_LINE, PACKAGE_TAG, PackageVersions, package_of},
     privacy::personal::is_personal,
 };
 

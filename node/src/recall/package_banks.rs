@@ -17,7 +17,10 @@ use folklore_store::{
 use parking_lot::Mutex;
 
 use super::triggers;
-use crate::scope::{PACKAGE_TAG, Scope, is_exception_tag};
+use crate::{
+    packages::PACKAGE_TAG,
+    scope::{Scope, is_exception_tag},
+};
 
 /// A larger bank is searched like any other.
 const MAX_LESSONS: usize = 2_000;

@@ -15,7 +15,8 @@ use super::{
 };
 use crate::{
     api::SetAsideReason,
-    scope::{Scope, TEAM_TAG, exception_tag, exception_tags, os_of, package_of},
+    packages::package_of,
+    scope::{Scope, TEAM_TAG, exception_tag, exception_tags, os_of},
 };
 
 /// The exceptions that come with one lesson.

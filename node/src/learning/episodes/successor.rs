@@ -23,6 +23,7 @@ use folklore_store::{
 use super::{Episodes, title};
 use crate::{
     api::{Answer, ApiError},
+    packages::package_of,
     privacy::{
         personal::{self, PERSONAL_TAG},
         readers::PRIVATE_TAG,
@@ -336,7 +337,7 @@ fn inherit_places(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) ->
     if !has_os && first.os.is_some() && scopes.iter().all(|old| old.os == first.os) {
         scope::set_os(fields, first.os)?;
     }
-    let has_package = stated.scope.package_name().is_some() || scope::package_of(fields).is_some();
+    let has_package = stated.scope.package_name().is_some() || package_of(fields).is_some();
     if !has_package && first.package.is_some() && scopes.iter().all(|old| old.package == first.package) {
         scope::set_package(fields, first.package.as_ref())?;
     }

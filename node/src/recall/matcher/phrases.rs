@@ -7,8 +7,8 @@ use folklore_protocol::LessonId;
 use folklore_store::sameness::identity;
 
 use crate::{
+    packages::PACKAGE_TAG,
     recall::{Candidate, Seen, Selector, folding::Wordings},
-    scope::PACKAGE_TAG,
 };
 
 /// The lessons that phrases may bring with one event of a run.
