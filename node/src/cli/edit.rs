@@ -9,13 +9,15 @@ use serde_json::json;
 use super::{
     Context,
     input::read_text,
-    prompt, teach,
+    prompt,
+    restore::{self, Confirmation},
+    teach,
     words::{author, short_id, with_lines},
 };
 use crate::{
     api::{
         Answer, ApiError, DetailedShowRequest, EditLessonRequest, EditedLesson, RemovalEffect, RemovedLesson,
-        ShowRequest, ShowResponse,
+        RestoreRequest, ShowRequest, ShowResponse,
     },
     interfaces::{client::typed, http::MAX_TEACH_BYTES},
 };
@@ -28,16 +30,27 @@ pub(super) struct EditArgs {
     /// Lesson id, as 'folklore list' prints it
     id: String,
     /// The new wording, or '-' to read it from stdin [default: open $VISUAL or $EDITOR]
+    #[arg(conflicts_with = "dry_run")]
     text: Vec<String>,
     /// The new title [default: the first sentence]
-    #[arg(long, value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT", conflicts_with = "dry_run")]
     title: Option<String>,
     /// Name or id of the bank, if several hold the lesson
     #[arg(long)]
     bank: Option<String>,
+    /// Go back to this version, which 'folklore show' lists in the lesson's history
+    #[arg(long, conflicts_with_all = ["text", "title"])]
+    restore: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
-pub(super) async fn run(EditArgs { id, text, title, bank }: EditArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: EditArgs, context: &mut Context) -> Answer<u8> {
+    let EditArgs { id, text, title, bank, restore, confirmation } = args;
+    if restore {
+        let request = RestoreRequest { id: Some(id), bank, ..RestoreRequest::default() };
+        return restore::run(request, confirmation, context).await;
+    }
     let client = context.client()?;
     let content = match text.join(" ").as_str() {
         "-" => read_text(&mut context.input, MAX_TEACH_BYTES, "the lesson")?,

@@ -58,10 +58,12 @@ pub(super) fn seconds(text: &str) -> Result<NonZeroU64, &'static str> {
 /// Parses a UTC day, a timestamp as in JSON output, or a duration that ends now.
 pub(super) fn time(text: &str) -> Result<TimeMs, &'static str> {
     let past = |seconds: NonZeroU64| TimeMs(TimeMs::now().0.saturating_sub(seconds.get().saturating_mul(1_000)));
-    let absolute = text.parse().or_else(|_| format!("{text}T00:00:00.000Z").parse());
+    let start = text.trim_end_matches('Z').replace(' ', "T");
+    let absolute =
+        ["Z", ".000Z", ":00.000Z", "T00:00:00.000Z"].iter().find_map(|rest| format!("{start}{rest}").parse().ok());
     absolute
-        .or_else(|_| seconds(text).map(past))
-        .or(Err("expected a day such as 2026-11-30, or a period such as 12h or 7d"))
+        .or_else(|| seconds(text).ok().map(past))
+        .ok_or("expected a day such as 2026-11-30, or a period such as 12h or 7d")
 }
 
 /// The project of a folder, if `text` is an absolute path or starts with a dot, and else the project of that name.

@@ -52,6 +52,7 @@ mod recall;
 mod remote;
 mod remove;
 mod restart;
+mod restore;
 mod resume;
 mod retention;
 mod review;
@@ -225,7 +226,7 @@ enum Command {
     Rate(rate::RateArgs),
     /// Put a lesson first in a project's briefing, or show the briefing
     Pin(pin::PinArgs),
-    /// Show the current project's names, or say what it was called before
+    /// Show or correct a project's names, or restore its lessons
     Project(project::ProjectArgs),
     /// Vouch for a lesson
     Endorse(review::LessonArgs),
@@ -504,7 +505,7 @@ fn dispatch(command: Command, verbose: u8, launch: up::BoxedLaunch, context: &mu
         Command::Gateway(args) => gateway::run(*args, context),
         Command::Approve(args) => wait(review::approve(args, context)),
         Command::Review(args) => wait(review::run(args, context)),
-        Command::Project(args) => project::run(args, context),
+        Command::Project(args) => wait(project::run(args, context)),
         Command::Pin(args) => wait(pin::run(args, context)),
         Command::Endorse(args) => wait(review::endorse(args, context)),
         Command::Dispute(args) => wait(review::dispute(args, context)),

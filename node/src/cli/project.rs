@@ -1,23 +1,41 @@
-//! `folklore project`: show the names under which the current project's lessons are found, and correct them.
+//! `folklore project`: show and correct the names under which a project's lessons are found, or restore its lessons.
 
 use clap::Args;
 use serde::Serialize;
 
-use super::{Context, team::current_project, words::fields};
+use super::{
+    Context, input,
+    restore::{self, Confirmation},
+    team::current_project,
+    words::fields,
+};
 use crate::{
-    api::{Answer, ApiError},
+    api::{Answer, ApiError, RestoreRequest, TimeMs},
     config::home::Home,
     workspace::project::{self, ProjectHistory},
 };
 
+const RESTORE_OPTIONS: [&str; 4] = ["restore", "name", "bank", "dry_run"];
+
 #[derive(Debug, Args)]
 pub(super) struct ProjectArgs {
     /// The project used to have this name or git remote, so give its agents the lessons from then
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", conflicts_with_all = RESTORE_OPTIONS)]
     was: Option<String>,
     /// This former name belongs to another project, such as the template that this one was made from
-    #[arg(long, value_name = "NAME", conflicts_with = "was")]
+    #[arg(long, value_name = "NAME", conflicts_with = "was", conflicts_with_all = RESTORE_OPTIONS)]
     was_not: Option<String>,
+    /// Go back to its lessons as they were then, in UTC: 2026-11-30, 2026-11-30T16:05 or 12h
+    #[arg(long, value_name = "WHEN", value_parser = input::time)]
+    restore: Option<TimeMs>,
+    /// The project to restore [default: the current one]
+    #[arg(long, requires = "restore")]
+    name: Option<String>,
+    /// Name or id of the bank, if several hold its lessons
+    #[arg(long, requires = "restore")]
+    bank: Option<String>,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 #[derive(Serialize)]
@@ -28,7 +46,13 @@ struct Report {
     team_names: Vec<String>,
 }
 
-pub(super) fn run(ProjectArgs { was, was_not }: ProjectArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: ProjectArgs, context: &mut Context) -> Answer<u8> {
+    let ProjectArgs { was, was_not, restore, name, bank, confirmation } = args;
+    if restore.is_some() {
+        let project = name.or_else(|| current_project().map(|project| project.name));
+        let request = RestoreRequest { project, at: restore, bank, ..RestoreRequest::default() };
+        return restore::run(request, confirmation, context).await;
+    }
     if context.remote()?.is_some() {
         return Err(ApiError::bad_request("former names are kept on the daemon's machine: run this without --url"));
     }

@@ -19,7 +19,7 @@ use crate::{
     recall::{
         fallbacks::proposal_tag,
         review::Review,
-        rules::{Loss, RULE_TAG},
+        rules::{Loss, RULE_TAG, evidence_in, restored_from},
     },
 };
 
@@ -69,8 +69,11 @@ fn successors(ingest: &Ingest, old: &LessonId) -> Answer<Vec<LessonId>> {
             let says_so = |author: &AuthorId| {
                 records.iter().any(|it| it.author() == *author && it.claim().successor() == Some(new))
             };
-            let authors = teachers(&catalogue.claims(&bank.id, &new)?);
-            if !authors.is_empty() && authors.iter().all(says_so) {
+            let teachings = catalogue.claims(&bank.id, &new)?;
+            let authors = teachers(&teachings);
+            // A restored copy has no word of the versions that it has undone.
+            let original = teachings.iter().filter_map(evidence_in).find_map(restored_from);
+            if !authors.is_empty() && authors.iter().all(says_so) && original.is_none_or(|id| id == *old) {
                 found.push(new);
             }
         }

@@ -9,9 +9,14 @@ use folklore_protocol::LessonId;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use super::{Memory, Services, lost_rules::LostRules};
+use super::{Memory, Services, lost_rules::LostRules, restoration::overrule_rewrites};
 use crate::{
-    activity::Pacer, api::Answer, banks::blocking::wait, learning::reflections::Merges, recall::rules::RULE_TAG, timing,
+    activity::Pacer,
+    api::Answer,
+    banks::blocking::wait,
+    learning::reflections::Merges,
+    recall::rules::{RULE_TAG, copy_tag},
+    timing,
 };
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
@@ -23,14 +28,20 @@ const RESCAN_INTERVAL: Duration = Duration::from_secs(30);
 
 struct Upkeep {
     merges: Merges,
-    /// The stored rules and the announced losses at the last scan, and its time.
+    /// The catalogue's revision when proposals were last settled.
+    settled: Option<u64>,
+    /// The stored rules and the lineage's revision at the last scan, and its time.
     scanned: Option<((Vec<LessonId>, usize), Instant)>,
 }
 
 impl Memory {
     /// Runs until `stop` is cancelled.
     pub(crate) async fn maintain_rules(self, stop: CancellationToken) {
-        let upkeep = Arc::new(Mutex::new(Upkeep { merges: Merges::new(self.0.reflections.clone()), scanned: None }));
+        let upkeep = Arc::new(Mutex::new(Upkeep {
+            merges: Merges::new(self.0.reflections.clone()),
+            settled: None,
+            scanned: None,
+        }));
         let mut pacer = Pacer::new(ROUND_INTERVAL);
         let mut max_sleep = IDLE_INTERVAL;
         while stop.run_until_cancelled(pacer.next_round(max_sleep)).await.is_some() {
@@ -46,17 +57,23 @@ impl Memory {
 impl Upkeep {
     fn round(
         &mut self,
-        Services { review, ingest, lessons, reflections, banks, episodes, .. }: &Services,
+        services @ Services { review, ingest, lessons, reflections, banks, episodes, .. }: &Services,
     ) -> Answer<()> {
         for id in episodes.fallbacks().cleared_proposals() {
             episodes.replace_proposed(&id)?;
         }
+        let revision = Some(banks.catalogue.revision());
+        if self.settled != revision {
+            episodes.settle_proposals()?;
+            self.settled = revision;
+        }
         let rules = banks.catalogue.tagged_ids(&[RULE_TAG]);
         let has_evidence = reflections.writes_rules() && reflections.intake.has_evidence();
-        if rules.is_empty() && !has_evidence && self.scanned.is_none() {
+        let has_copies = banks.catalogue.has_tagged(&[&copy_tag(1)]);
+        if rules.is_empty() && !has_evidence && !has_copies && self.scanned.is_none() {
             return Ok(());
         }
-        let state = (rules, review.lineage.read(banks)?.lost().len());
+        let state = (rules, review.lineage.read(banks)?.revision());
         if self
             .scanned
             .as_ref()
@@ -66,6 +83,8 @@ impl Upkeep {
             // An erasure on this node must first have announced all of its rules.
             drop(reflections.pause());
             LostRules { review, ingest, lessons, reflections }.follow()?;
+            reflections.follow_restorations()?;
+            overrule_rewrites(services)?;
             if reflections.writes_rules() && reflections.correction_plan().is_some() {
                 self.merges.scan()?;
             }

@@ -4,16 +4,52 @@
 //! stored in signed records. Never edit them.
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, Claim, LessonId, State};
+use folklore_protocol::{BankId, Claim, Evidence, LessonId, Record, State};
 
-use super::{Candidate, Library, Recipients, results::may_be_persons_word};
-use crate::banks::shards::Shards;
+use super::{
+    Candidate, Library, Recipients,
+    results::{TIDY_AUTHOR, may_be_persons_word},
+};
+use crate::{banks::shards::Shards, privacy::sanitize::is_automatic};
 
 pub(crate) const RULE_TAG: &str = "from-runs";
 /// Marks a rule that replaces several.
 pub(crate) const MERGED_TAG: &str = "merged";
 /// Marks a rule whose site has gone back to what another site had replaced.
 pub(crate) const DISAGREEMENT_TAG: &str = "sites-disagree";
+/// Marks the evidence of a copy with which a person has gone back to an earlier version.
+pub(crate) const RESTORED: &str = "restored";
+/// The reason for withdrawing a version that no single copy replaces: it was added since, or is a merge that is split.
+pub(crate) const WENT_BACK: &str = "A person went back to before it.";
+/// Numbers the restored copies of one version, because a replaced id never becomes current again.
+pub(crate) const COPY_PREFIX: &str = "restored:";
+
+pub(crate) fn copy_tag(number: u32) -> String {
+    format!("{COPY_PREFIX}{number}")
+}
+
+/// The version that a lesson restores, by its first evidence. A tag would not do, because a site that was away gets
+/// no text of a copy that has been rewritten since.
+pub(crate) fn restored_from(evidence: &Evidence) -> Option<LessonId> {
+    match evidence.injected[..] {
+        [original] if evidence.induced_by == RESTORED || evidence.judged_by == RESTORED => Some(original),
+        _ => None,
+    }
+}
+
+/// Whether a version was written without a person's word.
+pub(crate) fn is_writers(evidence: &Evidence) -> bool {
+    is_automatic(evidence) && evidence.induced_by != TIDY_AUTHOR
+}
+
+pub(crate) fn evidence_in(record: &Record) -> Option<&Evidence> {
+    if let Claim::Taught { evidence, .. } = record.claim() { Some(evidence) } else { None }
+}
+
+/// When the lesson with these records was first taught, by its author's clock.
+pub(crate) fn written_ms(records: &[Record]) -> Option<u64> {
+    records.iter().filter(|it| it.claim().body().is_some()).map(|it| it.fields().at_ms).min()
+}
 
 /// Why a rule goes with one of its runs, together with its later versions at every site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

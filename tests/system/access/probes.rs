@@ -171,10 +171,16 @@ impl Fixture {
             }
             "lessons" => in_bank(&[json!({}), json!({"project": "plant"}), json!({"sort": "id"})]),
             "lessons/edit" => in_bank(&ids.map(|id| json!({"id": id, "content": "Warm the boiler first."}))),
+            "lessons/restore" => {
+                in_bank(&[json!({"id": taught}), json!({"project": "plant", "at": "2020-01-01T00:00:00.000Z"})])
+            }
             "lessons/remove" => in_bank(&ids.map(|id| json!({"ids": [id]}))),
             "stats" | "list/recent" => in_bank(&[json!({})]),
             "stats/scanned" => vec![json!({"bank": id, "project": "plant", "errors": []})],
             "show/sources" => each(json!({}), "id", &ids),
+            "show/history" => in_bank(&ids.map(|id| json!({"id": id}))),
+            "handbooks" => in_bank(&[json!({})]),
+            "handbook" => in_bank(&[json!({"project": "plant"}), json!({"project": ""})]),
             "briefing" => vec![json!({"project": "plant", "task": QUERY})],
             "briefing/pin" => each(json!({"project": "plant"}), "id", &ids),
             "episodes" => in_bank(&[json!({})]),

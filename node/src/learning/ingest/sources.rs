@@ -115,6 +115,12 @@ impl LessonSources<'_> {
         links.filter(|link| link.relation == Relation::Wrote).map(|link| link.ids).collect()
     }
 
+    /// The sources that wrote or confirmed a lesson and still support it, each with its ids.
+    pub fn supporters(&self, bank: &BankId, lesson: &LessonId) -> Vec<(Relation, Vec<SourceId>)> {
+        let links = self.links(bank, lesson).into_iter();
+        links.filter(|link| !link.is_taken_back).map(|link| (link.relation, link.ids)).collect()
+    }
+
     /// The lessons that a source wrote or confirmed, in any bank and state.
     pub fn lessons_of(&self, source: &SourceId) -> Vec<LinkedLesson> {
         let listed: Vec<(BankId, LessonId)> = self.read(&source_setting(source));
@@ -123,6 +129,14 @@ impl LessonSources<'_> {
             Some(LinkedLesson { bank, lesson, relation: link.relation })
         };
         listed.into_iter().filter_map(linked).collect()
+    }
+
+    /// Those of [`Self::lessons_of`] that rest on the source.
+    pub fn supported_by(&self, source: &SourceId) -> Vec<LessonId> {
+        let mut listed: Vec<(BankId, LessonId)> = self.read(&source_setting(source));
+        let supports = |link: &Link| !link.is_taken_back && link.ids.contains(source);
+        listed.retain(|(bank, lesson)| self.links(bank, lesson).iter().any(supports));
+        listed.into_iter().map(|(_, lesson)| lesson).collect()
     }
 
     /// Whether this node must go on teaching a lesson without the support of a linked source.

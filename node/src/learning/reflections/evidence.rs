@@ -8,6 +8,7 @@ mod entry;
 mod pace;
 mod retries;
 mod system_prompts;
+mod undone;
 mod window;
 
 use std::{

@@ -46,6 +46,9 @@ impl Reflections {
             Subject::Episode(id) => self.open_episode(id)?.map(digest_of_episode),
         };
         let Some(mut digest) = digest else { return Ok(None) };
+        if self.has_undone_grade(&digest.source)? {
+            return Ok(None);
+        }
         if let Some(Inquiry::Verification { lessons }) = &mut digest.source.inquiry {
             *lessons = self.known.latest_of_others(&digest.source.bank, lessons);
             if lessons.is_empty() {
@@ -83,7 +86,9 @@ impl Reflections {
         // An undo must find either the job or its lessons.
         let _running = self.ingest.imports.running.read();
         let _erasing = self.erasing.read();
-        if output.answer.as_ref().is_some_and(|answer| self.is_outdated(answer)) {
+        if let Some(answer) = &output.answer
+            && (self.is_outdated(answer) || self.has_undone_grade(&answer.shown.digest.source)?)
+        {
             return Ok(Completion::Requeue);
         }
         let commit = |mut settings: Settings| -> Answer<()> {
@@ -115,6 +120,25 @@ impl Reflections {
     pub fn fail_together(&self, reflection: &Reflection, prompt_bytes: usize) -> Answer<()> {
         let shown = reflection.fit(prompt_bytes, u64::MAX);
         shown.map_or(Ok(()), |(_, shown)| self.queue.drop_shared(&shown.digest.source))
+    }
+
+    /// Sets aside the grades behind the changes that people have undone, as far as this node has heard of that.
+    pub fn follow_restorations(&self) -> Answer<()> {
+        if self.writes_rules() {
+            for restoration in self.known.lineage.restorations(self.ingest.library())? {
+                let mut evidence = self.intake.evidence.lock();
+                self.queue.update(restoration.bank, evidence.set_aside(&restoration)?)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A restoration may have arrived a moment ago, so a job cannot rely on the periodic scan.
+    fn has_undone_grade(&self, source: &Source) -> Answer<bool> {
+        self.follow_restorations()?;
+        let evidence = self.intake.evidence.lock();
+        Ok(evidence.is_set_aside(&source.id(), source.graded_ms)
+            || source.others.iter().any(|run| evidence.is_set_aside(&run.id, run.place.graded_ms)))
     }
 
     fn is_outdated(&self, Answered { shown, operations, .. }: &Answered) -> bool {

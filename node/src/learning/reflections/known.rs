@@ -2,7 +2,7 @@
 
 mod rules;
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
 use folklore_protocol::{BankId, Claim, LessonId, canonical::shorten, results::Finding};
@@ -24,6 +24,7 @@ use crate::{
     recall::{
         Audience, Candidate, Recipients, redacted,
         reliance::{self, FROM_VERDICT},
+        review::Lineage,
         rules::RULE_TAG,
         support, triggers,
     },
@@ -45,6 +46,7 @@ pub(super) struct FirstTaught {
 pub(super) struct KnownLessons {
     pub ingest: Ingest,
     pub episodes: Episodes,
+    pub lineage: Arc<Lineage>,
 }
 
 impl KnownLessons {
@@ -87,10 +89,15 @@ impl KnownLessons {
 
     fn choose(&self, digest: &Digest, remote: &RemoteHits) -> Vec<KnownLesson> {
         let source = &digest.source;
+        let proposals = self.proposals(&source.bank);
+        let latest = |approved: Candidate| {
+            let proposal = proposals.iter().find(|(_, replaces)| replaces.contains(&approved.lesson.id()));
+            proposal.map_or(approved, |(proposal, _)| proposal.clone())
+        };
         let mut shown: Vec<Candidate> = Vec::new();
         let mut show = |candidates: Vec<Candidate>, limit: usize| {
             let limit = shown.len() + limit;
-            for candidate in candidates.into_iter().filter(|candidate| self.may_show(source, candidate)) {
+            for candidate in candidates.into_iter().map(latest).filter(|candidate| self.may_show(source, candidate)) {
                 if shown.len() < limit && shown.iter().all(|other| other.lesson.id() != candidate.lesson.id()) {
                     shown.push(candidate);
                 }
@@ -107,6 +114,13 @@ impl KnownLessons {
         show(self.nearest(digest, remote), MAX_NEAREST);
         show(self.given(source), MAX_GIVEN);
         show(other_rules, MAX_NEAREST);
+        // No search finds a proposal, and the writer would make it again.
+        let is_related = |it: &Candidate| {
+            let tags = &it.lesson.tags;
+            let is_in_project = !tags.has_project() || tags.projects().any(|project| source.projects.contains(project));
+            is_in_project && !tags.has(RULE_TAG)
+        };
+        show(proposals.iter().map(|(it, _)| it.clone()).filter(is_related).collect(), MAX_NEAREST);
         show(self.most_confirmed(source, remote), MAX_CONFIRMED);
         shown.retain(|it| !self.ingest.store().is_forgotten(&it.lesson.id()));
         let may_go_back = source.writes_rules && !source.is_merge();

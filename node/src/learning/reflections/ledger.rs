@@ -104,6 +104,16 @@ pub(super) fn relearned(lesson: &LessonId) -> Key {
     key(&format!("relearned {lesson}"))
 }
 
+/// Set if a person has undone what this grade of a run may have taught.
+pub(super) fn set_aside(run: &SourceId, graded_ms: u64) -> Key {
+    key(&format!("set aside {run} {graded_ms}"))
+}
+
+/// Set once the grades behind so many `undone` versions of a restored lesson are set aside.
+pub(super) fn restored(lesson: &LessonId, undone: usize) -> Key {
+    key(&format!("restored {lesson} {undone}"))
+}
+
 /// When a rule last went with one of its runs, in milliseconds.
 pub(super) fn last_loss() -> Key {
     key("last loss")

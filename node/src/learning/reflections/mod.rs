@@ -71,7 +71,7 @@ use super::{
     ingest::{Backend, Ingest, Reflected, SourceId},
     job_plan::Models,
 };
-use crate::{api::Answer, stats::ended_runs::EndedKind};
+use crate::{api::Answer, recall::review::Lineage, stats::ended_runs::EndedKind};
 
 /// Holds the parts together, and erases from all of them. Cheap to clone.
 #[derive(Clone)]
@@ -112,10 +112,16 @@ impl Reflections {
             corrections: KeptCorrections::new(home),
             author: models.author().cloned(),
         });
-        let known = Arc::new(KnownLessons { ingest: ingest.clone(), episodes: episodes.clone() });
+        let known =
+            Arc::new(KnownLessons { ingest: ingest.clone(), episodes: episodes.clone(), lineage: Arc::default() });
         let committer =
             Arc::new(Committer { ingest: ingest.clone(), episodes, queue: queue.clone(), known: known.clone() });
         Self { intake, queue, committer, known, ingest, models, erasing: Arc::default() }
+    }
+
+    /// The daemon's one index of replacements.
+    pub fn lineage(&self) -> Arc<Lineage> {
+        self.known.lineage.clone()
     }
 
     /// The configured models for the runs that end on this node.

@@ -96,8 +96,9 @@ impl Lessons {
     fn versions_to_erase(&self, id: &LessonId, copies: &Copies) -> Answer<(BTreeSet<LessonId>, BTreeSet<LessonId>)> {
         let catalogue = &self.banks.catalogue;
         let banks = self.banks.all();
+        let restorations = self.review.lineage.restorations(self.ingest.library())?;
         let versions = self.review.lineage.read(&self.banks)?;
-        let is_original = |other: &LessonId| Ok(other == id || copies.folded.contains(other));
+        let is_original = |other: &LessonId| Answer::Ok(other == id || copies.folded.contains(other));
         let mut earlier = BTreeSet::new();
         let mut descendants = BTreeSet::new();
         for original in copies.folded.iter().chain([id]) {
@@ -106,13 +107,21 @@ impl Lessons {
         }
         // A wording that is in use again is a lesson of its own. Members may have one that this node never received.
         earlier.retain(|old| {
+            let library = self.ingest.library();
+            // The approved version does not go with a proposal.
+            let goes_with_it = |bank: &BankId| library.is_fallback(bank, old) && !library.is_proposed(bank, id);
             let is_kept =
                 |bank: &BankInfo| catalogue.assess(&bank.id, old).is_some_and(|it| it.disclosure != Disclosure::Erased);
-            !banks
-                .iter()
-                .any(|bank| catalogue.teaches(&bank.id, old) && !self.ingest.library().is_fallback(&bank.id, old))
+            !banks.iter().any(|bank| catalogue.teaches(&bank.id, old) && !goes_with_it(&bank.id))
                 && (catalogue.holds(old) || banks.iter().any(is_kept))
         });
+        // So is a restored one, whose copy would be erased with it.
+        for restoration in restorations {
+            let copy = &restoration.lesson;
+            if !earlier.contains(copy) && !is_original(copy)? {
+                earlier.retain(|old| Some(*old) != restoration.original);
+            }
+        }
         earlier.extend(self.former_answers(id)?.difference(&copies.folded));
         let mut later = BTreeSet::new();
         for new in descendants.intersection(&copies.quoting).filter(|new| !earlier.contains(new)) {

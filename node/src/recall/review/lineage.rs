@@ -3,13 +3,19 @@
 //! A bank's history has only the replacements in force. Erasure needs all that were ever written or proposed, in any
 //! bank, because each of them may have copied the text.
 
+mod restorations;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
-use folklore_protocol::{BankId, History, LessonId};
-use folklore_store::catalogue::Catalogue;
+use folklore_protocol::{AuthorId, BankId, Claim, History, LessonId, Record};
+use folklore_store::{
+    bank::{BankInfo, Store},
+    catalogue::Catalogue,
+};
 use parking_lot::{Mutex, MutexGuard};
 
+pub(crate) use self::restorations::Restoration;
 use crate::{
     api::Answer,
     banks::{service::Banks, shards::Shards},
@@ -27,6 +33,9 @@ struct Edges {
     lost: BTreeSet<(BankId, LessonId, Loss)>,
     /// The ids in `lost`.
     lost_ids: BTreeSet<LessonId>,
+    /// The first record of each restoration, by its lesson, its author and its original.
+    restorations: BTreeMap<(LessonId, AuthorId, Option<LessonId>), Record>,
+    withdrawals: usize,
     records_read: BTreeMap<BankId, usize>,
     successors: BTreeMap<LessonId, BTreeSet<LessonId>>,
     predecessors: BTreeMap<LessonId, BTreeSet<LessonId>>,
@@ -41,30 +50,49 @@ pub(crate) struct Versions<'a> {
 impl Lineage {
     pub fn read<'a>(&'a self, banks: &'a Banks) -> Answer<Versions<'a>> {
         let mut edges = self.0.lock();
-        for bank in banks.all() {
-            let read = edges.records_read.get(&bank.id).copied().unwrap_or(0);
-            let new = banks.store.record_ids_after(&bank.id, read);
-            for id in &new {
-                let Some(record) = banks.store.record(id)? else { continue };
-                // Any member of a private bank may replace a rule, but a public bank's guests may not.
-                if let Some((rule, loss)) = record.claim().lesson_id().zip(Loss::of(record.claim()))
-                    && (!bank.is_public() || record.author() == banks.me)
-                {
-                    edges.lost.insert((bank.id, rule, loss));
-                    edges.lost_ids.insert(rule);
-                }
-                if let Some((old, new)) = record.claim().lesson_id().zip(record.claim().successor()) {
-                    edges.successors.entry(old).or_default().insert(new);
-                    edges.predecessors.entry(new).or_default().insert(old);
-                }
-            }
-            edges.records_read.insert(bank.id, read + new.len());
-        }
+        edges.catch_up(&banks.store, banks.all(), banks.me)?;
         Ok(Versions { banks, edges })
     }
 }
 
+impl Edges {
+    fn catch_up(&mut self, store: &Store, banks: Vec<BankInfo>, me: AuthorId) -> Answer<()> {
+        for bank in banks {
+            let read = self.records_read.get(&bank.id).copied().unwrap_or(0);
+            let new = store.record_ids_after(&bank.id, read);
+            for id in &new {
+                let Some(record) = store.record(id)? else { continue };
+                // Any member of a private bank may replace a rule, but a public bank's guests may not.
+                if let Some((rule, loss)) = record.claim().lesson_id().zip(Loss::of(record.claim()))
+                    && (!bank.is_public() || record.author() == me)
+                {
+                    self.lost.insert((bank.id, rule, loss));
+                    self.lost_ids.insert(rule);
+                }
+                self.withdrawals += usize::from(matches!(record.claim(), Claim::Withdrawn { .. }));
+                if let Some(lesson) = record.claim().lesson_id()
+                    && restorations::is_restoration(&record)
+                    && !bank.is_public()
+                {
+                    self.add_restoration(lesson, &record);
+                }
+                if let Some((old, new)) = record.claim().lesson_id().zip(record.claim().successor()) {
+                    self.successors.entry(old).or_default().insert(new);
+                    self.predecessors.entry(new).or_default().insert(old);
+                }
+            }
+            self.records_read.insert(bank.id, read + new.len());
+        }
+        Ok(())
+    }
+}
+
 impl Versions<'_> {
+    /// Grows with each replacement, withdrawal and restoration.
+    pub fn revision(&self) -> usize {
+        self.edges.withdrawals + self.edges.restorations.len()
+    }
+
     pub fn lost(&self) -> &BTreeSet<(BankId, LessonId, Loss)> {
         &self.edges.lost
     }

@@ -64,7 +64,9 @@ impl Evidence {
     /// The correction of a run that has taught something needs its own call, which may take that back.
     fn may_share_call(&self, run: &Entry) -> bool {
         let is_new_correction = run.is_corrected && run.state != State::Settled;
-        self.is_stored(run) && (!is_new_correction || self.ingest.sources().lessons_of(&run.id).is_empty())
+        self.is_stored(run)
+            && !self.is_set_aside(&run.id, run.graded_ms)
+            && (!is_new_correction || self.ingest.sources().lessons_of(&run.id).is_empty())
     }
 
     fn terms_of_lessons(&self, source: &Source) -> Answer<Vec<Terms>> {

@@ -1,6 +1,9 @@
 //! Finds an agent's rules, and decides which lessons a writer with a wide window may rewrite.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId};
@@ -18,7 +21,7 @@ use crate::{
     recall::{
         Candidate, Recipients,
         results::may_be_persons_word,
-        rules::{RULE_TAG, were_compared},
+        rules::{RESTORED, RULE_TAG, were_compared},
     },
 };
 
@@ -26,12 +29,21 @@ use crate::{
 const MAX_VERSIONS: usize = 256;
 
 impl KnownLessons {
-    /// The current rules with these tags that are not held for a person. Stopped ones are included.
+    /// The current rules with these tags that are not held as dangerous. Stopped ones are included, and proposals
+    /// stand in for their approved versions.
     pub fn rules(&self, bank: &BankId, tags: &[&str]) -> Vec<Candidate> {
-        self.episodes.fallbacks().refresh();
+        let outdated = BTreeSet::from_iter(self.proposals(bank).into_iter().flat_map(|(_, replaces)| replaces));
         let ids = self.ingest.catalogue().tagged_ids(&[tags, &[RULE_TAG]].concat());
-        let rules = ids.iter().filter_map(|id| self.ingest.library().rule(bank, id));
-        rules.filter(|rule| self.episodes.approvals().holds(&rule.lesson).is_none()).collect()
+        let rules =
+            ids.iter().filter(|id| !outdated.contains(id)).filter_map(|id| self.ingest.library().rule(bank, id));
+        rules.filter(|rule| self.episodes.approvals().holds_for_danger(&rule.lesson).is_none()).collect()
+    }
+
+    /// The proposals on which a writer builds, the latest first, each with the approved versions that it replaces.
+    pub(super) fn proposals(&self, bank: &BankId) -> Vec<(Candidate, Vec<LessonId>)> {
+        let proposals = self.episodes.fallbacks().proposals(bank).into_iter().filter(|it| !it.is_removal);
+        let stored = proposals.filter_map(|it| Some((self.ingest.library().current(bank, &it.id)?, it.replaces)));
+        stored.filter(|(it, _)| self.episodes.approvals().holds_for_danger(&it.lesson).is_none()).collect()
     }
 
     /// The most like the new runs first. A search would leave out a rule that another one covers.
@@ -87,8 +99,12 @@ impl KnownLessons {
         library.is_plain_rule(rule) && !library.is_in_disagreement(&rule.bank, &id)
     }
 
-    /// Whether two rules are rivals, or else no writer has seen both.
+    /// Whether two rules are rivals, or else no writer has seen both. A merge that a person has split stays so.
     pub fn is_open_pair(&self, one: &Candidate, other: &Candidate) -> bool {
+        let is_restored = |rule: &Candidate| rule.standing.evidence.iter().any(|it| it.induced_by == RESTORED);
+        if is_restored(one) && is_restored(other) {
+            return false;
+        }
         !were_compared(one, other)
             || self.ingest.catalogue().rivals(&one.bank, &one.lesson.id()).contains(&other.lesson.id())
     }
@@ -143,6 +159,9 @@ impl KnownLessons {
                 }
             }
         }
+        // A person's going back is no disagreement between sites, and the writer must not be shown what it has undone.
+        let restorations = self.lineage.restorations(self.ingest.library()).unwrap_or_default();
+        former.retain(|_, own| restorations.iter().all(|it| !it.closed.contains(own)));
         former
     }
 }

@@ -1,0 +1,61 @@
+//! Types for going back to earlier versions of lessons.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{BankLabel, Span, TimeMs};
+
+/// Request body of `lessons/restore`. Give `id`, or else `project` and `at`.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RestoreRequest {
+    /// The version to go back to, by its id or a prefix.
+    pub id: Option<String>,
+    /// The name of the project whose lessons go back. If empty, the rules without a project do.
+    pub project: Option<String>,
+    /// The changes after this time are undone. Each is dated by its author's clock.
+    pub at: Option<TimeMs>,
+    /// Bank name or id, if several hold the lessons.
+    pub bank: Option<String>,
+    /// The `plan` of a preview. Without it, nothing is written.
+    pub confirm: Option<String>,
+}
+
+/// Response of `lessons/restore`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RestoreResponse {
+    /// Identifies these changes. Confirming it is a conflict once the changes would be different.
+    pub plan: String,
+    /// Whether anything was written.
+    pub applied: bool,
+    /// The bank that has the lessons.
+    pub bank: BankLabel,
+    /// Empty if the lessons already are as requested.
+    pub changes: Vec<RestoreChange>,
+    /// What cannot go back, and why.
+    pub warnings: Vec<String>,
+    /// Once applied: restoring the project to this time undoes it.
+    pub undo_at: Option<TimeMs>,
+}
+
+/// What going back does to one lesson.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RestoreChange {
+    /// The title of the first restored version, or else of the removed one.
+    pub title: String,
+    /// Empty if the lesson is removed. Several if a merge is split.
+    pub restored: Vec<RestoredVersion>,
+    /// The ids of the current versions, which go out of use. Empty if a removed lesson returns.
+    pub ended: Vec<String>,
+    /// From the current text to the restored one.
+    pub words: Vec<Span>,
+}
+
+/// An earlier version that comes back.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RestoredVersion {
+    /// Its id.
+    pub id: String,
+    /// The id of the new version that has its text.
+    pub copy: String,
+}

@@ -1,0 +1,76 @@
+//! Sets aside the grades behind a change that a person has undone, so that the writer cannot make it again.
+//!
+//! The runs that the change cites are not enough. A broken grader has also graded the runs that agreed with the spoiled
+//! rule, at any site, and those that are still unread. So the agent's grades since the restored version go too, unless
+//! they support only other lessons. A run counts again once it has a new grade.
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{Lesson, LessonId};
+use folklore_store::example::agent::may_be_same;
+
+use super::{Evidence, entry::State};
+use crate::{
+    api::Answer,
+    learning::{
+        ingest::SourceId,
+        reflections::ledger::{self, Ledger},
+    },
+    recall::{review::Restoration, rules::written_ms},
+};
+
+impl Evidence {
+    pub fn is_set_aside(&self, run: &SourceId, graded_ms: u64) -> bool {
+        Ledger::new(self.ingest.store()).get(&ledger::set_aside(run, graded_ms)) != 0
+    }
+
+    /// Returns the entries that the caller must write to the ledger. Safe to repeat.
+    pub fn set_aside(&mut self, restoration: &Restoration) -> Answer<Vec<(ledger::Key, u64)>> {
+        let Restoration { bank, lesson, original, at_ms, undone, .. } = restoration;
+        let done = ledger::restored(lesson, undone.len());
+        if Ledger::new(self.ingest.store()).get(&done) != 0 {
+            return Ok(Vec::new());
+        }
+        let Some(rule) = self.any_version(restoration) else { return Ok(Vec::new()) };
+        let mut times = vec![*at_ms];
+        for id in undone.iter().chain(original) {
+            // The period lasts longer only at a site that went on rewriting before it heard of the restoration.
+            let mut records = self.ingest.catalogue().claims(bank, id)?;
+            records.retain(|it| it.fields().at_ms <= *at_ms || it.author() == self.ingest.author());
+            times.extend(written_ms(&records));
+        }
+        times.sort_unstable();
+        let period = times[0]..=times[times.len() - 1];
+        let mut entries = vec![(done, 1)];
+        for agent in &mut self.agents {
+            let source = &agent.source;
+            let gets_rule = self.ingest.is_same_bank(&source.bank, bank)
+                && source.projects.first().map_or(!rule.tags.has_project(), |project| rule.tags.has(project))
+                && may_be_same(&source.work, &rule.tags);
+            if !gets_rule {
+                continue;
+            }
+            for run in &mut agent.runs {
+                let supported = self.ingest.sources().supported_by(&run.id);
+                let is_for_undone = supported.iter().any(|id| undone.contains(id));
+                let is_for_kept = supported.iter().any(|id| !undone.contains(id));
+                let is_suspect = if period.contains(&run.graded_ms) {
+                    is_for_undone || !is_for_kept
+                } else {
+                    is_for_undone && !is_for_kept && run.state == State::Settled
+                };
+                if is_suspect {
+                    run.state = State::Settled;
+                    entries.extend([(ledger::set_aside(&run.id, run.graded_ms), 1), (run.key(), 0)]);
+                }
+            }
+        }
+        Ok(entries)
+    }
+
+    /// A site that was away lacks the texts that were replaced meanwhile.
+    fn any_version(&self, Restoration { bank, lesson, closed, .. }: &Restoration) -> Option<Lesson> {
+        let catalogue = self.ingest.catalogue();
+        let read = |id: &LessonId| catalogue.lesson(id).ok().flatten();
+        [lesson].into_iter().chain(closed).chain(&catalogue.current_versions(bank, lesson)).find_map(read)
+    }
+}

@@ -1,0 +1,177 @@
+//! `lessons/restore`: goes back to a lesson's earlier version, or to a project as it was. See `docs/concepts/rules.md`.
+//!
+//! [`plan`] chooses the versions, and [`records`] turns them into ordinary lessons and claims, which members of any
+//! release follow. Rewrites that arrive later are [overruled](overrule_rewrites) with the same means.
+
+mod plan;
+mod records;
+
+use std::collections::BTreeSet;
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{Disclosure, Lesson, LessonId};
+use folklore_store::{bank::BankInfo, example::is_example};
+
+use self::{plan::Planner, records::Change};
+use super::Services;
+use crate::{
+    api::{self, Answer, ApiError, ErrorCode, TimeMs},
+    banks::engine::local_bank,
+    recall::{redacted, results::may_be_persons_word, review::Restoration, rules::RULE_TAG},
+    workspace::project,
+};
+
+/// Each bank or shard gets one commit, so an interruption leaves it unchanged or wholly restored.
+pub(crate) fn restore(services: &Services, request: &api::RestoreRequest) -> Answer<api::RestoreResponse> {
+    let Services { ingest, lessons, reflections, episodes, .. } = services;
+    let _paused = request.confirm.is_some().then(|| reflections.pause());
+    episodes.fallbacks().refresh();
+    let (bank, steps) = steps_for(services, request)?;
+    if bank.is_public() || ingest.catalogue().query_only(&bank.id).is_some() {
+        return Err(ApiError::refused(
+            "going back needs a private bank whose history this node holds: reword the lesson with 'folklore edit'",
+        ));
+    }
+    let mut changes = Vec::new();
+    let mut warnings = Vec::new();
+    for step in steps {
+        changes.extend(Change::of(services, step, &mut warnings)?);
+    }
+    if request.id.is_some() && changes.is_empty() && !warnings.is_empty() {
+        return Err(ApiError::not_found(warnings.join("; ")));
+    }
+    changes.iter().try_for_each(|change| change.check_allowed(services))?;
+    let described = changes.iter().map(|change| describe(services, change)).collect::<Answer<Vec<_>>>()?;
+    let plan = plan_id(&described);
+    let mut undo_at = None;
+    match &request.confirm {
+        Some(confirmed) if !changes.is_empty() => {
+            if *confirmed != plan {
+                let message = "the lessons have changed since that preview, so nothing was restored: preview it again";
+                return Err(ApiError::new(ErrorCode::Conflict, message));
+            }
+            undo_at = Some(TimeMs(ingest.now_ms().saturating_sub(1)));
+            records::commit(services, &changes)?;
+            warnings.extend(lessons.update_lesson_files().err().map(|error| error.message));
+        }
+        _ => {}
+    }
+    let applied = undo_at.is_some();
+    Ok(api::RestoreResponse { plan, applied, bank: (&bank).into(), changes: described, warnings, undo_at })
+}
+
+fn steps_for(services: &Services, request: &api::RestoreRequest) -> Answer<(BankInfo, Vec<plan::Step>)> {
+    let Services { banks, lessons, ingest, .. } = services;
+    match (&request.id, &request.project, request.at) {
+        (Some(id), None, None) => {
+            let id = lessons.resolve(id)?;
+            let bank = banks.of_lesson(&id, request.bank.as_deref())?;
+            let planner = Planner { services, bank: bank.id };
+            if let Err(reason) = planner.restorable(&id)? {
+                return Err(ApiError::not_found(reason));
+            }
+            Ok((bank, vec![planner.back_to_version(id)?]))
+        }
+        (None, Some(name), Some(at)) => {
+            if at.0 > ingest.now_ms() {
+                return Err(ApiError::bad_request(format!("{at} is in the future: give the time in UTC")));
+            }
+            let ids = lessons_of_project(services, name)?;
+            let mut holding = banks.preferred(request.bank.as_deref())?;
+            holding.retain(|bank| ids.iter().any(|id| banks.catalogue.standing(id, Some(&bank.id)).is_some()));
+            let bank = holding.iter().min_by_key(|bank| (bank.is_public(), local_bank::is_local(bank)));
+            let bank = bank.ok_or_else(|| {
+                ApiError::not_found(format!("project '{name}' has no lessons: 'folklore list' shows the names"))
+            })?;
+            let mut steps = Vec::new();
+            for shard in holding.iter().filter(|it| ingest.is_same_bank(&bank.id, &it.id)) {
+                steps.extend(Planner { services, bank: shard.id }.back_to_time(&ids, at.0)?);
+            }
+            Ok((bank.clone(), steps))
+        }
+        _ => Err(ApiError::bad_request("give either the 'id' of a version, or 'project' and 'at'")),
+    }
+}
+
+/// All stored versions, in any bank. Examples follow their grades, and are left out.
+fn lessons_of_project(Services { banks, lessons, .. }: &Services, name: &str) -> Answer<Vec<LessonId>> {
+    let catalogue = &banks.catalogue;
+    let candidates = if name.is_empty() {
+        catalogue.tagged_ids(&[RULE_TAG])
+    } else {
+        let tags = project::tags(name, &[]).into_iter().flat_map(|tag| lessons.mailboxes.history().synonyms(&tag));
+        tags.flat_map(|tag| catalogue.tagged_ids(&[&tag])).collect()
+    };
+    let mut ids = Vec::new();
+    for id in BTreeSet::from_iter(candidates) {
+        if catalogue.lesson(&id)?.is_some_and(|it| !is_example(&it) && it.tags.has_project() != name.is_empty()) {
+            ids.push(id);
+        }
+    }
+    ids.sort_by_cached_key(|id| catalogue.position(id));
+    Ok(ids)
+}
+
+fn describe(services: &Services, change: &Change) -> Answer<api::RestoreChange> {
+    let mut ended = Vec::new();
+    for id in &change.ended {
+        ended.extend(services.banks.catalogue.lesson(id)?);
+    }
+    let copies = Vec::from_iter(change.copies.iter().map(|copy| copy.lesson.clone()));
+    let text = |lessons: &[Lesson]| Vec::from_iter(lessons.iter().map(|it| redacted(it).content)).join("\n\n");
+    let restored = change
+        .copies
+        .iter()
+        .map(|copy| api::RestoredVersion { id: copy.original.id().to_string(), copy: copy.lesson.id().to_string() });
+    Ok(api::RestoreChange {
+        title: copies.first().or(ended.first()).map(|it| redacted(it).title).unwrap_or_default(),
+        restored: restored.collect(),
+        ended: change.ended.iter().map(ToString::to_string).collect(),
+        words: api::Span::between(&text(&ended), &text(&copies)),
+    })
+}
+
+fn plan_id(changes: &[api::RestoreChange]) -> String {
+    let mut hasher = blake3::Hasher::new();
+    for id in changes.iter().flat_map(|it| it.restored.iter().map(|version| &version.copy).chain(&it.ended)) {
+        hasher.update(id.as_bytes());
+    }
+    hasher.finalize().to_hex()[..32].to_owned()
+}
+
+/// Ends the rewrites that lose to a restoration, if this node has made either of the two. Safe to repeat.
+pub(super) fn overrule_rewrites(services: &Services) -> Answer<()> {
+    let Services { ingest, reflections, review, .. } = services;
+    for restoration in review.lineage.restorations(ingest.library())? {
+        for id in &restoration.overruled {
+            let Some(rewrite) = ingest.library().current(&restoration.bank, id) else { continue };
+            let is_concerned = restoration.is_own || rewrite.standing.authors.contains(&ingest.author());
+            if !is_concerned || may_be_persons_word(&rewrite.lesson, &rewrite.standing) {
+                continue;
+            }
+            let _paused = reflections.pause();
+            let step = Planner { services, bank: restoration.bank }.overrule(*id, &restoration)?;
+            if let Some(change) = Change::of(services, step, &mut Vec::new())?
+                && change.check_allowed(services).is_ok()
+            {
+                records::commit(services, &[change])?;
+            }
+        }
+        erase_with_original(services, &restoration)?;
+    }
+    Ok(())
+}
+
+/// Erases this node's copy of a version that another site had erased meanwhile.
+fn erase_with_original(Services { banks, lessons, .. }: &Services, restoration: &Restoration) -> Answer<()> {
+    let original = restoration.original.and_then(|id| banks.catalogue.assess(&restoration.bank, &id));
+    if restoration.is_own
+        && original.is_some_and(|it| it.disclosure == Disclosure::Erased)
+        && banks.store.has_lesson(&restoration.lesson)
+    {
+        let mut report = api::ErasureReport::default();
+        lessons.erase_all(&[restoration.lesson], &mut report)?;
+        report.left.iter().for_each(|warning| tracing::warn!("after erasing a restored lesson: {warning}"));
+    }
+    Ok(())
+}

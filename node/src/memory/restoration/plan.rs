@@ -1,0 +1,226 @@
+//! Chooses the versions that come back, and the current ones that they displace. Writes nothing.
+
+use std::collections::BTreeSet;
+
+use folklore_protocol::{BankId, Claim, Disclosure, Evidence, History, Lesson, LessonId, Record};
+use folklore_store::{catalogue::Catalogue, example::is_example};
+
+use crate::{
+    api::{Answer, short_id},
+    memory::Services,
+    privacy::sanitize::is_automatic,
+    recall::{
+        fallbacks::proposal_tag,
+        review::Restoration,
+        rules::{evidence_in, written_ms},
+    },
+};
+
+/// A version whose claim has followed it later than this had waited for an approval.
+const MAX_CLAIM_DELAY_MS: u64 = 1_000;
+
+/// Going back within one lesson's history.
+pub(super) struct Step {
+    pub bank: BankId,
+    pub restored: Vec<LessonId>,
+    pub ended: Vec<LessonId>,
+    /// An existing copy that replaces the `ended` versions.
+    pub winner: Option<LessonId>,
+    /// They end even if nothing can be restored.
+    pub is_overruling: bool,
+}
+
+pub(super) struct Planner<'a> {
+    pub services: &'a Services,
+    pub bank: BankId,
+}
+
+impl Planner<'_> {
+    /// The lessons that were merged into the version's successors come back too, or they would be lost.
+    pub fn back_to_version(&self, id: LessonId) -> Answer<Step> {
+        let ancestry = self.ancestry(id);
+        let mut family = ancestry.clone();
+        let roots = ancestry.iter().filter(|it| self.catalogue().earlier_versions(&self.bank, it).is_empty());
+        family.extend(roots.flat_map(|root| self.catalogue().later_versions(&self.bank, root)));
+        let ended = Vec::from_iter(family.iter().copied().filter(|it| self.is_current(it)));
+        let mut restored = vec![id];
+        restored.extend(self.other_parts(&ended, &family)?);
+        Ok(Step { restored, ended, ..self.empty_step() })
+    }
+
+    /// `versions` are a project's, in the order of their arrival.
+    pub fn back_to_time(&self, versions: &[LessonId], at_ms: u64) -> Answer<Vec<Step>> {
+        let mut outdated = BTreeSet::new();
+        let mut then = Vec::new();
+        let mut now = Vec::new();
+        for id in self.with_relatives(versions) {
+            if outdated.contains(&id) && !self.is_current(&id) {
+                continue;
+            }
+            let records = self.catalogue().claims(&self.bank, &id)?;
+            let was_written = written_ms(&records).is_some_and(|ms| ms <= at_ms);
+            // A version that has been held all along stays as it is.
+            if self.is_current(&id) && (!was_written || self.is_released(&id)?) {
+                now.push(id);
+            }
+            if was_written && self.had_begun(&id, &records, at_ms)? {
+                outdated.extend(self.catalogue().earlier_versions(&self.bank, &id));
+                if self.is_current(&id) || !self.had_ended(&records, at_ms) {
+                    then.push(id);
+                }
+            }
+        }
+        then.retain(|id| !outdated.contains(id));
+        Ok(self.by_family(&then, &now))
+    }
+
+    /// Ends a rewrite that was made without knowing of a restoration, and brings back what it had merged.
+    pub fn overrule(&self, rewrite: LessonId, restoration: &Restoration) -> Answer<Step> {
+        let mut step = Step { ended: vec![rewrite], is_overruling: true, ..self.empty_step() };
+        step.restored = self.other_parts(&step.ended, &restoration.closed)?;
+        if restoration.original.is_some() && self.ancestry(rewrite).is_subset(&restoration.closed) {
+            step.winner = Some(restoration.lesson);
+        }
+        Ok(step)
+    }
+
+    /// A version's text and latest evidence, or the reason why it cannot come back.
+    pub fn restorable(&self, id: &LessonId) -> Answer<Result<(Lesson, Evidence), String>> {
+        let Services { review, banks, .. } = self.services;
+        let is_erased = self.catalogue().assess(&self.bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased);
+        let is_lost = review.lineage.read(banks)?.is_lost(id);
+        let records = self.catalogue().claims(&self.bank, id)?;
+        let evidence = records.iter().filter_map(evidence_in).max_by_key(|it| (!is_automatic(it), it.attempts));
+        let reason = match self.catalogue().lesson(id)?.zip(evidence) {
+            _ if is_erased || banks.store.is_forgotten(id) => "its text is erased",
+            _ if is_lost => "it went with one of its runs",
+            None => "this site never received its text; go back at the site that wrote it",
+            Some((lesson, _)) if is_example(&lesson) => "it is an example, which follows its grades",
+            _ if self.catalogue().kept_back_by(id).is_some() => "part of it looks like a secret",
+            _ if !self.is_released(id)? => "it was never approved",
+            Some((lesson, evidence)) => return Ok(Ok((lesson, evidence.clone()))),
+        };
+        Ok(Err(format!("version {} cannot be restored: {reason}", short_id(&id.to_string()))))
+    }
+
+    /// Adds the versions whose text is gone, or that are in another project. Later ones mostly come first.
+    fn with_relatives(&self, versions: &[LessonId]) -> Vec<LessonId> {
+        let mut seen = BTreeSet::new();
+        let mut all = Vec::new();
+        for id in versions.iter().rev() {
+            if !seen.contains(id) {
+                let later = self.catalogue().later_versions(&self.bank, id);
+                let earlier = self.catalogue().earlier_versions(&self.bank, id);
+                all.extend(later.into_iter().chain([*id]).chain(earlier).filter(|it| seen.insert(*it)));
+            }
+        }
+        all
+    }
+
+    /// The latest ancestors of `ended` outside `family`, unless they live on in another lesson.
+    fn other_parts(&self, ended: &[LessonId], family: &BTreeSet<LessonId>) -> Answer<Vec<LessonId>> {
+        let ancestors = BTreeSet::from_iter(ended.iter().flat_map(|id| self.ancestry(*id)));
+        let mut parts = BTreeSet::new();
+        for id in ancestors.difference(family) {
+            if self.is_released(id)? {
+                parts.insert(*id);
+            }
+        }
+        let goes_on = |later: &LessonId| parts.contains(later) || (self.is_current(later) && !ended.contains(later));
+        let latest = parts.iter().filter(|id| !self.catalogue().later_versions(&self.bank, id).iter().any(goes_on));
+        Ok(latest.copied().collect())
+    }
+
+    /// One step for each group of versions that common ancestors connect.
+    fn by_family(&self, then: &[LessonId], now: &[LessonId]) -> Vec<Step> {
+        let mut families: Vec<BTreeSet<LessonId>> = Vec::new();
+        for id in BTreeSet::from_iter(then.iter().chain(now)) {
+            let ancestry = self.ancestry(*id);
+            let mut family = BTreeSet::from_iter(families.extract_if(.., |it| !it.is_disjoint(&ancestry)).flatten());
+            family.extend(ancestry);
+            families.push(family);
+        }
+        let step = |family: BTreeSet<LessonId>| Step {
+            restored: then.iter().copied().filter(|id| family.contains(id)).collect(),
+            ended: now.iter().copied().filter(|id| family.contains(id)).collect(),
+            ..self.empty_step()
+        };
+        families.into_iter().map(step).filter(|step| step.restored != step.ended).collect()
+    }
+
+    /// Whether agents could be given a version at a time after it was written.
+    fn had_begun(&self, id: &LessonId, records: &[Record], at_ms: u64) -> Answer<bool> {
+        if !self.is_released(id)? || self.accepted_ms(id)?.is_some_and(|ms| ms > at_ms) {
+            return Ok(false);
+        }
+        let tags = self.catalogue().lesson(id)?.map(|lesson| lesson.tags.clone()).unwrap_or_default();
+        let mut claimed_ms = Vec::new();
+        for old in self.catalogue().earlier_versions(&self.bank, id) {
+            if tags.contains(&History::tag(&old)) || tags.contains(&proposal_tag(&old)) {
+                let claims = self.catalogue().claims(&self.bank, &old)?.into_iter();
+                claimed_ms.extend(claims.filter(|it| it.claim().successor() == Some(*id)).map(|it| it.fields().at_ms));
+            }
+        }
+        let deadline_ms = written_ms(records).unwrap_or(0).saturating_add(MAX_CLAIM_DELAY_MS).max(at_ms);
+        Ok(claimed_ms.into_iter().min().is_none_or(|ms| ms <= deadline_ms))
+    }
+
+    /// Whether the latest word on a version at that time was its removal, or its move to another bank.
+    fn had_ended(&self, records: &[Record], at_ms: u64) -> bool {
+        let is_removal = |claim: &Claim| match claim.successor() {
+            Some(new) => self.catalogue().standing(&new, Some(&self.bank)).is_none(),
+            None => matches!(claim, Claim::Withdrawn { .. }),
+        };
+        let earlier = records.iter().filter(|it| it.fields().at_ms <= at_ms);
+        let decisive = earlier.filter(|it| it.claim().body().is_some() || is_removal(it.claim()));
+        decisive.max_by_key(|it| it.fields().at_ms).is_some_and(|it| is_removal(it.claim()))
+    }
+
+    /// When a curator approved a proposal.
+    fn accepted_ms(&self, id: &LessonId) -> Answer<Option<u64>> {
+        let ingest = &self.services.ingest;
+        let Some(bank) = ingest.library().bank_info(&self.bank) else { return Ok(None) };
+        let mut times = Vec::new();
+        for record in ingest.library().decisions(&bank)?.changes.accepted.get(id).into_iter().flatten() {
+            times.extend(ingest.store().record(record)?.map(|it| it.fields().at_ms));
+        }
+        Ok(times.into_iter().min())
+    }
+
+    /// Whether a version needed no approval, or got it. [`Approvals`](crate::recall::Approvals) knows that only of
+    /// current ones.
+    fn is_released(&self, id: &LessonId) -> Answer<bool> {
+        let Services { ingest, episodes, .. } = self.services;
+        let library = ingest.library();
+        if library.is_proposed(&self.bank, id) {
+            return Ok(false);
+        }
+        if self.catalogue().lesson(id)?.is_none_or(|lesson| episodes.approvals().holds(&lesson).is_none()) {
+            return Ok(true);
+        }
+        let Some(bank) = library.bank_info(&self.bank) else { return Ok(false) };
+        let decisions = library.decisions(&bank)?;
+        let is_users =
+            |it: &Record| it.author() == ingest.author() && evidence_in(it).is_some_and(|by| !is_automatic(by));
+        Ok(decisions.approvals.contains_key(id)
+            || decisions.verdicts.clear(id)
+            || self.catalogue().claims(&self.bank, id)?.iter().any(is_users))
+    }
+
+    fn is_current(&self, id: &LessonId) -> bool {
+        self.catalogue().teaches(&self.bank, id) && !self.services.ingest.library().is_proposed(&self.bank, id)
+    }
+
+    /// A version and all that it has replaced.
+    fn ancestry(&self, id: LessonId) -> BTreeSet<LessonId> {
+        self.catalogue().earlier_versions(&self.bank, &id).into_iter().chain([id]).collect()
+    }
+
+    fn empty_step(&self) -> Step {
+        Step { bank: self.bank, restored: Vec::new(), ended: Vec::new(), winner: None, is_overruling: false }
+    }
+
+    fn catalogue(&self) -> &Catalogue {
+        &self.services.banks.catalogue
+    }
+}

@@ -1,0 +1,143 @@
+//! Works out from a bank's records what each restoration has undone, and which rewrites it overrules.
+//!
+//! A writer that has seen a restoration replaces the restored copy. So a writer's version that branches off before the
+//! copy was made without knowing of it, and loses. No clock decides that, and a missing record never adds a loser.
+
+use std::collections::BTreeSet;
+
+use folklore_protocol::{BankId, Claim, History, LessonId, Record};
+
+use super::{Edges, Lineage, named_in_tags};
+use crate::{
+    api::Answer,
+    recall::{
+        Library,
+        rules::{WENT_BACK, evidence_in, is_writers, restored_from},
+    },
+};
+
+/// A person's going back, for one lesson.
+pub(crate) struct Restoration {
+    pub bank: BankId,
+    /// The restored copy, or else the version that was withdrawn without one.
+    pub lesson: LessonId,
+    /// The version that `lesson` is a copy of.
+    pub original: Option<LessonId>,
+    pub at_ms: u64,
+    pub is_own: bool,
+    /// The versions that no writer may build on: all before the copy, and those that are `overruled`.
+    pub closed: BTreeSet<LessonId>,
+    /// The closed versions that came after the restored ones.
+    pub undone: BTreeSet<LessonId>,
+    /// The writers' versions that were made meanwhile, and that the copy has not replaced.
+    pub overruled: BTreeSet<LessonId>,
+}
+
+/// Whether a record teaches a restored copy, or withdraws a version because a person went back.
+pub(super) fn is_restoration(record: &Record) -> bool {
+    original_in(record).is_some() || matches!(record.claim(), Claim::Withdrawn { reason, .. } if reason == WENT_BACK)
+}
+
+fn original_in(record: &Record) -> Option<LessonId> {
+    evidence_in(record).and_then(restored_from)
+}
+
+impl Lineage {
+    /// The restorations that are in force in any bank.
+    pub fn restorations(&self, library: &Library) -> Answer<Vec<Restoration>> {
+        let mut edges = self.0.lock();
+        edges.catch_up(&library.store, library.store.banks(), library.me)?;
+        let mut found = Vec::new();
+        for ((lesson, ..), record) in &edges.restorations {
+            found.extend(edges.restoration(library, *lesson, record)?);
+        }
+        Ok(found)
+    }
+}
+
+impl Edges {
+    /// A confirmation teaches a copy again with the same evidence, and is no further restoration.
+    pub(super) fn add_restoration(&mut self, lesson: LessonId, record: &Record) {
+        let key = (lesson, record.author(), original_in(record));
+        if self.restorations.get(&key).is_none_or(|known| record.seq() < known.seq()) {
+            self.restorations.insert(key, record.clone());
+        }
+    }
+
+    fn restoration(&self, library: &Library, lesson: LessonId, record: &Record) -> Answer<Option<Restoration>> {
+        let catalogue = &library.catalogue;
+        let bank = record.bank();
+        let original = original_in(record);
+        let mut closed = BTreeSet::from_iter(catalogue.earlier_versions(&bank, &lesson));
+        let is_current = catalogue.teaches(&bank, &lesson);
+        // After the loss of a run, sites put earlier versions back. Those must not be overruled.
+        let is_in_force = if original.is_some() {
+            !self.lost_ids.contains(&lesson) && (is_current || !catalogue.current_versions(&bank, &lesson).is_empty())
+        } else {
+            closed.insert(lesson);
+            !is_current && closed.is_disjoint(&self.lost_ids)
+        };
+        let is_admitted = catalogue.roster(&bank).is_some_and(|roster| roster.may_write(&record.author()));
+        if !is_in_force || !is_admitted || (original.is_some() && library.is_proposed(&bank, &lesson)) {
+            return Ok(None);
+        }
+        let overruled = self.close_branches(library, &bank, &mut closed)?;
+        let at_ms = record.fields().at_ms;
+        // The parts of a split merge are restored by other records of the same commit.
+        let commit = self.restorations.values().filter(|it| it.fields().at_ms == at_ms);
+        let mut undone = closed.clone();
+        for restored in commit.filter_map(original_in).filter(|id| closed.contains(id)) {
+            for kept in catalogue.earlier_versions(&bank, &restored).iter().chain([&restored]) {
+                undone.remove(kept);
+            }
+        }
+        let is_own = record.author() == library.me;
+        Ok(Some(Restoration { bank, lesson, original, at_ms, is_own, closed, undone, overruled }))
+    }
+
+    /// Adds the writers' versions that branch off the `closed` ones, and returns them. A person's version ends a branch.
+    fn close_branches(
+        &self,
+        library: &Library,
+        bank: &BankId,
+        closed: &mut BTreeSet<LessonId>,
+    ) -> Answer<BTreeSet<LessonId>> {
+        let catalogue = &library.catalogue;
+        let mut branches = BTreeSet::new();
+        let mut pending = Vec::from_iter(closed.iter().copied());
+        while let Some(old) = pending.pop() {
+            let claimed = self.successors.get(&old).cloned().unwrap_or_default();
+            for new in catalogue.tagged_ids(&[&History::tag(&old)]).iter().chain(&claimed) {
+                if closed.contains(new) {
+                    continue;
+                }
+                // Tags are inherited, so one alone does not show that a version has bypassed the copy.
+                let is_branch = if claimed.contains(new) {
+                    is_claimed_by_author(library, bank, &old, new)?
+                } else {
+                    named_in_tags(catalogue, new)?.iter().all(|id| closed.contains(id))
+                        && library.is_proposed(bank, new)
+                };
+                if is_branch && is_by_writer(&catalogue.claims(bank, new)?) {
+                    closed.insert(*new);
+                    branches.insert(*new);
+                    pending.push(*new);
+                }
+            }
+        }
+        Ok(branches)
+    }
+}
+
+/// Any member can name a lesson as another's successor, and must not have it overruled that way.
+fn is_claimed_by_author(library: &Library, bank: &BankId, old: &LessonId, new: &LessonId) -> Answer<bool> {
+    let teachings = library.catalogue.claims(bank, new)?;
+    let is_by_author =
+        |claim: &Record| teachings.iter().any(|it| it.author() == claim.author() && it.claim().body().is_some());
+    Ok(library.catalogue.claims(bank, old)?.iter().any(|it| it.claim().successor() == Some(*new) && is_by_author(it)))
+}
+
+fn is_by_writer(records: &[Record]) -> bool {
+    let evidence = Vec::from_iter(records.iter().filter_map(evidence_in));
+    !evidence.is_empty() && evidence.into_iter().all(|it| is_writers(it) && restored_from(it).is_none())
+}
