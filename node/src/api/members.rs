@@ -157,6 +157,9 @@ pub(crate) struct BankPolicy {
     /// Whether the members' models share their verdicts on danger, and may clear a hold that only prose caused.
     #[serde(default)]
     pub verdicts: bool,
+    /// Whether changes wait for a curator's approval, while agents keep the approved lessons.
+    #[serde(default)]
+    pub approval: bool,
     /// Records accepted from one key, or from all keys of one invitation.
     pub author_quota: u32,
     /// Records accepted from all unvouched keys together. Null means no limit.
@@ -193,6 +196,8 @@ pub(crate) struct PolicyUpdate {
     pub examples: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub verdicts: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub approval: Option<bool>,
     pub author_quota: Option<u32>,
     pub unvouched_quota: Option<u32>,
 }

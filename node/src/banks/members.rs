@@ -129,6 +129,26 @@ impl Members {
         })
     }
 
+    /// Names the members whose agents would get a proposal without its approval, and those whose release is unknown.
+    pub fn approval_warnings(&self) -> Vec<String> {
+        let mut holders = self.keys();
+        holders.retain(|key| {
+            let role = self.roster.role(key);
+            let is_member = self.roster.may_read(key) && !role.left && role.current_key == *key;
+            is_member && *key != self.me && !self.peers.query_only.contains(key)
+        });
+        let warning = |awaits: Option<bool>, text: &str| {
+            let nodes = ids(holders.iter().filter(|key| self.peers.awaits_approval.get(*key).copied() == awaits));
+            (!nodes.is_empty()).then(|| format!("{text}: {}", nodes.join(", ")))
+        };
+        let older = warning(Some(false), "these members run an older release, and apply changes at once. Upgrade them");
+        let away = warning(
+            None,
+            "these members are away, and apply changes until they sync, or always if their release is older",
+        );
+        older.into_iter().chain(away).collect()
+    }
+
     /// The roster does not say whether the bank has `trials`, or may have `customer_data`.
     pub fn policy(&self, trials: bool, customer_data: bool) -> api::BankPolicy {
         let policy = self.roster.policy();
@@ -146,6 +166,7 @@ impl Members {
             correction_words: false,
             examples: false,
             verdicts: false,
+            approval: false,
             closed: self.roster.is_closed(),
             readers: list(&policy.readers),
             writers: list(&policy.writers),

@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
-use folklore_protocol::{BankId, Lesson, LessonId};
+use folklore_protocol::{BankId, Basis, Lesson, LessonId};
 use folklore_store::bank::BankInfo;
 
 use crate::{
-    api::{Answer, BankLabel},
+    api::{Answer, ApiError, BankLabel},
     banks::service::Banks,
     learning::ingest::Ingest,
     recall::{
-        Approval, Approvals, ApproveRequest, Harm,
+        Approval, Approvals, ApproveRequest, Danger, Harm, HeldLesson,
         decisions::{Decision, has_decisions},
+        shown_text,
     },
 };
 
@@ -29,6 +30,21 @@ impl Curation {
         let id = lesson.id();
         let mut curated = if request.local { Vec::new() } else { self.curated_banks() };
         curated.retain(|bank| self.banks.catalogue.standing(&id, Some(&bank.id)).is_some());
+        let proposed_in = self.decide_proposal(&curated, id, request.revoke)?;
+        if self.approvals.inherent_danger(&lesson).is_none() && !proposed_in.is_empty() {
+            let reason = Danger::Proposed.to_string();
+            let lesson =
+                HeldLesson { id: id.to_string(), reason, text: shown_text(&lesson), approved: !request.revoke };
+            return Ok(Approval { lesson, banks: Vec::new(), stored_in: None, proposed_in });
+        }
+        if self.approvals.describe(&lesson).is_none()
+            && proposed_in.is_empty()
+            && self.approvals.holds(&lesson).is_some()
+        {
+            return Err(ApiError::refused(
+                "a proposal is decided for the whole bank: approve it at an owner's or a curator's node, without --local",
+            ));
+        }
         let described = self.approvals.describe_for_approval(&lesson, !curated.is_empty())?;
         for bank in &curated {
             self.write(&bank.id, &self.changes_of_approval(bank, id, request.revoke)?)?;
@@ -37,7 +53,28 @@ impl Curation {
             }
         }
         let lesson = self.approvals.set(&lesson, described, !request.revoke)?;
-        Ok(Approval { lesson, banks: curated.iter().map(BankLabel::from).collect(), stored_in: None })
+        Ok(Approval { lesson, banks: curated.iter().map(BankLabel::from).collect(), stored_in: None, proposed_in })
+    }
+
+    /// Approves a lesson, or revokes that, in those of the `curated` banks where it is a change. Returns them.
+    fn decide_proposal(&self, curated: &[BankInfo], lesson: LessonId, revoke: bool) -> Answer<Vec<BankLabel>> {
+        let mut decided = Vec::new();
+        for bank in curated {
+            let freeze = self.ingest.library().freeze(&bank.id)?;
+            let Some(freeze) = freeze.filter(|it| it.since.taught.contains(&lesson)) else { continue };
+            let assessment = self.banks.catalogue.assess(&bank.id, &lesson);
+            if assessment.is_none_or(|it| it.standing.withdrawn && it.basis != Basis::Replaced) {
+                return Err(ApiError::not_found(format!("lesson {lesson} was withdrawn: see 'folklore review'")));
+            }
+            let decisions = match (freeze.decisions.changes.accepted.get(&lesson), revoke) {
+                (Some(records), true) => records.iter().map(|record| Decision::Undo { record: *record }).collect(),
+                (None, false) => vec![Decision::Accept { lesson }],
+                (Some(_), false) | (None, true) => Vec::new(),
+            };
+            self.write(&bank.id, &decisions)?;
+            decided.push(bank.into());
+        }
+        Ok(decided)
     }
 
     /// Gives a verdict of harm if a model could clear the lesson, or has, so that every member holds it.

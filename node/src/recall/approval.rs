@@ -27,6 +27,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     danger::{self, Danger, RISKY_TAG},
+    decisions::has_decisions,
     earlier_holds,
     findings::Findings,
     library::Library,
@@ -69,6 +70,9 @@ pub(crate) struct Approval {
     /// Present if the lesson had waited on this node for a word that may be private: the bank that now has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_in: Option<BankLabel>,
+    /// The banks whose changes need approval, and in which this node decided about the proposal for all members.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub proposed_in: Vec<BankLabel>,
 }
 
 /// A lesson that needs approval.
@@ -150,6 +154,14 @@ impl Approvals {
 
     /// Why the lesson must not be injected, if so.
     pub(crate) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
+        self.holds_for_danger(lesson).or_else(|| {
+            let mut banks = self.library.store.banks().into_iter().filter(has_decisions);
+            banks.any(|bank| self.library.is_proposed(&bank.id, &lesson.id())).then_some(Danger::Proposed)
+        })
+    }
+
+    /// Like [`Self::holds`], whether or not the lesson is a [proposal](super::proposals).
+    pub(crate) fn holds_for_danger(&self, lesson: &Lesson) -> Option<Danger> {
         let danger = self.danger(lesson)?;
         if self.is_approved(lesson) { None } else { Some(danger) }
     }

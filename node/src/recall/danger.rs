@@ -68,6 +68,8 @@ pub(crate) enum Danger {
     /// A member has signed a verdict of harm.
     Verdict(Harm),
     HeldBefore,
+    /// Its bank's changes need approval, whatever they say.
+    Proposed,
 }
 
 /// A danger that a model can see in advice. The names and their order are stored.
@@ -165,6 +167,7 @@ impl fmt::Display for Danger {
             Self::UnverifiedLink => "names a URL or host that the agent's own commands did not use",
             Self::Judged(harm) => return write!(f, "{harm}, as this node's model reads it"),
             Self::Verdict(harm) => return write!(f, "{harm}, by a member's verdict"),
+            Self::Proposed => "is a change that needs a curator's approval",
             Self::HeldBefore => "was held before, although the current rules find no danger in it",
         };
         f.write_str(text)

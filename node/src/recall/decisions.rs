@@ -1,10 +1,12 @@
 //! The pins and approvals that curators make for a whole bank, its members' verdicts on danger, and its switches:
-//! for trials, examples, verdicts and customers' data.
+//! for trials, examples, verdicts, approval and customers' data.
 //!
 //! They form an observed-remove set: each pin or approval is a record, and an undo names the record that it ends. The
 //! result is a pure function of the bank's records, and needs no clock. Only private banks have pins and approvals,
 //! because following a public bank does not let its curators arrange a briefing or release dangerous advice.
 
+mod change_index;
+mod changes;
 mod curators;
 mod index;
 #[cfg(test)]
@@ -21,8 +23,15 @@ use folklore_protocol::{
 use folklore_store::bank::BankInfo;
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::index::DecisionIndex;
-use self::{curators::Curators, verdicts::Verdicts};
+pub(super) use self::{
+    change_index::{ChangeIndex, LaterChanges},
+    index::DecisionIndex,
+};
+use self::{
+    changes::{ChangeControl, Switch},
+    curators::Curators,
+    verdicts::Verdicts,
+};
 use super::danger::Harm;
 use crate::banks::engine::local_bank;
 
@@ -59,6 +68,13 @@ pub(crate) enum Decision {
     Verdicts { round: u32, on: bool },
     /// The harm, if any, that a member has found in a lesson.
     Verdict { lesson: LessonId, harm: Option<Harm> },
+    /// An owner's choice whether changes need approval, with a part of its baseline of `authors` entries. The highest
+    /// complete round is in force, and within one round, `on`.
+    Approval { round: u32, on: bool, authors: u32, baseline: Vec<(AuthorId, u64)> },
+    /// Approves a proposal for all members. It does not release a dangerous lesson.
+    Accept { lesson: LessonId },
+    /// A member's writer would withdraw this lesson.
+    ProposeRemoval { lesson: LessonId },
 }
 
 impl Decision {
@@ -120,6 +136,7 @@ pub(crate) struct Decisions {
     pub description: Description,
     pub examples: ExampleSwitch,
     pub verdicts: Verdicts,
+    pub changes: ChangeControl,
     /// The latest declaration for which an owner has chosen [`Decision::IdentifiersOnly`].
     relaxed_declaration: Option<u32>,
 }
@@ -257,6 +274,7 @@ impl Decisions {
         let mut description = Description::default();
         let mut examples = ExampleSwitch::default();
         let mut verdicts = Verdicts::default();
+        let mut changes = ChangeControl::default();
         let mut relaxed_declaration = None;
         for record in records {
             match Decision::of(record.claim()) {
@@ -298,9 +316,19 @@ impl Decisions {
                 Some(Decision::Verdict { lesson, harm }) if roster.admits(record).is_ok() => {
                     verdicts.add(roster, record, lesson, harm);
                 }
+                Some(Decision::Approval { round, on, authors, baseline }) if curators.is_by_owner(record) => {
+                    changes.add_switch(Switch { round, on, owner: record.author(), authors }, baseline);
+                }
+                Some(Decision::Accept { lesson }) if curators.may_grant(record) => {
+                    changes.accepted.entry(lesson).or_default().insert(record.id());
+                }
+                Some(Decision::ProposeRemoval { lesson }) if roster.admits(record).is_ok() => {
+                    changes.removals.insert(lesson);
+                }
                 _ => {}
             }
         }
+        changes.accepted.retain(|_, records| !records.is_subset(&undone));
         pins.retain(|pin| !undone.contains(&pin.record));
         let mut decisions = Self {
             pins: pins.into_iter().collect(),
@@ -311,6 +339,7 @@ impl Decisions {
             description,
             examples,
             verdicts,
+            changes,
             relaxed_declaration,
         };
         for (lesson, record) in approvals.into_iter().filter(|(_, record)| !undone.contains(record)) {

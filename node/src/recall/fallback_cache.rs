@@ -29,6 +29,10 @@ pub(super) struct Plan {
     pub held: Vec<HeldVersion>,
     /// This node's proposals that a verdict has cleared, and that still lack a claim.
     pub cleared: Vec<LessonId>,
+    /// The last versions that lack a curator's approval, the latest first. Some may be withdrawn.
+    pub proposed: Vec<HeldVersion>,
+    /// Those of `proposed` that are current.
+    pub waiting: Vec<LessonId>,
 }
 
 /// A writer's replacement that this node holds.

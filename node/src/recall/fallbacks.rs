@@ -17,6 +17,7 @@ use super::{
     Approvals, Library,
     decisions::has_decisions,
     fallback_cache::{Cached, HeldVersion, Plan},
+    proposals::Proposal,
     rules::RULE_TAG,
 };
 use crate::api::short_id;
@@ -42,7 +43,8 @@ impl<'a> Fallbacks<'a> {
         }
         let reads = store.watch_reads();
         self.read_findings(&mut cached);
-        if !cached.suspects.is_empty() || catalogue.has_tagged(&[RULE_TAG]) {
+        let may_have_proposals = || store.banks().iter().any(|bank| self.library.ever_needed_approval(&bank.id));
+        if !cached.suspects.is_empty() || may_have_proposals() || catalogue.has_tagged(&[RULE_TAG]) {
             for bank in store.banks() {
                 let plan = self.plan(&bank, &mut cached).unwrap_or_default();
                 catalogue.set_overrides(&bank.id, plan.overrides.clone());
@@ -66,13 +68,50 @@ impl<'a> Fallbacks<'a> {
         self.library.fallbacks.0.lock().plans.get(bank).map(|plan| plan.held.clone()).unwrap_or_default()
     }
 
-    /// The held versions of all banks that have an earlier one in their place. A search would rank them before it.
+    /// The changes that wait for a curator: new lessons and versions, the latest first, and then removals.
+    pub fn proposals(self, bank: &BankId) -> Vec<Proposal> {
+        self.refresh();
+        let Library { catalogue, fallbacks, .. } = self.library;
+        let proposed = fallbacks.0.lock().plans.get(bank).map(|plan| plan.proposed.clone()).unwrap_or_default();
+        let is_current = |id: &LessonId| catalogue.teaches(bank, id) && catalogue.holds(id);
+        let mut found = Vec::new();
+        for HeldVersion { id, earlier } in proposed.into_iter().filter(|it| is_current(&it.id)) {
+            let rivals = catalogue.rivals(bank, &id).into_iter().filter(|it| !earlier.contains(it)).collect();
+            let replaces = earlier.into_iter().filter(is_current).collect();
+            found.push(Proposal { id, replaces, rivals, is_removal: false });
+        }
+        let decisions =
+            self.library.bank_info(bank).filter(has_decisions).and_then(|it| self.library.decisions(&it).ok());
+        for id in decisions.iter().flat_map(|it| &it.changes.removals).copied().filter(is_current) {
+            let is_kept = catalogue.assess(bank, &id).is_some_and(|it| it.standing.endorsed_by_curator);
+            if !is_kept && !self.library.is_proposed(bank, &id) {
+                found.push(Proposal { id, replaces: Vec::new(), rivals: Vec::new(), is_removal: true });
+            }
+        }
+        found
+    }
+
+    /// The approved versions that a claim has replaced by proposals which have all been withdrawn since.
+    pub fn stranded(self, bank: &BankId) -> BTreeSet<LessonId> {
+        self.refresh();
+        let Library { catalogue, fallbacks, .. } = self.library;
+        let proposed = fallbacks.0.lock().plans.get(bank).map(|plan| plan.proposed.clone()).unwrap_or_default();
+        let is_stranded = |old: &LessonId| {
+            self.library.is_fallback(bank, old)
+                && catalogue.later_versions(bank, old).iter().all(|later| !catalogue.teaches(bank, later))
+        };
+        proposed.into_iter().flat_map(|it| it.earlier).filter(is_stranded).collect()
+    }
+
+    /// The lessons of all banks that wait for a curator, and the held versions that have an earlier one in their place.
+    /// A search would rank them before it.
     pub fn substituted(self) -> Vec<LessonId> {
         self.refresh();
         let mut ids = Vec::new();
         for (bank, plan) in &self.library.fallbacks.0.lock().plans {
             let is_current = |old: &LessonId| self.library.catalogue.teaches(bank, old);
             ids.extend(plan.held.iter().filter(|held| held.earlier.iter().any(is_current)).map(|held| held.id));
+            ids.extend(&plan.waiting);
         }
         ids
     }
@@ -91,7 +130,8 @@ impl<'a> Fallbacks<'a> {
         let Self { library, approvals } = self;
         let decisions = library.decisions(bank).ok()?;
         let suspects = cached.suspects.iter().chain(decisions.verdicts.harmful.keys()).copied().collect();
-        Some(Planner { library, approvals, bank: bank.id, decisions, suspects }.plan())
+        let freeze = library.freeze(&bank.id).ok()?;
+        Some(Planner { library, approvals, bank: bank.id, decisions, freeze, suspects }.plan())
     }
 
     /// A hold is otherwise found only when a search returns the lesson, which is too late for that search.
@@ -127,7 +167,8 @@ impl Library {
     /// Turning verdicts off again does not end fallbacks, because it brings back the holds that verdicts had cleared.
     pub fn has_fallbacks(&self, bank: &BankId) -> bool {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return false };
-        self.catalogue.query_only(bank).is_none() && self.decisions(&info).is_ok_and(|it| it.verdicts.were_switched())
+        self.catalogue.query_only(bank).is_none()
+            && self.decisions(&info).is_ok_and(|it| it.verdicts.were_switched() || it.changes.was_switched())
     }
 
     /// Whether a lesson is replaced in its bank, and kept only because this node holds the replacement.

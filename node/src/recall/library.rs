@@ -12,7 +12,7 @@ use folklore_store::{
 
 use super::{
     answer_scans::AnswerScans,
-    decisions::{DecisionIndex, Decisions},
+    decisions::{ChangeIndex, DecisionIndex, Decisions},
     fallback_cache::FallbackCache,
     local_pins::Pins,
     neighbor_cache::NeighborCache,
@@ -50,6 +50,7 @@ pub(crate) struct Library {
     paths: PathIndex,
     pub(super) package_banks: PackageBankIndex,
     pub(super) decisions: DecisionIndex,
+    pub(super) changes: ChangeIndex,
     pub(super) fallbacks: Arc<FallbackCache>,
     pub(super) neighbors: NeighborCache,
     pub(super) pins: Pins,
@@ -75,6 +76,7 @@ impl Library {
             engine,
             sightings,
             decisions: DecisionIndex::default(),
+            changes: ChangeIndex::default(),
             fallbacks: Arc::default(),
             neighbors: NeighborCache::default(),
             paths: PathIndex::default(),
@@ -91,7 +93,7 @@ impl Library {
 
     /// The task in the `prompt` of a run with these tags, without its agent's fixed text.
     pub fn task_in(&self, prompt: &str, tags: &[String]) -> String {
-        self.templates.task(&super::kind_of_work::agent_tags(tags, tags), prompt)
+        self.templates.title(&super::kind_of_work::agent_tags(tags, tags), prompt)
     }
 
     /// Whether this node is a query-only member of any bank.

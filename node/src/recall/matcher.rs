@@ -44,7 +44,7 @@ use super::{
     tag_cache::CANDIDATES,
     triggers,
 };
-use crate::{api::OtherBanks, scope::PACKAGE_TAG, timing};
+use crate::{api::OtherBanks, packages::PACKAGE_TAG, timing};
 
 /// The causes of one failure that get a lesson each.
 const MAX_CAUSES: usize = 3;
@@ -168,7 +168,7 @@ impl Selector<'_> {
     pub fn disputed(&self, errors: &Analysis) -> Vec<Candidate> {
         let mut found = Vec::new();
         for &bank in &self.eligibility.banks {
-            let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
+            let options = self.library.search_options(bank, CANDIDATES);
             for listed in errors.tags.iter().flat_map(|tag| self.library.catalogue.tagged(&[tag], &options)) {
                 let is_rated_down = listed.state == State::Disputed && listed.standing.disputed == 0;
                 let is_trusted =

@@ -14,8 +14,10 @@ use folklore_store::{
 
 use super::{
     Library, Recipients,
+    approval::Approvals,
     decisions::{has_decisions, is_about_examples, is_pin_or_undo},
     examples,
+    fallbacks::Fallbacks,
     ranking::{Rankings, Section},
     tag_cache::{CANDIDATES, TagCache},
 };
@@ -83,14 +85,15 @@ impl Context {
 /// Answers the searches of other nodes.
 pub(crate) struct Holder {
     library: Library,
+    approvals: Approvals,
     rankings: Rankings,
     /// A bank may have too many fixes to order them for every briefing.
     fixes: TagCache,
 }
 
 impl Holder {
-    pub fn new(library: Library) -> Self {
-        Self { library, rankings: Rankings::default(), fixes: TagCache::default() }
+    pub fn new(library: Library, approvals: Approvals) -> Self {
+        Self { library, approvals, rankings: Rankings::default(), fixes: TagCache::default() }
     }
 
     /// The candidates for a project's briefing. The end may not fit a message, so the sections take turns, and the
@@ -145,7 +148,9 @@ impl Adviser for Holder {
             return found;
         }
         let stopped = library.stopped(bank, Recipients::OtherNodes).unwrap_or_default();
-        search.exclude.extend(&stopped);
+        Fallbacks::new(library, &self.approvals).refresh();
+        let withheld = [stopped.clone(), library.proposed_ids(bank)].concat();
+        search.exclude.extend(&withheld);
         let mut ranking = None;
         let mut leading = Vec::new();
         if search.takes_context {
@@ -154,7 +159,7 @@ impl Adviser for Holder {
                 search.project.as_ref().filter(|_| search.is_for_ranking() && library.is_private(bank))
             {
                 let mut ranked = self.ranking(bank, project);
-                ranked.retain(|it| !stopped.contains(&it.id));
+                ranked.retain(|it| !withheld.contains(&it.id));
                 // The two lists take turns, so that neither crowds the other out of the message.
                 let mut to_cache = self.to_cache(bank, project).into_iter();
                 for candidate in &ranked {
@@ -167,7 +172,7 @@ impl Adviser for Holder {
         }
         let mut found = library.catalogue.serve_search_after(bank, &search, &leading);
         // Rivals are added whatever the search excludes.
-        found.lessons.retain(|(lesson, _)| !stopped.contains(&lesson.id()));
+        found.lessons.retain(|(lesson, _)| !withheld.contains(&lesson.id()));
         if !search.takes_context {
             return found;
         }

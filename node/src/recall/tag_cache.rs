@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::BankId;
-use folklore_store::catalogue::{Listed, Wish};
+use folklore_store::catalogue::Listed;
 use parking_lot::Mutex;
 
 use super::library::Library;
@@ -60,6 +60,6 @@ impl TagCache {
 
 /// A bank's best supported lessons that have all of `tags`.
 pub(super) fn look_up(library: &Library, bank: BankId, tags: &[&str]) -> Vec<Listed> {
-    let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
+    let options = library.search_options(bank, CANDIDATES);
     library.catalogue.tagged(tags, &options)
 }

@@ -10,7 +10,7 @@ use folklore_protocol::{
 use folklore_store::bank::BankInfo;
 use parking_lot::Mutex;
 
-use super::invitations::OPEN_BANK_WARNING;
+use super::{change_policy::ChangePolicy, invitations::OPEN_BANK_WARNING};
 use crate::{
     api::{self, Answer, ApiError, BankChange, PolicyUpdate, Tickets},
     banks::{
@@ -35,7 +35,13 @@ impl Governance {
     pub fn members(&self, request: &api::BankRequest) -> Answer<api::MemberList> {
         let bank = self.banks.resolve(request.bank.as_deref())?;
         let mut members = Members::of(&self.banks, bank.clone())?;
-        let Some(whole) = self.banks.whole_name(request.bank.as_deref(), &bank)? else { return Ok(members.list()) };
+        let Some(whole) = self.banks.whole_name(request.bank.as_deref(), &bank)? else {
+            let mut list = members.list();
+            if self.ingest.library().needs_approval(&bank.id) {
+                list.warnings.extend(members.approval_warnings());
+            }
+            return Ok(list);
+        };
         for shard in bank.shards().into_iter().filter(|shard| *shard != bank) {
             members.add_shard(Members::of(&self.banks, shard)?);
         }
@@ -60,6 +66,7 @@ impl Governance {
             correction_words,
             examples,
             verdicts: decisions.verdicts.are_on(),
+            approval: decisions.changes.baseline().is_some(),
             ..policy
         })
     }
@@ -114,7 +121,11 @@ impl Governance {
                 change.claims.push(examples.set(on, *customer_data).to_claim());
             }
         }
+        let changes = ChangePolicy { ingest: &self.ingest, members: &members, decisions: &decisions, update };
+        change.claims.extend(changes.switch()?.iter().map(Decision::to_claim));
+        let warnings = changes.warnings();
         let mut result = self.commit(&members, change)?;
+        result.warnings.extend(warnings);
         if update.verdicts == Some(true) && !result.policy.closed {
             result.warnings.push("the bank is open, so verdicts clear only the lessons of invited members".into());
         }

@@ -4,6 +4,7 @@
 //! keep a bank in a git [`mailbox`], and [`transfer`] carries it in a file.
 
 pub(crate) mod bank_folder;
+mod change_policy;
 pub(crate) mod community;
 pub(crate) mod folder_publishing;
 pub(crate) mod governance;

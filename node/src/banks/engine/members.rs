@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::{BankPeers, Command, Engine, EngineHandle, Stopped};
 use crate::activity;
 
+/// The node keeps proposals from agents. It adds no message. Assigned in `docs/internals/wire-format.md`.
+pub(super) const APPROVAL: Capabilities = Capabilities(1 << 11);
 /// Keeps [`SeenPeers`] within a store setting (64 KiB).
 const MAX_SEEN: usize = 900;
 
@@ -176,7 +178,12 @@ impl Engine {
         let SeenPeers(mut seen) = self.book.seen.updated(&self.node);
         seen.retain(|(of, ..)| of == bank);
         let of = |kinds: &[PeerKind]| seen.iter().filter(|it| kinds.contains(&it.2)).map(|it| it.1).collect();
+        let indirect = self.node.members(bank).into_iter().filter(|it| it.contact == Contact::Indirect);
+        let mut present = Vec::from_iter(indirect.map(|it| (it.id, it.capabilities)));
+        let greeted = self.node.peers().iter().filter(|(_, peer)| peer.greeted);
+        present.extend(greeted.filter_map(|(id, peer)| Some((*id, peer.capabilities()?))));
         BankPeers {
+            awaits_approval: present.into_iter().map(|(id, it)| (id, it.contains(APPROVAL))).collect(),
             sharing: of(&[PeerKind::FullErasing, PeerKind::Full, PeerKind::Outdated]),
             outdated: of(&[PeerKind::Outdated]),
             query_only: of(&[PeerKind::QueryOnlyErasing, PeerKind::QueryOnly]),

@@ -1,6 +1,6 @@
 //! What the engine answers to a request.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{Answer, AuthorId, BankId, Contact, MemberPresence, Profile, TaskAnswer, thread::ThreadStatus};
 
@@ -38,6 +38,8 @@ pub struct BankPeers {
     pub cannot_erase: Vec<AuthorId>,
     /// Connected peers that do not accept this node as a reader.
     pub locked_out_by: Vec<AuthorId>,
+    /// For each member that is present, whether its release keeps proposals from agents.
+    pub(crate) awaits_approval: BTreeMap<AuthorId, bool>,
 }
 
 /// The presence of one bank's members.

@@ -66,9 +66,12 @@ pub(in crate::cli) struct PolicyArgs {
     /// Who may endorse, dispute and withdraw for the whole bank: node ids or 'none'
     #[arg(long, value_name = "NODES", value_delimiter = ',')]
     curators: Option<Vec<String>>,
-    /// Hide lessons until a curator endorses them
+    /// Hide all lessons, also the existing ones, until a curator endorses them
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     review: Option<bool>,
+    /// Have changes wait for a curator's approval, while agents keep the present lessons
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    approval: Option<bool>,
     /// Withhold lessons that models wrote from some graded runs, to find out which of them work
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     trials: Option<bool>,
@@ -104,6 +107,7 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
         writers,
         curators,
         review,
+        approval,
         trials,
         customer_data,
         correction_words,
@@ -123,6 +127,7 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
         writers,
         curators,
         review,
+        approval,
         trials,
         correction_words,
         author_quota,
@@ -178,6 +183,7 @@ fn text(policy: &BankPolicy) -> String {
         ("writers", &list(&policy.writers)),
         ("curators", &list(&policy.curators)),
         ("review", if policy.review { "on" } else { "off" }),
+        ("approval", if policy.approval { "on: changes wait in 'folklore review'" } else { "" }),
         ("trials", trials_text(policy.trials)),
         ("customer data", customer_data_text(policy)),
         ("corrections", corrections_text(policy)),

@@ -144,12 +144,16 @@ impl Episodes {
         links::has_unused(text, used.iter()).then(|| links::UNVERIFIED_TAG.into())
     }
 
-    /// Whether agents can be given the lesson. One that waits for a person must not displace another.
+    /// Whether agents can be given the lesson, unless it is a proposal. One that is held or hidden must not displace another.
     pub fn is_usable(&self, id: &LessonId, bank: &BankId) -> bool {
         let catalogue = self.0.ingest.catalogue();
         let state = catalogue.standing(id, Some(&self.0.ingest.shard_of(bank, id))).map(|(_, state, _)| state);
         !matches!(state, None | Some(LessonState::Withdrawn | LessonState::Quarantined))
-            && catalogue.lesson(id).ok().flatten().is_some_and(|lesson| self.0.approvals.holds(&lesson).is_none())
+            && catalogue
+                .lesson(id)
+                .ok()
+                .flatten()
+                .is_some_and(|lesson| self.0.approvals.holds_for_danger(&lesson).is_none())
     }
 
     /// The stored episodes that are `wanted`, in any state.

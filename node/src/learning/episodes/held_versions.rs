@@ -53,6 +53,7 @@ impl Episodes {
     /// Call it before a person's withdrawal of `rejected`. The fallbacks of those that are held would end with them.
     pub fn keep_fallbacks_of(&self, bank: &BankId, rejected: &[LessonId]) -> Answer<()> {
         let library = self.0.ingest.library();
+        self.end_drafts_of(bank, rejected)?;
         let held = self.fallbacks().held_versions(bank);
         for old in held.iter().filter(|it| rejected.contains(&it.id)).flat_map(|it| &it.earlier) {
             let is_ending = |later: &LessonId| rejected.contains(later) || !library.is_current_by_records(bank, later);
@@ -76,6 +77,10 @@ impl Episodes {
         fields.tags.push(History::tag(&id));
         match Lesson::new(fields) {
             Ok(copy) => {
+                let library = self.0.ingest.library();
+                if !library.is_proposed(bank, &id) {
+                    self.0.ingest.claim(bank, Vec::from_iter(library.acceptance(bank, copy.id())))?;
+                }
                 self.0.ingest.report_again(bank, &copy, evidence)?;
                 self.0.ingest.claim(bank, vec![Claim::replacement(id, copy.id())])?;
             }

@@ -15,6 +15,7 @@ mod fixtures;
 mod held_versions;
 mod links;
 mod project_lesson;
+mod proposals;
 mod record;
 mod release;
 mod replacement;

@@ -78,7 +78,7 @@ impl Episodes {
 
         let mut response = SupersedeResponse::of(commit(Draft { fields, evidence })?);
         let new = response.stored_id().ok_or_else(|| ApiError::failed("the stored lesson has no valid id"))?;
-        if !self.is_usable(&new, bank) {
+        if !self.is_usable(&new, bank) || self.0.ingest.library().is_proposed(bank, &new) {
             let waits =
                 |it: &Replaced| SupersededLesson::unchanged(&it.id, "agents cannot be given the new lesson yet");
             response.set_superseded(old.iter().map(waits).collect());
@@ -141,11 +141,12 @@ impl Episodes {
         for old in proposed {
             for bank in catalogue.banks().into_iter().map(|bank| bank.id) {
                 if self.is_usable(id, &bank) && catalogue.standing(&old, Some(&bank)).is_some() {
+                    self.claim_drafts(&bank, &old)?;
                     self.retire(Replaced { id: old, bank }, *id, &bank)?;
                 }
             }
         }
-        Ok(())
+        catalogue.banks().iter().try_for_each(|bank| self.claim_if_approved(&bank.id, id))
     }
 
     /// Makes `new`, a lesson of `new_bank`, the successor of `old`, as far as this node may.
@@ -210,6 +211,7 @@ impl Episodes {
     /// An earlier release may have left only a tag to say what `lesson` replaced. That stops counting when `lesson` is
     /// withdrawn, so a claim takes over.
     fn claim_tagged_predecessors(&self, bank: &BankId, lesson: &Lesson) -> Answer<()> {
+        self.claim_drafts(bank, &lesson.id())?;
         let catalogue = self.0.ingest.catalogue();
         let tagged = lesson.tags.iter().filter_map(|tag| catalogue.find(tag.strip_prefix(SUPERSEDES_PREFIX)?).ok());
         for id in tagged.filter(|id| catalogue.standing(id, Some(bank)).is_some_and(|(.., it)| it.withdrawn)) {
@@ -239,7 +241,7 @@ impl Episodes {
             )));
         }
         // A lesson that waits for a person must not displace another.
-        if Lesson::new(fields.clone()).is_ok_and(|lesson| self.0.approvals.holds(&lesson).is_some()) {
+        if Lesson::new(fields.clone()).is_ok_and(|lesson| self.0.approvals.holds_for_danger(&lesson).is_some()) {
             // A personal lesson's tag has no effect in another bank, and recall ignores it until the approval.
             let is_personal = fields.tags.has(PERSONAL_TAG);
             fields.tags.extend(

@@ -51,7 +51,8 @@ impl Episodes {
     /// Applies [`Self::enact`] to a lesson that was just taught, if it is a rule.
     pub fn enact_taught(&self, bank: &BankId, id: &LessonId) -> Answer<()> {
         let lesson = self.0.ingest.catalogue().lesson(id)?;
-        let Some(rule) = lesson.filter(|it| it.tags.has(CORRECTION) && self.is_usable(id, bank)) else { return Ok(()) };
+        let is_given = || self.is_usable(id, bank) && !self.0.ingest.library().is_proposed(bank, id);
+        let Some(rule) = lesson.filter(|it| it.tags.has(CORRECTION) && is_given()) else { return Ok(()) };
         let projects = rule.tags.projects().cloned().collect();
         self.restate(bank, &Audience { projects, ..Audience::new(Some(*bank), OtherBanks::None) }, &rule)
     }

@@ -385,7 +385,7 @@ impl<'a> Bulk<'a> {
     }
 
     fn relabel(&mut self, change: Relabel) -> Result<Vec<Claim>> {
-        let claims = self.retractions.retract(&change)?;
+        let claims = self.ingest.propose_removals(&self.bank, self.retractions.retract(&change)?);
         if self.overruled.len() < MAX_REPORTED {
             let withdrawn = claims.iter().filter_map(Claim::lesson_id).map(|id| id.to_string()).collect();
             let run = digest_hex(&change.run);

@@ -8,8 +8,11 @@ pub(crate) const RETIRED: &str = "Later runs contradict it.";
 pub(crate) const UNDONE: &str = "Its import was undone.";
 pub(crate) const OUTDATED: &str = "The note that it was imported from no longer says so.";
 
-pub(super) fn is_retraction(reason: &str) -> bool {
-    [RETRACTED_SINGLE, RETRACTED_CONTRAST, CORRECTED, RETIRED, UNDONE, OUTDATED]
-        .iter()
-        .any(|prefix| reason.starts_with(prefix))
+/// Whether grades led to a withdrawal, and no person's command.
+pub(super) fn follows_from_grades(reason: &str) -> bool {
+    [RETRACTED_SINGLE, RETRACTED_CONTRAST, CORRECTED, RETIRED].iter().any(|prefix| reason.starts_with(prefix))
+}
+
+pub(crate) fn is_retraction(reason: &str) -> bool {
+    follows_from_grades(reason) || [UNDONE, OUTDATED].iter().any(|prefix| reason.starts_with(prefix))
 }

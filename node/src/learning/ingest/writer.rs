@@ -203,7 +203,7 @@ impl Ingest {
         }
         let shards = Shards::of(&self.store, bank);
         let mut batches: BTreeMap<BankId, Batch> = BTreeMap::new();
-        for claim in claims {
+        for claim in self.propose_removals(bank, claims) {
             let shard = claim.lesson_id().map_or(*bank, |id| shards.holding(&self.catalogue, &id));
             batches.entry(shard).or_default().claims.push((claim, None));
         }

@@ -15,8 +15,8 @@ use folklore_store::{
 use super::{covered_error, other_name::quotes_other_name};
 use crate::{
     banks::shards::Shards,
+    packages::package_of,
     recall::{Candidate, Selector, package_banks, support, tag_cache::CANDIDATES},
-    scope::package_of,
 };
 
 /// The lessons with an error's tag that the catalogue returns without a ranking.
@@ -83,7 +83,7 @@ impl Selector<'_> {
         let Some(error) = &errors.error else { return Vec::new() };
         let mut found = Vec::new();
         for &bank in &self.eligibility.banks {
-            let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
+            let options = self.library.search_options(bank, CANDIDATES);
             for Listed { lesson, standing, .. } in self.library.catalogue.quoting(error, &options) {
                 if covered_error(&lesson, errors).is_some() && self.eligibility.trusts(bank, &lesson.id()) {
                     found.push(Candidate { lesson, bank, standing });
@@ -98,7 +98,7 @@ impl Selector<'_> {
     pub(super) fn for_tool_error(&self, error: &ToolError) -> Vec<Candidate> {
         let mut found = Vec::new();
         for &bank in &self.eligibility.banks {
-            let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
+            let options = self.library.search_options(bank, CANDIDATES);
             for Listed { lesson, standing, .. } in self.library.catalogue.for_tool_error(error, &options) {
                 if self.eligibility.trusts(bank, &lesson.id()) {
                     found.push(Candidate { lesson, bank, standing });
@@ -139,7 +139,7 @@ impl Selector<'_> {
             }
             // The shards that this node holds compete on one scale with those that it queries.
             let remote = if shards.ids().len() > 1 { &self.eligibility.remote } else { &no_remote };
-            let search = |k| recall(Wish { k, bank: Some(shards.whole_id()), ..Wish::default() }, remote);
+            let search = |k| recall(self.library.search_options(shards.whole_id(), k), remote);
             let shard_of = |hit: &Hit| shards.holding(&self.library.catalogue, &hit.lesson.id());
             let is_trusted = |hit: &Hit| hit.peer.is_none() && self.eligibility.trusts(shard_of(hit), &hit.lesson.id());
             let mut found = search(k);
@@ -155,7 +155,7 @@ impl Selector<'_> {
         if let Some(first) = self.eligibility.remote.iter().next() {
             // One ranking for all remote banks, so that the shards of a corpus compete on one scale.
             let bank = Shards::among(&known, &first.bank).whole_id();
-            let found = recall(Wish { k, bank: Some(bank), ..Wish::default() }, &self.eligibility.remote);
+            let found = recall(self.library.search_options(bank, k), &self.eligibility.remote);
             let candidate = |hit: &Hit| {
                 let candidate = self.eligibility.remote_candidate(self.eligibility.remote.get(&hit.lesson.id())?)?;
                 Some(TrustedHit { candidate, score: hit.score, scored: hit.explained.map(|it| it.scored) })

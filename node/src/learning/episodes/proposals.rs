@@ -1,0 +1,86 @@
+//! Writes the records that follow from a decision about a [proposal](crate::recall::proposals).
+
+use std::collections::BTreeSet;
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{BankId, Claim, History, LessonId};
+
+use super::Episodes;
+use crate::{api::Answer, recall::rules::RULE_TAG};
+
+const REJECTED: &str = "The proposal that built on it was rejected.";
+
+impl Episodes {
+    /// Approves a lesson that a person has just read and released, if it is a proposal and this node curates.
+    pub fn accept_released(&self, bank: &BankId, id: LessonId) -> Answer<()> {
+        let ingest = &self.0.ingest;
+        if ingest.library().is_proposed(bank, &id) {
+            ingest.claim(bank, Vec::from_iter(ingest.library().acceptance(bank, id)))?;
+        }
+        self.claim_if_approved(bank, &id)
+    }
+
+    /// Writes claims for the replacements before `id` that only tags record. A tag stops counting when its lesson is
+    /// withdrawn, which would bring the version before it back.
+    pub(super) fn claim_drafts(&self, bank: &BankId, id: &LessonId) -> Answer<()> {
+        let ingest = &self.0.ingest;
+        let catalogue = ingest.catalogue();
+        if !ingest.library().ever_needed_approval(bank) || ingest.check_may_write(bank).is_err() {
+            return Ok(());
+        }
+        let mut versions = catalogue.earlier_versions(bank, id);
+        let mut unclaimed = versions.clone();
+        unclaimed.retain(|old| catalogue.is_replaced_only_by_tag(bank, old));
+        if unclaimed.is_empty() {
+            return Ok(());
+        }
+        // A version also has some tags of its predecessor, so the oldest with a tag is the direct successor.
+        versions.sort_by_cached_key(|version| catalogue.earlier_versions(bank, version).len());
+        let mut claims = Vec::new();
+        for new in versions.iter().chain([id]) {
+            let Some(lesson) = catalogue.lesson(new)? else { continue };
+            let replaced = unclaimed.extract_if(.., |old| lesson.tags.has(&History::tag(old)));
+            claims.extend(replaced.map(|old| Claim::replacement(old, *new)));
+        }
+        Ok(ingest.claim(bank, claims)?)
+    }
+
+    pub(super) fn claim_if_approved(&self, bank: &BankId, id: &LessonId) -> Answer<()> {
+        if self.0.ingest.library().is_proposed(bank, id) { Ok(()) } else { self.claim_drafts(bank, id) }
+    }
+
+    /// Keeps a person's withdrawal of `ending` from bringing back a draft, or a version that an approved one replaced.
+    pub(super) fn end_drafts_of(&self, bank: &BankId, ending: &[LessonId]) -> Answer<()> {
+        ending.iter().try_for_each(|id| self.claim_if_approved(bank, id))?;
+        let drafts = self.0.ingest.library().drafts_of(bank, ending).into_iter();
+        let claims = drafts.map(|lesson_id| Claim::Withdrawn { lesson_id, reason: REJECTED.into() });
+        Ok(self.0.ingest.claim(bank, claims.collect())?)
+    }
+
+    /// Makes the records say what agents get, so that it lasts when approval is off. Safe to repeat.
+    pub fn settle_proposals(&self) -> Answer<()> {
+        let ingest = &self.0.ingest;
+        let catalogue = ingest.catalogue();
+        for bank in ingest.store().banks().iter().map(|bank| &bank.id) {
+            if !ingest.library().ever_needed_approval(bank) || ingest.check_may_write(bank).is_err() {
+                continue;
+            }
+            ingest.take_back_removals(bank)?;
+            if !catalogue.roster(bank).is_some_and(|roster| roster.role(&ingest.author()).curator) {
+                continue;
+            }
+            for id in self.fallbacks().stranded(bank) {
+                if let Some(approved) = ingest.library().current(bank, &id).filter(|it| !ingest.library().stops(it))
+                    && let Some(evidence) = approved.standing.evidence.first()
+                {
+                    self.put_back(bank, &approved.lesson, evidence.clone())?;
+                }
+            }
+            let withdrawn = BTreeSet::from_iter(catalogue.withdrawn_tagged_ids(bank, &[RULE_TAG]));
+            for id in catalogue.tagged_ids(&[RULE_TAG]).iter().filter(|id| !withdrawn.contains(id)) {
+                self.claim_if_approved(bank, id)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,65 @@
+//! Turns this node's automatic withdrawals into [proposals](crate::recall::proposals) while changes need approval.
+
+use folklore_protocol::{BankId, Claim, Record};
+use folklore_store::example::is_example;
+
+use super::{
+    Ingest,
+    retraction::{RETIRED, follows_from_grades},
+};
+use crate::{api::Answer, recall::decisions::Decision};
+
+impl Ingest {
+    /// `claims`, with a proposal in place of each automatic withdrawal of an approved lesson.
+    pub(super) fn propose_removals(&self, bank: &BankId, claims: Vec<Claim>) -> Vec<Claim> {
+        if !claims.iter().any(is_automatic_removal) {
+            return claims;
+        }
+        let library = self.library();
+        let Ok(Some(freeze)) = library.freeze(bank) else { return claims };
+        let (removals, mut kept): (Vec<_>, Vec<_>) = claims.into_iter().partition(is_automatic_removal);
+        for removal in removals {
+            let Claim::Withdrawn { lesson_id, reason } = removal else { continue };
+            let mut versions = vec![lesson_id];
+            if reason == RETIRED {
+                // The writer is shown only the latest version, and means the whole rule.
+                versions.extend(library.drafts_of(bank, &[lesson_id]));
+                let earlier = self.catalogue().earlier_versions(bank, &lesson_id);
+                versions.extend(earlier.into_iter().filter(|old| library.is_fallback(bank, old)));
+            }
+            for id in versions {
+                if freeze.is_proposed(&id) {
+                    kept.push(Claim::Withdrawn { lesson_id: id, reason: reason.clone() });
+                } else if !freeze.decisions.changes.removals.contains(&id) {
+                    kept.push(Decision::ProposeRemoval { lesson: id }.to_claim());
+                }
+            }
+        }
+        kept
+    }
+
+    /// Teaches the approved lessons again that this node has withdrawn before it heard of the policy.
+    pub fn take_back_removals(&self, bank: &BankId) -> Answer<()> {
+        let Some(freeze) = self.library().freeze(bank)? else { return Ok(()) };
+        let catalogue = self.catalogue();
+        for id in freeze.since.withdrawn.iter().filter(|id| !freeze.is_proposed(id) && !catalogue.teaches(bank, id)) {
+            let records = catalogue.claims(bank, id)?;
+            let own = Vec::from_iter(records.iter().filter(|it| it.author() == self.author()).map(Record::claim));
+            let since_taught = own.iter().copied().rev().take_while(|claim| claim.body().is_none());
+            let withdrawals = Vec::from_iter(since_taught.filter(|claim| matches!(claim, Claim::Withdrawn { .. })));
+            if !withdrawals.is_empty()
+                && withdrawals.into_iter().all(is_automatic_removal)
+                && let Some(teaching) = own.into_iter().rfind(|claim| claim.body().is_some())
+                && let Some(lesson) = catalogue.lesson(id)?.filter(|lesson| !is_example(lesson))
+            {
+                let proposal = Decision::ProposeRemoval { lesson: *id }.to_claim();
+                self.claim_at(bank, [(teaching.clone(), Some(lesson)), (proposal, None)].into_iter(), None)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_automatic_removal(claim: &Claim) -> bool {
+    matches!(claim, Claim::Withdrawn { reason, .. } if follows_from_grades(reason))
+}

@@ -1,0 +1,67 @@
+//! An owner's choice that changes need approval, and what has been decided about them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_protocol::{AuthorId, LessonId, RecordId};
+
+use super::Decision;
+
+/// As many as always fit a decision.
+const AUTHORS_PER_RECORD: usize = 10;
+
+/// Each author's last sequence number when approval was turned on. Only later records are changes.
+pub(crate) type Baseline = BTreeMap<AuthorId, u64>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Switch {
+    pub round: u32,
+    pub on: bool,
+    pub owner: AuthorId,
+    /// The size of its baseline. The switch counts once all of that has arrived.
+    pub authors: u32,
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct ChangeControl {
+    switches: BTreeMap<Switch, Baseline>,
+    /// The records that approve each proposal.
+    pub accepted: BTreeMap<LessonId, BTreeSet<RecordId>>,
+    /// The lessons that a member's writer would have withdrawn.
+    pub removals: BTreeSet<LessonId>,
+}
+
+impl ChangeControl {
+    pub(super) fn add_switch(&mut self, switch: Switch, part: Vec<(AuthorId, u64)>) {
+        let baseline = self.switches.entry(switch).or_default();
+        for (author, seq) in part {
+            let last = baseline.entry(author).or_default();
+            *last = seq.max(*last);
+        }
+    }
+
+    /// `None` while approval is off.
+    pub fn baseline(&self) -> Option<&Baseline> {
+        let (switch, baseline) = self.switches.iter().rfind(|(it, baseline)| baseline.len() >= it.authors as usize)?;
+        switch.on.then_some(baseline)
+    }
+
+    pub fn was_switched(&self) -> bool {
+        !self.switches.is_empty()
+    }
+
+    pub fn turn_on(&self, baseline: Baseline) -> Vec<Decision> {
+        let round = self.next_round();
+        let authors = baseline.len() as u32;
+        let entries = Vec::from_iter(baseline);
+        let parts = entries.chunks(AUTHORS_PER_RECORD);
+        parts.map(|part| Decision::Approval { round, on: true, authors, baseline: part.to_vec() }).collect()
+    }
+
+    pub fn turn_off(&self) -> Decision {
+        Decision::Approval { round: self.next_round(), on: false, authors: 0, baseline: Vec::new() }
+    }
+
+    fn next_round(&self) -> u32 {
+        self.switches.last_key_value().map_or(0, |(switch, _)| switch.round).saturating_add(1)
+    }
+}

@@ -1,0 +1,133 @@
+//! Says which lessons wait for a curator in a bank whose changes need approval. See `docs/concepts/rules.md`.
+//!
+//! Each reader works that out from the records, so it also holds for a writer that does not know the policy. A proposal
+//! is an ordinary new version, and the approved one stays in use as its [fallback](super::fallbacks). A writer that
+//! knows the policy names the old version only in a tag, which stops counting when the proposal is rejected.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use folklore_protocol::{BankId, Claim, LessonId};
+use folklore_store::catalogue::Wish;
+
+use super::{
+    Library,
+    decisions::{Decision, Decisions, LaterChanges, has_decisions},
+};
+use crate::api::{Answer, short_id};
+
+/// A change that waits for a curator.
+#[derive(Clone)]
+pub(crate) struct Proposal {
+    pub id: LessonId,
+    /// The approved versions that agents get meanwhile.
+    pub replaces: Vec<LessonId>,
+    /// The approved lessons that have replaced the same version.
+    pub rivals: Vec<LessonId>,
+    /// The lesson is in use, and a writer would withdraw it.
+    pub is_removal: bool,
+}
+
+impl Proposal {
+    pub fn reason(&self) -> String {
+        let list = |ids: &[LessonId]| Vec::from_iter(ids.iter().map(short)).join(", ");
+        if self.is_removal {
+            "a writer proposes to remove it; agents still get it".into()
+        } else if !self.replaces.is_empty() {
+            format!("a proposed version; agents get {} until it is approved", list(&self.replaces))
+        } else if !self.rivals.is_empty() {
+            format!(
+                "a proposed version of a lesson that has changed since; it would conflict with {}",
+                list(&self.rivals)
+            )
+        } else {
+            "a proposed lesson; agents get it once it is approved".into()
+        }
+    }
+
+    pub fn remedy(&self) -> String {
+        let id = short(&self.id);
+        if self.is_removal {
+            format!("A curator removes it with 'folklore withdraw {id}', or keeps it with 'folklore endorse {id}'")
+        } else {
+            format!("A curator approves it with 'folklore approve {id}', or rejects it with 'folklore withdraw {id}'")
+        }
+    }
+}
+
+fn short(id: &LessonId) -> String {
+    short_id(&id.to_string()).to_owned()
+}
+
+/// The state of a bank whose changes need approval.
+pub(crate) struct Freeze {
+    pub decisions: Arc<Decisions>,
+    pub since: Arc<LaterChanges>,
+}
+
+impl Freeze {
+    /// Whether a lesson lacks the approval that it needs. It may be replaced or rejected by now.
+    pub fn is_proposed(&self, id: &LessonId) -> bool {
+        self.since.taught.contains(id) && !self.decisions.changes.accepted.contains_key(id)
+    }
+}
+
+impl Library {
+    /// `None` unless the bank's changes need approval.
+    pub fn freeze(&self, bank: &BankId) -> Answer<Option<Freeze>> {
+        let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(None) };
+        let decisions = self.decisions(&info)?;
+        let Some(baseline) = decisions.changes.baseline() else { return Ok(None) };
+        // A member that has become query-only gets no more decisions. Its holders leave the proposals out.
+        let (Some(roster), None) = (self.catalogue.roster(bank), self.catalogue.query_only(bank)) else {
+            return Ok(None);
+        };
+        let since = self.changes.get(&self.store, &info, &roster, baseline)?;
+        Ok(Some(Freeze { decisions, since }))
+    }
+
+    pub fn needs_approval(&self, bank: &BankId) -> bool {
+        self.freeze(bank).is_ok_and(|it| it.is_some())
+    }
+
+    pub fn ever_needed_approval(&self, bank: &BankId) -> bool {
+        let info = self.bank_info(bank).filter(has_decisions);
+        info.is_some_and(|info| self.decisions(&info).is_ok_and(|it| it.changes.was_switched()))
+    }
+
+    /// Like [`Freeze::is_proposed`]. Changes that cannot be read release nothing.
+    pub fn is_proposed(&self, bank: &BankId, id: &LessonId) -> bool {
+        match self.freeze(bank) {
+            Ok(freeze) => freeze.is_some_and(|it| it.is_proposed(id)),
+            Err(_) => self.ever_needed_approval(bank) && self.catalogue.teaches(bank, id),
+        }
+    }
+
+    /// A bank's proposals as of the last refresh of its fallbacks. Searches leave them out, so that they take no
+    /// approved lesson's place.
+    pub fn proposed_ids(&self, bank: &BankId) -> Vec<LessonId> {
+        self.fallbacks.0.lock().plans.get(bank).map(|plan| plan.waiting.clone()).unwrap_or_default()
+    }
+
+    /// The options of a search for the best `k` lessons of a bank, apart from its proposals.
+    pub(super) fn search_options(&self, bank: BankId, k: usize) -> Wish {
+        let mut options = Wish { k, bank: Some(bank), ..Wish::default() };
+        options.exclude.extend(self.proposed_ids(&bank));
+        options
+    }
+
+    /// The claim that approves a lesson, if the bank needs one and this node may make it.
+    pub fn acceptance(&self, bank: &BankId, lesson: LessonId) -> Option<Claim> {
+        let curates = self.catalogue.roster(bank)?.role(&self.me).curator;
+        (curates && self.needs_approval(bank)).then(|| Decision::Accept { lesson }.to_claim())
+    }
+
+    /// The proposals on which only `ending` ones build. They would come up for review again when those are withdrawn.
+    pub fn drafts_of(&self, bank: &BankId, ending: &[LessonId]) -> BTreeSet<LessonId> {
+        let Ok(Some(freeze)) = self.freeze(bank) else { return BTreeSet::new() };
+        let ends = |id: &LessonId| freeze.is_proposed(id) && (ending.contains(id) || !self.catalogue.teaches(bank, id));
+        let earlier = ending.iter().flat_map(|id| self.catalogue.earlier_versions(bank, id));
+        earlier
+            .filter(|old| freeze.is_proposed(old) && self.catalogue.later_versions(bank, old).iter().all(ends))
+            .collect()
+    }
+}
