@@ -12,8 +12,8 @@ use crate::recall::{
     triggers::{self, comparable},
 };
 
-/// The latest lessons of a bank, with which a new one is compared.
-const MAX_KEPT: usize = 512;
+/// The latest lessons of a bank, with which a new one is compared. The first search costs the square of this.
+const MAX_KEPT: usize = 256;
 /// Of those, the latest related ones that are read in full.
 const MAX_READ: usize = 16;
 
