@@ -6,7 +6,7 @@ use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{RunSummary, TimeMs, TokenScope, schema};
+use super::{RunSummary, Span, TimeMs, TokenScope, schema};
 
 /// Runs or steps per page.
 pub(crate) const RUN_PAGE: usize = 25;
@@ -135,6 +135,20 @@ pub(crate) struct RunDetail {
     /// The examples that were made from the run.
     #[serde(default)]
     pub examples: Vec<RunExample>,
+    /// `answer` against the right one. Null unless both are known.
+    #[serde(default)]
+    pub comparison: Option<AnswerComparison>,
+}
+
+/// How a run's answer differs from the right one, after redaction.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct AnswerComparison {
+    /// Whether the right answer has JSON. That is compared without its layout, its order of keys and any code fence.
+    pub json: bool,
+    /// Whether nothing differs.
+    pub equal: bool,
+    /// The agent's answer is the old text, and the right one the new.
+    pub diff: Vec<Span>,
 }
 
 /// An example on a run's page.

@@ -1,6 +1,7 @@
-//! `folklore show`: print a lesson, its trail and its claims.
+//! `folklore show`: print a lesson, its trail, its history and its claims.
 
 mod claims;
+mod history;
 mod standing;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -48,12 +49,16 @@ pub(super) async fn run(args: ShowArgs, context: &mut Context) -> Answer<u8> {
     let ShowArgs { id, limit, offset, why, bank } = args;
     let request = DetailedShowRequest { request: ShowRequest { id, limit, offset }, bank, why };
     let here = Here::find(context);
+    let client = context.client()?;
+    let answer = client.post("show", &request).await?;
+    let wants_history = limit > 0 && offset == 0 && !context.out.is_json();
+    let versions = if wants_history { history::section(&client, &typed(&answer)?).await? } else { String::new() };
     let shown = |it: &DetailedShow| {
         let why = it.why.as_ref().map(|why| format!("\n\n{}", standing::explanation(why, it)));
         let notice = here.and_then(|here| here.lack_notices(std::slice::from_ref(it)).into_values().next());
-        text(it, &notice.unwrap_or_default()) + &why.unwrap_or_default()
+        text(it, &notice.unwrap_or_default(), &versions) + &why.unwrap_or_default()
     };
-    context.post("show", &request, shown).await
+    context.show(&answer, shown)
 }
 
 /// The checkout in the current directory, with the tags that its project has or had.
@@ -122,7 +127,7 @@ fn claimant(claim: &ClaimView, members: &[Author]) -> String {
     }
 }
 
-fn text(detailed: &DetailedShow, warning: &str) -> String {
+fn text(detailed: &DetailedShow, warning: &str, versions: &str) -> String {
     let DetailedShow { shown: response, members, reports, replaced_by, trail, .. } = detailed;
     let authors: Vec<_> = response.authors.iter().map(|node| teacher(node, members, &response.claims)).collect();
     let lesson = &response.lesson.fields;
@@ -151,7 +156,7 @@ fn text(detailed: &DetailedShow, warning: &str) -> String {
     let (kind, trail) = if is_example { ("example", None) } else { (lesson.kind.as_str(), trail.as_ref()) };
     let trail = trail.map(|trail| super::trail::text(trail) + "\n\n").unwrap_or_default();
     format!(
-        "{} [{kind}]\n{about}\n\n{}\n\n{trail}What members have claimed, with times by their own clocks:\n{history}",
+        "{} [{kind}]\n{about}\n\n{}\n\n{trail}{versions}What members have claimed, with times by their own clocks:\n{history}",
         lesson.title, lesson.content
     )
 }

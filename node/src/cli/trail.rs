@@ -117,7 +117,7 @@ fn site_row(results: &SiteResults) -> Vec<String> {
 }
 
 /// A node can choose any name, so the end of its id goes with that.
-fn site_name(site: &Author) -> String {
+pub(super) fn site_name(site: &Author) -> String {
     let (name, node) = (author(site), short_node(&site.node));
     if site.own {
         "this node".to_owned()

@@ -1,11 +1,13 @@
 //! The history service: lists, shows and erases recorded runs and hook conversations alike. It takes no leases.
 
+mod comparison;
 mod detail;
 mod dropping;
 mod explain;
 mod recent;
 mod search;
 mod sources;
+mod supporters;
 
 use std::{cmp::Reverse, collections::HashMap, sync::Arc};
 

@@ -1,8 +1,10 @@
 //! The lesson service: teach, rate, edit, remove, forget, show and list.
 
+mod changes;
 mod copies;
 mod erasure;
 mod feedback;
+mod handbook;
 mod listing;
 mod ranking;
 mod readers;
@@ -11,6 +13,7 @@ mod room;
 mod sandbox;
 mod scope;
 mod teach;
+mod timeline;
 mod trail;
 
 use std::{

@@ -4,7 +4,10 @@
 //! lesson for all of them. A sentence that some customers happen to share is no template: sites that have seen the
 //! same agent must agree, whichever tasks each has had.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+};
 
 use folklore_store::example::Template;
 use serde::{Deserialize, Serialize};
@@ -17,6 +20,7 @@ use crate::{
 /// A clause recurs once this many other prompts have had it.
 const OTHER_PROMPTS: usize = 2;
 const RECENT_PROMPTS: usize = 8;
+const MAX_FIELD_NAME_BYTES: usize = 48;
 const MAX_CLAUSES: usize = 8_192;
 /// The clauses that are remembered from each end of a prompt, where templates put their fixed text.
 const CLAUSES_PER_END: usize = 192;
@@ -79,9 +83,33 @@ impl Templates {
         template
     }
 
-    /// The task in `prompt`, as people and lessons get it.
+    /// The task in `prompt`, as lessons get it.
     pub fn task(&self, agents: &[String], prompt: &str) -> String {
         self.of(agents, prompt).strip_if_long(prompt)
+    }
+
+    /// Like [`Self::task`], for people. The fields of a record or a form keep their names.
+    pub fn title(&self, agents: &[String], prompt: &str) -> String {
+        let template = self.of(agents, prompt);
+        let task = template.strip_if_long(prompt);
+        if task.len() == prompt.len() {
+            return task;
+        }
+        let clauses = Vec::from_iter(Template::clauses(prompt));
+        let is_fixed = |clause: &str| template.varying(clause).is_empty();
+        let mut names = BTreeSet::new();
+        for (name, value) in clauses.iter().zip(clauses.iter().skip(1)) {
+            if name.ends_with(':') && name.len() <= MAX_FIELD_NAME_BYTES && is_fixed(name) && !is_fixed(value) {
+                names.insert(*name);
+            }
+        }
+        // A single label only announces the task.
+        if names.len() < 2 {
+            return task;
+        }
+        let mut others = Template::default();
+        others.extend(clauses.into_iter().filter(|clause| is_fixed(clause) && !names.contains(clause)));
+        others.strip(prompt)
     }
 
     /// A person's prompt without what they add to many tasks, such as "Run the tests when you are done."

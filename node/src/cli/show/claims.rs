@@ -1,6 +1,5 @@
 //! Words what members have claimed about a lesson, and the evidence of its authors.
 
-use folklore_formats::{EXPORTED, IMPORTED};
 use folklore_protocol::{Outcome, claim::CREDIT_PREFIX};
 use folklore_store::example;
 
@@ -8,7 +7,7 @@ use crate::{
     api::{ClaimView, EvidenceView, MCP_AGENT, SHELL_AGENT},
     cli::words::{indent, with_lines},
     privacy::run_policy::RunKind,
-    recall::results::TIDY_AUTHOR,
+    recall::authorship::Writer,
 };
 
 /// A claim's time and what its `author` did, with the evidence or the reason below.
@@ -30,36 +29,6 @@ pub(super) fn deed(kind: &str) -> String {
 
 fn evidence(evidence: &EvidenceView) -> Vec<String> {
     [authorship(evidence), judgement(evidence)].into_iter().flatten().collect()
-}
-
-/// What wrote the lesson that a piece of evidence teaches.
-enum Writer<'a> {
-    Unknown,
-    /// It comes from runs, but the evidence does not say how.
-    UnnamedLearner,
-    Grade,
-    Extractor,
-    Person,
-    Agent,
-    Import,
-    Tidy,
-    Model(&'a str),
-}
-
-impl<'a> Writer<'a> {
-    fn of(evidence: &'a EvidenceView) -> Self {
-        match evidence.induced_by.as_str() {
-            "" if evidence.attempts == 0 => Self::Unknown,
-            "" => Self::UnnamedLearner,
-            example::INDUCED_BY => Self::Grade,
-            "extractive" => Self::Extractor,
-            "person" if ![MCP_AGENT, SHELL_AGENT].contains(&evidence.agent.as_str()) => Self::Person,
-            "person" | "agent" => Self::Agent,
-            IMPORTED | EXPORTED => Self::Import,
-            TIDY_AUTHOR => Self::Tidy,
-            model => Self::Model(model),
-        }
-    }
 }
 
 /// Whether a model, an agent or the built-in rules wrote the lesson that this evidence teaches.
@@ -129,6 +98,8 @@ fn judgement(EvidenceView { outcome, judged_by, induced_by, .. }: &EvidenceView)
 
 #[cfg(test)]
 mod tests {
+    use folklore_formats::IMPORTED;
+
     use super::*;
     use crate::recall::results::FROM_CORRECTION;
 

@@ -8,7 +8,7 @@ use folklore_store::{
     runs::log::RunInfo,
 };
 
-use super::{History, recent::unless_erased};
+use super::{History, comparison::compare, recent::unless_erased};
 use crate::{
     api::{self, Answer, ApiError, RunDetail, RunSummary, TimeMs},
     banks::{archive, remote_runs::BankRun},
@@ -112,6 +112,9 @@ impl History {
         detail.grade.judged_by = run.outcome.judged_by.as_deref().map(shown_text);
         let made = self.finder.ingest.run_examples(digest);
         detail.grade.expected = made.expected.as_deref().map(shown_text);
+        if let (Some(answer), Some(expected)) = (&detail.answer, &detail.grade.expected) {
+            detail.comparison = Some(compare(answer, expected));
+        }
         detail.examples = self.shown_examples(&made.examples)?;
         detail.grade.corrections.extend(self.reflections.intake.corrections.of_run(bank.id, run)?);
         detail.lessons.extend(self.lessons_of(&detail.run, Some((*digest, run)))?);
@@ -150,11 +153,12 @@ fn page(summary: RunSummary, run: &Run, offset: usize) -> RunDetail {
         gradable: true,
         given_examples: Vec::new(),
         examples: Vec::new(),
+        comparison: None,
     }
 }
 
 /// The last message, or a last call that has no result.
-fn answer_of(run: &Run) -> Option<String> {
+pub(super) fn answer_of(run: &Run) -> Option<String> {
     let last = run.steps.last()?;
     let answer = match message_words(&last.action) {
         Some(words) => words,

@@ -149,13 +149,18 @@ impl History {
         Ok(lessons)
     }
 
+    /// The start of a run's task.
+    pub(super) fn title(&self, run: &Run) -> String {
+        brief(&redacted(&self.finder.ingest.library().task_in(&run.task, &run.tags)))
+    }
+
     /// A finished run by its storage key. An imported one has no other id, and no times.
     pub(super) fn archived(&self, key: RunDigest) -> Answer<(RunSummary, Run)> {
         let found = self.finder.load(key)?;
         let summary = RunSummary {
             name: redacted(&found.run.source),
             lease: 0,
-            task: brief(&redacted(&self.finder.ingest.library().task_in(&found.run.task, &found.run.tags))),
+            task: self.title(&found.run),
             task_key: redacted(&found.run.task_key),
             bank: found.bank.id.to_string(),
             shared: !found.run.is_private(),

@@ -6,7 +6,7 @@ use folklore_protocol::BankId;
 
 use super::{EndedRuns, OTHER_PROJECTS, Table};
 use crate::{
-    api::{GradeCounts, GradeStats, ProjectGrades, TimeMs, TrendPoint},
+    api::{GradeCounts, GradeStats, MAX_STATS_DAYS, PassRateTrend, ProjectGrades, TimeMs, TrendPoint},
     stats::days::{DAY_MS, first_ms},
 };
 
@@ -15,6 +15,11 @@ const MAX_PROJECTS: usize = 32;
 /// A fleet's first hours would be a single point in a chart of days.
 const SHORT_STEPS_MS: [u64; 3] = [60_000, 600_000, 3_600_000];
 const MAX_SHORT_STEPS: u64 = 72;
+/// The steps of one project's trend, which must tell apart changes that are seconds or weeks from each other.
+const PROJECT_STEPS_SECONDS: [u64; 10] = [1, 5, 15, 30, 60, 300, 900, 3_600, 10_800, 21_600];
+/// A point with fewer runs is mostly noise.
+const RUNS_PER_POINT: u64 = 8;
+const MIN_POINTS: u64 = 6;
 
 /// A graded run, or a total of them.
 struct Sample<'a> {
@@ -54,8 +59,7 @@ impl EndedRuns {
         let Some((oldest_ms, newest_ms)) = times.clone().min().zip(times.max()) else { return GradeStats::default() };
         let step_ms = if table.folded_through_ms >= since_ms { DAY_MS } else { step_for(newest_ms - oldest_ms) };
         let first_step = oldest_ms / step_ms;
-        let empty_point = |step: u64| TrendPoint { start: TimeMs(step * step_ms), counts: GradeCounts::default() };
-        let trend: Vec<TrendPoint> = (first_step..=newest_ms / step_ms).map(empty_point).collect();
+        let trend = empty_trend(oldest_ms, newest_ms, step_ms);
         let mut projects = Vec::new();
         for (project, counts) in by_project(&samples) {
             projects.push(ProjectGrades { project, counts, trend: trend.clone() });
@@ -72,10 +76,47 @@ impl EndedRuns {
         stats
     }
 
+    /// The graded runs of one project, in steps that suit their number.
+    pub fn trend_of(&self, banks: &[BankId], is_project: impl Fn(&str) -> bool, now: TimeMs) -> PassRateTrend {
+        let since_ms = first_ms(now, MAX_STATS_DAYS);
+        let table = self.table.lock();
+        let mut samples = table.samples();
+        samples.retain(|it| it.at_ms >= since_ms && banks.contains(it.bank) && is_project(it.project));
+        let times = samples.iter().map(|sample| sample.at_ms.min(now.0));
+        let Some((oldest_ms, newest_ms)) = times.clone().min().zip(times.max()) else {
+            return PassRateTrend::default();
+        };
+        let points = (samples.len() as u64 / RUNS_PER_POINT).clamp(MIN_POINTS, MAX_SHORT_STEPS);
+        let fits = |step_ms: &u64| oldest_ms > table.folded_through_ms && (newest_ms - oldest_ms) / step_ms < points;
+        let step_ms = PROJECT_STEPS_SECONDS.into_iter().map(|seconds| seconds * 1000).find(fits).unwrap_or(DAY_MS);
+        let mut counts = GradeCounts::default();
+        let mut trend = empty_trend(oldest_ms, newest_ms, step_ms);
+        for sample in samples {
+            counts += sample.counts;
+            trend[(sample.at_ms.min(now.0) / step_ms - oldest_ms / step_ms) as usize].counts += sample.counts;
+        }
+        PassRateTrend { counts, step_seconds: step_ms / 1000, trend }
+    }
+
+    /// The graded runs of `banks`, by project, in the period of [`Self::trend_of`].
+    pub fn totals_in(&self, banks: &[BankId], now: TimeMs) -> BTreeMap<String, GradeCounts> {
+        let since_ms = first_ms(now, MAX_STATS_DAYS);
+        let mut totals: BTreeMap<String, GradeCounts> = BTreeMap::new();
+        for sample in self.table.lock().samples().iter().filter(|it| it.at_ms >= since_ms && banks.contains(it.bank)) {
+            *totals.entry(sample.project.to_owned()).or_default() += sample.counts;
+        }
+        totals
+    }
+
     /// The graded runs of all banks and all time.
     pub fn totals_by_project(&self) -> Vec<(String, GradeCounts)> {
         by_project(&self.table.lock().samples())
     }
+}
+
+fn empty_trend(oldest_ms: u64, newest_ms: u64, step_ms: u64) -> Vec<TrendPoint> {
+    let empty_point = |step: u64| TrendPoint { start: TimeMs(step * step_ms), counts: GradeCounts::default() };
+    (oldest_ms / step_ms..=newest_ms / step_ms).map(empty_point).collect()
 }
 
 fn step_for(span_ms: u64) -> u64 {

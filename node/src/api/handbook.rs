@@ -1,0 +1,273 @@
+//! Types for a project's handbook, and for the history of a rule. All text is redacted and untrusted.
+
+use folklore_protocol::Outcome;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Author, GradeCounts, GradedRuns, Span, TimeMs, TrendPoint, schema};
+
+/// The runs that can be requested for each version. No version is linked to as many.
+pub(crate) const MAX_SOURCE_RUNS: usize = 1_000;
+
+/// Request body of `handbooks`.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct HandbooksRequest {
+    /// Bank name or id. Defaults to the default bank and all private ones.
+    pub bank: Option<String>,
+}
+
+/// Response of `handbooks`.
+#[derive(Debug, Default, Serialize, JsonSchema)]
+pub(crate) struct HandbookList {
+    /// Whether the named or default bank is a fleet's.
+    pub fleet: bool,
+    /// The projects that have lessons from any site, or graded runs on this node. The default bank's come first.
+    pub projects: Vec<HandbookSummary>,
+    /// Whether a bank has more than 2,000 current lessons, of which only the newest were counted.
+    pub partial: bool,
+}
+
+/// A project in one bank, with this node's graded runs.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct HandbookSummary {
+    /// Empty for the lessons and runs without a project.
+    pub name: String,
+    /// Bank id.
+    pub bank: String,
+    /// Its own lessons that agents can get.
+    pub rules: usize,
+    #[serde(flatten)]
+    pub counts: GradeCounts,
+}
+
+/// Request body of `handbook`.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct HandbookRequest {
+    /// The project's name or git remote. Empty for the lessons and runs without a project.
+    pub project: String,
+    /// Bank name or id. Defaults to the default bank.
+    pub bank: Option<String>,
+    /// Number of changes to skip.
+    #[serde(default)]
+    pub offset: usize,
+}
+
+/// Response of `handbook`.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct Handbook {
+    /// The project's name.
+    pub project: String,
+    /// Bank id.
+    pub bank: String,
+    /// Whether the bank is a fleet's.
+    pub fleet: bool,
+    /// Up to 500 current lessons: the project's, those for all projects, and then those that are left out.
+    pub rules: Vec<HandbookRule>,
+    /// The number of all of them.
+    pub total_rules: usize,
+    /// The project's graded runs on this node in the last 90 days.
+    pub grades: PassRateTrend,
+    /// The latest 200 steps with changes since the start of `grades`, oldest first. Unapproved ones are left out.
+    pub marks: Vec<ChangeMark>,
+    /// Up to 25 changes of the project's own lessons, newest first.
+    pub changes: Vec<RuleChange>,
+    /// The number of all of them.
+    pub total_changes: usize,
+    /// Whether old lessons may be missing, because the bank is very large or this node only queries it.
+    pub partial: bool,
+}
+
+/// A current lesson in full.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct HandbookRule {
+    /// Lesson id.
+    pub id: String,
+    /// Its title.
+    pub title: String,
+    /// Its advice.
+    pub text: String,
+    /// Its condition, without trigger phrases.
+    pub applies_when: String,
+    /// Its exceptions.
+    pub not_when: String,
+    #[serde(flatten)]
+    pub writing: Writing,
+    /// A lower bound on the runs that support it, at all sites.
+    pub runs: u32,
+    /// The number of its versions, with this one.
+    pub versions: usize,
+    /// Up to 50 sites that wrote any of them.
+    pub sites: Vec<Author>,
+    /// Up to 50 sites whose runs got this version.
+    pub used_at: Vec<Author>,
+    /// The ended runs that got this version, at all sites that count.
+    pub uses: u64,
+    /// Those that were graded.
+    pub results: GradedRuns,
+    /// Whether it is pinned.
+    pub pinned: bool,
+    /// Whether it is also for other projects, without naming this one.
+    pub general: bool,
+    /// Ids of the lessons that `review` lists it in conflict with.
+    pub conflicts: Vec<String>,
+    /// Why this node's agents do not get it. Null if they can.
+    pub left_out: Option<String>,
+}
+
+/// Who made a change.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Writing {
+    /// The time, by that site's clock.
+    pub at: TimeMs,
+    /// The node that signed it.
+    pub site: Author,
+    /// What made it there, by that site's word.
+    pub writer: WriterKind,
+    /// The model's name, if it is on record.
+    pub model: Option<String>,
+}
+
+/// What made a change. `folklore` stands for its built-in rules.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum WriterKind {
+    Person,
+    Model,
+    Agent,
+    Import,
+    Folklore,
+}
+
+/// Graded runs over time.
+#[derive(Debug, Default, Serialize, JsonSchema)]
+pub(crate) struct PassRateTrend {
+    #[serde(flatten)]
+    pub counts: GradeCounts,
+    /// The time between two points, from a second to a day. 0 if there are none.
+    pub step_seconds: u64,
+    /// From the first graded run to the last.
+    pub trend: Vec<TrendPoint>,
+}
+
+/// The changes within one step of a trend.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct ChangeMark {
+    /// When the step begins.
+    pub at: TimeMs,
+    /// Their number.
+    pub changes: usize,
+}
+
+/// The writing or the removal of one version.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RuleChange {
+    /// The version's lesson id.
+    pub id: String,
+    /// Its title. Empty if it is `erased`.
+    pub title: String,
+    /// What happened.
+    pub kind: RuleChangeKind,
+    #[serde(flatten)]
+    pub writing: Writing,
+    /// Ids of the versions that it directly replaces, or is proposed to. The most similar comes first.
+    pub replaces: Vec<String>,
+    /// Id of the earlier version whose text it brings back.
+    pub restores: Option<String>,
+    /// The reason for a removal.
+    pub reason: Option<String>,
+    /// The version's status now.
+    pub status: VersionStatus,
+    /// Whether it lacks the approval that its bank requires, so that agents never got it.
+    pub unapproved: bool,
+    /// Whether its text cannot be shown: it was erased, has a secret, or was replaced before it reached this node.
+    pub erased: bool,
+    /// A lower bound on the runs that support it, at all sites.
+    pub runs: u32,
+    /// Its text against that of `compared_with`.
+    pub diff: Vec<Span>,
+    /// Id of the nearest earlier version whose text this node has.
+    pub compared_with: Option<String>,
+}
+
+/// What a change did to a rule.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum RuleChangeKind {
+    Added,
+    Rewritten,
+    Merged,
+    Restored,
+    Removed,
+}
+
+/// Whether this node's agents get a version, will once a person agrees, or no longer do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum VersionStatus {
+    Current,
+    Waiting,
+    Past,
+}
+
+/// Request body of `show/history`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RuleHistoryRequest {
+    /// Id or prefix of any version.
+    pub id: String,
+    /// Bank name or id, if several hold the lesson.
+    pub bank: Option<String>,
+    /// Id or prefix of the version to begin with. Defaults to the newest change.
+    pub from: Option<String>,
+    /// The number of versions, from 1 to 100. Defaults to 20.
+    pub limit: Option<usize>,
+    /// The number of runs for each, up to 1,000. Defaults to 5.
+    pub runs: Option<usize>,
+}
+
+/// Response of `show/history`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RuleHistory {
+    /// Empty if the rule has no project.
+    pub project: String,
+    /// Newest first. A version comes before those that it replaces, whatever the sites' clocks say.
+    pub changes: Vec<SourcedChange>,
+    /// The number of changes on all pages.
+    pub total: usize,
+    /// The `from` of the next page.
+    pub next: Option<String>,
+}
+
+/// A change with the runs behind it.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct SourcedChange {
+    #[serde(flatten)]
+    pub change: RuleChange,
+    /// This node's runs that support the version. The latest failures that its writer read come first. Null without
+    /// the `admin` scope for all banks.
+    pub sources: Option<Vec<SourceRun>>,
+    /// The number of all that are still stored.
+    pub total_sources: usize,
+}
+
+/// A run behind a version. Long texts are cut, and `runs/show` has them whole.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct SourceRun {
+    /// The id for `runs/show`.
+    pub id: String,
+    /// The start of its task.
+    pub task: String,
+    /// Its outcome now.
+    #[schemars(with = "schema::Outcome")]
+    pub outcome: Outcome,
+    /// The agent's answer.
+    pub answer: Option<String>,
+    /// The right answer.
+    pub expected: Option<String>,
+    /// The corrections that are still kept, oldest first.
+    pub corrections: Vec<String>,
+    /// The judge's explanation.
+    pub reason: Option<String>,
+}

@@ -1,0 +1,200 @@
+//! Finds all versions of some lessons in one bank, and orders their writings and removals.
+//!
+//! It reads records and hardly any text, so its cost is linear in the versions, and erased ones keep their place.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeSet, HashMap, HashSet},
+};
+
+use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
+use folklore_protocol::{BankId, Claim, History, LessonId, Record};
+use folklore_store::catalogue::Catalogue;
+
+use crate::{api::Answer, banks::shards::Shards, recall::fallbacks::proposal_tag};
+
+/// What the records say about one version.
+pub(super) struct Version {
+    pub id: LessonId,
+    /// Its first teaching.
+    pub teaching: Record,
+    /// The withdrawal that took it out of use, unless a replacement did.
+    removal: Option<Record>,
+    /// The lessons that are named as its replacements, in force or not.
+    successors: Vec<LessonId>,
+    /// The most runs that any teaching counts.
+    pub runs: u32,
+    /// Its time, moved past that of its predecessors if a clock is behind.
+    order: u64,
+}
+
+/// The teaching or the removal of a version.
+pub(super) struct Event<'a> {
+    pub version: &'a Version,
+    pub record: &'a Record,
+    order: u64,
+}
+
+impl Event<'_> {
+    pub fn is_removal(&self) -> bool {
+        self.record.claim().body().is_none()
+    }
+}
+
+pub(super) struct Timeline<'a> {
+    catalogue: &'a Catalogue,
+    shards: &'a Shards,
+    versions: HashMap<LessonId, Version>,
+}
+
+impl<'a> Timeline<'a> {
+    /// The lessons with all versions that replacements connect them to.
+    pub fn of_lessons(catalogue: &'a Catalogue, shards: &'a Shards, lessons: Vec<LessonId>) -> Answer<Self> {
+        Self { catalogue, shards, versions: HashMap::new() }.read(lessons, false)
+    }
+
+    /// Likewise for one lesson, and with proposals, which only tags connect.
+    pub fn of_rule(catalogue: &'a Catalogue, shards: &'a Shards, rule: LessonId) -> Answer<Self> {
+        Self { catalogue, shards, versions: HashMap::new() }.read(vec![rule], true)
+    }
+
+    fn read(mut self, mut pending: Vec<LessonId>, follows_tags: bool) -> Answer<Self> {
+        // The catalogue lists indirect versions too, so it need not be asked again about those.
+        let mut ancestors = HashSet::new();
+        let mut descendants = HashSet::new();
+        while let Some(id) = pending.pop() {
+            if self.versions.contains_key(&id) {
+                continue;
+            }
+            let bank = self.shard_of(&id);
+            let Some(mut version) = self.read_version(&bank, id)? else { continue };
+            if follows_tags {
+                let later =
+                    [proposal_tag(&id), History::tag(&id)].map(|tag| self.catalogue.tagged_ids(&[&tag])).concat();
+                pending.extend(&later);
+                pending.extend(self.named_in_tags(&id));
+                version.successors.extend(later);
+            }
+            self.versions.insert(id, version);
+            if descendants.insert(id) {
+                pending
+                    .extend(self.catalogue.later_versions(&bank, &id).into_iter().filter(|it| descendants.insert(*it)));
+            }
+            if ancestors.insert(id) {
+                pending
+                    .extend(self.catalogue.earlier_versions(&bank, &id).into_iter().filter(|it| ancestors.insert(*it)));
+            }
+        }
+        self.order_by_descent();
+        Ok(self)
+    }
+
+    /// `None` if the lesson was never taught in the bank.
+    fn read_version(&self, bank: &BankId, id: LessonId) -> Answer<Option<Version>> {
+        let mut records = self.catalogue.claims(bank, &id)?;
+        records.sort_by_key(|record| record.fields().at_ms);
+        let mut teachings = Vec::new();
+        let mut successors = Vec::new();
+        let mut withdrawals = Vec::new();
+        let mut runs = 0;
+        for record in records {
+            match (record.claim(), record.claim().successor()) {
+                (Claim::Taught { evidence, .. }, _) => {
+                    runs = runs.max(evidence.attempts);
+                    teachings.push(record);
+                }
+                (_, Some(successor)) => successors.push(successor),
+                // Erasing a version that is replaced already changes nothing for agents.
+                (Claim::Withdrawn { .. }, None) if successors.is_empty() => withdrawals.push(record),
+                _ => {}
+            }
+        }
+        let has_removed = |record: &Record| {
+            let is_entitled = teachings.iter().any(|teaching| teaching.author() == record.author())
+                || self.catalogue.roster(bank).is_some_and(|roster| roster.role(&record.author()).curator)
+                || *record.claim() == Claim::ending(id);
+            is_entitled && !self.catalogue.teaches(bank, &id) && !self.catalogue.is_replaced_only_by_tag(bank, &id)
+        };
+        let removal = withdrawals.into_iter().rfind(has_removed);
+        let Some(teaching) = teachings.into_iter().next() else { return Ok(None) };
+        Ok(Some(Version { id, order: teaching.fields().at_ms, teaching, removal, successors, runs }))
+    }
+
+    /// A topological pass. Versions on a cycle of claims keep their own times.
+    fn order_by_descent(&mut self) {
+        let mut predecessors: HashMap<LessonId, usize> = HashMap::new();
+        for successor in self.versions.values().flat_map(|version| &version.successors) {
+            *predecessors.entry(*successor).or_default() += 1;
+        }
+        let mut ready = Vec::from_iter(self.versions.keys().copied().filter(|id| !predecessors.contains_key(id)));
+        while let Some(old) = ready.pop().and_then(|id| self.versions.get(&id)) {
+            let earliest = old.order.saturating_add(1);
+            for id in old.successors.clone() {
+                let Some((new, left)) = self.versions.get_mut(&id).zip(predecessors.get_mut(&id)) else { continue };
+                new.order = new.order.max(earliest);
+                *left -= 1;
+                if *left == 0 {
+                    ready.push(id);
+                }
+            }
+        }
+    }
+
+    /// Newest first.
+    pub fn events(&self) -> Vec<Event<'_>> {
+        let mut events = Vec::new();
+        for version in self.versions.values() {
+            if let Some(record) = &version.removal {
+                events.push(Event { version, record, order: record.fields().at_ms.max(version.order) });
+            }
+            events.push(Event { version, record: &version.teaching, order: version.order });
+        }
+        events.sort_by_key(|event| Reverse((event.order, event.version.id)));
+        events
+    }
+
+    pub fn version(&self, id: &LessonId) -> Option<&Version> {
+        self.versions.get(id)
+    }
+
+    pub fn shard_of(&self, id: &LessonId) -> BankId {
+        self.shards.holding(self.catalogue, id)
+    }
+
+    /// The versions that a lesson replaces or is proposed to replace, also through others. Newest first.
+    pub fn ancestors(&self, id: &LessonId) -> Vec<&Version> {
+        let mut found = HashSet::from([*id]);
+        let mut pending = vec![*id];
+        while let Some(next) = pending.pop() {
+            found.extend(self.catalogue.earlier_versions(&self.shard_of(&next), &next));
+            pending.extend(self.named_in_tags(&next).into_iter().filter(|old| found.insert(*old)));
+        }
+        found.remove(id);
+        let mut ancestors = Vec::from_iter(found.iter().filter_map(|old| self.version(old)));
+        ancestors.sort_by_key(|old| Reverse((old.order, old.id)));
+        ancestors
+    }
+
+    /// The direct ones among a lesson's ancestors. It may also name their own predecessors, and is no merge for that.
+    pub fn parents(&self, id: &LessonId) -> Vec<LessonId> {
+        let mut parents = Vec::new();
+        let mut indirect = BTreeSet::new();
+        for old in self.ancestors(id) {
+            if !indirect.contains(&old.id) {
+                parents.push(old.id);
+                indirect.extend(self.ancestors(&old.id).iter().map(|older| older.id));
+            }
+        }
+        parents.retain(|parent| !indirect.contains(parent));
+        parents
+    }
+
+    fn named_in_tags(&self, id: &LessonId) -> Vec<LessonId> {
+        let Ok(Some(lesson)) = self.catalogue.lesson(id) else { return Vec::new() };
+        let named = lesson
+            .tags
+            .iter()
+            .filter_map(|tag| tag.strip_prefix(SUPERSEDES_PREFIX).or(tag.strip_prefix(PROPOSES_PREFIX)));
+        named.filter_map(|prefix| self.catalogue.find(prefix).ok()).collect()
+    }
+}
