@@ -27,6 +27,11 @@ export function shortDate(date: string): string {
   return new Date(date).toLocaleDateString("en", { month: "short", day: "numeric", timeZone: "UTC" });
 }
 
+/** In UTC like the charts, so that operators at all sites read the same time. */
+export function dateTime(time: string): string {
+  return `${shortDate(time)}, ${time.slice(11, 19)} UTC`;
+}
+
 /** All node ids begin alike, so only the end tells them apart. */
 export function shortNode(id: string): string {
   return `…${id.slice(-6)}`;
@@ -36,8 +41,9 @@ export function sentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;
 }
 
+/** This node is not called "you", because its model and its agents also write in its name. */
 export function authorName({ name, node, own }: Author): string {
-  return own ? "you" : (name ?? shortNode(node));
+  return own ? "this site" : (name ?? shortNode(node));
 }
 
 /** Drops the host from the name of a git remote. */

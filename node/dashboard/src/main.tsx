@@ -7,6 +7,7 @@ import "./styles/shell.css";
 import "./styles/components.css";
 import "./styles/charts.css";
 import "./styles/lessons.css";
+import "./styles/history.css";
 import "./styles/runs.css";
 
 followTheme();

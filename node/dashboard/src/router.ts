@@ -10,6 +10,12 @@ function parse() {
 export const route = new Store(parse());
 addEventListener("hashchange", () => route.set(parse()));
 
+/** Takes effect before the next render, unlike `location.replace`. */
+export function replaceRoute(target: string): void {
+  history.replaceState(null, "", target);
+  route.set(parse());
+}
+
 export function href(path: string, params: Record<string, string | number | null | undefined> = {}): string {
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(params)) {
@@ -20,4 +26,8 @@ export function href(path: string, params: Record<string, string | number | null
 
 export function lessonHref(id: string, bank?: string | null): string {
   return href(`lessons/${id}`, { bank });
+}
+
+export function projectHref(project: string, bank?: string | null): string {
+  return href("projects", { project, bank });
 }

@@ -33,6 +33,8 @@ for (const [screen, options] of Object.entries(SCREENS)) {
       await open(ui, "Lessons");
       await search(ui, LOOK_UP);
       await expect(card(ui, "Matches")).toContainText(/In conflict with a correction by .*wait a minute/);
+      await open(ui, "Projects");
+      await expect(card(ui, "Current rules").getByText("May conflict with")).toHaveCount(2);
 
       await open(ui, "Review");
       const queue = card(ui, "Review queue");
@@ -84,7 +86,7 @@ test("a folded lesson is shown beside its correction, and returns once it is end
 
   await open(ui, "Review");
   const parties = card(ui, "Review queue").getByRole("article");
-  await expect(parties).toContainText([/Every new worktree/, /by you, \d{4}-\d\d-\d\d.*buf generate/]);
+  await expect(parties).toContainText([/Every new worktree/, /by this site, \d{4}-\d\d-\d\d.*buf generate/]);
   await button(parties.first(), "Endorse").click();
   await submit(ui, "Endorse");
   await expect(card(ui, "Review queue")).toContainText("Nothing to review");

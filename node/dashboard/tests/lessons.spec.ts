@@ -44,7 +44,7 @@ test("a lesson is rated, corrected and withdrawn, and its history shows it", asy
   await open(ui, "Lessons");
   await card(ui, "Lessons").getByRole("link").click();
   const history = card(ui, "Evidence and history");
-  await expect(history).toContainText(/taught.*you.*codex/);
+  await expect(history).toContainText(/taught.*this site.*codex/);
   for (const verdict of ["hurt", "helped"]) {
     await button(ui, `It ${verdict}`).click();
     await expect(history).toContainText(verdict);
@@ -115,7 +115,7 @@ test("lessons show people, projects and use, and are filtered, sorted and remove
     "Guess",
     /Sleep.*bloglabjust nowno known use/,
     "Cache",
-    /acme\/shopyou.*given 1, helped 1/,
+    /acme\/shopthis site.*given 1, helped 1/,
   ]);
   await choose("Sort by", "Most given");
   await expect(rows.first()).toContainText("-lm");

@@ -6,6 +6,7 @@ test("empty views say what to do next", async ({ ui }) => {
   const hints = {
     Overview: "install",
     Lessons: "bank join",
+    Projects: "install",
     Briefings: "install",
     Review: "bank policy",
     Agents: "begin",

@@ -39,6 +39,7 @@ async function measure(page: Page, daemon: Daemon): Promise<void> {
     lessons: "lessons",
     search: `lessons?q=${encodeURIComponent(lessons[0]?.title ?? "")}`,
     lesson: `lessons/${lessons[0]?.id}`,
+    project: "projects",
     briefing: "briefings",
     agents: "runs",
     run: `runs/${runs[0]?.id}`,

@@ -7,6 +7,8 @@ const POLL_MS = 2000;
 /** The pause is at least this multiple of the response time, so a dashboard cannot keep a slow daemon busy. */
 const BACKOFF = 4;
 const MAX_POLL_MS = 10_000;
+/** The routes that continue the work behind a partial answer when they are asked again. */
+const RESUMABLE: (keyof Routes)[] = ["review", "runs/recent"];
 
 export interface Query<T> {
   data?: T;
@@ -33,8 +35,7 @@ export function useQuery<R extends keyof Routes>(
           signal: AbortSignal.any([stop.signal, AbortSignal.timeout(timeoutMs)]),
         });
         if (!stop.signal.aborted) setState({ key, data });
-        // Asking again continues the work behind a partial answer.
-        if ("partial" in data && data.partial) await load();
+        if (RESUMABLE.includes(route) && "partial" in data && data.partial) await load();
       } catch (error) {
         if (stop.signal.aborted) return;
         const keepsData = !(error instanceof ApiError);

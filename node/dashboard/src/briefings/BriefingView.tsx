@@ -4,7 +4,7 @@ import { may } from "../api/session";
 import type { BriefedLesson, Briefing } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { number, sentence } from "../format";
-import { href, lessonHref } from "../router";
+import { lessonHref, projectHref } from "../router";
 import { ActionButton } from "../ui/ActionButton";
 import { Badge } from "../ui/Badge";
 import { Card } from "../ui/Card";
@@ -23,11 +23,11 @@ export function BriefingView({ project, task }: { project: string; task: string 
         <div class="columns">
           <Card
             title="Lessons in order"
-            aside={<a href={href("lessons", { project })}>All of this project's lessons</a>}
+            aside={<a href={projectHref(project, briefing.bank)}>All of this project's rules</a>}
           >
             {briefing.lessons.length === 0 && (
-              <Empty title="Nothing to tell yet">
-                The project's rules and costliest errors appear here, after any lessons that you pin.
+              <Empty title={task ? "No lesson for this prompt" : "No lesson goes with every prompt"}>
+                Most rules are chosen by the task. Pin a lesson to have it lead every conversation.
               </Empty>
             )}
             <ol class="rows">
@@ -36,22 +36,31 @@ export function BriefingView({ project, task }: { project: string; task: string 
               ))}
             </ol>
           </Card>
-          <Text briefing={briefing} />
+          <Text briefing={briefing} task={task} />
         </div>
       )}
     </Loaded>
   );
 }
 
-function Text({ briefing: { text, bank, bank_assumed } }: { briefing: Briefing }) {
+function Text({ briefing: { text, bank, bank_assumed }, task }: { briefing: Briefing; task: string }) {
   const { banks } = useNode();
   const tokens = Math.ceil(new Blob([text]).size / BYTES_PER_TOKEN);
   return (
     <Card title="As the agent gets it" aside={<span class="meta">about {number(tokens)} tokens</span>}>
-      {text ? <pre>{text}</pre> : <p>The agent is given nothing.</p>}
+      {text ? (
+        <pre>{text}</pre>
+      ) : (
+        <p>
+          {task
+            ? "The agent is given nothing for this prompt."
+            : "That depends on the task. Enter a first prompt above."}
+        </p>
+      )}
       <p class="meta">
         {bank ? `From bank ${bankName(banks, bank)} and your own lessons.` : "From your own lessons only."}
-        {bank_assumed && " No agent has worked on this project here, so this assumes hooks that use that bank."}
+        {text && !task && " A prompt adds the rules that match it."}
+        {bank_assumed && " No agent has worked on this project here, so this assumes that agents use that bank."}
       </p>
     </Card>
   );

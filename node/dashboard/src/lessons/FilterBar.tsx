@@ -34,7 +34,7 @@ interface Props {
 
 export function FilterBar({ filters, projects, authors, onChange }: Props) {
   // One person can have several machines, and one machine another name in each bank.
-  const people = new Map(authors.map((it) => [it.own ? "me" : (it.name ?? it.node), it.own ? "you" : authorName(it)]));
+  const people = new Map(authors.map((it) => [it.own ? "me" : (it.name ?? it.node), authorName(it)]));
   const select = (name: keyof Filters, label: string, options: Options) => {
     const value = filters[name] ?? "";
     return (

@@ -9,27 +9,49 @@ import { RemoveButton } from "./BulkActions";
 import { DecisionButton } from "./DecisionButton";
 import { TeachButton } from "./TeachButton";
 
-export function LessonActions({ shown: { lesson, bank, standing, why } }: { shown: ShownLesson }) {
-  const { node } = useNode();
-  if (!may("write") || standing.state === "withdrawn") return null;
-  const { id, title, applies_when, content, not_when } = lesson;
-  const target = { id, bank, text: [title, applies_when, content, not_when].filter(Boolean).join("\n") };
-  const lessons = [{ id, bank, title, project: projectOf(lesson) }];
-  const rate = async (verdict: "helped" | "hurt") => {
-    // Another rating would change nothing but the statistics.
-    if (why.votes.some((it) => it.node === node && it.vote === verdict)) return `This node already says it ${verdict}.`;
-    await call("rate", { id, bank, verdict });
-    return `Recorded that it ${verdict}.`;
-  };
+/** The actions that change what agents are given. */
+export function LessonActions({ shown, isProposal }: { shown: ShownLesson; isProposal: boolean }) {
+  const { lesson, bank, why } = shown;
+  if (!isChangeable(shown)) return null;
+  const lessons = [{ id: lesson.id, bank, title: lesson.title, project: projectOf(lesson) }];
   return (
     <div class="actions">
-      <ActionButton label="It helped" action={() => rate("helped")} />
-      <ActionButton label="It hurt" action={() => rate("hurt")} />
-      <TeachButton label="Write a correction" bank={bank} draft={lesson} supersedes={[id]} />
-      {why.held ? <DecisionButton decision="approve" {...target} /> : <PinButton lessons={lessons} />}
-      <DecisionButton decision="endorse" {...target} />
-      <DecisionButton decision="dispute" {...target} />
+      <TeachButton label="Write a correction" bank={bank} draft={lesson} supersedes={[lesson.id]} />
+      {why.held ? (
+        <DecisionButton decision={isProposal ? "accept" : "approve"} {...targetOf(shown)} />
+      ) : (
+        <PinButton lessons={lessons} />
+      )}
       <RemoveButton lessons={lessons} />
     </div>
   );
+}
+
+/** The actions that change a lesson's reputation. */
+export function RatingActions({ shown }: { shown: ShownLesson }) {
+  const { node } = useNode();
+  if (!isChangeable(shown)) return null;
+  const { lesson, bank, why } = shown;
+  const rate = async (verdict: "helped" | "hurt") => {
+    // Another rating would change nothing but the statistics.
+    if (why.votes.some((it) => it.node === node && it.vote === verdict)) return `This node already says it ${verdict}.`;
+    await call("rate", { id: lesson.id, bank, verdict });
+    return `Recorded that it ${verdict}.`;
+  };
+  return (
+    <div class="actions ratings">
+      <ActionButton label="It helped" action={() => rate("helped")} />
+      <ActionButton label="It hurt" action={() => rate("hurt")} />
+      <DecisionButton decision="endorse" {...targetOf(shown)} />
+      <DecisionButton decision="dispute" {...targetOf(shown)} />
+    </div>
+  );
+}
+
+function isChangeable({ standing }: ShownLesson): boolean {
+  return may("write") && standing.state !== "withdrawn";
+}
+
+function targetOf({ lesson: { id, title, applies_when, content, not_when }, bank }: ShownLesson) {
+  return { id, bank, text: [title, applies_when, content, not_when].filter(Boolean).join("\n") };
 }

@@ -3,13 +3,16 @@ import { bankName, useNode } from "../api/node";
 import type { Lesson } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { projectOf } from "../format";
-import { href } from "../router";
+import { Byline } from "../history/Byline";
+import { useVersions, Versions } from "../history/Versions";
+import { projectHref } from "../router";
 import { Badge } from "../ui/Badge";
 import { Card } from "../ui/Card";
 import { Facts } from "../ui/Facts";
 import { Loaded } from "../ui/Loaded";
 import { Page } from "../ui/Page";
 import { PAGE, Pager } from "../ui/Pager";
+import { RichText } from "../ui/RichText";
 import { History } from "./History";
 import { LessonActions } from "./LessonActions";
 import { Reputation } from "./Reputation";
@@ -22,32 +25,43 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
   const { banks } = useNode();
   const [offset, setOffset] = useState(0);
   const query = useQuery("show", { id, bank, why: true, offset, limit: PAGE });
+  const versions = useVersions(id, bank);
+  const version = versions.data?.changes.find((it) => it.id === query.data?.lesson.id && it.kind !== "removed");
   const project = query.data && projectOf(query.data.lesson);
   const lead = query.data && (
     <>
       <Badge state={query.data.lesson.kind} />
       {query.data.trail.finding !== "untried" && <FindingBadge {...query.data.trail} />}
+      {version && <Byline {...version} />}
       <span>in bank {bankName(banks, query.data.bank)}</span>
-      {project && <a href={href("briefings", { project })}>{project}</a>}
+      {project && <a href={projectHref(project, query.data.bank)}>project {project}</a>}
     </>
   );
   return (
-    <Page title={query.data?.lesson.title ?? "Lesson"} lead={lead}>
+    <Page
+      title={query.data?.lesson.title ?? "Lesson"}
+      lead={lead}
+      actions={query.data && <LessonActions shown={query.data} isProposal={version?.unapproved ?? false} />}
+    >
       <Loaded query={query}>
         {(shown) => (
           <>
             <TeachResult id={shown.lesson.id} />
-            <LessonActions shown={shown} />
             <div class="columns uneven">
-              <Advice lesson={shown.lesson} />
-              <Reputation shown={shown} />
+              <div class="stack">
+                <Advice lesson={shown.lesson} />
+                <Results trail={shown.trail} />
+              </div>
+              <Reputation shown={shown} byModel={version?.writer === "model"} />
             </div>
-            {shown.trail.origin && <Sources id={shown.lesson.id} origin={shown.trail.origin} />}
-            <Results trail={shown.trail} />
-            <Card title="Evidence and history">
-              <History shown={shown} />
-              <Pager offset={offset} total={shown.total} onChange={setOffset} />
-            </Card>
+            <Versions id={shown.lesson.id} bank={shown.bank} query={versions} />
+            <div class="columns">
+              {shown.trail.origin && <Sources id={shown.lesson.id} origin={shown.trail.origin} />}
+              <Card title="Evidence and history">
+                <History shown={shown} />
+                <Pager offset={offset} total={shown.total} onChange={setOffset} />
+              </Card>
+            </div>
           </>
         )}
       </Loaded>
@@ -59,7 +73,7 @@ function Advice({ lesson }: { lesson: Lesson }) {
   const { phrases, condition } = splitTriggers(lesson);
   return (
     <Card title="Advice">
-      <pre>{lesson.content}</pre>
+      <RichText text={lesson.content} />
       <Facts
         facts={{
           "Trigger phrases":
@@ -73,10 +87,13 @@ function Advice({ lesson }: { lesson: Lesson }) {
           "Not when": lesson.not_when,
           Task: lesson.task,
           Domain: lesson.domain,
-          Tags: lesson.tags.join(", "),
-          Id: <samp>{lesson.id}</samp>,
         }}
       />
+      <details>
+        <summary>Id, tags and exact text</summary>
+        <Facts facts={{ Id: <samp>{lesson.id}</samp>, Tags: lesson.tags.join(", ") }} />
+        <pre>{lesson.content}</pre>
+      </details>
     </Card>
   );
 }

@@ -3,13 +3,25 @@ import { number, plural, sentence } from "../format";
 import { lessonHref } from "../router";
 import { Card } from "../ui/Card";
 import { Facts } from "../ui/Facts";
+import { RatingActions } from "./LessonActions";
 import { StateBadge } from "./StateBadge";
 
-export function Reputation({ shown: { standing, why, replaced_by, bank, trail } }: { shown: ShownLesson }) {
+export function Reputation({ shown, byModel }: { shown: ShownLesson; byModel: boolean }) {
+  const { standing, why, replaced_by, bank, trail } = shown;
+  const isConfirmed = why.votes.some(({ vote }) => vote === "endorsed" || vote === "helped");
+  // A model writes with its site's key, so "trusted" would suggest that a person had checked the text.
+  const restsOnSite = byModel && standing.state === "trusted" && !isConfirmed;
   return (
     <Card
       title="Reputation"
-      aside={<StateBadge state={standing.state} held={why.held} replacedBy={replaced_by} stopped={trail.stopped} />}
+      aside={
+        <StateBadge
+          state={restsOnSite ? "from a trusted site" : standing.state}
+          held={why.held}
+          replacedBy={replaced_by}
+          stopped={trail.stopped}
+        />
+      }
     >
       {replaced_by && (
         <p class="notice info">
@@ -20,7 +32,8 @@ export function Reputation({ shown: { standing, why, replaced_by, bank, trail } 
         <p class="notice warn">Held until approved: it {why.held}. Agents are not given it automatically.</p>
       ) : (
         <p>
-          {sentence(why.summary)} Agents {why.injectable ? "can be" : "are not"} given it automatically
+          {restsOnSite ? "A model at a trusted site wrote it, and nobody has endorsed it." : sentence(why.summary)}{" "}
+          Agents {why.injectable ? "can be" : "are not"} given it automatically
           {trail.stopped && ", because of its results"}.
         </p>
       )}
@@ -33,6 +46,7 @@ export function Reputation({ shown: { standing, why, replaced_by, bank, trail } 
         }}
       />
       <p class="meta">Each member counts once, with its latest rating. Graded runs count apart, under Results.</p>
+      <RatingActions shown={shown} />
     </Card>
   );
 }

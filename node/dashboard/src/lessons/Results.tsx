@@ -66,7 +66,7 @@ function SiteRow({ results: { site, uses, unpublished, counts, ...arms } }: { re
 
 /** A node can choose any name, so the end of its id goes with that. */
 export function SiteName({ site: { name, node, own } }: { site: Author }) {
-  if (own) return <>this node</>;
+  if (own) return <>this site</>;
   if (!name) return <span title={node}>{shortNode(node)}</span>;
   return (
     <span title={node}>

@@ -9,7 +9,7 @@ import { allSuperseded, lastTaught } from "./TeachResult";
 import { TRIGGERS_TAG } from "./triggers";
 
 /** The tags by which the daemon records what a lesson replaces. */
-const HISTORY_TAGS = ["supersedes:", "proposes:", "folds:"];
+const HISTORY_TAGS = ["supersedes:", "proposes:", "folds:", "restored:"];
 
 interface Props {
   label: string;

@@ -1,5 +1,5 @@
-import type { TrendPoint } from "../api/types";
-import { number, passRate, plural, shortDate } from "../format";
+import type { ChangeMark, TrendPoint } from "../api/types";
+import { dateTime, number, passRate, plural, shortDate } from "../format";
 
 const DAY_SECONDS = 86_400;
 /** The bars take this percentage of the chart's height, so that they stay below most of the line. */
@@ -13,12 +13,25 @@ export function axisBottom(trend: TrendPoint[]): number {
   return Math.max(0, 20 * Math.floor((lowest - 10) / 20));
 }
 
-export function TrendChart({ trend, stepSeconds }: { trend: TrendPoint[]; stepSeconds: number }) {
+interface Props {
+  trend: TrendPoint[];
+  stepSeconds: number;
+  /** When the rules changed. */
+  marks?: ChangeMark[];
+}
+
+export function TrendChart({ trend, stepSeconds, marks = [] }: Props) {
   const bottom = axisBottom(trend);
   const most = Math.max(...trend.map(({ graded }) => graded));
   const time = ({ start }: TrendPoint) =>
-    shortDate(start) + (stepSeconds < DAY_SECONDS ? `, ${start.slice(11, 16)} UTC` : "");
+    shortDate(start) + (stepSeconds < DAY_SECONDS ? `, ${start.slice(11, stepSeconds < 60 ? 19 : 16)} UTC` : "");
   const summary = (point: TrendPoint) => `${time(point)}: ${passRate(point)} of ${plural(point.graded, "run")}`;
+  const stepOf = ({ at }: ChangeMark) =>
+    Math.floor((Date.parse(at) - Date.parse(trend[0]?.start ?? at)) / (1000 * stepSeconds));
+  // A change after the last graded run stands at the right edge.
+  const position = (mark: ChangeMark) => `${100 * Math.min(1, (stepOf(mark) + 0.5) / trend.length)}%`;
+  const describeMark = ({ at, changes }: ChangeMark) => `${dateTime(at)}: ${plural(changes, "change")}`;
+  const description = [...trend.filter(({ graded }) => graded).map(summary), ...marks.map(describeMark)];
   const ticks = [...new Set([trend[0], trend.at(-1)])];
   return (
     <figure class="chart trend">
@@ -29,24 +42,25 @@ export function TrendChart({ trend, stepSeconds }: { trend: TrendPoint[]; stepSe
         <span>
           <i class="volume" /> Graded runs (up to {number(most)})
         </span>
+        {marks.length > 0 && (
+          <span>
+            <span class="info">▼</span> Rules changed
+          </span>
+        )}
       </figcaption>
       <div class="y-axis" aria-hidden>
         {[100, (100 + bottom) / 2, bottom].map((value) => (
           <span key={value}>{value}%</span>
         ))}
       </div>
-      <div
-        class="plot"
-        role="img"
-        aria-label={trend
-          .filter(({ graded }) => graded)
-          .map(summary)
-          .join("; ")}
-      >
+      <div class="plot" role="img" aria-label={description.join("; ")}>
         {trend.map((point) => (
           <div key={point.start} title={point.graded ? summary(point) : undefined}>
             <i class="volume" style={{ height: `${(BAR_HEIGHT * point.graded) / most}%` }} />
           </div>
+        ))}
+        {marks.map((mark) => (
+          <span key={mark.at} class="mark" title={describeMark(mark)} style={{ left: position(mark) }} />
         ))}
         <TrendLine trend={trend} bottom={bottom} />
       </div>

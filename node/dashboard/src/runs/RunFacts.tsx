@@ -1,6 +1,7 @@
 import { bankName, useNode } from "../api/node";
 import type { Run } from "../api/types";
 import { plural, shortNode } from "../format";
+import { projectHref } from "../router";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
 
@@ -9,7 +10,7 @@ export function gatewayName({ name }: Run): string | undefined {
   return /^hook:gateway:(.+)\.\w+\.\d+$/.exec(name)?.[1];
 }
 
-export function OutcomeBadge({ run }: { run: Run }) {
+export function OutcomeBadge({ run }: { run: Pick<Run, "outcome"> }) {
   return <Badge state={run.outcome === "unknown" ? "not-graded" : (run.outcome ?? "active")} />;
 }
 
@@ -20,7 +21,7 @@ export function RunFacts({ run, project, score }: { run: Run; project?: string; 
       <OutcomeBadge run={run} />
       {score !== undefined && <span>score {Number(score.toPrecision(6))}</span>}
       <span>{gatewayName(run) ?? run.agent}</span>
-      {project && <span>project {project}</span>}
+      {project && <a href={projectHref(project, run.bank)}>project {project}</a>}
       {run.copy_of && <span>on node {shortNode(run.copy_of)}</span>}
       <span>{plural(run.steps, "step")}</span>
       {run.uncertain > 0 && <span>{plural(run.uncertain, "action")} without a result</span>}

@@ -6,8 +6,11 @@ import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { Facts } from "../ui/Facts";
 import { Loaded } from "../ui/Loaded";
+import { LongText } from "../ui/LongText";
 import { Page } from "../ui/Page";
 import { Pager } from "../ui/Pager";
+import { Answer } from "./Answer";
+import { correctionText } from "./corrections";
 import type { RunFilters } from "./filters";
 import { GradeForm } from "./GradeForm";
 import { gatewayName, OutcomeBadge, RunFacts } from "./RunFacts";
@@ -32,11 +35,9 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
           <div class="columns uneven run">
             <div class="stack">
               <Card title="Task" aside={<samp class="meta">{gatewayName(detail.run) ?? detail.run.name}</samp>}>
-                <p class="verbatim">{detail.run.task || "No prompt was recorded."}</p>
+                <LongText text={detail.run.task || "No prompt was recorded."} />
               </Card>
-              <Card title="Answer">
-                {detail.answer ? <p class="verbatim">{detail.answer}</p> : <p class="meta">None was recorded.</p>}
-              </Card>
+              <Answer detail={detail} />
               <Steps detail={detail} offset={offset} onPage={setOffset} />
               <RunLessons title="What it was given" ids={detail.given} examples={detail.given_examples}>
                 Nothing.
@@ -61,13 +62,14 @@ function titleOf({ run: { task, name } }: RunDetail): string {
   return name.startsWith("hook:") ? "Conversation" : "Run";
 }
 
-function Grade({ detail: { run, grade, gradable } }: { detail: RunDetail }) {
+function Grade({ detail: { run, grade, gradable, comparison } }: { detail: RunDetail }) {
+  const corrections = correctionText(grade);
   const facts = {
     Score: grade.score?.toString(),
     "Graded by": grade.judged_by,
     Reason: grade.reason,
-    Corrections: grade.corrections.join("\n\n"),
-    "Right answer": grade.expected,
+    Corrections: corrections && <LongText text={corrections} />,
+    "Right answer": !comparison && grade.expected && <LongText text={grade.expected} />,
   };
   return (
     <Card title="Grade" aside={<OutcomeBadge run={run} />}>

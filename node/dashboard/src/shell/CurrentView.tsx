@@ -4,6 +4,7 @@ import { LessonsPage } from "../lessons/LessonsPage";
 import { ReviewPage } from "../lessons/ReviewPage";
 import { NetworkPage } from "../network/NetworkPage";
 import { OverviewPage } from "../overview/OverviewPage";
+import { ProjectPage } from "../projects/ProjectPage";
 import { route } from "../router";
 import { RunPage } from "../runs/RunPage";
 import { RunsPage } from "../runs/RunsPage";
@@ -12,6 +13,8 @@ import { useStore } from "../store";
 export function CurrentView() {
   const { view, id, params } = useStore(route);
   switch (view) {
+    case "projects":
+      return <ProjectPage params={params} />;
     case "lessons":
       return id ? (
         <LessonPage key={id} id={id} bank={params.get("bank") ?? undefined} />

@@ -5,6 +5,7 @@ import { useStore } from "../store";
 
 const VIEWS = {
   "": "Overview",
+  projects: "Projects",
   lessons: "Lessons",
   briefings: "Briefings",
   review: "Review",
@@ -14,8 +15,11 @@ const VIEWS = {
 
 export function Navigation() {
   const current = useStore(route).view;
-  const waiting =
-    useQuery("review", { bank: useNode().bank, offset: 0, limit: 1, allow_partial: true }).data?.total ?? 0;
+  const queue = useQuery("review", { bank: useNode().bank, offset: 0, limit: 1, allow_partial: true }).data;
+  const sites = queue?.sites ?? [];
+  // A held lesson replicates, so several sites may count the same one.
+  const listed = Math.max(queue?.total ?? 0, ...sites.map((site) => site.held));
+  const waiting = sites.reduce((sum, site) => sum + site.waiting, listed);
   return (
     <nav aria-label="Views">
       {Object.entries(VIEWS).map(([view, label]) => (

@@ -1,6 +1,9 @@
 import { ApiError, call } from "../api/client";
 import { endSession, session, signedOutReason } from "../api/session";
+import { href, replaceRoute } from "../router";
 import { Store } from "../store";
+
+const LANDING_TIMEOUT_MS = 10_000;
 
 export const signingIn = new Store(false);
 
@@ -12,12 +15,21 @@ export async function redeemLink(): Promise<void> {
   signingIn.set(true);
   try {
     session.set(await call("ui/login", {}, { token: code }));
+    if (await isFleet()) replaceRoute(href("projects"));
   } catch (error) {
     signedOutReason.set(
       error instanceof ApiError ? "This link has expired or was already used." : "The daemon did not answer.",
     );
   }
   signingIn.set(false);
+}
+
+/** A failure here must not undo the login. */
+function isFleet(): Promise<boolean> {
+  return call("handbooks", {}, { signal: AbortSignal.timeout(LANDING_TIMEOUT_MS) }).then(
+    ({ fleet }) => fleet,
+    () => false,
+  );
 }
 
 export function signOut(): void {

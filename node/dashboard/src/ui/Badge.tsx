@@ -1,8 +1,8 @@
 const TONES = {
-  good: ["trusted", "success", "helped", "endorsed", "in-sync", "reachable", "helps"],
-  info: ["active", "running", "syncing", "taught", "query-only", "pinned"],
+  good: ["trusted", "success", "helped", "endorsed", "in-sync", "reachable", "helps", "current"],
+  info: ["active", "running", "syncing", "taught", "query-only", "pinned", "merged", "restored"],
   warn: ["disputed", "partial", "held", "behind", "quarantined", "missing", "declined", "contested"],
-  bad: ["withdrawn", "failure", "failed", "hurt", "cut-off", "refused", "split", "hurts"],
+  bad: ["withdrawn", "failure", "failed", "hurt", "cut-off", "refused", "split", "hurts", "removed"],
 };
 
 /** The CSS class for a state of a lesson, run, job, bank or peer. */
