@@ -101,6 +101,22 @@ def test_a_held_version_is_listed_apart_from_the_one_that_agents_get(fleet: Flee
     assert [(it["name"], it["rules"]) for it in site.post("handbooks")["projects"]] == [("desk", 1)]
 
 
+def test_a_polled_handbook_follows_its_own_project_only(daemon: Daemon) -> None:
+    site = Site(daemon)
+    first = teach(site, "Accept returns for 30 days.", PROJECT)
+    assert [it["kind"] for it in site.post("handbook", project="desk")["changes"]] == ["added"]
+    site.post("withdraw", id=first, reason="The shop has closed.")
+    changes = site.post("handbook", project="desk")["changes"]
+    assert [it["kind"] for it in changes] == ["removed", "added"]
+
+    # A project that is a small part of its bank is read lesson by lesson.
+    other = teach(site, "Stack crates 2 high.", "project:depot")
+    for height in range(3, 7):
+        other = site.post("lessons/edit", id=other, content=f"Stack crates {height} high.")["id"]
+    assert site.post("handbook", project="depot")["total_changes"] == 5
+    assert site.post("handbook", project="desk")["changes"] == changes
+
+
 def test_erased_and_removed_versions_keep_their_place_on_every_page(daemon: Daemon) -> None:
     site = Site(daemon)
     general = teach(site, "Answer in the language of the question.")

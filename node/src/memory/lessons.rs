@@ -30,6 +30,7 @@ use folklore_store::{
     catalogue::{FindError, Listed, Wish},
 };
 
+pub(super) use self::timeline::TimelineCache;
 use self::trail::RunLookup;
 use crate::{
     api::{self, Answer, ApiError, ForBank, InBank, MIN_ID_PREFIX},
@@ -56,6 +57,7 @@ pub(crate) struct Lessons {
     pub(super) episodes: Episodes,
     pub(super) review: Arc<Review>,
     pub(super) mailboxes: Arc<Mailboxes>,
+    pub(super) timelines: Arc<TimelineCache>,
 }
 
 impl Lessons {

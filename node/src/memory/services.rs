@@ -17,7 +17,7 @@ use super::{
     import::Importer,
     inbox::Inbox,
     jobs::Jobs,
-    lessons::Lessons,
+    lessons::{Lessons, TimelineCache},
     recall::Recall,
     runs::{Failover, Runs, States},
     threads::Threads,
@@ -99,6 +99,7 @@ pub(super) struct Shared {
     lineage: Arc<Lineage>,
     tidying: Arc<Tidying>,
     searches: Arc<RunSearches>,
+    timelines: Arc<TimelineCache>,
     reranker: Arc<Reranker>,
     pub evaluations: EvaluationQueue,
     /// The engine has only a weak reference.
@@ -136,6 +137,7 @@ impl Shared {
             conflicts: Arc::default(),
             tidying: Arc::default(),
             searches: Arc::default(),
+            timelines: Arc::default(),
             _adviser: adviser,
         }
     }
@@ -200,6 +202,7 @@ impl Services {
             lineage,
             tidying,
             searches,
+            timelines,
             reranker,
             evaluations: _,
             _adviser,
@@ -231,7 +234,7 @@ impl Services {
             invitations: wire!(Invitations: banks, network, ingest),
             attempts: Arc::new(wire!(Attempts: banks, finder, remote, recall, induction, episodes, pool)),
             inducer: Arc::new(wire!(Inducer: ingest, induction, finder, pool)),
-            lessons: wire!(Lessons: ingest, banks, episodes, review, mailboxes),
+            lessons: wire!(Lessons: ingest, banks, episodes, review, mailboxes, timelines),
             contexts: wire!(Contexts: ingest, episodes, banks, deliveries, mailboxes, metrics),
             tidy: wire!(Tidy: banks, ingest, episodes, induction, mailboxes, briefings, tidying),
             briefings,

@@ -99,7 +99,7 @@ impl Lessons {
 
         let names = &SiteNames::new(&self.banks, &bank);
         let seeds = [newest(&own.past, MAX_PAST_VERSIONS), newest(&own.current, MAX_SURVEYED)].concat();
-        let timeline = &Timeline::of_lessons(catalogue, &shards, seeds)?;
+        let timeline = &self.timelines.get(&self.banks.store, catalogue, &shards, seeds)?;
         let reader = ChangeReader { catalogue, library: self.ingest.library(), timeline, names, eligibility };
         let conflicts = self.banks.within(Some(bank.id)).iter().flat_map(|it| self.review.in_conflict(it)).collect();
         let mut rules = self.rules(reader, newest(&own.current, MAX_RULES), &conflicts)?;

@@ -5,13 +5,21 @@
 use std::{
     cmp::Reverse,
     collections::{BTreeSet, HashMap, HashSet},
+    sync::Arc,
 };
 
 use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{BankId, Claim, History, LessonId, Record};
-use folklore_store::catalogue::Catalogue;
+use folklore_store::{bank::Store, catalogue::Catalogue};
+use parking_lot::Mutex;
 
 use crate::{api::Answer, banks::shards::Shards, recall::fallbacks::proposal_tag};
+
+/// A pass over a bank is faster than looking up each lesson, while the bank has at most so many records for each.
+const MAX_SCANNED_PER_LESSON: usize = 8;
+
+type Versions = HashMap<LessonId, Version>;
+type Claims = HashMap<LessonId, Vec<Record>>;
 
 /// What the records say about one version.
 pub(super) struct Version {
@@ -44,30 +52,91 @@ impl Event<'_> {
 pub(super) struct Timeline<'a> {
     catalogue: &'a Catalogue,
     shards: &'a Shards,
-    versions: HashMap<LessonId, Version>,
+    versions: Arc<Versions>,
+}
+
+/// Keeps the timeline of the project that was read last, because the dashboard polls it.
+#[derive(Default)]
+pub(crate) struct TimelineCache(Mutex<Option<(CacheKey, Arc<Versions>)>>);
+
+#[derive(PartialEq)]
+struct CacheKey {
+    revision: u64,
+    shards: Vec<BankId>,
+    lessons: Vec<LessonId>,
+}
+
+impl TimelineCache {
+    /// Gives the same as [`Timeline::of_lessons`].
+    pub(super) fn get<'a>(
+        &self,
+        store: &Store,
+        catalogue: &'a Catalogue,
+        shards: &'a Shards,
+        lessons: Vec<LessonId>,
+    ) -> Answer<Timeline<'a>> {
+        let key = CacheKey { revision: catalogue.revision(), shards: shards.ids().to_vec(), lessons: lessons.clone() };
+        if let Some((known, versions)) = &*self.0.lock()
+            && *known == key
+        {
+            return Ok(Timeline { catalogue, shards, versions: versions.clone() });
+        }
+        let empty = Timeline::new(catalogue, shards);
+        let scanned = empty.scan(store, &lessons).unwrap_or_default();
+        let timeline = empty.read(lessons, scanned, false)?;
+        *self.0.lock() = Some((key, timeline.versions.clone()));
+        Ok(timeline)
+    }
 }
 
 impl<'a> Timeline<'a> {
     /// The lessons with all versions that replacements connect them to.
     pub fn of_lessons(catalogue: &'a Catalogue, shards: &'a Shards, lessons: Vec<LessonId>) -> Answer<Self> {
-        Self { catalogue, shards, versions: HashMap::new() }.read(lessons, false)
+        Self::new(catalogue, shards).read(lessons, Claims::new(), false)
     }
 
     /// Likewise for one lesson, and with proposals, which only tags connect.
     pub fn of_rule(catalogue: &'a Catalogue, shards: &'a Shards, rule: LessonId) -> Answer<Self> {
-        Self { catalogue, shards, versions: HashMap::new() }.read(vec![rule], true)
+        Self::new(catalogue, shards).read(vec![rule], Claims::new(), true)
     }
 
-    fn read(mut self, mut pending: Vec<LessonId>, follows_tags: bool) -> Answer<Self> {
+    fn new(catalogue: &'a Catalogue, shards: &'a Shards) -> Self {
+        Self { catalogue, shards, versions: Arc::default() }
+    }
+
+    /// Reads the lessons' records in one pass over the bank. `None` if that would be slower, or would miss some.
+    fn scan(&self, store: &Store, lessons: &[LessonId]) -> Option<Claims> {
+        let [bank] = self.shards.ids() else { return None };
+        let is_slower = store.record_count(bank) > MAX_SCANNED_PER_LESSON * lessons.len();
+        if is_slower || self.catalogue.query_only(bank).is_some() {
+            return None;
+        }
+        let mut claims: Claims = lessons.iter().map(|id| (*id, Vec::new())).collect();
+        let keep = |record: &Record| {
+            if let Some(records) = record.claim().lesson_id().and_then(|id| claims.get_mut(&id)) {
+                records.push(record.clone());
+            }
+        };
+        // A damaged record may be another lesson's. If it is not, the lookup reports it.
+        store.for_each_record(bank, keep).ok()?;
+        Some(claims)
+    }
+
+    fn read(self, mut pending: Vec<LessonId>, mut scanned: Claims, follows_tags: bool) -> Answer<Self> {
+        let mut versions = Versions::with_capacity(pending.len());
         // The catalogue lists indirect versions too, so it need not be asked again about those.
-        let mut ancestors = HashSet::new();
-        let mut descendants = HashSet::new();
+        let mut ancestors = HashSet::with_capacity(pending.len());
+        let mut descendants = HashSet::with_capacity(pending.len());
         while let Some(id) = pending.pop() {
-            if self.versions.contains_key(&id) {
+            if versions.contains_key(&id) {
                 continue;
             }
             let bank = self.shard_of(&id);
-            let Some(mut version) = self.read_version(&bank, id)? else { continue };
+            let records = match scanned.remove(&id) {
+                Some(records) => records,
+                None => self.catalogue.claims(&bank, &id)?,
+            };
+            let Some(mut version) = self.version_from(&bank, id, records) else { continue };
             if follows_tags {
                 let later =
                     [proposal_tag(&id), History::tag(&id)].map(|tag| self.catalogue.tagged_ids(&[&tag])).concat();
@@ -75,7 +144,7 @@ impl<'a> Timeline<'a> {
                 pending.extend(self.named_in_tags(&id));
                 version.successors.extend(later);
             }
-            self.versions.insert(id, version);
+            versions.insert(id, version);
             if descendants.insert(id) {
                 pending
                     .extend(self.catalogue.later_versions(&bank, &id).into_iter().filter(|it| descendants.insert(*it)));
@@ -85,14 +154,13 @@ impl<'a> Timeline<'a> {
                     .extend(self.catalogue.earlier_versions(&bank, &id).into_iter().filter(|it| ancestors.insert(*it)));
             }
         }
-        self.order_by_descent();
-        Ok(self)
+        Self::order_by_descent(&mut versions);
+        Ok(Self { versions: Arc::new(versions), ..self })
     }
 
     /// `None` if the lesson was never taught in the bank.
-    fn read_version(&self, bank: &BankId, id: LessonId) -> Answer<Option<Version>> {
-        let mut records = self.catalogue.claims(bank, &id)?;
-        records.sort_by_key(|record| record.fields().at_ms);
+    fn version_from(&self, bank: &BankId, id: LessonId, mut records: Vec<Record>) -> Option<Version> {
+        records.sort_by_key(|record| (record.fields().at_ms, record.author(), record.seq(), record.id()));
         let mut teachings = Vec::new();
         let mut successors = Vec::new();
         let mut withdrawals = Vec::new();
@@ -116,21 +184,21 @@ impl<'a> Timeline<'a> {
             is_entitled && !self.catalogue.teaches(bank, &id) && !self.catalogue.is_replaced_only_by_tag(bank, &id)
         };
         let removal = withdrawals.into_iter().rfind(has_removed);
-        let Some(teaching) = teachings.into_iter().next() else { return Ok(None) };
-        Ok(Some(Version { id, order: teaching.fields().at_ms, teaching, removal, successors, runs }))
+        let teaching = teachings.into_iter().next()?;
+        Some(Version { id, order: teaching.fields().at_ms, teaching, removal, successors, runs })
     }
 
     /// A topological pass. Versions on a cycle of claims keep their own times.
-    fn order_by_descent(&mut self) {
-        let mut predecessors: HashMap<LessonId, usize> = HashMap::new();
-        for successor in self.versions.values().flat_map(|version| &version.successors) {
+    fn order_by_descent(versions: &mut Versions) {
+        let mut predecessors: HashMap<LessonId, usize> = HashMap::with_capacity(versions.len());
+        for successor in versions.values().flat_map(|version| &version.successors) {
             *predecessors.entry(*successor).or_default() += 1;
         }
-        let mut ready = Vec::from_iter(self.versions.keys().copied().filter(|id| !predecessors.contains_key(id)));
-        while let Some(old) = ready.pop().and_then(|id| self.versions.get(&id)) {
+        let mut ready = Vec::from_iter(versions.keys().copied().filter(|id| !predecessors.contains_key(id)));
+        while let Some(old) = ready.pop().and_then(|id| versions.get(&id)) {
             let earliest = old.order.saturating_add(1);
             for id in old.successors.clone() {
-                let Some((new, left)) = self.versions.get_mut(&id).zip(predecessors.get_mut(&id)) else { continue };
+                let Some((new, left)) = versions.get_mut(&id).zip(predecessors.get_mut(&id)) else { continue };
                 new.order = new.order.max(earliest);
                 *left -= 1;
                 if *left == 0 {
