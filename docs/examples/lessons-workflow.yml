@@ -1,6 +1,4 @@
-# Copy this to .github/workflows/lessons.yml. In the repository's settings, add:
-# - the secret FOLKLORE_CURATOR_KEY;
-# - the variables FOLKLORE_SOURCE and FOLKLORE_REVISION: Folklore's git URL, and the commit to build.
+# Copy this to .github/workflows/lessons.yml. Fill in `env`, and add the repository secret FOLKLORE_CURATOR_KEY.
 name: lessons
 on:
   pull_request:
@@ -8,9 +6,16 @@ on:
   push:
     branches: [main]
     paths: ["lessons/**"]
+  schedule:
+    - cron: "17 4 * * 1,4" # keeps the cached program, which expires after seven idle days
+
+# These are written here because a fork's pull request gets no repository variables.
+env:
+  SOURCE: https://example.com/folklore.git # Folklore's git URL
+  REVISION: COMMIT # the commit to build
 
 # One key must not publish twice at the same time.
-concurrency: lessons-${{ github.ref }}
+concurrency: lessons-${{ github.event_name }}-${{ github.ref }}
 
 jobs:
   lessons:
@@ -20,18 +25,15 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # for each lesson's author and date
+          fetch-depth: 0 # for each lesson's author and date, and the order of commits
       - id: cache
         uses: actions/cache@v4
         with:
           path: ~/.cargo/bin/folklore
-          key: folklore-${{ vars.FOLKLORE_REVISION }}
+          key: folklore-${{ env.REVISION }}
       - if: steps.cache.outputs.cache-hit != 'true'
         run: cargo install --locked --git "$SOURCE" --rev "$REVISION" folklore-node
         working-directory: ${{ runner.temp }}
-        env:
-          SOURCE: ${{ vars.FOLKLORE_SOURCE }}
-          REVISION: ${{ vars.FOLKLORE_REVISION }}
       - if: github.event_name == 'pull_request'
         run: folklore bank publish --from lessons --check
       - if: github.event_name == 'push'
