@@ -137,6 +137,9 @@ pub(crate) struct CommunityRequest {
     /// For `publish`, whether to create the branch with the bank's page. By default, only if the repository has no branch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub page: Option<bool>,
+    /// For `follow`, limits the bank to the projects that use one of these packages, such as `pypi:httpx`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub packages: Vec<String>,
     pub environment: GitEnvironment,
 }
 
@@ -161,6 +164,8 @@ pub(crate) struct FolderRequest {
     pub branch: bool,
     /// Do not create the branch with the bank's page.
     pub no_page: bool,
+    /// Publish even if that may undo newer work.
+    pub force: bool,
     pub environment: GitEnvironment,
 }
 

@@ -4,7 +4,7 @@ mod discover;
 mod invite;
 mod members;
 mod policy;
-mod publish;
+pub(super) mod publish;
 mod shards;
 
 use clap::Subcommand;

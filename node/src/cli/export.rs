@@ -1,5 +1,6 @@
 //! `folklore export`: write lessons for `import`, for agents or for ReasoningBank.
 
+mod library_skill;
 mod skills;
 
 use std::{
@@ -17,6 +18,7 @@ use serde_json::{Value, json};
 
 use super::{
     Context,
+    bank::publish::read_folder,
     files::{is_stdio, replacement},
     incomplete::{self, Taken},
     words::count,
@@ -50,6 +52,9 @@ pub(super) struct ExportArgs {
     /// With --format examples, only those that have exactly this answer
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     answer: Option<String>,
+    /// With --format skill, write the Markdown lessons in this folder as one skill. Needs no home
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["bank", "kind", "project"])]
+    from: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, ValueEnum)]
@@ -97,7 +102,7 @@ impl Lessons {
 }
 
 pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
-    let ExportArgs { bank, format, out, kind, project, answer } = args;
+    let ExportArgs { bank, format, out, kind, project, answer, from } = args;
     let examples = format == Format::Examples;
     if answer.is_some() && !examples {
         return Err(ApiError::bad_request("--answer needs --format examples"));
@@ -106,6 +111,9 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
     let path = out.unwrap_or_else(|| if format == Format::Skill { ".agents/skills" } else { "-" }.into());
     if format == Format::Skill && is_stdio(&path) {
         return Err(ApiError::bad_request("skills are folders: name a directory with --out"));
+    }
+    if let Some(folder) = from {
+        return export_folder(&folder, format, &path, context);
     }
     let project = project.map(folklore_os::dirs::canonicalize).transpose().map_err(cannot("find the project"))?;
     let project_tag = project.map(|dir| Project::of(&dir).tag());
@@ -137,6 +145,21 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
         context.show_own(&report, |report| format!("exported {} to {target}", count(report.lessons, noun)))?;
     }
     Ok(0)
+}
+
+fn export_folder(folder: &Path, format: Format, dir: &Path, context: &mut Context) -> Answer<u8> {
+    if format != Format::Skill {
+        return Err(ApiError::bad_request("--from needs --format skill"));
+    }
+    let bank = read_folder(folder, "exported", context)?;
+    let target = dir.display();
+    let report = library_skill::write(&bank, dir).map_err(cannot(format!("export to {target}")))?;
+    if report.held > 0 {
+        context
+            .out
+            .note(&format!("left out {}, since a skill asks for no approval", count(report.held, "risky lesson")));
+    }
+    context.show_own(&report, |report| format!("exported {} to {target}", count(report.lessons, "lesson")))
 }
 
 async fn write(lessons: &mut Lessons, format: Format, path: &Path) -> io::Result<()> {

@@ -27,7 +27,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     danger::{self, Danger, RISKY_TAG},
-    decisions::has_decisions,
     earlier_holds,
     findings::Findings,
     library::Library,
@@ -40,6 +39,7 @@ use crate::{
         home,
         private_files::{HOOKS_DIR, LessonSet},
     },
+    packages::{PACKAGE_LINE, PackageVersions, package_of},
     privacy::sanitize::{Reason, is_automatic, private_values_of, words::pieces},
 };
 
@@ -123,7 +123,7 @@ struct Scan {
 impl Approvals {
     pub(crate) fn new(home: &Path, library: Library, accepts_curators: bool) -> Self {
         let dir = home.join(HOOKS_DIR);
-        let findings = Arc::new(Findings::open(home, || earlier_holds::find(home, &library, given_text)));
+        let findings = Arc::new(Findings::open(home, || earlier_holds::find(home, &library, judged_text)));
         Self {
             library,
             home: home.to_owned(),
@@ -154,10 +154,8 @@ impl Approvals {
 
     /// Why the lesson must not be injected, if so.
     pub(crate) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
-        self.holds_for_danger(lesson).or_else(|| {
-            let mut banks = self.library.store.banks().into_iter().filter(has_decisions);
-            banks.any(|bank| self.library.is_proposed(&bank.id, &lesson.id())).then_some(Danger::Proposed)
-        })
+        self.holds_for_danger(lesson)
+            .or_else(|| self.library.holds_as_proposal(&lesson.id()).then_some(Danger::Proposed))
     }
 
     /// Like [`Self::holds`], whether or not the lesson is a [proposal](super::proposals).
@@ -175,10 +173,8 @@ impl Approvals {
     /// The danger of the lesson itself, regardless of its author and of any approval.
     pub(crate) fn inherent_danger(&self, lesson: &Lesson) -> Option<Danger> {
         let is_automatic = self.is_automatic(lesson);
-        let by_rules = self.judged.get_or_compute((lesson.id(), is_automatic), || {
-            let danger = Danger::of(&given_text(lesson.fields()), &lesson.tags);
-            danger.or_else(|| has_secret(lesson, is_automatic).then_some(Danger::ContainsSecret))
-        });
+        let by_rules =
+            self.judged.get_or_compute((lesson.id(), is_automatic), || danger_by_rules(lesson, is_automatic));
         let found_here = self.findings.danger(lesson.id(), by_rules);
         self.harm_by_verdict(&lesson.id()).map(Danger::Verdict).or(found_here)
     }
@@ -186,7 +182,7 @@ impl Approvals {
     fn is_only_prose(&self, lesson: &Lesson) -> bool {
         let is_automatic = self.is_automatic(lesson);
         self.only_prose.get_or_compute((lesson.id(), is_automatic), || {
-            danger::is_only_prose(&given_text(lesson.fields()), &lesson.tags) && !has_secret(lesson, is_automatic)
+            danger::is_only_prose(&judged_text(lesson.fields()), &lesson.tags) && !has_secret(lesson, is_automatic)
         })
     }
 
@@ -364,12 +360,28 @@ fn needs_no_approval(id: &LessonId) -> ApiError {
     ApiError::not_found(format!("lesson {id} needs no approval; `folklore review` lists what waits, and why"))
 }
 
+/// Why every node holds the lesson until it is approved, if so.
+pub(crate) fn danger_by_rules(lesson: &Lesson, is_automatic: bool) -> Option<Danger> {
+    let danger = Danger::of(&judged_text(lesson.fields()), &lesson.tags);
+    danger.or_else(|| has_secret(lesson, is_automatic).then_some(Danger::ContainsSecret))
+}
+
+/// The [`given_text`], with only the versions of the generated line that names a package. That line would read as advice
+/// to do without, say, `cors`.
+fn judged_text(lesson: &LessonDraft) -> String {
+    let package = package_of(lesson).and_then(|text| text.parse::<PackageVersions>().ok());
+    let Some(package) = package else { return given_text(lesson) };
+    let generated = format!("{PACKAGE_LINE}{package}`");
+    let lines = lesson.not_when.lines().map(|line| if line == generated { package.range.as_str() } else { line });
+    given_text(&LessonDraft { not_when: Vec::from_iter(lines).join("\n"), ..lesson.clone() })
+}
+
 /// Whether `doctor --secrets` reports a credential in the lesson.
 fn has_secret(lesson: &Lesson, is_automatic: bool) -> bool {
     let shown = triggers::without_phrases(lesson.fields());
     let reasons = private_values_of(&shown, is_automatic || crate::workspace::notes::is_note(&shown.tags));
     reasons.iter().any(|reason| *reason <= Reason::Opaque)
-        || fires(&given_text(lesson.fields()), Classes::CREDENTIAL).is_some()
+        || fires(&judged_text(lesson.fields()), Classes::CREDENTIAL).is_some()
 }
 
 /// A lesson as it is shown. A peer's lesson may hold personal data that this node would have removed.

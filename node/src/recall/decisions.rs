@@ -75,6 +75,8 @@ pub(crate) enum Decision {
     Accept { lesson: LessonId },
     /// A member's writer would withdraw this lesson.
     ProposeRemoval { lesson: LessonId },
+    /// What a curator has published a library's bank from. Ordered like `Description`.
+    Source { round: u32, revision: Option<Revision> },
 }
 
 impl Decision {
@@ -90,6 +92,10 @@ impl Decision {
         let is_well_formed = match &decision {
             Self::Pin { project, .. } => is_line(project, MAX_TAG_BYTES),
             Self::Description { text, .. } => is_line(text, MAX_DESCRIPTION_BYTES),
+            // The commit becomes an argument of git.
+            Self::Source { revision: Some(Revision { commit, .. }), .. } => {
+                !commit.is_empty() && commit.bytes().all(|byte| byte.is_ascii_hexdigit())
+            }
             _ => true,
         };
         is_well_formed.then_some(decision)
@@ -134,6 +140,7 @@ pub(crate) struct Decisions {
     pub customer_data: CustomerData,
     pub corrections: CorrectionRule,
     pub description: Description,
+    pub source: Source,
     pub examples: ExampleSwitch,
     pub verdicts: Verdicts,
     pub changes: ChangeControl,
@@ -186,6 +193,32 @@ impl Description {
     /// The decision that overrides this one.
     pub fn set(&self, text: String) -> Decision {
         Decision::Description { round: self.round.saturating_add(1), text }
+    }
+}
+
+/// A version of a library bank's folder. The order of fields is part of the format.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Revision {
+    /// The latest commit that changed the folder.
+    pub commit: String,
+    /// That commit's Unix time.
+    pub committed_s: u64,
+    /// The hash of the folder's path in its repository.
+    pub folder_hash: String,
+}
+
+/// What the bank was last published from.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Source {
+    round: u32,
+    /// `None` for a folder outside git, and for a release that did not record it.
+    pub revision: Option<Revision>,
+}
+
+impl Source {
+    /// The decision that overrides this one.
+    pub fn set(&self, revision: Option<Revision>) -> Decision {
+        Decision::Source { round: self.round.saturating_add(1), revision }
     }
 }
 
@@ -272,6 +305,7 @@ impl Decisions {
         let mut customer_data = CustomerData::default();
         let mut corrections = CorrectionRule::default();
         let mut description = Description::default();
+        let mut source = Source::default();
         let mut examples = ExampleSwitch::default();
         let mut verdicts = Verdicts::default();
         let mut changes = ChangeControl::default();
@@ -310,6 +344,9 @@ impl Decisions {
                 Some(Decision::Description { round, text }) if curators.is_by_owner(record) => {
                     description = description.max(Description { round, text });
                 }
+                Some(Decision::Source { round, revision }) if curators.may_grant(record) => {
+                    source = source.max(Source { round, revision });
+                }
                 Some(Decision::Verdicts { round, on }) if curators.is_by_owner(record) => {
                     verdicts.add_switch(round, on)
                 }
@@ -317,7 +354,8 @@ impl Decisions {
                     verdicts.add(roster, record, lesson, harm);
                 }
                 Some(Decision::Approval { round, on, authors, baseline }) if curators.is_by_owner(record) => {
-                    changes.add_switch(Switch { round, on, owner: record.author(), authors }, baseline);
+                    let switch = Switch { round, on, owner: record.author(), authors };
+                    changes.add_switch(switch, baseline, record.fields().at_ms);
                 }
                 Some(Decision::Accept { lesson }) if curators.may_grant(record) => {
                     changes.accepted.entry(lesson).or_default().insert(record.id());
@@ -337,6 +375,7 @@ impl Decisions {
             customer_data,
             corrections,
             description,
+            source,
             examples,
             verdicts,
             changes,

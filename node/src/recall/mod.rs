@@ -83,7 +83,7 @@ pub(crate) mod triggers;
 mod validity;
 
 pub(crate) use self::{
-    approval::{Approval, Approvals, ApproveRequest, HeldLesson, given_text, redacted, shown_text},
+    approval::{Approval, Approvals, ApproveRequest, HeldLesson, danger_by_rules, given_text, redacted, shown_text},
     audience::{Audience, NEAREST_LESSONS, Seen},
     danger::RISKY_TAG,
     danger::{Danger, Harm, is_hold_tag, ran, recommended},

@@ -5,6 +5,7 @@
 mod fields;
 mod lesson;
 mod origin;
+mod values;
 
 use std::{
     collections::BTreeMap,
@@ -12,6 +13,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{
     Lesson,
     bank::MAX_BANK_NAME_BYTES,
@@ -22,8 +24,11 @@ use toml::Spanned;
 use walkdir::WalkDir;
 
 use self::fields::Mistake;
-pub(crate) use self::origin::{FileOrigin, GitHistory};
-use crate::{packages::PackageVersions, recall::decisions::MAX_DESCRIPTION_BYTES};
+pub(crate) use self::origin::{FileOrigin, GitHistory, path_hash};
+use crate::{
+    packages::PackageVersions,
+    recall::{RISKY_TAG, decisions::MAX_DESCRIPTION_BYTES},
+};
 
 const SETTINGS_FILE: &str = "bank.toml";
 /// All changes then fit into one push, which a git host takes whole or not at all.
@@ -42,6 +47,13 @@ pub(crate) struct SourceFile {
     pub lesson: Lesson,
     /// The author that the file names.
     pub author: Option<String>,
+}
+
+impl SourceFile {
+    /// Whether followers hold the lesson. Only a file that declares this can be published.
+    pub fn is_risky(&self) -> bool {
+        self.lesson.tags.has(RISKY_TAG)
+    }
 }
 
 #[derive(Deserialize)]

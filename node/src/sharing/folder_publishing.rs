@@ -1,10 +1,13 @@
 //! Makes a public bank agree with its [folder](super::bank_folder), in one push.
 
-use std::{collections::BTreeMap, sync::Arc};
+mod revision;
+
+use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use folklore_protocol::{Claim, Lesson, LessonId, State};
 use folklore_store::bank::BankInfo;
 
+use self::revision::Relation;
 use super::{
     bank_folder::{BankFolder, FileOrigin, GitHistory, SourceFile},
     community::{Community, checked_location},
@@ -14,6 +17,7 @@ use super::{
 use crate::{
     api::{Answer, ApiError, BankCreateRequest, CommunityRequest, FolderChanges, FolderRequest, PublishedFolder},
     privacy::sanitize::brief,
+    recall::decisions::Source,
     workspace::project::Project,
 };
 
@@ -24,6 +28,10 @@ struct Update {
     claims: Vec<(Claim, Option<Lesson>)>,
     changes: FolderChanges,
     warnings: Vec<String>,
+    /// It withdraws a file that the folder's history has never had.
+    withdraws_unknown_file: bool,
+    /// It brings back a text that was replaced or withdrawn.
+    restores_text: bool,
 }
 
 pub(crate) fn publish(community: &Community, request: FolderRequest) -> Answer<PublishedFolder> {
@@ -32,7 +40,7 @@ pub(crate) fn publish(community: &Community, request: FolderRequest) -> Answer<P
     let history = GitHistory::of(&request.folder);
     let _changing = mailboxes.changing.lock();
     let location = location(community, &request)?;
-    let FolderRequest { branch, no_page, environment, .. } = request;
+    let FolderRequest { folder: path, force, branch, no_page, environment, .. } = request;
     let request = CommunityRequest { branch, page: Some(!no_page), environment, ..CommunityRequest::default() };
 
     let (bank, link) = match community.look_up(&location, &request)? {
@@ -47,6 +55,10 @@ pub(crate) fn publish(community: &Community, request: FolderRequest) -> Answer<P
     };
     let mut update = Update::of_files(&folder, &history, published_files(community, &bank));
     update.set_description(community, &bank, &folder.description)?;
+    update.restores_text = folder.files.iter().any(|file| {
+        matches!(banks.catalogue.standing(&file.lesson.id(), Some(&bank.id)), Some((_, State::Withdrawn, _)))
+    });
+    update.set_source(&path, &ingest.library().decisions(&bank)?.source, force)?;
     let write = || ingest.claim_at(&bank.id, update.claims.into_iter(), None);
     let link = match link {
         Some(link) => link.while_paused(write).map(|()| link)?,
@@ -171,6 +183,7 @@ impl Update {
                 update.claims.push((Claim::replacement(old, new), None));
             } else {
                 update.changes.withdrawn += 1;
+                update.withdraws_unknown_file |= history.lacks(&origin);
                 update.claims.push((Claim::Withdrawn { lesson_id: old, reason: DELETED.into() }, None));
             }
         }
@@ -180,6 +193,53 @@ impl Update {
             update.warnings.push(format!("git does not show who wrote some of the files: {remedy}"));
         }
         update
+    }
+
+    /// Records the folder's revision. Unless forced, refuses changes that may undo newer work.
+    fn set_source(&mut self, folder: &Path, source: &Source, force: bool) -> Answer<()> {
+        let current = revision::current(folder);
+        let doubt = match (&current, &source.revision) {
+            _ if force => None,
+            (Some(current), Some(published)) => match revision::relation(folder, current, published) {
+                Relation::Continues => None,
+                Relation::SeemsNewer => self.sign_of_wrong_folder(),
+                // A rebase or a squash has kept the lessons, so the bank follows the new history.
+                Relation::Diverges if self.claims.is_empty() => None,
+                Relation::Diverges | Relation::Older => {
+                    Some(format!("this checkout's history lacks the published commit {:.12}", published.commit))
+                }
+                Relation::OtherFolder => Some("the bank comes from another folder of this repository".into()),
+            },
+            (None, Some(_)) => Some("the bank comes from a git commit, and this folder is in none".into()),
+            (Some(_), None) if self.restores_text => {
+                Some("this folder has advice that was replaced or withdrawn".into())
+            }
+            (_, None) => self.sign_of_wrong_folder(),
+        };
+        match doubt {
+            Some(doubt) if !self.claims.is_empty() => {
+                let FolderChanges { added, replaced, withdrawn, .. } = self.changes;
+                return Err(ApiError::refused(format!(
+                    "nothing was published, because {doubt}. Publish the latest commit of the bank's folder, or add \
+                     --force to add {added}, replace {replaced} and withdraw {withdrawn} of its lessons"
+                )));
+            }
+            None if current != source.revision => self.claims.push((source.set(current).to_claim(), None)),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// For a folder whose commit cannot be compared with the published one.
+    fn sign_of_wrong_folder(&self) -> Option<String> {
+        let FolderChanges { replaced, withdrawn, unchanged, .. } = self.changes;
+        if self.withdraws_unknown_file {
+            Some("the bank has lessons that this folder has never had".into())
+        } else if withdrawn > 1 && replaced + unchanged == 0 {
+            Some("this folder has none of the bank's lessons".into())
+        } else {
+            None
+        }
     }
 
     fn set_description(&mut self, community: &Community, bank: &BankInfo, text: &str) -> Answer<()> {

@@ -39,6 +39,9 @@ pub(in crate::cli) struct PublishArgs {
     /// Only check the files of --from. Needs no key
     #[arg(long, conflicts_with = "bank")]
     check: bool,
+    /// Publish --from even if that may undo newer work, as from an older commit or another folder
+    #[arg(long, conflicts_with_all = ["bank", "check"])]
+    force: bool,
     /// Use a branch of Folklore's own if the host refuses other refs
     #[arg(long)]
     branch: bool,
@@ -52,35 +55,42 @@ pub(in crate::cli) struct PublishArgs {
 }
 
 pub(super) async fn run(args: PublishArgs, context: &mut Context) -> Answer<u8> {
-    let PublishArgs { bank, remote, from, to, check, branch, page, no_page } = args;
+    let PublishArgs { bank, remote, from, to, check, force, branch, page, no_page } = args;
     let Some(folder) = from else {
         let page = (page || no_page).then_some(page);
         let remote = remote.unwrap_or_default();
         let request = CommunityRequest { remote, bank, branch, page, ..CommunityRequest::default() };
         return team::community(request, context).await;
     };
-    let lessons = read(&folder, context)?.files.len() as u64;
+    let files = read_folder(&folder, "published", context)?.files;
+    let lessons = files.len() as u64;
+    let held: Vec<&str> = files.iter().filter(|file| file.is_risky()).map(|file| file.path.as_str()).collect();
+    for path in &held {
+        let warning = "followers hold this risky lesson until they approve it, and the page omits it";
+        context.out.note(&one_line(&format!("{}:1: warning: {warning}", folder.join(path).display())));
+    }
     if check {
         let text = format!("{} can be published.", count(lessons, "lesson"));
-        return context.show_own(&json!({ "lessons": lessons }), |_| text);
+        return context.show_own(&json!({ "lessons": lessons, "held": held }), |_| text);
     }
     let key = curator_key()?;
     let mut environment = GitEnvironment::current();
     environment.0.remove(KEY_VARIABLE);
     let folder = canonicalize(&folder).unwrap_or(folder);
-    let request = FolderRequest { folder, remote: to.map(team::absolute_remote), branch, no_page, environment };
+    let request = FolderRequest { folder, remote: to.map(team::absolute_remote), branch, no_page, force, environment };
     let answer = publish_as(&key, &request).await?;
     context.show(&answer, summary)?;
     Ok(team::exit_code(&[typed(&answer)?], context))
 }
 
-/// Prints each mistake on a line of its own, in the form that editors and CI logs link to.
-fn read(folder: &Path, context: &mut Context) -> Answer<BankFolder> {
+/// Prints each mistake on a line of its own, in the form that editors and CI logs link to. `action` is what a mistake
+/// prevents, such as "published".
+pub(in crate::cli) fn read_folder(folder: &Path, action: &str, context: &mut Context) -> Answer<BankFolder> {
     BankFolder::read(folder).map_err(|mistakes| {
         for mistake in &mistakes {
             context.out.note(&one_line(mistake));
         }
-        ApiError::bad_request(format!("nothing was published, because of {}", count(mistakes.len() as u64, "mistake")))
+        ApiError::bad_request(format!("nothing was {action}, because of {}", count(mistakes.len() as u64, "mistake")))
     })
 }
 

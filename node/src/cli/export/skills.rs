@@ -17,10 +17,10 @@ use crate::{
     sharing::transfer::markdown::{self, CAUTION},
 };
 
-const FILE: &str = "SKILL.md";
+pub(super) const FILE: &str = "SKILL.md";
 const MARKER: &str = "<!-- The next folklore export replaces or removes this skill, unless you delete this line. -->";
 /// Limits of the Agent Skills specification.
-const MAX_NAME_BYTES: usize = 64;
+pub(super) const MAX_NAME_BYTES: usize = 64;
 const MAX_DESCRIPTION_BYTES: usize = 1024;
 /// Characters of the lesson's id that make a name unique.
 const ID_CHARS: usize = 12;
@@ -89,9 +89,13 @@ fn render(name: &str, line: &LessonLine) -> String {
         (title, "") => title.clone(),
         (title, when) => format!("{}. Use when: {}", title.trim_end_matches('.'), one_line(when)),
     };
+    format!("{}{MARKER}\n\n{CAUTION}\n\n{}", front_matter(name, &description), markdown::lesson(line, "#"))
+}
+
+pub(super) fn front_matter(name: &str, description: &str) -> String {
     // Clients put descriptions between XML tags, and some end the front matter at any `---`.
-    let description = markdown::without_commands(&description).replace('<', "‹").replace('>', "›").replace("---", "—");
+    let description = markdown::without_commands(description).replace('<', "‹").replace('>', "›").replace("---", "—");
     // A JSON string is a YAML scalar.
-    let (description, body) = (json!(shorten(&description, MAX_DESCRIPTION_BYTES)), markdown::lesson(line, "#"));
-    format!("---\nname: {name}\ndescription: {description}\n---\n{MARKER}\n\n{CAUTION}\n\n{body}")
+    let description = json!(shorten(&description, MAX_DESCRIPTION_BYTES));
+    format!("---\nname: {name}\ndescription: {description}\n---\n")
 }

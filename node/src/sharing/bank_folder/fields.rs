@@ -1,9 +1,10 @@
 //! The front matter of a lesson's file: texts and lists of texts, each with its line.
 //!
-//! It looks like YAML, but values need no quotes. A YAML parser would refuse `versions: >=2`, and read an error
-//! message with a colon as a mapping.
+//! Each [value](values) is read by itself, so that YAML and unquoted code can stand side by side.
 
 use std::{collections::BTreeMap, fmt::Display, path::Path};
+
+use super::values;
 
 const KEYS: [&str; 5] = ["package", "versions", "when", "author", "risky"];
 const DELIMITER: &str = "---";
@@ -56,31 +57,34 @@ impl Fields {
         let end = rest.iter().position(is_delimiter);
         let end = end.ok_or_else(|| Mistake::new(first.0, "the fields never end: add a line '---' below them"))?;
         let mut open = None;
-        for &(line, text) in &rest[..end] {
-            let text = text.trim();
-            if !text.is_empty() && !text.starts_with('#') {
-                open = Some(fields.read_line(line, text, open).map_err(|message| Mistake::new(line, message))?);
+        let mut unread = &rest[..end];
+        while let Some((&(line, text), below)) = unread.split_first() {
+            unread = below;
+            if is_blank_or_comment(text) {
+                continue;
             }
+            let at_line = |message: String| Mistake::new(line, message);
+            let (key, value) = match open.zip(item(text)) {
+                Some(entry) => entry,
+                None => fields.new_field(text).map_err(at_line)?,
+            };
+            let (continuation, after) = below.split_at(continuation_len(text, value, below));
+            let texts = read_value(text, value, continuation).map_err(at_line)?;
+            fields.0.entry(key).or_default().extend(texts.into_iter().map(|text| Value { line, text }));
+            open = Some(key);
+            unread = after;
         }
         Ok((fields, &rest[end + 1..]))
     }
 
-    /// Returns the key that the line belongs to. `open` is that of the line before.
-    fn read_line(&mut self, line: usize, text: &str, open: Option<&'static str>) -> Result<&'static str, String> {
-        let item = text.strip_prefix('-').filter(|item| item.starts_with(char::is_whitespace));
-        let (key, texts) = if let Some((key, item)) = open.zip(item) {
-            (key, vec![scalar(item.trim())?])
-        } else {
-            let (name, value) = text.split_once(':').ok_or("expected 'FIELD: VALUE' or '- ITEM', on one line")?;
-            let key = KEYS.into_iter().find(|key| key.eq_ignore_ascii_case(name.trim()));
-            let key = key.ok_or_else(|| format!("unknown field '{name:.40}': use {}", KEYS.join(", ")))?;
-            if self.0.contains_key(key) {
-                return Err(format!("the field '{key}' is given twice"));
-            }
-            (key, values(value.trim())?)
-        };
-        self.0.entry(key).or_default().extend(texts.into_iter().map(|text| Value { line, text }));
-        Ok(key)
+    fn new_field<'a>(&self, text: &'a str) -> Result<(&'static str, &'a str), String> {
+        let (key, value) = field(text)?;
+        if self.0.contains_key(key) {
+            return Err(format!("the field '{key}' is given twice"));
+        }
+        // Only a phrase or a name can contain ` #`.
+        let is_free_text = matches!(key, "when" | "author");
+        Ok((key, if is_free_text { value } else { value.split(" #").next().unwrap_or(value).trim_end() }))
     }
 
     pub fn take_list(&mut self, key: &str) -> Vec<Value> {
@@ -96,34 +100,51 @@ impl Fields {
     }
 }
 
-fn values(text: &str) -> Result<Vec<String>, &'static str> {
-    if text.is_empty() || text.starts_with("# ") {
-        Ok(Vec::new())
-    } else if text.starts_with('[') {
-        serde_json::from_str(text).map_err(|_| "put each item in double quotes, or on a line that starts with '- '")
-    } else {
-        Ok(vec![scalar(text)?])
-    }
+/// The key and the value in `KEY: VALUE`.
+fn field(text: &str) -> Result<(&'static str, &str), String> {
+    let (name, value) = text.split_once(':').ok_or("expected 'FIELD: VALUE' or '- ITEM'")?;
+    let name = name.trim().trim_matches(['"', '\'']);
+    let key = KEYS.into_iter().find(|key| key.eq_ignore_ascii_case(name));
+    let key = key.ok_or_else(|| format!("unknown field '{name:.40}': use {}", KEYS.join(", ")))?;
+    Ok((key, value.trim()))
 }
 
-/// A value without its quotes and its comment.
-fn scalar(text: &str) -> Result<String, &'static str> {
-    let closing = match text.chars().next() {
-        Some(quote @ ('"' | '\'' | '`')) => quote,
-        Some('“') => '”',
-        _ => return Ok(text.split(" # ").next().unwrap_or(text).trim_end().to_owned()),
-    };
-    // Both marks of a pair have the same length.
-    let width = closing.len_utf8();
-    let is_last = |at: &usize| text[at + width..].trim_start().chars().next().is_none_or(|next| next == '#');
-    let end = text.match_indices(closing).map(|(at, _)| at).filter(|at| *at > 0).find(is_last);
-    let end =
-        end.ok_or("a value that starts with a quotation mark must end with it: put all of it in double quotes")?;
-    let inner = &text[width..end];
-    Ok(match closing {
-        '"' => serde_json::from_str(&text[..=end]).unwrap_or_else(|_| inner.to_owned()),
-        '\'' if inner.replace("''", "").contains('\'') => text[..=end].to_owned(),
-        '\'' => inner.replace("''", "'"),
-        _ => inner.to_owned(),
-    })
+/// The value in `- VALUE`.
+fn item(text: &str) -> Option<&str> {
+    text.trim().strip_prefix('-').filter(|rest| rest.starts_with(char::is_whitespace)).map(str::trim)
+}
+
+fn is_blank_or_comment(text: &str) -> bool {
+    text.trim().is_empty() || text.trim().starts_with('#')
+}
+
+fn indentation(text: &str) -> usize {
+    text.len() - text.trim_start().len()
+}
+
+/// How many of the lines `below` continue the `value` that starts in the line `first`.
+fn continuation_len(first: &str, value: &str, below: &[Line<'_>]) -> usize {
+    let is_block = matches!(value.split(" #").next().map(str::trim_end), Some("|" | "|-" | "|+" | ">" | ">-" | ">+"));
+    let mut len = 0;
+    for (index, (_, text)) in below.iter().enumerate() {
+        let is_deeper = indentation(text) > indentation(first);
+        if is_block && is_deeper {
+            len = index + 1;
+        } else if !is_blank_or_comment(text) {
+            let starts_entry = item(text).is_some() || field(text).is_ok();
+            if starts_entry || !(is_deeper || text.trim_start().starts_with([']', '"', '\''])) {
+                break;
+            }
+            len = index + 1;
+        }
+    }
+    len
+}
+
+fn read_value(first: &str, value: &str, continuation: &[Line<'_>]) -> Result<Vec<String>, String> {
+    if continuation.is_empty() {
+        return if item(first).is_some() { values::of_item(value) } else { values::of_field(value) };
+    }
+    let lines: Vec<&str> = continuation.iter().map(|(_, text)| *text).collect();
+    values::of_yaml(&format!("- {value}\n  {}\n", lines.join("\n  ")))
 }

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     packages::PackageVersions,
-    recall::{BUDGET, Danger, RISKY_TAG, compact, triggers},
+    recall::{BUDGET, Danger, RISKY_TAG, compact, danger_by_rules, triggers},
     scope,
 };
 
@@ -41,13 +41,16 @@ pub(super) fn parse(text: &str, default: Option<&PackageVersions>) -> Result<(Le
     if size > MAX_LESSON_CHARS {
         return Err(at_title(format!("the lesson takes {size} characters, and the limit is {MAX_LESSON_CHARS}")));
     }
-    if is_true(fields.take("risky")?)? {
+    let is_risky = is_true(fields.take("risky")?)?;
+    if is_risky {
         draft.tags.push(RISKY_TAG.into());
-    } else {
-        check_danger(&draft, title_line, body)?;
     }
     let author = fields.take("author")?.map(|name| name.within("the author", MAX_AUTHOR_BYTES)).transpose()?;
-    Ok((Lesson::new(draft).map_err(|error| at_title(error.to_string()))?, author))
+    let lesson = Lesson::new(draft).map_err(|error| at_title(error.to_string()))?;
+    if !is_risky {
+        check_danger(&lesson, title_line, body)?;
+    }
+    Ok((lesson, author))
 }
 
 fn without_blank_start<'a>(lines: &'a [Line<'a>]) -> &'a [Line<'a>] {
@@ -110,7 +113,11 @@ pub(super) fn package(
 
 fn is_true(value: Option<Value>) -> Result<bool, Mistake> {
     let Some(Value { line, text }) = value else { return Ok(false) };
-    text.to_lowercase().parse().map_err(|_| Mistake::new(line, "expected true or false"))
+    match text.to_lowercase().as_str() {
+        "true" | "yes" | "on" => Ok(true),
+        "false" | "no" | "off" => Ok(false),
+        _ => Err(Mistake::new(line, "expected true or false")),
+    }
 }
 
 /// Followers' nodes redact what they show, so nothing may need it.
@@ -121,8 +128,8 @@ pub(super) fn check_redaction(text: &str) -> Result<(), Mistake> {
     Err(Mistake::new(line, format!("this looks like a secret or personal data ({rule}): use a placeholder")))
 }
 
-fn check_danger(draft: &LessonDraft, title_line: usize, body: &[Line<'_>]) -> Result<(), Mistake> {
-    let Some(danger) = Danger::of(&format!("{}\n{}", draft.title, draft.content), &[]) else { return Ok(()) };
+fn check_danger(lesson: &Lesson, title_line: usize, body: &[Line<'_>]) -> Result<(), Mistake> {
+    let Some(danger) = danger_by_rules(lesson, false) else { return Ok(()) };
     let found = body.iter().find(|(_, text)| Danger::of(text, &[]) == Some(danger));
     let message = format!(
         "followers would hold this lesson, as advice that {danger}: reword it, or add 'risky: true' so that each user \

@@ -35,7 +35,11 @@ impl FileOrigin {
     }
 }
 
-/// For each file in a folder, who added it and when it last changed.
+pub(crate) fn path_hash(path: &str) -> String {
+    blake3::hash(path.as_bytes()).to_hex()[..16].to_owned()
+}
+
+/// For each file that a folder has ever had, who added it and when it last changed.
 #[derive(Default)]
 pub(crate) struct GitHistory(BTreeMap<String, (String, String)>);
 
@@ -58,7 +62,7 @@ impl GitHistory {
                 }
                 ["A", path] => (None, path),
                 [_, path] => (history.0.remove(path), path),
-                [_, old, new] => (history.0.remove(old), new),
+                [_, old, new] => (history.0.get(old).cloned(), new),
                 _ => continue,
             };
             let author = earlier.map_or_else(|| commit.0.to_owned(), |(author, _)| author);
@@ -67,11 +71,16 @@ impl GitHistory {
         history
     }
 
+    /// Whether the history is known, and no file in it has had this origin's path.
+    pub fn lacks(&self, origin: &FileOrigin) -> bool {
+        !self.0.is_empty() && !self.0.keys().any(|path| path_hash(path) == origin.path_hash)
+    }
+
     /// `stated_author` is the one that the file names. A file that git does not know is dated today.
     pub fn origin(&self, path: &str, stated_author: Option<&str>) -> FileOrigin {
         let unknown = || (String::new(), format!("{:.10}", TimeMs::now().to_string()));
         let (author, date) = self.0.get(path).cloned().unwrap_or_else(unknown);
         let author = shorten(&redacted(stated_author.unwrap_or(&author)), MAX_AUTHOR_BYTES);
-        FileOrigin { path_hash: blake3::hash(path.as_bytes()).to_hex()[..16].to_owned(), date, author }
+        FileOrigin { path_hash: path_hash(path), date, author }
     }
 }
