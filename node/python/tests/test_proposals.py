@@ -64,6 +64,8 @@ def test_versions_wait_at_every_site_until_a_curator_approves_one(fleet: Fleet) 
     assert "Upgrade" not in switch(owner, "on")
     all_give(fleet, FIRST)
     second = write(member, "toaster", "refund")
+    # A version's text no longer travels once it is replaced.
+    wait_for(lambda: waiting(owner) == [second], "the first proposal")
     third = write(member, "mixer", "reject")
     assert [answers_in(text) for text in lessons_in(member.prompts[-1]).values()] == [SECOND]
     member.restart()
@@ -195,6 +197,18 @@ def test_one_approval_releases_a_dangerous_proposal_and_erasing_one_keeps_the_ru
     fleet.write = one_rule
     site.post("forget", id=write(site, "whisk", "refund"), everywhere=True)
     assert given(site) == THIRD
+
+
+def test_a_rejection_does_not_hold_the_same_lesson_in_another_bank(fleet: Fleet) -> None:
+    site = fleet.add_site()
+    switch(site, "on")
+    proposal = write(site, "kettle", "repair")
+    lesson = site.post("show", id=proposal)["lesson"]
+    site.daemon.cli("withdraw", proposal)
+    site.daemon.cli("bank", "create", "other")
+    assert site.post("teach", bank="other", **{key: lesson[key] for key in lesson if key != "id"})["id"] == proposal
+    for bank, answers in [("other", FIRST), ("fleet", {})]:
+        assert answers_in(site.post("context", query=HEADING, project="desk", bank=bank)["text"]) == answers
 
 
 def test_a_query_only_member_gets_the_approved_version(fleet: Fleet) -> None:

@@ -235,3 +235,20 @@ def test_an_approved_version_returns_without_another_approval(fleet: Fleet) -> N
     restore_project(site, while_waiting)
     assert answers_in(site.advice()) == GOOD
     fleet.agree_on(GOOD)
+
+
+def test_a_proposal_of_that_time_does_not_return_once_approval_is_off(fleet: Fleet) -> None:
+    site = fleet.add_site()
+    site.learn("kettle", "repair")
+    site.daemon.cli("bank", "policy", "--approval", "on")
+    site.learn("toaster", "reject")
+    before_rejection = moment()
+    [proposal] = site.post("review")["lessons"]
+    site.daemon.cli("withdraw", proposal["id"])
+    site.learn("mixer", "reject")
+    while_waiting = moment()
+    site.daemon.cli("bank", "policy", "--approval", "off")
+    assert "mixer" in site.advice()
+    for at in (while_waiting, before_rejection):
+        restore_project(site, at)
+        fleet.agree_on(GOOD)

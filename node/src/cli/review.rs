@@ -1,6 +1,9 @@
 //! `folklore review`, and the decisions on its lessons: `approve`, `endorse` and `dispute`.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
+use semver::Version;
 
 use super::{
     Context, rate, share,
@@ -8,10 +11,10 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ConflictKind, DisputeRequest, DisputeResponse, EndorseRequest, MAX_LIST_LIMIT, ReviewItem, ReviewQueue,
-        ReviewRequest, SiteBacklog, Span, short_id,
+        Answer, ConflictKind, DisputeRequest, DisputeResponse, EndorseRequest, MAX_LIST_LIMIT, NetworkHealth,
+        ReviewItem, ReviewQueue, ReviewRequest, SiteBacklog, Span, short_id,
     },
-    interfaces::client::typed,
+    interfaces::client::{Client, typed},
     recall::{Approval, ApproveRequest},
 };
 
@@ -62,7 +65,22 @@ pub(super) struct DisputeArgs {
 }
 
 pub(super) async fn run(ReviewArgs { bank, all, limit, offset }: ReviewArgs, context: &mut Context) -> Answer<u8> {
-    context.post("review", &ReviewRequest { bank, all, limit, offset, allow_partial: false }, queue).await
+    let client = context.client()?;
+    let answer = client.post("review", &ReviewRequest { bank, all, limit, offset, allow_partial: false }).await?;
+    let shows_fleet = !context.out.is_json() && typed::<ReviewQueue>(&answer)?.fleet;
+    // A token that may not inspect the node still gets the queue.
+    let older = if shows_fleet { older_sites(&client).await.unwrap_or(0) } else { 0 };
+    context.show(&answer, |it: &ReviewQueue| queue(it, older))
+}
+
+/// The number of members whose release reports no counts.
+async fn older_sites(client: &Client) -> Answer<usize> {
+    const FIRST_WITH_COUNTS: Version = Version::new(0, 1, 5);
+    let health: NetworkHealth = typed(&client.get("health").await?)?;
+    let is_older = |version: &str| Version::parse(version).is_ok_and(|it| it < FIRST_WITH_COUNTS);
+    let members = health.banks.iter().flat_map(|bank| &bank.members);
+    let older = members.filter(|member| member.version.as_deref().is_some_and(is_older));
+    Ok(BTreeSet::from_iter(older.map(|member| &member.id)).len())
 }
 
 pub(super) async fn approve(ApproveArgs { id, revoke, local }: ApproveArgs, context: &mut Context) -> Answer<u8> {
@@ -107,7 +125,7 @@ pub(super) async fn dispute(DisputeArgs { lesson, reason }: DisputeArgs, context
     Ok(0)
 }
 
-fn queue(queue: &ReviewQueue) -> String {
+fn queue(queue: &ReviewQueue, older: usize) -> String {
     let mut parts = Vec::from_iter(queue.lessons.iter().map(item));
     if queue.total == 0 && queue.sites.is_empty() {
         parts.push("no lesson needs review".to_owned());
@@ -120,6 +138,10 @@ fn queue(queue: &ReviewQueue) -> String {
     if !queue.unreached_sites.is_empty() {
         let sites = count(queue.unreached_sites.len() as u64, "site");
         parts.push(format!("{sites} cannot be reached, and may have more to review: see 'folklore peers'"));
+    }
+    if older > 0 {
+        let sites = count(older as u64, "site");
+        parts.push(format!("{sites} of an older release cannot report what waits there: see 'folklore peers'"));
     }
     parts.join("\n\n")
 }

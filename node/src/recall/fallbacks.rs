@@ -43,7 +43,7 @@ impl<'a> Fallbacks<'a> {
         }
         let reads = store.watch_reads();
         self.read_findings(&mut cached);
-        let may_have_proposals = || store.banks().iter().any(|bank| self.library.ever_needed_approval(&bank.id));
+        let may_have_proposals = || store.banks().iter().any(|bank| self.library.has_approval_switch(bank));
         if !cached.suspects.is_empty() || may_have_proposals() || catalogue.has_tagged(&[RULE_TAG]) {
             for bank in store.banks() {
                 let plan = self.plan(&bank, &mut cached).unwrap_or_default();

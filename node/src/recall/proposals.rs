@@ -7,11 +7,11 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_protocol::{BankId, Claim, LessonId};
-use folklore_store::catalogue::Wish;
+use folklore_store::{bank::BankInfo, catalogue::Wish};
 
 use super::{
     Library,
-    decisions::{Decision, Decisions, LaterChanges, has_decisions},
+    decisions::{ChangeIndex, Decision, Decisions, LaterChanges, has_decisions},
 };
 use crate::api::{Answer, short_id};
 
@@ -29,16 +29,12 @@ pub(crate) struct Proposal {
 
 impl Proposal {
     pub fn reason(&self) -> String {
-        let list = |ids: &[LessonId]| Vec::from_iter(ids.iter().map(short)).join(", ");
         if self.is_removal {
             "a writer proposes to remove it; agents still get it".into()
         } else if !self.replaces.is_empty() {
-            format!("a proposed version; agents get {} until it is approved", list(&self.replaces))
+            "a proposed version; agents keep the present text until it is approved".into()
         } else if !self.rivals.is_empty() {
-            format!(
-                "a proposed version of a lesson that has changed since; it would conflict with {}",
-                list(&self.rivals)
-            )
+            "a proposed version of a lesson that has changed since; it would conflict with the present one".into()
         } else {
             "a proposed lesson; agents get it once it is approved".into()
         }
@@ -85,13 +81,36 @@ impl Library {
         Ok(Some(Freeze { decisions, since }))
     }
 
+    /// Like [`Self::freeze`], under the policy of an earlier time. It reads all of the bank's records.
+    pub fn freeze_at(&self, bank: &BankId, at_ms: u64) -> Answer<Option<Freeze>> {
+        let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(None) };
+        let decisions = self.decisions(&info)?;
+        let Some(baseline) = decisions.changes.baseline_at(at_ms) else { return Ok(None) };
+        let Some(roster) = self.catalogue.roster(bank) else { return Ok(None) };
+        let since = ChangeIndex::default().get(&self.store, &info, &roster, baseline)?;
+        Ok(Some(Freeze { decisions, since }))
+    }
+
     pub fn needs_approval(&self, bank: &BankId) -> bool {
         self.freeze(bank).is_ok_and(|it| it.is_some())
     }
 
     pub fn ever_needed_approval(&self, bank: &BankId) -> bool {
-        let info = self.bank_info(bank).filter(has_decisions);
-        info.is_some_and(|info| self.decisions(&info).is_ok_and(|it| it.changes.was_switched()))
+        self.bank_info(bank).is_some_and(|info| self.has_approval_switch(&info))
+    }
+
+    pub(super) fn has_approval_switch(&self, bank: &BankInfo) -> bool {
+        has_decisions(bank) && self.decisions(bank).is_ok_and(|it| it.changes.was_switched())
+    }
+
+    /// Whether any bank keeps a lesson from agents as a proposal. Nobody can approve a rejected one, so that does not
+    /// hold the same lesson in another bank.
+    pub(super) fn holds_as_proposal(&self, id: &LessonId) -> bool {
+        let banks = self.store.banks();
+        let teaches = |bank: &BankInfo| self.catalogue.teaches(&bank.id, id);
+        let mut proposing =
+            banks.iter().filter(|bank| self.has_approval_switch(bank) && self.is_proposed(&bank.id, id));
+        proposing.any(|bank| teaches(bank) || !banks.iter().any(teaches))
     }
 
     /// Like [`Freeze::is_proposed`]. Changes that cannot be read release nothing.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::BankId;
+use folklore_protocol::{AuthorId, BankId};
 use folklore_store::bank::BankInfo;
 
 use super::Admin;
@@ -35,10 +35,12 @@ impl Admin {
             if !bank.is_public() && self.review.library.is_fleet_bank(&bank.id) {
                 let away =
                     health.members.iter().filter(|it| !it.state.is_reachable() && it.state != MemberState::Mailbox);
-                unreached.extend(away.map(|member| (&member.id, member.label())));
+                let names = SiteNames::new(&self.banks, &bank);
+                let keys = away.filter_map(|member| member.id.parse::<AuthorId>().ok());
+                unreached.extend(keys.map(|key| (key, names.of(&key))));
             }
         }
-        queue.unreached_sites = unreached.into_values().collect();
+        queue.unreached_sites = distinct_names(&Vec::from_iter(unreached.into_values()));
         queue.unreached_sites.sort();
         Ok(queue)
     }
@@ -93,6 +95,16 @@ impl Admin {
         }
         Ok(sites)
     }
+}
+
+/// Sites that share a name are told apart by their ids.
+fn distinct_names(sites: &[api::Author]) -> Vec<String> {
+    let label = |site: &api::Author| match &site.name {
+        Some(name) if sites.iter().filter(|other| other.name == site.name).count() == 1 => name.clone(),
+        Some(name) => format!("{name} ({})", site.node),
+        None => site.node.clone(),
+    };
+    sites.iter().map(label).collect()
 }
 
 fn health_of<'a>(banks: &'a [BankHealth], bank: &BankInfo) -> Option<&'a BankHealth> {

@@ -50,6 +50,7 @@ impl Planner<'_> {
 
     /// `versions` are a project's, in the order of their arrival.
     pub fn back_to_time(&self, versions: &[LessonId], at_ms: u64) -> Answer<Vec<Step>> {
+        let freeze = self.services.ingest.library().freeze_at(&self.bank, at_ms)?;
         let mut outdated = BTreeSet::new();
         let mut then = Vec::new();
         let mut now = Vec::new();
@@ -63,7 +64,8 @@ impl Planner<'_> {
             if self.is_current(&id) && (!was_written || self.is_released(&id)?) {
                 now.push(id);
             }
-            if was_written && self.had_begun(&id, &records, at_ms)? {
+            let was_proposed = freeze.as_ref().is_some_and(|it| it.is_proposed(&id));
+            if was_written && !was_proposed && self.had_begun(&id, &records, at_ms)? {
                 outdated.extend(self.catalogue().earlier_versions(&self.bank, &id));
                 if self.is_current(&id) || !self.had_ended(&records, at_ms) {
                     then.push(id);

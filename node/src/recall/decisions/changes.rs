@@ -24,6 +24,8 @@ pub(super) struct Switch {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct ChangeControl {
     switches: BTreeMap<Switch, Baseline>,
+    /// When each switch was made, by its owner's clock.
+    switched_ms: BTreeMap<Switch, u64>,
     /// The records that approve each proposal.
     pub accepted: BTreeMap<LessonId, BTreeSet<RecordId>>,
     /// The lessons that a member's writer would have withdrawn.
@@ -31,7 +33,9 @@ pub(crate) struct ChangeControl {
 }
 
 impl ChangeControl {
-    pub(super) fn add_switch(&mut self, switch: Switch, part: Vec<(AuthorId, u64)>) {
+    pub(super) fn add_switch(&mut self, switch: Switch, part: Vec<(AuthorId, u64)>, at_ms: u64) {
+        let latest_ms = self.switched_ms.entry(switch).or_default();
+        *latest_ms = at_ms.max(*latest_ms);
         let baseline = self.switches.entry(switch).or_default();
         for (author, seq) in part {
             let last = baseline.entry(author).or_default();
@@ -41,7 +45,14 @@ impl ChangeControl {
 
     /// `None` while approval is off.
     pub fn baseline(&self) -> Option<&Baseline> {
-        let (switch, baseline) = self.switches.iter().rfind(|(it, baseline)| baseline.len() >= it.authors as usize)?;
+        self.baseline_at(u64::MAX)
+    }
+
+    /// `None` if approval was off at that time.
+    pub fn baseline_at(&self, at_ms: u64) -> Option<&Baseline> {
+        let (switch, baseline) = self.switches.iter().rfind(|(it, baseline)| {
+            baseline.len() >= it.authors as usize && self.switched_ms.get(*it).is_some_and(|ms| *ms <= at_ms)
+        })?;
         switch.on.then_some(baseline)
     }
 
