@@ -1,5 +1,8 @@
 import type { Author, Draft, GradeCounts } from "./api/types";
 
+// With options, `toLocaleDateString` would build a formatter at each call.
+const SHORT_DATE = new Intl.DateTimeFormat("en", { month: "short", day: "numeric", timeZone: "UTC" });
+
 export function number(value: number): string {
   return value.toLocaleString("en");
 }
@@ -24,7 +27,9 @@ export function duration(seconds: number): string {
 }
 
 export function shortDate(date: string): string {
-  return new Date(date).toLocaleDateString("en", { month: "short", day: "numeric", timeZone: "UTC" });
+  const time = Date.parse(date);
+  // Another node's clock can give any time, and the formatter throws on an invalid one.
+  return Number.isNaN(time) ? "Invalid Date" : SHORT_DATE.format(time);
 }
 
 /** In UTC like the charts, so that operators at all sites read the same time. */

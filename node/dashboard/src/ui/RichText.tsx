@@ -1,3 +1,4 @@
+import { useMemo } from "preact/hooks";
 import { type Block, isNumbered, toBlocks } from "./blocks";
 import { Prose } from "./Prose";
 
@@ -6,11 +7,9 @@ const MAX_DEPTH = 4;
 
 /** Untrusted text as paragraphs, lists and code. Nothing else is interpreted. */
 export function RichText({ text }: { text: string }) {
-  return (
-    <div class="rich">
-      <Blocks lines={text.split(/\r?\n/)} depth={0} />
-    </div>
-  );
+  // Each poll renders the page again, and Preact skips an element that it has seen.
+  const blocks = useMemo(() => <Blocks lines={text.split(/\r?\n/)} depth={0} />, [text]);
+  return <div class="rich">{blocks}</div>;
 }
 
 function Blocks({ lines, depth }: { lines: string[]; depth: number }) {
