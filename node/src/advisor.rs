@@ -107,7 +107,7 @@ impl<'a> Advisor<'a> {
         let mut advice = Vec::new();
         if let Some(Call { action, observation, failure, .. }) = occasion.call {
             if let Some(errors) = failure {
-                let fixes = self.give_unless_own(self.selector().for_failure(observation, errors));
+                let fixes = self.give_unless_own(self.selector().for_failure(action, observation, errors));
                 advice.push(Advice { is_for_failure: true, ..fixes });
             } else if !own_calls::is_teaching(action) {
                 advice.push(self.give_unless_own(self.selector().for_step(action, observation)));

@@ -175,7 +175,8 @@ pub(super) async fn community(request: CommunityRequest, context: &mut Context) 
     }
     let route = if publishes { "bank/publish" } else { "bank/follow" };
     let published = super::incomplete::Taken::One(bank.clone());
-    let answer = call(route, &CommunityRequest { remote, bank, branch, page, environment }, context).await?;
+    let request = CommunityRequest { remote, bank, branch, page, environment, packages: Vec::new() };
+    let answer = call(route, &request, context).await?;
     if publishes {
         super::incomplete::warn(published, "the published bank", context).await?;
     }

@@ -52,6 +52,9 @@ pub(crate) struct Event {
     /// What the project uses of a reply's `packages`. Repeating the event with it replaces that reply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) uses: Vec<String>,
+    /// Those of `uses` that the event's files do not import and its texts do not name. Their phrases bring no lesson.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) uninvolved: Vec<String>,
     /// The event was queued by the client, which does not wait for a reply. It is only recorded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) replayed: bool,
@@ -236,6 +239,7 @@ impl Event {
             subagent: None,
             missing: Vec::new(),
             uses: Vec::new(),
+            uninvolved: Vec::new(),
             replayed: false,
             unawaited: false,
             inherited: false,
@@ -319,6 +323,7 @@ impl Event {
         let mut plain = self.clone();
         plain.files.clear();
         plain.uses.clear();
+        plain.uninvolved.clear();
         plain.checkouts.clear();
         plain.dropped = None;
         plain.attachments = None;
@@ -377,6 +382,7 @@ impl Event {
             files.retain(|file| file.len() <= touched::MAX_PATH_BYTES);
         }
         self.uses.truncate(MAX_PACKAGES);
+        self.uninvolved.truncate(MAX_PACKAGES);
         self.uses.retain(|package| package.len() <= MAX_LINE_BYTES);
         self.missing.truncate(MAX_NAMES);
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);

@@ -167,6 +167,9 @@ pub(super) struct Offer {
     /// The event whose reply told the agent to disregard it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retracted_by: Option<String>,
+    /// It is about a package and came before any failure, so it comes once more with its error.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_error: bool,
 }
 
 impl Offer {

@@ -34,6 +34,8 @@ pub(crate) struct Audience<'a> {
     /// The packages that the project is confirmed to use, as lessons name them. `None` for a reader who gets the lessons
     /// for all packages.
     pub packages: Option<&'a [String]>,
+    /// Those of them that the current step or prompt shows no sign of.
+    pub uninvolved: Vec<String>,
     /// The system on which the agent's commands run. If it is unknown, lessons for any system apply.
     pub os: Option<Os>,
     /// The files and folders that the agent works on just now, from the project's root.
@@ -72,6 +74,7 @@ impl Audience<'_> {
             projects: Vec::new(),
             missing: &[],
             packages: None,
+            uninvolved: Vec::new(),
             os: None,
             files: &[],
             tools: &[],

@@ -96,6 +96,11 @@ impl Library {
         self.templates.title(&super::kind_of_work::agent_tags(tags, tags), prompt)
     }
 
+    /// Limits each of these banks, and no other, to the projects that use one of its packages.
+    pub fn limit_to_packages(&self, banks: BTreeMap<BankId, Vec<String>>) {
+        self.package_banks.set_followed_for(banks);
+    }
+
     /// Whether this node is a query-only member of any bank.
     pub fn has_query_only_bank(&self) -> bool {
         self.store.banks().iter().any(|bank| self.catalogue.query_only(&bank.id).is_some())

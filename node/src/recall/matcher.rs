@@ -19,6 +19,7 @@ mod activity;
 mod files;
 mod nearest;
 mod other_name;
+mod package_use;
 mod phrases;
 mod search;
 mod similar;
@@ -44,7 +45,7 @@ use super::{
     tag_cache::CANDIDATES,
     triggers,
 };
-use crate::{api::OtherBanks, packages::PACKAGE_TAG, timing};
+use crate::{api::OtherBanks, timing};
 
 /// The causes of one failure that get a lesson each.
 const MAX_CAUSES: usize = 3;
@@ -105,17 +106,18 @@ impl Selector<'_> {
 
     /// The lessons that the phrases in a tool call bring, or its result does, if nothing shows that it failed.
     pub fn for_step(mut self, action: &str, output: &str) -> Selection {
+        let code = self.note_used_text(action, output, Place::Output);
         if !source::shows_source(action) {
             self.take_triggered(output, Place::Output);
         }
         if let Some(files) = source::edited_files(action) {
             self.take_triggered(&files, Place::Command);
             self.take_triggered(action, Place::Edit);
-            if self.library.catalogue.has_tagged(&[PACKAGE_TAG]) {
-                self.take_triggered(&source::new_text(action), Place::NewCode);
-            }
         } else {
             self.take_triggered(action, Place::Command);
+        }
+        if let Some(code) = code.filter(|code| !code.written.is_empty()) {
+            self.take_triggered(&code.text(), Place::NewCode);
         }
         // Some frameworks send an exception's message with no sign of a failure.
         if let Some(error) = ToolError::of_unmarked(action, output) {
@@ -127,7 +129,8 @@ impl Selector<'_> {
     /// The lessons for a failed tool call: those that have a phrase in it, and the best one for each of its first causes.
     ///
     /// An author knows best when its lesson applies, so a phrase in the output leaves no room for a merely similar lesson.
-    pub fn for_failure(mut self, output: &str, errors: &Analysis) -> Selection {
+    pub fn for_failure(mut self, action: &str, output: &str, errors: &Analysis) -> Selection {
+        self.note_used_text(action, output, Place::Failure);
         // Without a message there is nothing to search for but the tool.
         if errors.error.as_ref().is_some_and(ErrorSignature::is_hidden)
             && let Some(error) = &errors.tool_error

@@ -46,7 +46,10 @@ fn searchable(text: &str) -> String {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct PackageBankIndex(Arc<Mutex<BTreeMap<BankId, Examined>>>);
+pub(super) struct PackageBankIndex {
+    examined: Arc<Mutex<BTreeMap<BankId, Examined>>>,
+    followed_for: Arc<Mutex<BTreeMap<BankId, Vec<String>>>>,
+}
 
 struct Examined {
     /// The bank's stored records and indexed lessons at that time.
@@ -55,6 +58,20 @@ struct Examined {
 }
 
 impl PackageBankIndex {
+    /// Replaces the list of the banks that are followed only for some packages.
+    pub fn set_followed_for(&self, banks: BTreeMap<BankId, Vec<String>>) {
+        *self.followed_for.lock() = banks;
+    }
+
+    /// The packages of which a project must use one to get a bank's lessons. `None` for a bank that is for all projects.
+    pub fn followed_for(&self, bank: &BankId) -> Option<Vec<String>> {
+        self.followed_for.lock().get(bank).cloned()
+    }
+
+    pub fn limits_any_bank(&self) -> bool {
+        !self.followed_for.lock().is_empty()
+    }
+
     /// Those of the `public` banks in which every lesson has a package and a phrase.
     pub fn among(
         &self,
@@ -65,7 +82,7 @@ impl PackageBankIndex {
         if !catalogue.has_tagged(&[PACKAGE_TAG]) {
             return Vec::new();
         }
-        let mut index = self.0.lock();
+        let mut index = self.examined.lock();
         let mut banks = Vec::new();
         for id in public {
             let size = (store.record_count(&id), catalogue.lesson_count(&id));

@@ -46,6 +46,6 @@ impl Selector<'_> {
     fn may_fire(&self, lesson: &Lesson) -> bool {
         let is_own =
             !self.eligibility.is_foreign(lesson) || self.eligibility.projects.iter().any(|tag| lesson.tags.has(tag));
-        is_own && self.eligibility.is_valid(lesson)
+        is_own && !self.is_only_mentioned(lesson) && self.eligibility.is_valid(lesson)
     }
 }

@@ -101,7 +101,30 @@ impl Eligibility<'_> {
             self.unconfirmed.borrow_mut().insert(package.to_owned());
             return Some(format!("projects that use {package}"));
         }
+        if let Some(packages) = self.unconfirmed_for_bank(lesson) {
+            let detail = format!("projects that use {}", packages.join(" or "));
+            self.unconfirmed.borrow_mut().extend(packages);
+            return Some(detail);
+        }
         (lesson.tags.has(TEAM_TAG) && self.is_foreign(lesson)).then(|| "another team's repositories".to_owned())
+    }
+
+    /// The packages for which a lesson's banks are followed, if the project is not known to use any of them.
+    fn unconfirmed_for_bank(&self, lesson: &Lesson) -> Option<Vec<String>> {
+        let used = self.audience.packages?;
+        let index = &self.library.package_banks;
+        if !index.limits_any_bank() || self.audience.seen.get(&identity(lesson)) == Some(&Seen::Injected) {
+            return None;
+        }
+        let mut packages = Vec::new();
+        for bank in self.readable_banks().filter(|bank| self.library.catalogue.teaches(bank, &lesson.id())) {
+            if self.own.contains(bank) {
+                return None;
+            }
+            packages.extend(index.followed_for(bank)?);
+        }
+        let is_used = |package: &String| used.iter().any(|it| it.split(' ').next() == Some(package.as_str()));
+        if packages.is_empty() || packages.iter().any(is_used) { None } else { Some(packages) }
     }
 
     /// Whether the audience is known to work on the system and the paths of `scope`, and on no others.

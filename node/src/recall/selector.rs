@@ -29,6 +29,8 @@ pub(crate) struct Selector<'a> {
     /// The order in which the holders of query-only banks rank their lessons for the briefing.
     pub(super) remote_rankings: BTreeMap<BankId, Vec<RankedLesson>>,
     pub(super) selection: Selection,
+    /// The part of a step in which the phrases of a package's lesson count. `None` if all text counts.
+    pub(super) used_text: Option<String>,
 }
 
 impl<'a> Selector<'a> {
@@ -40,6 +42,7 @@ impl<'a> Selector<'a> {
             state,
             remote_rankings: BTreeMap::new(),
             selection: Selection::default(),
+            used_text: None,
         }
     }
 

@@ -16,6 +16,7 @@ use crate::{
     api::{self, Answer, ApiError, CONTRIBUTION_TAG, CommunityRequest, ErrorCode, InBank},
     banks::{service::Banks, shards::Shards, views::to_view},
     learning::ingest::{Ingest, IngestError},
+    packages::PackageVersions,
     privacy::{
         readers::{Readers, Source, public},
         sanitize::Redactions,
@@ -33,6 +34,13 @@ pub(crate) struct Community {
 impl Community {
     /// Joins the public bank that a repository holds.
     pub fn follow(&self, request: &CommunityRequest) -> Answer<api::MailboxStatus> {
+        for package in &request.packages {
+            let parsed = package.parse::<PackageVersions>().map_err(ApiError::bad_request)?;
+            let expected = format!("{}:{}", parsed.ecosystem.prefix(), parsed.name);
+            if *package != expected {
+                return Err(ApiError::bad_request(format!("name the package as {expected}")));
+            }
+        }
         let _changing = self.mailboxes.changing.lock();
         let location = checked_location(&request.remote)?;
         let Some(bank) = self.look_up(&location, request)? else {
@@ -96,8 +104,25 @@ impl Community {
 
     pub(super) fn link(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> Answer<Arc<Link>> {
         let (id, branch) = (bank.id.to_string(), request.branch);
-        let settings =
-            Settings { bank: id, location, projects: Vec::new(), name: None, ci: false, branch, predecessor: None };
+        // Following a bank again never narrows it.
+        let mut packages = request.packages.clone();
+        match self.mailboxes.of_bank(&bank.id) {
+            Some(known) if known.settings.packages.is_empty() => packages.clear(),
+            Some(known) if !packages.is_empty() => packages.extend_from_slice(&known.settings.packages),
+            _ => {}
+        }
+        packages.sort();
+        packages.dedup();
+        let settings = Settings {
+            bank: id,
+            location,
+            projects: Vec::new(),
+            name: None,
+            ci: false,
+            branch,
+            predecessor: None,
+            packages,
+        };
         self.mailboxes.attach(settings, &request.environment)
     }
 

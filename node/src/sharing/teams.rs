@@ -250,6 +250,7 @@ impl Teams {
             ci: request.ci,
             branch,
             predecessor,
+            packages: Vec::new(),
         };
         let link = self.mailboxes.attach(settings, &request.environment)?;
         link.sync();

@@ -4,18 +4,36 @@
 
 mod cargo;
 mod files;
+mod import_names;
+mod imports;
+mod involvement;
+mod locks;
+mod manifest;
 mod npm;
+mod npm_locks;
 mod pypi;
+mod python_locks;
 mod reader;
+mod resolver;
+mod step;
 #[cfg(test)]
 mod tests;
 
 use std::{
+    cell::OnceCell,
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
-use self::reader::{Declared, Locked, Reader};
+use serde::Serialize;
+
+pub(crate) use self::involvement::source_paths;
+use self::{
+    reader::Reader,
+    resolver::{Candidate, Resolver},
+    step::Step,
+};
 use crate::packages::{Ecosystem, PackageVersions};
 
 fn reader(ecosystem: Ecosystem) -> &'static dyn Reader {
@@ -26,12 +44,26 @@ fn reader(ecosystem: Ecosystem) -> &'static dyn Reader {
     }
 }
 
-/// The packages that are in use at some places of a project. Each manifest and lock file is read at most once.
+/// The packages that are in use at some places of a project.
 pub(crate) struct Dependencies {
     root: PathBuf,
     places: Vec<PathBuf>,
-    manifests: BTreeMap<(Ecosystem, PathBuf), Declared>,
-    locks: BTreeMap<(Ecosystem, PathBuf), Locked>,
+    step: Arc<Step>,
+    /// The files in the step's stack traces.
+    traced: OnceCell<Vec<PathBuf>>,
+    resolvers: BTreeMap<Ecosystem, Resolver>,
+    /// By package, since many lessons ask about the same one.
+    found: BTreeMap<(Ecosystem, String), Vec<Candidate>>,
+}
+
+/// A version that the code in a folder may run with.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(crate) struct VersionInUse {
+    /// From the project's root.
+    pub folder: String,
+    /// A range, if only the manifest has the package.
+    pub version: String,
+    pub source: String,
 }
 
 impl Dependencies {
@@ -41,7 +73,19 @@ impl Dependencies {
         let all: BTreeSet<PathBuf> = paths.iter().map(|path| root.join(path)).chain([root.to_owned()]).collect();
         let is_innermost = |path: &&PathBuf| !all.iter().any(|other| other != *path && other.starts_with(path));
         let places = all.iter().filter(is_innermost).cloned().collect();
-        Self { root: root.to_owned(), places, manifests: BTreeMap::new(), locks: BTreeMap::new() }
+        Self {
+            root: root.to_owned(),
+            places,
+            step: Arc::default(),
+            traced: OnceCell::new(),
+            resolvers: BTreeMap::new(),
+            found: BTreeMap::new(),
+        }
+    }
+
+    /// A tool call can show which member of a workspace, or which copy of a package, has run.
+    pub fn with_step(self, action: &str, output: &str) -> Self {
+        Self { step: Arc::new(Step { action: action.to_owned(), output: output.to_owned() }), ..self }
     }
 
     /// Adds to `used` those of a daemon's `asked` packages that are in use. Returns whether there was a new one.
@@ -55,52 +99,118 @@ impl Dependencies {
         used.len() > known
     }
 
+    /// Whether the package is in use, and each version that the code may run with is in the range.
     fn uses(&mut self, wanted: &PackageVersions) -> bool {
-        let reader = reader(wanted.ecosystem);
-        let mut folders = BTreeSet::new();
-        for place in &self.places {
-            match self.upwards(place).into_iter().find(|folder| reader.is_project(folder)) {
-                Some(nearest) => folders.extend([nearest]),
-                None => folders.extend(projects_below(reader, place)),
-            }
+        let package = (wanted.ecosystem, wanted.name.clone());
+        if !self.found.contains_key(&package) {
+            let candidates = self.candidates(wanted.ecosystem, &wanted.name);
+            self.found.insert(package.clone(), candidates);
         }
-        if folders.is_empty() {
-            // Scripts without a manifest may still run in an activated environment.
-            folders.insert(self.root.clone());
-        }
-        folders.iter().any(|folder| self.is_used_in(folder, wanted))
+        let candidates = &self.found[&package];
+        !candidates.is_empty() && candidates.iter().all(|it| it.is_in(&wanted.range))
     }
 
-    /// The first of these that knows the package decides: what is installed in the project, its lock file, the
-    /// environment of the agent's shell, and its manifest.
-    fn is_used_in(&mut self, folder: &Path, wanted: &PackageVersions) -> bool {
-        let PackageVersions { ecosystem, name, range } = wanted;
-        let reader = reader(*ecosystem);
-        let mut declared = None;
-        for folder in self.upwards(folder) {
-            if let Some(version) = reader.installed_version(&folder, name) {
-                return range.contains(&version);
-            }
-            let key = (*ecosystem, folder.clone());
-            if declared.is_none() {
-                let manifest = self.manifests.entry(key.clone()).or_insert_with(|| reader.declared(&folder));
-                declared = manifest.range_of(*ecosystem, name);
-            }
-            let lock = self.locks.entry(key).or_insert_with(|| reader.locked(&folder));
-            let mut versions = lock.versions_of(name);
-            // A lock file also has the versions that other packages need.
-            versions.retain(|version| declared.as_ref().is_none_or(|declared| declared.contains(version)));
-            if !versions.is_empty() {
-                return versions.iter().any(|version| range.contains(version));
-            }
-            if !lock.0.is_empty() {
-                break;
+    /// The versions of a package in the whole project, for `folklore why`.
+    pub fn versions(&mut self, ecosystem: Ecosystem, name: &str) -> BTreeSet<VersionInUse> {
+        let mut members = BTreeSet::from_iter(projects_below(reader(ecosystem), &self.root));
+        members.retain(|member| self.resolver(ecosystem).requires(member, name));
+        members.extend(self.dependents(ecosystem, name));
+        let mut versions = BTreeSet::new();
+        for member in members {
+            for candidate in self.resolver(ecosystem).candidates(&member, name, &Step::default()) {
+                let (version, source) = match candidate {
+                    Candidate::Installed(it) => (it.version, format!("installed in {}", self.shown(&it.source))),
+                    Candidate::Locked(it) => (it.version, format!("locked in {}", self.shown(&it.source))),
+                    Candidate::Declared(range) => {
+                        let range = if range.as_str().is_empty() { "*" } else { range.as_str() };
+                        (range.to_owned(), "allowed by the manifest".to_owned())
+                    }
+                };
+                versions.insert(VersionInUse { folder: self.shown(&member), version, source });
             }
         }
-        match reader.version_in_shell(name, declared.as_ref()) {
-            Some(version) => range.contains(&version),
-            None => declared.is_some_and(|declared| range.covers(&declared)),
+        versions
+    }
+
+    fn shown(&self, path: &Path) -> String {
+        if path == self.root {
+            return ".".to_owned();
         }
+        path.strip_prefix(&self.root).unwrap_or(path).display().to_string()
+    }
+
+    fn resolver(&mut self, ecosystem: Ecosystem) -> &mut Resolver {
+        self.resolvers.entry(ecosystem).or_insert_with(|| Resolver::new(ecosystem, reader(ecosystem), &self.root))
+    }
+
+    fn traced(&self) -> &[PathBuf] {
+        self.traced.get_or_init(|| self.step.traced_files(&self.root, &self.places))
+    }
+
+    fn candidates(&mut self, ecosystem: Ecosystem, name: &str) -> Vec<Candidate> {
+        let copies = self.traced().iter().filter_map(|file| reader(ecosystem).version_of_file(file, name));
+        let mut candidates: Vec<Candidate> = copies.map(Candidate::Installed).collect();
+        if candidates.is_empty() {
+            let step = Arc::clone(&self.step);
+            for member in self.dependents(ecosystem, name) {
+                candidates.extend(self.resolver(ecosystem).candidates(&member, name, &step));
+            }
+        }
+        candidates
+    }
+
+    /// The members whose version counts: those in a stack trace, or else those in work. A member that requires the
+    /// package comes before one that only sees another's copy.
+    fn dependents(&mut self, ecosystem: Ecosystem, name: &str) -> BTreeSet<PathBuf> {
+        let own_files =
+            self.traced().iter().filter(|file| !file.iter().any(|it| it == npm::MODULES || it == "site-packages"));
+        let mut traced: BTreeSet<PathBuf> = own_files.filter_map(|file| self.nearest(ecosystem, file)).collect();
+        traced.retain(|member| self.resolver(ecosystem).requires(member, name));
+        if !traced.is_empty() {
+            return traced;
+        }
+        let members = self.members(ecosystem);
+        let mut requiring = members.clone();
+        requiring.retain(|member| self.resolver(ecosystem).requires(member, name));
+        if requiring.is_empty() { members } else { requiring }
+    }
+
+    /// The projects in work. A folder stands for the members of its workspace, unless the command selects some.
+    fn members(&mut self, ecosystem: Ecosystem) -> BTreeSet<PathBuf> {
+        let reader = reader(ecosystem);
+        let step = Arc::clone(&self.step);
+        let mut members = BTreeSet::new();
+        for place in self.places.clone() {
+            let nearest = self.nearest(ecosystem, &place);
+            if !place.is_dir() {
+                members.extend(nearest);
+                continue;
+            }
+            let resolver = self.resolver(ecosystem);
+            let mut below = match &nearest {
+                Some(top) => files::matching(top, &resolver.manifest(top).members),
+                None => BTreeSet::from_iter(projects_below(reader, &place)),
+            };
+            below.retain(|folder| folder.starts_with(&place) && reader.is_project(folder));
+            below.extend(nearest);
+            let mut selected = BTreeSet::new();
+            for word in step.selected() {
+                let named = below.iter().filter(|it| resolver.manifest(it).package.as_deref() == Some(word));
+                selected.extend(named.cloned());
+                selected
+                    .extend(files::matching(&place, &[word.to_owned()]).into_iter().filter(|it| reader.is_project(it)));
+            }
+            members.extend(if selected.is_empty() { below } else { selected });
+        }
+        if members.is_empty() {
+            // Scripts without a manifest may still run in an activated environment.
+            members.insert(self.root.clone());
+        }
+        members
+    }
+
+    fn nearest(&self, ecosystem: Ecosystem, place: &Path) -> Option<PathBuf> {
+        self.upwards(place).into_iter().find(|folder| reader(ecosystem).is_project(folder))
     }
 
     /// The folders from `place` up to the root.
@@ -132,8 +242,9 @@ impl NamedBanks {
             let label = |name: &str| format!("{}:{name}", ecosystem.prefix());
             let above = working_directory.ancestors().take_while(|folder| folder.starts_with(root));
             let folders: BTreeSet<PathBuf> = above.map(Path::to_owned).chain(projects_below(reader, root)).collect();
+            let mut resolver = Resolver::new(ecosystem, reader, root);
             for folder in folders {
-                found.not_installed.extend(reader.declared(&folder).0.iter().map(|(name, _)| label(name)));
+                found.not_installed.extend(resolver.requirements(&folder).iter().map(|it| label(&it.name)));
                 for package in reader.installed(&folder) {
                     found.installed.insert(label(&package.name));
                     if let Some(url) = package.bank {

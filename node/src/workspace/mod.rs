@@ -8,4 +8,5 @@ pub(crate) mod notes;
 pub(crate) mod project;
 pub(crate) mod tool_call;
 pub(crate) mod touched;
+pub(crate) mod used_code;
 pub(crate) mod wildcards;

@@ -65,7 +65,7 @@ def events(number: int) -> dict[str, tuple[str, dict[str, Any]]]:
         "command": ("PostToolUse", command | {"tool_response": {"stdout": "done", "stderr": ""}}),
         "failed command": ("PostToolUseFailure", command | {"error": error}),
         "edit": ("PostToolUse", edit("console.log(total)")),
-        DELIVERING: ("PostToolUse", edit(f"load{number % BANKS}x1()")),
+        DELIVERING: ("PostToolUse", edit(f"import 'kit{number % BANKS}'; load{number % BANKS}x1()")),
     }
 
 

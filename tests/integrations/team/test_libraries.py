@@ -52,7 +52,8 @@ def context(reply):
     return json.loads(reply or "{}").get("hookSpecificOutput", {}).get("additionalContext", "")
 
 
-def writes(talk, code, file="app.py"):
+def writes(talk, code, file="app.py", header="from moonshop import Cart\n"):
+    code = header + code
     tool = {"tool_name": "Write", "tool_input": {"file_path": str(talk.machine.folder / file), "content": code}}
     return context(talk.send("PostToolUse", tool_use_id=uuid.uuid4().hex, tool_response={}, **tool))
 
@@ -126,6 +127,7 @@ def test_a_strangers_pull_request_reaches_the_users_of_its_versions(server, url,
     given = writes(talk, "cart = Cart(coupon='spring')")
     assert ADVICE in given
     assert 'From the public bank "moonshop-pitfalls"' in given
+    assert ADVICE in fails(talk, ERROR)
     assert ADVICE not in fails(talk, ERROR)
     assert ADVICE in fails(Conversation(user), ERROR)
     assert ADVICE not in fails(Conversation(user), ERROR.replace("coupon", "currency"))
@@ -223,10 +225,10 @@ def test_a_taught_lesson_and_its_correction_keep_their_package(machine, url):
     old = user.json("teach", "--package", "npm:quill@4", "--when", "queue.drain(", "Call flush instead.")["id"]
     user.folklore("teach", "--supersedes", old, "Await settle instead.")
     talk = Conversation(user)
-    assert "instead." not in talk.briefing() + writes(talk, "queue.drain()")
+    assert "instead." not in talk.briefing() + writes(talk, "queue.drain()", "app.js", "import 'quill';")
     assert "projects that use npm:quill 4" in user.folklore("why")
     write(user, {"package.json": '{"dependencies": {"quill": "^4.1"}}'})
-    assert "Only with `quill 4`: Await settle" in writes(talk, "queue.drain()")
+    assert "Only with `quill 4`: Await settle" in writes(talk, "queue.drain()", "app.js", "import 'quill';")
 
 
 def test_only_a_curators_own_text_keeps_the_projects_name_and_links(machine, url):

@@ -52,8 +52,14 @@ struct FoundBank {
     problem: Option<String>,
 }
 
+struct FollowedBank {
+    url: String,
+    /// Empty if it advises all projects.
+    packages: Vec<String>,
+}
+
 pub(super) async fn run(args: DiscoverArgs, context: &mut Context) -> Answer<u8> {
-    let mut discovery = Discovery::here(&followed_urls(context).await?)?;
+    let mut discovery = Discovery::here(&followed_banks(context).await?)?;
     if let Some(unknown) = args.packages.iter().find(|name| !discovery.banks.iter().any(|bank| bank.is_of(name))) {
         return Err(ApiError::not_found(format!(
             "no installed dependency called '{unknown}' names a bank: 'folklore bank discover' lists those that do"
@@ -80,17 +86,19 @@ pub(super) async fn run(args: DiscoverArgs, context: &mut Context) -> Answer<u8>
 }
 
 /// A local home's list is read from its file, so that listing starts no daemon.
-async fn followed_urls(context: &Context) -> Answer<Vec<String>> {
+async fn followed_banks(context: &Context) -> Answer<Vec<FollowedBank>> {
     if context.remote()?.is_some() {
         let list: MailboxList = typed(&team::post("team/status", &MailboxRequest::default(), context).await?)?;
-        return Ok(list.mailboxes.into_iter().filter(|it| it.public).map(|it| it.remote).collect());
+        let public = list.mailboxes.into_iter().filter(|it| it.public);
+        return Ok(public.map(|it| FollowedBank { url: it.remote, packages: Vec::new() }).collect());
     }
     let mailboxes = Settings::load(&Home::at(&context.data()?))?;
-    Ok(mailboxes.into_iter().filter(|it| !it.is_team()).map(|it| it.location.url).collect())
+    let public = mailboxes.into_iter().filter(|it| !it.is_team());
+    Ok(public.map(|it| FollowedBank { url: it.location.url, packages: it.packages }).collect())
 }
 
 impl Discovery {
-    fn here(followed: &[String]) -> Answer<Self> {
+    fn here(followed: &[FollowedBank]) -> Answer<Self> {
         let folder = folklore_os::dirs::canonicalize(".");
         let folder = folder.map_err(|error| ApiError::failed(format!("cannot read the current folder: {error}")))?;
         let named = NamedBanks::of(&Project::of(&folder).root, &folder);
@@ -101,9 +109,13 @@ impl Discovery {
             if shown != url {
                 problem = Some("the URL is too long, or has characters that could disguise it".into());
             }
+            let applies_here = |known: &FollowedBank| {
+                remote::normalise(&known.url) == remote::normalise(&url)
+                    && (known.packages.is_empty() || known.packages.iter().any(|it| packages.contains(it)))
+            };
             banks.push(FoundBank {
                 packages: packages.iter().map(|name| one_line(name)).collect(),
-                followed: followed.iter().any(|known| remote::normalise(known) == remote::normalise(&url)),
+                followed: followed.iter().any(applies_here),
                 url: shown,
                 lessons: None,
                 problem,
@@ -153,8 +165,15 @@ impl FoundBank {
 
     async fn follow(&mut self, context: &Context) -> Answer<()> {
         let environment = team::environment(context)?;
-        let request = CommunityRequest { remote: self.url.clone(), environment, ..CommunityRequest::default() };
-        let status: MailboxStatus = typed(&team::call("bank/follow", &request, context).await?)?;
+        let mut request = CommunityRequest { remote: self.url.clone(), environment, ..CommunityRequest::default() };
+        request.packages.clone_from(&self.packages);
+        let mut answer = team::call("bank/follow", &request, context).await;
+        // A daemon of an earlier release follows every bank for all projects.
+        if answer.as_ref().is_err_and(|error| error.message.contains("`packages`")) {
+            request.packages.clear();
+            answer = team::call("bank/follow", &request, context).await;
+        }
+        let status: MailboxStatus = typed(&answer?)?;
         self.followed = true;
         self.lessons = Some(status.lessons);
         status.problem.map_or(Ok(()), |problem| Err(ApiError::failed(problem)))

@@ -22,12 +22,14 @@ use crate::{
         },
         ingest::Ingest,
     },
+    packages::package_of,
     privacy::{
         run_policy::RunKind,
         sanitize::{INVITATION_START, RETRACTION_START},
     },
-    recall::{Audience, Candidate, compact, examples::ExampleRequest, needs, results::TrialRun},
+    recall::{Audience, Candidate, compact, examples::ExampleRequest, needs, results::TrialRun, triggers},
     sharing::mailbox::Mailboxes,
+    workspace::dependencies::source_paths,
 };
 
 /// A reply, and the entries that keep its parts from being repeated.
@@ -52,16 +54,18 @@ impl Injector {
     pub(super) fn inject(&self, session: &Session, event: &Event, call: Option<&ToolCall<'_>>) -> (Reply, Vec<Entry>) {
         let mut draft = Draft { session, event, call, reply: Reply::default(), entries: Vec::new() };
         let context = session.context(event.subagent.as_deref());
-        let audience = Audience {
+        let mut audience = Audience {
             seen: context.seen(session.steps),
             missing: &event.missing,
             packages: Some(&event.uses),
+            uninvolved: event.uninvolved.clone(),
             os: event.origin.os,
             tools: &event.tools,
             loaded: &event.loaded,
             deadline: event.deadline,
             ..self.routing.audience(session)
         };
+        self.allow_reminders(&draft, &mut audience);
         // A sandbox may have one prompt, which can come before its hooks start or its first fetch ends.
         let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
         let is_sandbox = !event.origin.unattended && team.as_ref().is_some_and(|team| team.settings.ci);
@@ -116,6 +120,23 @@ impl Injector {
             self.ask(&mut draft);
         }
         (draft.reply, draft.entries)
+    }
+
+    /// Lets the lessons that [await their error](Offer::awaits_error) come again, if this call has failed with it.
+    fn allow_reminders(&self, draft: &Draft<'_>, audience: &mut Audience<'_>) {
+        let Some(call) = draft.call.filter(|call| call.analysis.as_failure().is_some()) else { return };
+        for (identity, offer) in &draft.session.context(draft.event.subagent.as_deref()).offers {
+            if offer.awaits_error
+                && let Some(lesson) = read_lesson(&self.ingest, &offer.lesson)
+                && triggers::has_phrase_in(&lesson, call.observation)
+            {
+                audience.seen.remove(identity);
+                // The earlier sign of the package stands, unless the failure points to other code.
+                if source_paths(call.action).chain(source_paths(call.observation)).next().is_none() {
+                    audience.uninvolved.retain(|package| package_of(&lesson) != Some(package.as_str()));
+                }
+            }
+        }
     }
 
     /// Adds the requests to teach and to rate that are due.
@@ -229,9 +250,9 @@ impl Injector {
             let trial = failure.map(|call| Trial::start(candidate.lesson.fields(), draft.session.steps, call));
             let phrase = selection.phrases.get(&candidate.lesson.id()).cloned();
             let searched_chars = selection.is_by_similarity.then(|| compact::size(candidate.lesson.fields()));
-            let offer =
-                Offer { phrase, searched_chars, ..draft.new_offer(candidate, Some(trial.unwrap_or(Trial::Waiting))) };
-            draft.offer(candidate, offer);
+            let awaits_error = !is_for_failure && package_of(&candidate.lesson).is_some();
+            let offer = draft.new_offer(candidate, Some(trial.unwrap_or(Trial::Waiting)));
+            draft.offer(candidate, Offer { phrase, searched_chars, awaits_error, ..offer });
             draft.reply.notices.push(notice("recalled", &candidate.lesson));
             draft.reply.needs.extend(needs(&candidate.lesson));
         }
@@ -336,6 +357,7 @@ impl Draft<'_> {
             phrase: None,
             searched_chars: None,
             retracted_by: None,
+            awaits_error: false,
         }
     }
 

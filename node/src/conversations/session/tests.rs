@@ -26,6 +26,7 @@ fn offer(trial: Option<Trial>) -> Offer {
         compacted: false,
         withheld: false,
         retracted_by: None,
+        awaits_error: false,
         phrase: None,
         searched_chars: None,
     }

@@ -258,6 +258,9 @@ fn deliver_all(
         // The daemon may be on another machine, so only the hook can see that a lesson's file is gone, or that
         // the project uses its package. The event is then sent again with that knowledge, and gets another reply.
         let mut dependencies = Dependencies::at(&project.root, &event.files);
+        if let Kind::Tool { action, observation } = &event.kind {
+            dependencies = dependencies.with_step(action, observation);
+        }
         let reply = loop {
             let reply = deliver(event.clone());
             let mut needs = reply.as_ref().map(|reply| reply.needs.clone()).unwrap_or_default();
@@ -266,6 +269,11 @@ fn deliver_all(
             if !project.find_missing(&needs, &mut event.missing) && !uses_more {
                 break reply;
             }
+            event.uninvolved = match &event.kind {
+                Kind::Tool { action, observation } => dependencies.uninvolved(&event.uses, action, observation),
+                Kind::Prompt { text } | Kind::SubagentStart { text } => dependencies.uninvolved(&event.uses, "", text),
+                _ => Vec::new(),
+            };
         };
         match reply {
             Ok(reply) => {

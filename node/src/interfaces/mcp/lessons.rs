@@ -46,9 +46,13 @@ pub(super) async fn select(target: &Target<impl Backend>, request: ContextReques
         && ErrorSignature::of(&request.query).is_none();
     request.matches_only = !is_task || *target.briefed.lock() == project.name;
     (request.project, request.project_aliases) = (Some(project.name.clone()), project.aliases.clone());
-    let mut dependencies = Dependencies::at(&project.root, &[]);
+    let mut dependencies = Dependencies::at(&project.root, &[]).with_step("", &request.query);
     loop {
-        let found = target.backend.execute(request.clone()).await?;
+        let mut found = target.backend.execute(request.clone()).await?;
+        if let Some(action) = &request.action {
+            let uninvolved = dependencies.uninvolved(&found.packages, action, &request.query);
+            found.packages.retain(|package| !uninvolved.contains(package));
+        }
         let uses_more = dependencies.confirm(&found.packages, &mut request.uses);
         if !project.find_missing(&found.needs, &mut request.missing) && !uses_more {
             if is_task {

@@ -162,6 +162,7 @@ impl Selector<'_> {
             };
             hits.extend(found.iter().filter_map(candidate));
         }
+        hits.retain(|hit| !self.is_uninvolved(&hit.candidate.lesson));
         hits.sort_by(|a, b| b.score.total_cmp(&a.score));
         hits
     }
@@ -183,7 +184,10 @@ impl Selector<'_> {
             similar.retain(|it| !(self.eligibility.public.contains(&it.bank) && is_other(it)));
         }
         // The lesson for another version must not displace those that apply.
-        exact.retain(|found| package_of(&found.lesson).is_none() || self.eligibility.is_valid(&found.lesson));
+        let needs_package = |found: &Candidate| {
+            package_of(&found.lesson).is_some() || self.library.package_banks.followed_for(&found.bank).is_some()
+        };
+        exact.retain(|found| !needs_package(found) || self.eligibility.is_valid(&found.lesson));
         // A fix that could not be run on this node is given only if there is no other.
         if exact.iter().any(|found| !self.counts(found).is_blocked) {
             exact.retain(|found| !self.counts(found).is_blocked);

@@ -84,6 +84,7 @@ impl Selector<'_> {
     fn may_come_by_similarity(&self, candidate: &Candidate) -> bool {
         let lesson = &candidate.lesson;
         lesson.tags.errors().next().is_none()
+            && !self.is_uninvolved(lesson)
             && self.eligibility.applies(lesson)
             && self.eligibility.is_for_agent(lesson)
             && self.may_follow_call(candidate)

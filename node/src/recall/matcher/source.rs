@@ -57,19 +57,8 @@ pub(super) fn edited_files(action: &str) -> Option<String> {
     (!files.is_empty()).then(|| files.join("\n"))
 }
 
-/// The texts in an edit's arguments, without those that it replaces. Clients call these `old_string` or the like.
-pub(super) fn new_text(action: &str) -> String {
-    fn texts(value: &Value) -> Vec<&str> {
-        match value {
-            Value::String(text) => vec![text],
-            Value::Array(items) => items.iter().flat_map(texts).collect(),
-            Value::Object(fields) => {
-                fields.iter().filter(|(name, _)| !name.starts_with("old")).flat_map(|(_, value)| texts(value)).collect()
-            }
-            _ => Vec::new(),
-        }
-    }
-    tool_call::parse(action).map(|(_, arguments)| texts(&arguments.into()).join("\n")).unwrap_or_default()
+pub(super) fn names_log(action: &str) -> bool {
+    LOG.is_match(action)
 }
 
 /// The shell commands in the arguments of a tool that runs them.

@@ -97,8 +97,15 @@ impl Mailboxes {
     /// Reads the home's settings. Call it before any hook event is handled.
     pub fn load(&self) -> Answer<()> {
         let saved = Settings::load(&self.home)?.into_iter();
-        *self.links.lock() = saved.map(|settings| Arc::new(Link::new(self.context.clone(), settings))).collect();
+        self.set_links(saved.map(|settings| Arc::new(Link::new(self.context.clone(), settings))).collect());
         Ok(())
+    }
+
+    fn set_links(&self, links: Vec<Arc<Link>>) {
+        let limited = links.iter().map(|link| &link.settings).filter(|it| !it.packages.is_empty());
+        let banks = limited.filter_map(|it| Some((it.bank.parse().ok()?, it.packages.clone())));
+        self.context.ingest.library().limit_to_packages(banks.collect());
+        *self.links.lock() = links;
     }
 
     pub fn all(&self) -> Vec<Arc<Link>> {
@@ -224,7 +231,7 @@ impl Mailboxes {
         for old in self.all().iter().filter(|old| !links.iter().any(|link| Arc::ptr_eq(link, old))) {
             old.close();
         }
-        *self.links.lock() = links;
+        self.set_links(links);
         self.remove_unused_copies();
         Ok(())
     }

@@ -28,6 +28,9 @@ pub(crate) struct Settings {
     /// The id of the team bank that this one replaced for a project.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub predecessor: Option<String>,
+    /// The packages for which a public bank is followed. Without any, it advises all projects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub packages: Vec<String>,
 }
 
 impl Settings {

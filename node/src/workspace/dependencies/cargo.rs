@@ -5,13 +5,17 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::{
-    files::{self, entries, members},
-    reader::{Declared, Installed, Locked, Reader},
+    files::{self, entries, members, strings},
+    locks::Locked,
+    manifest::{Manifest, Requirement},
+    reader::{Installed, Reader},
 };
 use crate::packages::Ecosystem;
 
 const MANIFEST: &str = "Cargo.toml";
 const LOCK: &str = "Cargo.lock";
+/// Stands for the range of a dependency with `workspace = true`.
+const INHERITED: &str = "workspace";
 
 pub(super) struct Cargo;
 
@@ -20,16 +24,21 @@ impl Reader for Cargo {
         [MANIFEST, LOCK].iter().any(|name| folder.join(name).exists())
     }
 
-    fn declared(&self, folder: &Path) -> Declared {
+    fn manifest(&self, folder: &Path) -> Manifest {
         let manifest = files::toml(&folder.join(MANIFEST));
-        let mut declared = Declared::default();
-        // An inherited dependency is found in the workspace's manifest.
-        for (key, entry) in dependencies(&manifest).filter(|(_, entry)| entry["workspace"] != true) {
-            let name = entry["package"].as_str().unwrap_or(key);
-            let range = entry.as_str().or(entry["version"].as_str()).unwrap_or_default();
-            declared.0.push((name.to_owned(), range.to_owned()));
+        let workspace = &manifest["workspace"];
+        let excluded = strings(&workspace["exclude"]).map(|path| format!("!{path}"));
+        Manifest {
+            package: manifest["package"]["name"].as_str().map(str::to_owned),
+            requirements: dependencies(&manifest).map(requirement).collect(),
+            catalog: dependencies(workspace).map(|entry| (INHERITED.to_owned(), requirement(entry))).collect(),
+            overrides: Vec::new(),
+            members: strings(&workspace["members"]).map(str::to_owned).chain(excluded).collect(),
         }
-        declared
+    }
+
+    fn lock_file(&self, folder: &Path) -> Option<PathBuf> {
+        Some(folder.join(LOCK)).filter(|path| path.is_file())
     }
 
     fn locked(&self, folder: &Path) -> Locked {
@@ -38,14 +47,15 @@ impl Reader for Cargo {
 
     fn installed(&self, folder: &Path) -> Vec<Installed> {
         let manifest = files::toml(&folder.join(MANIFEST));
-        let paths = dependencies(&manifest).filter_map(|(_, entry)| entry["path"].as_str());
+        let all = dependencies(&manifest).chain(dependencies(&manifest["workspace"]));
+        let paths = all.filter_map(|(_, entry)| entry["path"].as_str());
         let mut found: Vec<Installed> = paths.filter_map(|path| package_in(&folder.join(path))).collect();
 
         let lock = files::text(&folder.join(LOCK)).unwrap_or_default();
         let locked = Locked::from_tables(Ecosystem::Cargo, &lock);
         let mut stores = in_cargo_home("registry/src");
         stores.push(folder.join("vendor"));
-        for (name, version) in &locked.0 {
+        for (name, version) in &locked.releases {
             let sources = stores.iter().map(|store| store.join(format!("{name}-{version}")));
             found.extend(sources.chain([folder.join("vendor").join(name)]).find_map(|source| package_in(&source)));
         }
@@ -60,11 +70,20 @@ impl Reader for Cargo {
     }
 }
 
-fn dependencies(manifest: &Value) -> impl Iterator<Item = (&String, &Value)> {
+pub(super) fn dependencies(manifest: &Value) -> impl Iterator<Item = (&String, &Value)> {
     let targets = members(&manifest["target"]).map(|(_, target)| target);
-    let owners = [manifest, &manifest["workspace"]].into_iter().chain(targets);
+    let owners = std::iter::once(manifest).chain(targets);
     let kinds = ["dependencies", "dev-dependencies", "build-dependencies"];
     owners.flat_map(move |owner| kinds.map(|kind| &owner[kind])).flat_map(members)
+}
+
+fn requirement((key, entry): (&String, &Value)) -> Requirement {
+    if entry["workspace"] == true {
+        return Requirement::new(key, INHERITED);
+    }
+    let name = entry["package"].as_str().unwrap_or(key);
+    let range = entry.as_str().or(entry["version"].as_str()).unwrap_or_default();
+    Requirement { key: key.clone(), ..Requirement::new(name, range) }
 }
 
 fn package_in(folder: &Path) -> Option<Installed> {
@@ -74,7 +93,7 @@ fn package_in(folder: &Path) -> Option<Installed> {
     Some(Installed { name: package["name"].as_str()?.to_owned(), bank })
 }
 
-fn in_cargo_home(folder: &str) -> Vec<PathBuf> {
+pub(super) fn in_cargo_home(folder: &str) -> Vec<PathBuf> {
     let chosen = std::env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = chosen.or_else(|| Some(folklore_os::dirs::home()?.join(".cargo")));
     home.map(|home| entries(&home.join(folder), |_| true)).unwrap_or_default()

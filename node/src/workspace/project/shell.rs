@@ -2,7 +2,7 @@
 //!
 //! Nothing is executed. A directory that only the running shell could know leaves the reader where it is.
 
-mod syntax;
+pub(crate) mod syntax;
 #[cfg(test)]
 mod tests;
 
@@ -25,11 +25,11 @@ const MAX_MENTIONS: usize = 256;
 /// Scripts that are arguments of a shell are read to this depth.
 const MAX_NESTING: usize = 3;
 /// How clients' file tools call the argument that names their file.
-const PATH_ARGUMENTS: [&str; 8] =
+pub(crate) const PATH_ARGUMENTS: [&str; 8] =
     ["file_path", "filePath", "path", "paths", "absolute_path", "notebook_path", "target_file", "file"];
 /// How tools call the argument that sets their working directory.
 pub(super) const DIRECTORY_ARGUMENTS: [&str; 5] = ["cwd", "workdir", "working_directory", "directory", "dir_path"];
-const PATCH_HEADERS: [&str; 3] = ["*** Update File: ", "*** Add File: ", "*** Move to: "];
+pub(crate) const PATCH_HEADERS: [&str; 3] = ["*** Update File: ", "*** Add File: ", "*** Move to: "];
 /// The options that set the working directory of one command.
 const DIRECTORY_OPTIONS: [&str; 6] = ["-C", "--cwd", "--dir", "--directory", "--chdir", "--prefix"];
 const CHANGING: [&str; 3] = ["cd", "chdir", "Set-Location"];

@@ -6,7 +6,7 @@
 const MAX_DEPTH: usize = 8;
 const OPERATORS: [char; 9] = [';', '&', '|', '<', '>', '(', ')', '`', '\n'];
 
-pub(super) enum Part<'a> {
+pub(crate) enum Part<'a> {
     Command(Command<'a>),
     /// Parentheses or a command substitution. The latter precedes the command that contains it.
     Subshell(Vec<Part<'a>>),
@@ -15,7 +15,7 @@ pub(super) enum Part<'a> {
 }
 
 #[derive(Default)]
-pub(super) struct Command<'a> {
+pub(crate) struct Command<'a> {
     /// As it is written.
     pub text: &'a str,
     /// Without quotes and redirections. Variables and command substitutions stay as they are written.
@@ -26,7 +26,7 @@ pub(super) struct Command<'a> {
     pub is_forked: bool,
 }
 
-pub(super) fn parse(script: &str) -> Vec<Part<'_>> {
+pub(crate) fn parse(script: &str) -> Vec<Part<'_>> {
     Parser { rest: script, depth: 0, delimiters: Vec::new() }.list(None)
 }
 
