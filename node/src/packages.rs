@@ -114,7 +114,15 @@ mod tests {
         for (text, inside, outside) in [
             ("cargo:kit 1.2.0", "1.9.0", "2.0.0"),
             ("npm:kit 1.2.0", "1.2.0", "1.9.0"),
-            ("npm:kit 1.x || 3 - 4", "4.5.0", "3.1.0-beta.1"),
+            ("npm:kit 1.x || 3 - 4", "4.5.0", "2.1.0"),
+            ("npm:kit >=6", "6.3.0-canary.14", "5.9.0-beta.1"),
+            ("npm:kit <6", "5.9.0-beta.1", "6.0.0-rc.1"),
+            ("npm:kit <6", "0.0.1", "0.0.0-experimental-5f2a"),
+            ("npm:kit >=6.0.0-beta.3", "6.0.0-beta.10", "6.0.0-beta.2"),
+            ("npm:kit >=6.0.0-beta.3", "6.1.0-alpha", "5.0.0-rc.1"),
+            ("cargo:kit 0.10", "0.10.0-rc.2+build", "0.11.0-rc.1"),
+            ("pypi:kit >=2", "2.0.dev3", "1.9rc1"),
+            ("pypi:kit >=2.0b2", "2.0.0rc1", "2.0.0b1"),
             ("pypi:kit ~=1.4, !=1.5.*", "1.10.post1", "1.5.2"),
             ("cargo:kit =0.5.0-alpha", "0.5.0-alpha", "0.5.0"),
         ] {

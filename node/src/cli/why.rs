@@ -1,6 +1,7 @@
 //! `folklore why`: explain what a run or conversation was given and asked, and what it taught.
 
 mod run;
+mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,6 +66,9 @@ struct Report {
     /// The trails of the lessons that it was given, was denied or gave rise to.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     trails: Trails,
+    /// What the checkout now has of the packages that its lessons are for.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    packages: versions::Versions,
 }
 
 /// By lesson id.
@@ -92,12 +96,24 @@ pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context:
     let others = others.chain(run.iter().flat_map(|it| it.given.iter().chain(&it.withheld).chain(&it.learned)));
     let others = others.map(|it| (it.lesson.id.clone(), Some(it.bank.clone())));
     lessons.extend(show::fetch(others.collect(), context).await?);
+    let packages = conversation.as_ref().map(|it| versions::find(it, &lessons)).unwrap_or_default();
     let withdrawn = lessons.iter().filter(|it| it.shown.standing.state == LessonState::Withdrawn);
     let withdrawn = withdrawn.map(|it| it.shown.lesson.id.clone()).collect();
     let trails = lessons.into_iter().filter_map(|it| Some((it.shown.lesson.id, it.trail?))).collect();
     let project = request.project;
-    let report =
-        Report { project, opted_out, hooks, conversation, run, latest_run, has_gateway, withdrawn, outdated, trails };
+    let report = Report {
+        project,
+        opted_out,
+        hooks,
+        conversation,
+        run,
+        latest_run,
+        has_gateway,
+        withdrawn,
+        outdated,
+        trails,
+        packages,
+    };
     context.show_own(&report, text)
 }
 
@@ -118,6 +134,9 @@ fn text(report: &Report) -> String {
     if !report.outdated.is_empty() {
         let lines = report.outdated.iter().map(|(id, warning)| format!("  {} {warning}", short_id(id)));
         parts.push(with_lines("May be outdated".to_owned(), lines));
+    }
+    if !report.packages.is_empty() {
+        parts.push(section("Package versions now", &versions::text(&report.packages)));
     }
     let broken = report.hooks.iter().flatten().filter(|check| !check.ok);
     parts.extend(broken.map(|check| format!("Trouble with {}: {}", check.name, check.detail)));

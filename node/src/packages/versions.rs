@@ -99,7 +99,36 @@ impl VersionRange {
         &self.text
     }
 
+    /// A pre-release counts as the release that it leads to, whose changes it has. A range that names a pre-release of
+    /// the same release tells them apart.
     pub fn contains(&self, version: &str) -> bool {
+        let Some(release) = self.release_after(version) else { return self.matches(version) };
+        let numbers = release.trim_end_matches(".0");
+        let mut named = self.named_versions().filter_map(|named| self.release_after(named));
+        if named.any(|named| named.trim_end_matches(".0") == numbers) {
+            return self.matches(version);
+        }
+        // Snapshots such as `0.0.0-experimental-5f2a` do not say which release they are near.
+        numbers != "0" && self.matches(release)
+    }
+
+    /// `6.3.0` for `6.3.0-canary.14`. `None` if the version is no pre-release.
+    fn release_after<'a>(&self, version: &'a str) -> Option<&'a str> {
+        let (release, suffix) = version.split_at(version.find(|c: char| !c.is_ascii_digit() && !".!".contains(c))?);
+        let is_prerelease = match self.rule {
+            Rule::Any => false,
+            Rule::Cargo(_) | Rule::Npm(_) => suffix.starts_with('-'),
+            Rule::Pypi(_) => version.parse::<pep440_rs::Version>().is_ok_and(|it| it.any_prerelease()),
+        };
+        is_prerelease.then(|| release.trim_end_matches('.'))
+    }
+
+    fn named_versions(&self) -> impl Iterator<Item = &str> {
+        self.text.split([' ', ',', '|']).map(|word| word.trim_start_matches(|c: char| !c.is_ascii_digit()))
+    }
+
+    /// The ecosystem's own rule for installing.
+    fn matches(&self, version: &str) -> bool {
         match &self.rule {
             Rule::Any => true,
             Rule::Cargo(range) => version.parse().is_ok_and(|version| range.matches(&version)),
@@ -121,8 +150,7 @@ impl VersionRange {
     /// release. No release between two of them is judged differently, so they stand for all versions.
     fn boundaries(&self, other: &Self) -> Vec<String> {
         let mut versions = vec!["0.0.0".to_owned()];
-        for word in [&self.text, &other.text].into_iter().flat_map(|text| text.split([' ', ',', '|'])) {
-            let named = word.trim_start_matches(|c: char| !c.is_ascii_digit());
+        for named in self.named_versions().chain(other.named_versions()) {
             let mut numbers = named.split(|c: char| !c.is_ascii_digit()).map_while(|it| it.parse::<u32>().ok());
             let [major, minor, patch] = std::array::from_fn(|_| u64::from(numbers.next().unwrap_or(0)));
             versions.push(format!("{major}.{minor}.{patch}"));

@@ -1,50 +1,64 @@
-//! `package.json`, `node_modules`, and the lock files of npm, pnpm, Yarn and Bun.
+//! `package.json`, `node_modules`, and the workspace settings of npm, pnpm, Yarn and Bun.
 
-use std::{collections::BTreeMap, path::Path};
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
-    files::{self, entries, members},
-    reader::{Declared, Installed, Locked, Reader},
+    files::{self, entries, members, strings},
+    locks::Locked,
+    manifest::{Manifest, Override, Requirement},
+    npm_locks::{self, name_and_version, unalias},
+    reader::{Found, Installed, Reader},
 };
-use crate::packages::Ecosystem;
+use crate::packages::{Ecosystem, VersionRange};
 
 const MANIFEST: &str = "package.json";
-const MODULES: &str = "node_modules";
-
-type LockReader = fn(&Path) -> Option<Locked>;
-const LOCKS: [(&str, LockReader); 5] = [
-    ("npm-shrinkwrap.json", npm_lock),
-    ("package-lock.json", npm_lock),
-    ("pnpm-lock.yaml", pnpm_lock),
-    ("yarn.lock", yarn_lock),
-    ("bun.lock", bun_lock),
-];
+pub(super) const MODULES: &str = "node_modules";
+const PNPM_SETTINGS: &str = "pnpm-workspace.yaml";
+const DEFAULT_CATALOG: &str = "catalog:default";
 
 pub(super) struct Npm;
 
 impl Reader for Npm {
     fn is_project(&self, folder: &Path) -> bool {
-        [MANIFEST, MODULES].into_iter().chain(LOCKS.map(|(name, _)| name)).any(|name| folder.join(name).exists())
+        [MANIFEST, MODULES, PNPM_SETTINGS].iter().any(|name| folder.join(name).exists())
+            || self.lock_file(folder).is_some()
     }
 
-    fn declared(&self, folder: &Path) -> Declared {
-        let manifest: Value = files::json(&folder.join(MANIFEST)).unwrap_or_default();
-        let mut declared = Declared::default();
-        for kind in ["dependencies", "devDependencies", "optionalDependencies", "peerDependencies"] {
-            for (name, range) in members(&manifest[kind]) {
-                let range = range.as_str().unwrap_or_default();
-                let aliased = range.strip_prefix("npm:").map(name_and_version);
-                declared.0.push(aliased.unwrap_or_else(|| (name.clone(), range.to_owned())));
+    fn manifest(&self, folder: &Path) -> Manifest {
+        let package: Value = files::json(&folder.join(MANIFEST)).unwrap_or_default();
+        let pnpm = files::yaml(&folder.join(PNPM_SETTINGS));
+        let yarn = files::yaml(&folder.join(".yarnrc.yml"));
+        let workspaces = &package["workspaces"];
+
+        let kinds = ["dependencies", "devDependencies", "optionalDependencies"];
+        let mut required: Vec<Requirement> = kinds.iter().flat_map(|kind| requirements(&package[kind])).collect();
+        // A library is tested with its development dependency, however wide the range for its peer is.
+        for peer in requirements(&package["peerDependencies"]) {
+            if required.iter().all(|it| it.key != peer.key) {
+                required.push(peer);
             }
         }
-        declared
+        let tables =
+            [&package["overrides"], &package["resolutions"], &package["pnpm"]["overrides"], &pnpm["overrides"]];
+        let patterns = [workspaces, &workspaces["packages"], &pnpm["packages"]];
+        Manifest {
+            package: package["name"].as_str().map(str::to_owned),
+            catalog: [&pnpm, &yarn, workspaces, &package].into_iter().flat_map(catalogs).collect(),
+            overrides: tables.into_iter().flat_map(|table| overrides(table, &required)).collect(),
+            members: patterns.into_iter().flat_map(strings).map(str::to_owned).collect(),
+            requirements: required,
+        }
+    }
+
+    fn lock_file(&self, folder: &Path) -> Option<PathBuf> {
+        npm_locks::path(folder)
     }
 
     fn locked(&self, folder: &Path) -> Locked {
-        LOCKS.iter().find_map(|(name, read)| read(&folder.join(name))).unwrap_or_default()
+        npm_locks::read(folder)
     }
 
     /// Those that the project's own code can import.
@@ -61,10 +75,15 @@ impl Reader for Npm {
         folders.iter().filter_map(|folder| files::json(&folder.join(MANIFEST)).and_then(package)).collect()
     }
 
-    fn installed_version(&self, folder: &Path, name: &str) -> Option<String> {
-        let entry: Release = files::json(&folder.join(MODULES).join(name).join(MANIFEST))?;
-        let is_alias = entry.name.is_some_and(|real| real != name);
-        if is_alias { None } else { entry.version }
+    fn installed_version(&self, folder: &Path, wanted: &Requirement) -> Option<Found> {
+        version_in(&folder.join(MODULES).join(&wanted.key), &wanted.name)
+    }
+
+    fn version_of_file(&self, file: &Path, name: &str) -> Option<Found> {
+        let modules = file.ancestors().find(|folder| folder.ends_with(MODULES))?;
+        let inside = file.strip_prefix(modules).ok()?.to_str()?.replace('\\', "/");
+        let (key, _) = Ecosystem::Npm.split_name(&inside);
+        version_in(&modules.join(key), name)
     }
 }
 
@@ -74,64 +93,63 @@ struct Release {
     version: Option<String>,
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct NpmLock {
-    /// By path.
-    packages: BTreeMap<String, Release>,
-    /// By name, in the first format.
-    dependencies: BTreeMap<String, Release>,
+/// `None` if the folder holds another package.
+fn version_in(folder: &Path, name: &str) -> Option<Found> {
+    let release: Release = files::json(&folder.join(MANIFEST))?;
+    if !release.name.map_or(folder.ends_with(name), |real| real == name) {
+        return None;
+    }
+    Some(Found { version: release.version?, source: folder.to_owned() })
 }
 
-fn npm_lock(path: &Path) -> Option<Locked> {
-    let lock: NpmLock = files::json(path)?;
-    let named = |(path, release): (String, Release)| {
-        let name = release.name.or_else(|| path.rsplit("node_modules/").next().map(str::to_owned))?;
-        Some((name, release.version?))
+fn requirements(table: &Value) -> impl Iterator<Item = Requirement> {
+    members(table).map(|(key, specifier)| requirement(key, specifier.as_str().unwrap_or_default()))
+}
+
+fn requirement(key: &str, specifier: &str) -> Requirement {
+    let (name, range) = match specifier.strip_prefix("npm:") {
+        // A manifest's alias needs no range.
+        Some(target) if target.starts_with(char::is_alphabetic) => name_and_version(target),
+        None if specifier == "catalog:" => (key, DEFAULT_CATALOG),
+        _ => unalias(key, specifier),
     };
-    Some(Locked(lock.packages.into_iter().chain(lock.dependencies).filter_map(named).collect()))
+    Requirement { key: key.to_owned(), ..Requirement::new(name, range) }
 }
 
-/// The keys of `packages` are `name@1.0.0`, and in earlier formats `/name@1.0.0(peer)` and `/name/1.0.0_peer`.
-fn pnpm_lock(path: &Path) -> Option<Locked> {
-    let mut locked = Locked::default();
-    let mut is_in_packages = false;
-    for line in files::text(path)?.lines().filter(|line| !line.trim().is_empty() && !line.starts_with("   ")) {
-        if !line.starts_with(' ') {
-            is_in_packages = line.trim_end() == "packages:";
-        } else if is_in_packages {
-            let key = line.trim_start_matches([' ', '\'', '"', '/']);
-            let (name, rest) = name_and_version(key);
-            let version = rest.split(['(', '_', ':', '\'', '"']).next().unwrap_or_default();
-            locked.0.push((name, version.to_owned()));
+fn catalogs(settings: &Value) -> Vec<(String, Requirement)> {
+    let mut entries: Vec<_> = requirements(&settings["catalog"]).map(|it| (DEFAULT_CATALOG.to_owned(), it)).collect();
+    for (name, table) in members(&settings["catalogs"]) {
+        entries.extend(requirements(table).map(|it| (format!("catalog:{name}"), it)));
+    }
+    entries
+}
+
+/// npm nests a package's rules in its entry, where `.` is the package itself.
+fn overrides(table: &Value, required: &[Requirement]) -> Vec<Override> {
+    let mut rules = Vec::new();
+    for (selector, entry) in members(table) {
+        rules.extend(entry.as_str().or(entry["."].as_str()).and_then(|it| parse_override(selector, it, required)));
+        for (child, entry) in members(entry) {
+            rules.extend(entry.as_str().and_then(|it| parse_override(&format!("{selector}>{child}"), it, required)));
         }
     }
-    Some(locked)
+    rules
 }
 
-/// Each entry has a line with the ranges that it satisfies, and then an indented one with its version.
-fn yarn_lock(path: &Path) -> Option<Locked> {
-    let mut locked = Locked::default();
-    let mut name = "";
-    let text = files::text(path)?;
-    for line in text.lines() {
-        if let Some(version) = line.strip_prefix("  version") {
-            locked.0.push((name.to_owned(), version.trim_matches([' ', ':', '"']).to_owned()));
-        } else if !line.starts_with(' ') {
-            name = Ecosystem::Npm.split_name(line.trim_start_matches('"')).0;
-        }
-    }
-    Some(locked)
-}
-
-/// Each package is one line, as in `"key": ["name@1.0.0", …`.
-fn bun_lock(path: &Path) -> Option<Locked> {
-    let text = files::text(path)?;
-    let releases = text.lines().filter_map(|line| line.split_once("\": [\"")?.1.split('"').next());
-    Some(Locked(releases.map(name_and_version).filter(|(_, version)| !version.is_empty()).collect()))
-}
-
-fn name_and_version(text: &str) -> (String, String) {
-    let (name, rest) = Ecosystem::Npm.split_name(text);
-    (name.to_owned(), rest.trim_start_matches(['@', '/']).to_owned())
+/// A selector is `name` or `name@range`, after pnpm's `parent>`, or Yarn's `parent/` or `**/`.
+/// The specifier `$name` stands for the range that the root has `required`.
+fn parse_override(selector: &str, specifier: &str, required: &[Requirement]) -> Option<Override> {
+    let selector = selector.trim_start_matches("**/");
+    let (first, rest) = Ecosystem::Npm.split_name(selector);
+    let (parent, target) = match rest.strip_prefix(['>', '/']) {
+        Some(child) => (Some(first.to_owned()), child.trim_start_matches("**/")),
+        None => (None, selector),
+    };
+    let (key, range) = name_and_version(target);
+    let versions = VersionRange::parse(Ecosystem::Npm, range.trim_start_matches("npm:")).ok()?;
+    let specifier = match specifier.strip_prefix('$') {
+        Some(reference) => &required.iter().find(|it| it.key == reference)?.range,
+        None => specifier,
+    };
+    Some(Override { parent, versions, replacement: requirement(key, specifier) })
 }
