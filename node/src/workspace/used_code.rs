@@ -16,6 +16,8 @@ use super::{
 /// Programs that search or show text, or take messages.
 const TEXT_PROGRAMS: &str = "grep egrep fgrep rg ag ack ast-grep findstr Select-String find fd awk jq diff git gh \
     cat bat nl head tail less more Get-Content curl wget sed perl";
+/// The subcommands of git that print files or messages.
+const GIT_READERS: &str = "diff show log grep blame cat-file";
 /// Programs that write their arguments or their input.
 const WRITERS: &str = "echo printf tee apply_patch patch";
 const WRAPPERS: &str = "sudo xargs env time command do then else if while ! {";
@@ -86,11 +88,20 @@ impl UsedCode {
     /// Blanks out what does not run. The rest keeps its spelling, because it need not be shell.
     fn read_script(&mut self, script: &str) {
         let mut running = script.to_owned();
-        for text in self.read_parts(&syntax::parse(script)) {
+        let parts = syntax::parse(script);
+        for text in self.read_parts(&parts) {
             let start = text.as_ptr().addr() - script.as_ptr().addr();
             running.replace_range(start..start + text.len(), &" ".repeat(text.len()));
         }
-        self.commands = running;
+        let may_run = |part: &Part<'_>| match part {
+            Part::Command(command) => !handles_text(command),
+            Part::Subshell(_) => true,
+            Part::Text(_) => false,
+        };
+        // Otherwise only operators and the ends of here-documents are left.
+        if parts.iter().any(may_run) {
+            self.commands = running;
+        }
     }
 
     /// Notes what the parts write, and returns those that only handle text.
@@ -133,6 +144,7 @@ impl UsedCode {
             ("sed" | "perl", _, Some(file)) if !replacements.is_empty() => self.write(file, &replacements.join("\n")),
             ("echo" | "printf", Some(file), _) => self.write(file, &arguments.join("\n").replace("\\n", "\n")),
             ("apply_patch", _, Some(patch)) => self.write("", patch),
+            ("git", _, _) if !arguments.iter().any(|word| is_among(word, GIT_READERS)) => {}
             (_, None, _) if !is_filter && is_among(program, TEXT_PROGRAMS) => self.shows_documents = true,
             _ => {}
         }
@@ -192,4 +204,25 @@ fn replacement(expression: &str) -> Option<&str> {
     let rest = expression.strip_prefix('s')?;
     let delimiter = rest.chars().next().filter(|it| "/|#@,".contains(*it))?;
     rest.split(delimiter).nth(2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_script_may_be_cut_anywhere() {
+        let script = "echo $((1<<2<<3)) # größer\ncat <<A <<B > 'ä.py' | grep \"$(ls `pwd`)\" \\\nx\nA\ny\nB\n";
+        for start in script.char_indices().map(|(at, _)| &script[at..]) {
+            for (end, _) in start.char_indices() {
+                assert_eq!(UsedCode::of(&start[..end]).commands.len(), end);
+            }
+        }
+    }
+
+    #[test]
+    fn git_shows_documents_only_when_it_prints_them() {
+        assert!(UsedCode::of("git diff && pytest").shows_documents);
+        assert!(!UsedCode::of("git pull && pytest").shows_documents);
+    }
 }
