@@ -103,7 +103,7 @@ impl Library {
         has_decisions(bank) && self.decisions(bank).is_ok_and(|it| it.changes.was_switched())
     }
 
-    /// Whether any bank keeps a lesson from agents as a proposal. Nobody can approve a rejected one, so that does not
+    /// Whether any bank keeps a lesson from agents as a proposal. A rejected one cannot be approved, so it does not
     /// hold the same lesson in another bank.
     pub(super) fn holds_as_proposal(&self, id: &LessonId) -> bool {
         let banks = self.store.banks();

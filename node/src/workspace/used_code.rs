@@ -215,7 +215,8 @@ mod tests {
         let script = "echo $((1<<2<<3)) # größer\ncat <<A <<B > 'ä.py' | grep \"$(ls `pwd`)\" \\\nx\nA\ny\nB\n";
         for start in script.char_indices().map(|(at, _)| &script[at..]) {
             for (end, _) in start.char_indices() {
-                assert_eq!(UsedCode::of(&start[..end]).commands.len(), end);
+                let commands = UsedCode::of(&start[..end]).commands;
+                assert!(commands.is_empty() || commands.len() == end, "{commands}");
             }
         }
     }

@@ -25,6 +25,11 @@ pub(super) async fn post(client: &Client, event: &Event) -> Result<Reply, CallEr
         }
         None => client.try_post("hook", event).await,
     };
+    if !event.uninvolved.is_empty() && answer.as_ref().is_err_and(is_unknown_format) {
+        let mut involved = Event { uninvolved: Vec::new(), ..event.clone() };
+        involved.uses.retain(|package| !event.uninvolved.contains(package));
+        answer = client.try_post("hook", &involved).await;
+    }
     if event.not_latest && answer.as_ref().is_err_and(is_unknown_format) {
         answer = client.try_post("hook", &Event { not_latest: false, ..event.clone() }).await;
     }

@@ -4,6 +4,9 @@ use std::path::Path;
 
 use crate::{packages::Ecosystem, workspace::used_code::is_among};
 
+/// The characters that are read before a name. A whole file may be one line.
+const CONTEXT_CHARS: usize = 256;
+
 /// The ecosystem whose packages a source file can import.
 pub(super) fn ecosystem_of(path: &Path) -> Option<Ecosystem> {
     let extension = path.extension()?.to_str()?;
@@ -37,7 +40,8 @@ fn occurrences<'a>(code: &'a str, name: &'a str) -> impl Iterator<Item = (&'a st
 }
 
 fn last_line(text: &str) -> &str {
-    text.rsplit('\n').next().unwrap_or_default().trim_start()
+    let line = text.char_indices().rev().take(CONTEXT_CHARS).take_while(|(_, c)| *c != '\n');
+    line.last().map_or("", |(start, _)| text[start..].trim_start())
 }
 
 fn is_in_comment(before: &str) -> bool {

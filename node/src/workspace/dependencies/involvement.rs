@@ -23,7 +23,7 @@ const MAX_FILE_BYTES: u64 = 512 * 1024;
 /// The paths in an output that are looked for on disk.
 const MAX_TRACED: usize = 128;
 /// Files that have no imports, and name the packages that they configure or run.
-const SETTINGS_EXTENSIONS: &str = "toml json jsonc yaml yml ini cfg txt sh css scss html";
+const SETTINGS_EXTENSIONS: &str = "toml json jsonc yaml yml ini cfg txt sh bash zsh ps1 bat cmd mk css scss html";
 /// Build tools list all packages in lines that begin with these words.
 const LISTINGS: &str = "Compiling Checking Downloaded Downloading Adding Fresh plugins:";
 /// The letter case of a name up to this length counts, so that "AI" is not the package `ai`.
@@ -43,11 +43,14 @@ impl Dependencies {
         let mut uninvolved = Vec::new();
         for package in packages {
             let Ok(PackageVersions { ecosystem, name, .. }) = package.parse::<PackageVersions>() else { continue };
-            let folders = self.folders_in_work(ecosystem);
-            let evidence = gathered.entry(ecosystem).or_insert_with(|| self.evidence(&folders, action, output));
+            let (folders, evidence) = gathered.entry(ecosystem).or_insert_with(|| {
+                let folders = self.folders_in_work(ecosystem);
+                let evidence = self.evidence(&folders, action, output);
+                (folders, evidence)
+            });
             let shows_any = |names: BTreeSet<String>| names.iter().any(|name| evidence.shows(ecosystem, name));
             if !shows_any(import_names::usual(ecosystem, &name))
-                && !shows_any(self.other_names(ecosystem, &folders, &name))
+                && !shows_any(self.other_names(ecosystem, folders, &name))
             {
                 uninvolved.push(package.clone());
             }

@@ -91,7 +91,8 @@ impl<'a> Parser<'a> {
             let lines = self.rest.split_inclusive('\n').take_while(|line| line.trim() != delimiter);
             let (body, rest) = self.rest.split_at(lines.map(str::len).sum());
             parts.push(Part::Text(body));
-            self.rest = rest.split_once('\n').map_or("", |(_, rest)| rest);
+            // Even an empty rest is a slice of the script, because callers work out a part's position.
+            self.rest = &rest[rest.find('\n').map_or(rest.len(), |at| at + 1)..];
         }
     }
 
