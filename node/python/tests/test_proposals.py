@@ -1,6 +1,7 @@
 """With `bank policy --approval on`, changes wait for a curator while agents keep the approved rules."""
 
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -147,6 +148,21 @@ def test_proposals_that_sites_wrote_apart_are_merged_into_one(fleet: Fleet) -> N
     all_give(fleet, FIRST)
     owner.daemon.cli("approve", *waiting(owner))
     fleet.agree_on(THIRD)
+
+
+def test_a_proposal_waits_although_the_queue_is_read_while_it_is_written(fleet: Fleet) -> None:
+    site, _ = frozen_site(fleet)
+
+    def read_until_done(learning):
+        while not learning.done():
+            site.post("review")
+
+    with ThreadPoolExecutor(3) as pool:
+        for part in ["toaster", "mixer", "grill", "oven"]:
+            learning = pool.submit(write, site, part, "refund")
+            list(pool.map(read_until_done, [learning, learning]))
+            assert waiting(site) == [learning.result()]
+    assert given(site) == FIRST
 
 
 def test_a_writers_removal_waits_and_an_endorsement_keeps_the_rule(fleet: Fleet) -> None:

@@ -60,16 +60,18 @@ impl ChangeIndex {
         }
         if index.read < count {
             let curators = Curators::new(bank.owner, roster);
+            // Unlike the count, these leave out the records that are not synced to disk yet.
+            let unread = store.record_ids_after(&bank.id, index.read);
             if index.read == 0 {
                 store.for_each_record(&bank.id, |record| index.add(record, &curators))?;
             } else {
-                for id in store.record_ids_after(&bank.id, index.read) {
-                    if let Some(record) = store.record(&id)? {
+                for id in &unread {
+                    if let Some(record) = store.record(id)? {
                         index.add(&record, &curators);
                     }
                 }
             }
-            index.read = count;
+            index.read += unread.len();
         }
         Ok(index.changes.clone())
     }

@@ -28,7 +28,8 @@ use crate::{
 /// A bank or a shard with examples of release 0.1.3, which other sites' grades may challenge at any time.
 pub(crate) struct OldExamples {
     shard: BankId,
-    checked_records: usize,
+    /// The catalogue's revision at the last update.
+    checked_revision: Option<u64>,
     specified: BTreeSet<SituationKey>,
     rekeyed: Vec<RekeyedAnswer>,
 }
@@ -62,7 +63,7 @@ impl OldExamples {
                 || current.iter().take_while(|_| is_wanted()).any(is_old)
                 || !catalogue.situations_of_mixed_releases(&shard).is_empty()
             {
-                found.push(Self { shard, checked_records: 0, specified: BTreeSet::new(), rekeyed });
+                found.push(Self { shard, checked_revision: None, specified: BTreeSet::new(), rekeyed });
             }
         }
         found
@@ -71,8 +72,8 @@ impl OldExamples {
     /// Publishes the sources that the bank's new records call for.
     pub fn update(&mut self, ingest: &Ingest) -> Result<()> {
         let shards = Shards::of(&ingest.store, &self.shard);
-        let records = shards.ids().iter().map(|shard| ingest.store.record_count(shard)).sum();
-        if records == self.checked_records || !ingest.library.has_examples(&self.shard) {
+        let revision = Some(ingest.catalogue.revision());
+        if revision == self.checked_revision || !ingest.library.has_examples(&self.shard) {
             return Ok(());
         }
         let mut keys = ingest.catalogue.situations_of_mixed_releases(&self.shard);
@@ -85,7 +86,7 @@ impl OldExamples {
                 self.rekeyed.swap_remove(at);
             }
         }
-        self.checked_records = records;
+        self.checked_revision = revision;
         Ok(())
     }
 }

@@ -53,7 +53,7 @@ impl Committer {
     fn support(&self, Answered { shown, .. }: &Answered, note: &Note) -> u32 {
         let source = &shown.digest.source;
         let old = shown.known.iter().filter(|known| note.replaces.contains(&known.id));
-        // Proposals are nobody's rivals yet, but may have a common ancestor too.
+        // Proposals have no rivals yet, but may have a common ancestor too.
         let is_proposed = |id| self.ingest.library().is_proposed(&source.bank, &id);
         let (rivals, others): (Vec<_>, Vec<_>) = old.partition(|known| known.has_rivals || is_proposed(known.id));
         let most = rivals.iter().map(|it| it.support).max().unwrap_or(0);
