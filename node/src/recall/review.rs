@@ -89,8 +89,15 @@ impl Review {
             lessons.extend(self.item(bank, id, waiting)?);
         }
         let next = Some(request.offset.saturating_add(limit)).filter(|end| *end < total);
-        let fleet = banks.iter().any(|bank| self.library.is_fleet_bank(&bank.id));
-        Ok(api::ReviewQueue { lessons, total, next, partial, sites: Vec::new(), unreached_sites: Vec::new(), fleet })
+        Ok(api::ReviewQueue {
+            lessons,
+            total,
+            next,
+            partial,
+            sites: Vec::new(),
+            unreached_sites: Vec::new(),
+            fleet: false,
+        })
     }
 
     /// Continues the search for dangerous lessons for a moment, and returns whether it is complete.

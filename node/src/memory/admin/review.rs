@@ -25,6 +25,8 @@ impl Admin {
         let health = self.replication_health()?.banks;
         let mut unreached = BTreeMap::new();
         for bank in self.banks.within(self.banks.search_filter(request.bank.as_deref())?) {
+            let is_fleet = self.review.library.is_fleet_bank(&bank.id) && self.mailboxes.of_bank(&bank.id).is_none();
+            queue.fleet |= is_fleet;
             if let Some(&waiting) = unlisted.get(&bank.id) {
                 let site = SiteNames::new(&self.banks, &bank).of(&self.banks.me);
                 let bank = (&bank).into();
@@ -32,7 +34,7 @@ impl Admin {
             }
             let Some(health) = health_of(&health, &bank) else { continue };
             queue.sites.extend(self.other_sites(&bank, health)?);
-            if !bank.is_public() && self.review.library.is_fleet_bank(&bank.id) {
+            if !bank.is_public() && is_fleet {
                 let away =
                     health.members.iter().filter(|it| !it.state.is_reachable() && it.state != MemberState::Mailbox);
                 let names = SiteNames::new(&self.banks, &bank);

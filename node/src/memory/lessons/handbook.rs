@@ -150,7 +150,8 @@ impl Lessons {
         Ok(times_ms)
     }
 
-    fn is_fleet(&self, bank: &BankId) -> bool {
+    /// Whether a bank is a fleet's, and not a team's.
+    pub(in crate::memory) fn is_fleet(&self, bank: &BankId) -> bool {
         self.ingest.library().bank_use(bank).for_advice(self.mailboxes.of_bank(bank).is_some()) == BankUse::Fleet
     }
 
