@@ -35,7 +35,8 @@ impl Shape {
         } else if marker::is_marker(value) {
             Self::Opaque
         } else if is_digits(digits) && value.len() <= digits.len() + 3 {
-            let is_size = digits.parse::<u64>().is_ok_and(|n| n.trailing_zeros() >= 10 || (n + 1).is_power_of_two());
+            let is_size =
+                digits.parse::<u64>().is_ok_and(|n| n.trailing_zeros() >= 10 || n.wrapping_add(1).is_power_of_two());
             Self::Number(if is_size { 1 } else { digits.trim_end_matches('0').len() })
         } else if is_location(value) {
             Self::Location
@@ -228,4 +229,14 @@ fn has_password_symbols(word: &str) -> bool {
         && has(u8::is_ascii_digit)
         && (has(u8::is_ascii_uppercase) && has_inner_symbol() || word.contains('!'))
         && !word.contains(['/', '.', '(', '[', '{', '=', ':', ' ', '\\', '<'])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_largest_64_bit_number_is_a_number() {
+        assert!(matches!(Shape::of(&u64::MAX.to_string()), Shape::Number(20)));
+    }
 }
