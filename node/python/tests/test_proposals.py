@@ -1,7 +1,7 @@
 """With `bank policy --approval on`, changes wait for a curator while agents keep the approved rules."""
 
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 
 import pytest
 
@@ -153,7 +153,7 @@ def test_proposals_that_sites_wrote_apart_are_merged_into_one(fleet: Fleet) -> N
 def test_a_proposal_waits_although_the_queue_is_read_while_it_is_written(fleet: Fleet) -> None:
     site, _ = frozen_site(fleet)
 
-    def read_until_done(learning):
+    def read_until_done(learning: Future[str]) -> None:
         while not learning.done():
             site.post("review")
 
