@@ -11,7 +11,7 @@
 //! - An *episode* ([`episodes`]) is an error that recurred or was overcome. The agent at work is asked for its lesson.
 //! - The *extractor* finds the fixes of errors without a model.
 //!
-//! Whoever drafts a lesson, [`ingest`] redacts, deduplicates and commits it.
+//! [`ingest`] redacts, deduplicates and commits the drafts of every author.
 //!
 //! # Example
 //!

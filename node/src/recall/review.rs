@@ -191,7 +191,7 @@ impl Review {
         self.parties(bank, self.curates(bank))
     }
 
-    /// A member sees the conflicts that its agents are told of, if it can settle them. A node that `decides` sees all.
+    /// The rivals of any bank, and the opposites of a private one. With `decides`, every kind of conflict.
     fn parties(&self, bank: &BankInfo, decides: bool) -> Parties {
         let parties = self.conflicts.of(&self.banks.store, &self.banks.catalogue, &bank.id);
         let listed = parties.iter().filter(|(_, party)| match party.kind {
