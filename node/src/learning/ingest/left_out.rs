@@ -79,8 +79,12 @@ impl LeftOut<'_> {
     }
 
     fn read(&self, bank: &BankId) -> Omissions {
-        let bytes = self.0.store.setting(&setting(bank));
-        bytes.and_then(|bytes| canonical::decode::<Omissions, MAX_SETTING_BYTES>(&bytes).ok()).unwrap_or_default()
+        let Some(bytes) = self.0.store.setting(&setting(bank)) else { return Omissions::default() };
+        // The counts only explain, so their loss must not stop learning.
+        canonical::decode::<Omissions, MAX_SETTING_BYTES>(&bytes).unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot read a bank's counts of left-out lessons; they restart at zero");
+            Omissions::default()
+        })
     }
 }
 
