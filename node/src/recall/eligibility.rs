@@ -109,7 +109,7 @@ impl<'a> Eligibility<'a> {
         let mut package_banks = Vec::new();
         if audience.packages.is_some() && !audience.is_explicit {
             let followed = banks[own.len()..].iter().copied().filter(|id| public.contains(id));
-            package_banks = library.package_banks.among(&library.store, &library.catalogue, followed);
+            package_banks = library.package_banks.among(&library.catalogue, followed);
             banks.retain(|id| package_banks.iter().all(|bank| bank.id != *id));
         }
         let personal = PersonalLessons::of(library, &audience);

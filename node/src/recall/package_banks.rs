@@ -10,13 +10,12 @@ use std::{
 
 use folklore_protocol::BankId;
 use folklore_store::{
-    bank::Store,
     catalogue::{Catalogue, Wish},
     phrases::has_words,
 };
 use parking_lot::Mutex;
 
-use super::triggers;
+use super::{record_cursor::indexed_records, triggers};
 use crate::{
     packages::PACKAGE_TAG,
     scope::{Scope, is_exception_tag},
@@ -52,7 +51,7 @@ pub(super) struct PackageBankIndex {
 }
 
 struct Examined {
-    /// The bank's stored records and indexed lessons at that time.
+    /// The bank's indexed records and lessons at that time.
     size: (usize, usize),
     found: Option<Arc<PackageBank>>,
 }
@@ -73,19 +72,14 @@ impl PackageBankIndex {
     }
 
     /// Those of the `public` banks in which every lesson has a package and a phrase.
-    pub fn among(
-        &self,
-        store: &Store,
-        catalogue: &Catalogue,
-        public: impl Iterator<Item = BankId>,
-    ) -> Vec<Arc<PackageBank>> {
+    pub fn among(&self, catalogue: &Catalogue, public: impl Iterator<Item = BankId>) -> Vec<Arc<PackageBank>> {
         if !catalogue.has_tagged(&[PACKAGE_TAG]) {
             return Vec::new();
         }
         let mut index = self.examined.lock();
         let mut banks = Vec::new();
         for id in public {
-            let size = (store.record_count(&id), catalogue.lesson_count(&id));
+            let size = (indexed_records(catalogue, &id), catalogue.lesson_count(&id));
             if index.get(&id).is_none_or(|examined| examined.size != size) {
                 index.insert(id, Examined { size, found: PackageBank::read(catalogue, id).map(Arc::new) });
             }
@@ -116,5 +110,60 @@ impl PackageBank {
             names.insert(searchable(&Scope::of(&listed.lesson).package?.name));
         }
         Some(Self { id, names })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use folklore_fixes::tags::TRIGGERS;
+    use folklore_protocol::{Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Record};
+    use folklore_store::bank::{BankInfo, Incoming, OpenOptions, Store};
+
+    use super::*;
+    use crate::packages::PACKAGE_LINE;
+
+    fn lesson_for(package: &str) -> Lesson {
+        Lesson::new(LessonDraft {
+            kind: LessonKind::Strategy,
+            title: "Reopen the cursor".into(),
+            applies_when: "\"cursor is exhausted\"".into(),
+            not_when: format!("{PACKAGE_LINE}npm:{package}`"),
+            content: "Call reopen first.".into(),
+            task: String::new(),
+            domain: String::new(),
+            tags: vec![PACKAGE_TAG.into(), TRIGGERS.into()],
+        })
+        .unwrap()
+    }
+
+    #[test]
+    fn a_read_during_a_commit_does_not_hide_a_replacement() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = Store::open(directory.path(), OpenOptions { entropy: 1, ..OpenOptions::default() }).unwrap().store;
+        let key = Keypair::from_seed(&[1; 32]);
+        let info = BankInfo::new(key.author(), [3; 16], "library");
+        let bank = info.id;
+        store.add_bank(info).unwrap();
+        let catalogue = Catalogue::load(store.clone(), key.author()).unwrap();
+        let index = PackageBankIndex::default();
+        let searched_for = |text: &str| named_in(&index.among(&catalogue, std::iter::once(bank)), text);
+        let admit = |seq: u64, claim: Claim, body: Option<Lesson>| {
+            let record = Record::sign(&key, bank, seq, 0, claim).unwrap();
+            store.admit(bank, vec![Incoming { record: record.clone(), body }]).unwrap();
+            record
+        };
+        let teach = |seq: u64, lesson: &Lesson| {
+            let claim = Claim::Taught { lesson_id: lesson.id(), evidence: Evidence::told("test") };
+            admit(seq, claim, Some(lesson.clone()))
+        };
+        let old = lesson_for("quill");
+        let new = lesson_for("fernql");
+        let withdrawal = Claim::Withdrawn { lesson_id: old.id(), reason: "renamed".into() };
+        catalogue.learn(&bank, &[teach(1, &old)], &[old]);
+
+        let records = [teach(2, &new), admit(3, withdrawal, None)];
+        assert_eq!(searched_for("quill"), [bank]);
+        catalogue.learn(&bank, &records, &[new]);
+        assert_eq!(searched_for("fernql"), [bank]);
     }
 }

@@ -3,6 +3,11 @@
 use folklore_protocol::{BankId, RecordId};
 use folklore_store::{bank::Store, catalogue::Catalogue};
 
+/// The number of a bank's records that the catalogue shows. The store also counts those of a commit in progress.
+pub(super) fn indexed_records(catalogue: &Catalogue, bank: &BankId) -> usize {
+    catalogue.authors(bank).values().map(|usage| usage.records).sum::<u64>() as usize
+}
+
 /// How far an index has read one bank.
 #[derive(Clone, Copy, Default)]
 pub(super) struct RecordCursor {
@@ -22,7 +27,7 @@ impl RecordCursor {
     /// Lists at most `limit` records.
     pub fn advance(&mut self, store: &Store, catalogue: &Catalogue, bank: &BankId, limit: usize) -> Changes {
         let edition = catalogue.edition(bank);
-        let indexed = catalogue.authors(bank).values().map(|usage| usage.records).sum::<u64>() as usize;
+        let indexed = indexed_records(catalogue, bank);
         let stored = store.record_count(bank);
         let is_few = stored.checked_sub(self.records_seen).is_some_and(|new| new <= limit);
         if edition != self.edition || !is_few {

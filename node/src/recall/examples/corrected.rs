@@ -20,6 +20,7 @@ use crate::{
     recall::{
         Library,
         answer_scans::{AnswerHash, Scan},
+        record_cursor::indexed_records,
     },
 };
 
@@ -105,7 +106,7 @@ impl Library {
     }
 
     fn scan_answers(&self, bank: &BankId, answers: BTreeSet<AnswerHash>, age: ScanAge) -> Arc<Scan> {
-        let size = (self.store.record_count(bank), self.catalogue.example_count(bank));
+        let size = (indexed_records(&self.catalogue, bank), self.catalogue.example_count(bank));
         let mut scans = self.answer_scans.lock();
         if let Some(scan) = scans.get(bank)
             && answers.is_subset(&scan.answers)
