@@ -195,10 +195,9 @@ impl Dependencies {
             below.extend(nearest);
             let mut selected = BTreeSet::new();
             for word in step.selected() {
-                let named = below.iter().filter(|it| resolver.manifest(it).package.as_deref() == Some(word));
+                let named = below.iter().filter(|it| resolver.manifest(it).package.as_deref() == Some(word.as_str()));
                 selected.extend(named.cloned());
-                selected
-                    .extend(files::matching(&place, &[word.to_owned()]).into_iter().filter(|it| reader.is_project(it)));
+                selected.extend(files::matching(&place, &[word]).into_iter().filter(|it| reader.is_project(it)));
             }
             members.extend(if selected.is_empty() { below } else { selected });
         }

@@ -80,6 +80,9 @@ NPM_PROJECTS = {
     "yarn-1": ALIASED | {"yarn.lock": YARN_1_LOCK},
     "yarn": {"yarn.lock": YARN_LOCK, "package-lock.json": "{}", "package.json": workspace(packageManager="yarn@4")},
     "bun": {"bun.lock": BUN_LOCK},
+    "cr-line-ends": ALIASED | {"pnpm-lock.yaml": PNPM_LOCK.replace("\n", "\r")},
+    "no-break-lock": ALIASED | {"pnpm-lock.yaml": PNPM_LOCK.replace(": ", ":\xa0")},
+    "no-break-settings": {"pnpm-workspace.yaml": "overrides:\xa0\n  fernql\xa0: ^3\n  '@shop/api>fernql':\xa0^4"},
     "pnpm-catalogs": CATALOGUED
     | {"pnpm-workspace.yaml": "catalog: {peer: &new ^4, fernql: *new}\ncatalogs:\n  old:\n    fernql: 3.10 # pinned"},
     "bun-catalogs": CATALOGUED
@@ -165,6 +168,8 @@ def test_a_command_at_the_root_gets_the_version_that_ran(machine):
     assert re.search(r"npm:fernql +4.1.0 +for apps/api +installed in apps/api/node_modules/fernql", why)
     assert re.search(r"npm:fernql +3.8.0 +for apps/web +installed in node_modules/fernql", why)
     assert for_error(user, "npm test -w @shop/api") == NEW
+    assert for_error(user, "npm ci && mkdir -p web && npm test") == []
+    assert for_error(user, "grep -w web log; /usr/bin/npm test \\\n  -w @shop/api") == NEW
     assert for_error(user, "pnpm --filter=./apps/web test") == OLD
     assert for_error(user, "npm test", f"file://{user.folder}/apps/api/rows.js") == NEW
     assert for_error(user, "npm test", "apps/api/node_modules/fernql/index.js") == NEW

@@ -22,13 +22,15 @@ const MAX_YAML_DEPTH: usize = 32;
 const MAX_ANCHORED_BYTES: usize = 512;
 
 /// A byte order mark selects the encoding, because PowerShell redirects `pip freeze` as UTF-16.
+/// All line ends become line feeds.
 pub(super) fn text(path: &Path) -> Option<String> {
     let size = fs::metadata(path).ok().filter(fs::Metadata::is_file)?.len();
     if size > MAX_FILE_BYTES {
         return logged(path, Err(format!("it has more than {MAX_FILE_BYTES} bytes")));
     }
     let bytes = logged(path, fs::read(path))?;
-    Some(encoding_rs::UTF_8.decode(&bytes).0.into_owned())
+    let text = encoding_rs::UTF_8.decode(&bytes).0;
+    Some(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text.into_owned() })
 }
 
 pub(super) fn json<T: DeserializeOwned>(path: &Path) -> Option<T> {
@@ -47,7 +49,9 @@ pub(super) fn yaml(path: &Path) -> Value {
 
 /// Only aliases of scalars are expanded. Those of collections could fill the memory.
 fn parse_yaml(text: &str) -> Result<Value, String> {
-    let mut parser = Parser::new_from_str(text);
+    // Pasted text may have a no-break space beside a colon, which YAML takes for a part of the key.
+    let text = text.replace("\u{a0}:", ":").replace(":\u{a0}", ": ");
+    let mut parser = Parser::new_from_str(&text);
     let mut anchors = BTreeMap::new();
     let mut open: Vec<Vec<Value>> = Vec::new();
     while open.len() <= MAX_YAML_DEPTH {

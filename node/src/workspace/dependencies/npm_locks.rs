@@ -21,7 +21,7 @@ const LOCKS: [(&str, LockReader); 5] = [
     ("yarn.lock", yarn_lock),
     ("bun.lock", bun_lock),
 ];
-const PADDING: [char; 4] = [' ', ':', '\'', '"'];
+const PADDING: [char; 5] = [' ', '\u{a0}', ':', '\'', '"'];
 
 /// A project that has changed its package manager may still have the lock file of the former one.
 fn current(folder: &Path) -> Option<(&'static str, LockReader)> {

@@ -5,6 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use crate::workspace::used_code::is_among;
+
 /// The distinct paths of an output that are looked up.
 const MAX_PATHS: usize = 64;
 /// The words before a member's name or folder, in the commands of npm, pnpm, Yarn, Bun, Cargo and uv.
@@ -23,6 +25,8 @@ const SELECTORS: [&str; 13] = [
     "--directory",
     "--project",
 ];
+/// The programs whose short options select a member. Those of others mean something else, as in `mkdir -p`.
+const BUILD_TOOLS: &str = "npm npx pnpm yarn bun bunx turbo nx tsc cargo cross uv poetry pdm make";
 
 #[derive(Default)]
 pub(super) struct Step {
@@ -51,11 +55,21 @@ impl Step {
     }
 
     /// The names and folders that the command selects, as in `npm test -w api`.
-    pub fn selected(&self) -> Vec<&str> {
-        let words: Vec<&str> =
-            self.action.split([' ', '\n', '=', '\'', '"', ';']).filter(|it| !it.is_empty()).collect();
-        let pairs = words.windows(2).filter(|pair| SELECTORS.contains(&pair[0]));
-        pairs.map(|pair| pair[1].trim_start_matches("./")).collect()
+    pub fn selected(&self) -> Vec<String> {
+        let mut selected = Vec::new();
+        for command in self.action.replace("\\\n", " ").split(['\n', ';', '&', '|']) {
+            let words: Vec<&str> =
+                command.split([' ', '\t', '=', '\'', '"', '(', ')']).filter(|it| !it.is_empty()).collect();
+            let mut follows_tool = false;
+            for (word, next) in words.iter().zip(words.iter().skip(1)) {
+                if SELECTORS.contains(word) && (follows_tool || word.starts_with("--")) {
+                    selected.push(next.trim_start_matches("./").to_owned());
+                }
+                let program = Path::new(word).file_stem().unwrap_or_default();
+                follows_tool |= is_among(&program.to_string_lossy(), BUILD_TOOLS);
+            }
+        }
+        selected
     }
 
     /// Whether the command or the written code has this name of a package as a whole word.

@@ -84,9 +84,9 @@ impl Requirements {
         if self.files.len() >= MAX_FILES || !self.files.insert((role, real_path)) {
             return;
         }
-        let text = files::text(path).unwrap_or_default().replace("\r\n", "\n");
+        let text = files::text(path).unwrap_or_default();
         // Comments go first, because a backslash at the end of one continues nothing.
-        let lines: Vec<&str> = text.split(['\r', '\n']).filter_map(|line| line.split('#').next()).collect();
+        let lines: Vec<&str> = text.split('\n').filter_map(|line| line.split('#').next()).collect();
         for line in lines.join("\n").replace("\\\n", "").lines() {
             self.add_line(path.parent().unwrap_or(path), line, role);
         }
