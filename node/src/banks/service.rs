@@ -51,6 +51,11 @@ impl Banks {
         self.catalogue.roster(&bank.id).unwrap_or_else(|| Arc::new(Roster::new(bank.owner)))
     }
 
+    /// Whether this node is a curator of the bank, which the catalogue need not know yet.
+    pub fn curates(&self, bank: &BankInfo) -> bool {
+        self.roster(bank).role(&self.me).curator
+    }
+
     /// Unlike `bank.owner`, follows key rotations, handovers and further owners.
     pub fn owns(&self, bank: &BankInfo) -> bool {
         self.roster(bank).owners().contains(&self.me)

@@ -50,6 +50,11 @@ pub(crate) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
+/// `None` if there is no such file.
+pub(crate) fn read(path: &Path) -> Result<Option<Vec<u8>>, FileError> {
+    at(path, || optional(fs::read(path)))
+}
+
 /// Stages `bytes` as the next contents of `path`, whose directory is created if necessary.
 pub(crate) fn stage(path: &Path, bytes: &[u8]) -> io::Result<Replacement> {
     private::create_dir(path.parent().unwrap_or(path))?;

@@ -204,7 +204,7 @@ impl Journals {
     /// The lines of an ended journal. Empty if there is none.
     pub fn read_ended(&self, id: &str) -> Result<String, FileError> {
         let path = self.dir.join(id).with_extension(ENDED);
-        let bytes = files::at(&path, || files::optional(fs::read(&path)))?.unwrap_or_default();
+        let bytes = files::read(&path)?.unwrap_or_default();
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
@@ -341,7 +341,7 @@ impl Journal {
     fn load(stem: PathBuf) -> Result<Self, FileError> {
         let mut journal = Self { ended: stem.with_extension(ENDED).exists(), stem, ..Self::default() };
         let path = journal.path();
-        let content = files::at(&path, || files::optional(fs::read(&path)))?.unwrap_or_default();
+        let content = files::read(&path)?.unwrap_or_default();
         for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
             if journal.bytes == 0 {
                 journal.snapshot_bytes = line.len() as u64;

@@ -1,7 +1,7 @@
 //! Events that a client could not deliver, one file each. They are replayed in order.
 
 use std::{
-    fs, io,
+    io,
     path::{Path, PathBuf},
     time::{SystemTime, UNIX_EPOCH},
 };
@@ -127,7 +127,7 @@ impl Spool {
 
     fn parse(&self, name: &str) -> Result<Option<serde_json::Result<Spooled>>, FileError> {
         let path = self.0.join(name);
-        Ok(files::at(&path, || files::optional(fs::read(&path)))?.map(|bytes| integrity::decode(&path, &bytes)))
+        Ok(files::read(&path)?.map(|bytes| integrity::decode(&path, &bytes)))
     }
 
     pub fn remove(&self, name: &str) -> Result<(), FileError> {

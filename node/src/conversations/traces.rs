@@ -253,7 +253,7 @@ impl WaitingTraces {
     /// `None` if the file is missing or damaged.
     fn read(&self, name: &str) -> Result<Option<WaitingTrace>, FileError> {
         let path = self.dir.join(name);
-        let Some(bytes) = files::at(&path, || files::optional(fs::read(&path)))? else { return Ok(None) };
+        let Some(bytes) = files::read(&path)? else { return Ok(None) };
         let report = |error: &serde_json::Error| tracing::warn!(?path, %error, "dropping a damaged trace");
         Ok(integrity::decode(&path, &bytes).inspect_err(report).ok())
     }

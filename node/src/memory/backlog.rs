@@ -45,7 +45,7 @@ impl Publisher {
         let library = services.ingest.library();
         let mut banks = services.banks.all();
         banks.retain(|bank| library.takes_reports(&bank.id));
-        let has_fleet = banks.iter().any(|bank| services.lessons.is_fleet(&bank.id));
+        let has_fleet = banks.iter().any(|bank| services.lessons.mailboxes.is_fleet(&bank.id));
         let is_scanned = has_fleet && services.review.scan_briefly();
         let mut result = Ok(());
         for bank in &banks {
@@ -62,7 +62,7 @@ impl Publisher {
             None => review.backlogs(bank)?.remove(&banks.me).unwrap_or_default(),
         };
         let mut backlog = Backlog { waiting, held: 0 };
-        if services.lessons.is_fleet(&bank.id) {
+        if services.lessons.mailboxes.is_fleet(&bank.id) {
             let found = review.approvals.in_bank(bank)?.iter().filter(|(_, held)| !held.approved).count() as u32;
             // After a restart, the count must not fall while the lessons are checked again.
             backlog.held = if is_scanned { found } else { found.max(published.held) };

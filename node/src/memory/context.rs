@@ -163,8 +163,7 @@ impl Contexts {
         // MCP's `begin_run` asks explicitly, but for the lessons of the run's task.
         let is_opening = request.k.is_none() && run.is_some_and(|run| run.steps == 0);
         let kind = RunKind::new(run.map_or("", |run| &run.agent), false, domain.map_or("", String::as_str));
-        let bank_use =
-            || self.ingest.library().bank_use(&bank.id).for_advice(self.mailboxes.of_bank(&bank.id).is_some());
+        let bank_use = || self.mailboxes.use_for_advice(&bank.id);
         // A caller without a project that asks for lessons, or names them, can read which versions they are for.
         let is_for_any_package = projects.is_empty() && (request.explicit || request.candidates.is_some());
         Ok(Audience {

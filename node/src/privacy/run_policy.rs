@@ -28,13 +28,6 @@ pub(crate) enum BankUse {
     General,
 }
 
-impl BankUse {
-    /// A team's bank is closed like a fleet's, but has a mailbox. Its agents get a team's advice.
-    pub fn for_advice(self, has_mailbox: bool) -> Self {
-        if has_mailbox { Self::General } else { self }
-    }
-}
-
 /// The kind of agent behind a run. It is derived from the run's agent, tags and domain, and is not stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RunKind {

@@ -273,7 +273,7 @@ impl Approvals {
                 found.push((id, held));
             }
         }
-        if !catalogue.roster(&bank.id).is_some_and(|roster| roster.role(&self.library.me).curator) {
+        if !self.library.curates(&bank.id) {
             found.retain(|(id, _)| catalogue.assess(&bank.id, id).is_some_and(|it| it.injectable(bank.is_public())));
         }
         Ok(found)

@@ -5,7 +5,6 @@
 
 use std::{
     collections::HashMap,
-    fs,
     path::{Path, PathBuf},
 };
 
@@ -50,7 +49,7 @@ impl Findings {
     pub(super) fn open(home: &Path, held_before: impl FnOnce() -> Vec<LessonId>) -> Self {
         let findings =
             Self { path: home.join(HOOKS_DIR).join(FILE), by_lesson: RwLock::default(), held: RwLock::default() };
-        let read = files::at(&findings.path, || files::optional(fs::read(&findings.path)));
+        let read = files::read(&findings.path);
         if let Ok(Some(bytes)) = &read {
             findings.read(bytes);
             return findings;

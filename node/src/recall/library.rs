@@ -169,6 +169,11 @@ impl Library {
         if is_closed || has_customers { BankUse::Fleet } else { BankUse::General }
     }
 
+    /// Whether this node is a curator of the bank.
+    pub fn curates(&self, bank: &BankId) -> bool {
+        self.catalogue.roster(bank).is_some_and(|roster| roster.role(&self.me).curator)
+    }
+
     pub fn is_fleet_bank(&self, bank: &BankId) -> bool {
         self.bank_use(bank) == BankUse::Fleet
     }

@@ -136,8 +136,7 @@ impl Library {
 
     /// The claim that approves a lesson, if the bank needs one and this node may make it.
     pub fn acceptance(&self, bank: &BankId, lesson: LessonId) -> Option<Claim> {
-        let curates = self.catalogue.roster(bank)?.role(&self.me).curator;
-        (curates && self.needs_approval(bank)).then(|| Decision::Accept { lesson }.to_claim())
+        (self.curates(bank) && self.needs_approval(bank)).then(|| Decision::Accept { lesson }.to_claim())
     }
 
     /// The proposals on which only `ending` ones build. They would come up for review again when those are withdrawn.

@@ -151,7 +151,7 @@ impl Review {
             let entry = waiting.entry(proposal.id).or_default();
             entry.proposal = Some(proposal);
         }
-        let decides = all || self.curates(bank);
+        let decides = all || self.banks.curates(bank);
         if decides {
             for (id, assessment) in
                 self.banks.catalogue.review_queue(&bank.id).into_iter().chain(self.contributions(bank))
@@ -188,7 +188,7 @@ impl Review {
 
     /// The lessons of a bank that the queue lists for a conflict.
     pub fn in_conflict(&self, bank: &BankInfo) -> Parties {
-        self.parties(bank, self.curates(bank))
+        self.parties(bank, self.banks.curates(bank))
     }
 
     /// The rivals of any bank, and the opposites of a private one. With `decides`, every kind of conflict.
@@ -242,13 +242,9 @@ impl Review {
         if ids.is_empty() { None } else { Some(format!("agents get {} in its place", ids.join(", "))) }
     }
 
-    fn curates(&self, bank: &BankInfo) -> bool {
-        self.banks.roster(bank).role(&self.banks.me).curator
-    }
-
     /// The commands with which this node can decide on a lesson.
     fn actions(&self, bank: &BankInfo, waiting: &Waiting, is_held: bool) -> Vec<String> {
-        let curates = self.curates(bank);
+        let curates = self.banks.curates(bank);
         let may_write = self.banks.roster(bank).may_write(&self.banks.me);
         let is_nominated = waiting.party.as_ref().is_some_and(|party| party.kind != ConflictKind::Rivals);
         let is_removal = waiting.proposal.as_ref().is_some_and(|proposal| proposal.is_removal);

@@ -56,7 +56,7 @@ impl Community {
     pub fn publish(&self, request: &CommunityRequest) -> Answer<api::PublishedBank> {
         let (_changing, bank) = (self.mailboxes.changing.lock(), self.public_bank(request.bank.as_deref())?);
         self.banks.check_one_shard(request.bank.as_deref(), &bank, "a repository")?;
-        if !self.banks.roster(&bank).role(&self.banks.me).curator {
+        if !self.banks.curates(&bank) {
             return Err(ApiError::refused("only the bank's owner or a curator can publish it"));
         }
         let location = checked_location(&request.remote)?;
@@ -185,7 +185,7 @@ impl Community {
     /// Adds to a follower's dispute the text with which it can reach a curator by hand.
     pub fn with_contribution(&self, standing: InBank<api::StandingResponse>) -> Answer<api::DisputeResponse> {
         let bank = self.banks.resolve(standing.bank.as_ref().map(|label| label.bank.as_str()))?;
-        let follows = bank.is_public() && !self.banks.roster(&bank).role(&self.banks.me).curator;
+        let follows = bank.is_public() && !self.banks.curates(&bank);
         let mut response = api::DisputeResponse { standing, text: None, remote: None };
         if follows
             && let Some(link) = self.mailboxes.of_bank(&bank.id)

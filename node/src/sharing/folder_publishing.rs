@@ -129,7 +129,7 @@ fn fetch(
         return Err(ApiError::failed(problem));
     }
     let me = community.banks.me;
-    if !community.banks.roster(bank).role(&me).curator {
+    if !community.banks.curates(bank) {
         return Err(ApiError::refused(format!(
             "this key does not curate the bank '{}': use the key that first published it, or have its owner add {me} \
              with 'folklore bank policy --curators'",

@@ -1,9 +1,6 @@
 //! A file of JSON lines that is appended to, and rewritten when it has grown. An incomplete last line is overwritten.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -26,7 +23,7 @@ pub(crate) struct LineLog {
 impl LineLog {
     /// Also returns the lines, without the damaged ones. An unreadable file is replaced at the next write.
     pub fn open<T: DeserializeOwned>(path: PathBuf) -> (Self, Vec<T>) {
-        let content = files::at(&path, || files::optional(fs::read(&path)));
+        let content = files::read(&path);
         if let Err(error) = &content {
             tracing::warn!(%error, "cannot read a log of counts");
             notes::add(&path, Note::Lost);

@@ -63,10 +63,7 @@ impl Routing {
     }
 
     pub(super) fn is_fleet(&self, origin: &Origin) -> bool {
-        origin.kind().is_fleet(|| {
-            let bank = self.bank_of(origin);
-            self.ingest.library().bank_use(&bank).for_advice(self.mailboxes.of_bank(&bank).is_some())
-        })
+        origin.kind().is_fleet(|| self.mailboxes.use_for_advice(&self.bank_of(origin)))
     }
 
     pub(super) fn chosen_bank(&self, origin: &Origin) -> Answer<Option<BankInfo>> {

@@ -116,7 +116,7 @@ impl Episodes {
         if response.taught.new {
             self.0.unannounced.insert(&id)?;
         }
-        let bank = ingest.store().banks().into_iter().find(|bank| bank.id == episode.bank);
+        let bank = ingest.library().bank_info(&episode.bank);
         let warning = bank.as_ref().and_then(|bank| ingest.engine().sharing_warning(ingest.catalogue(), bank));
         let stored = ingest.catalogue().lesson(&id)?;
         let held = stored.and_then(|lesson| self.0.approvals.holds(&lesson)).map(|danger| danger.to_string());

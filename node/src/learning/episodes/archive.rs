@@ -31,7 +31,7 @@ impl Archive {
             return Ok(None);
         }
         let path = self.path(id);
-        let bytes = files::at(&path, || files::optional(fs::read(&path)))?;
+        let bytes = files::read(&path)?;
         Ok(bytes.and_then(|bytes| integrity::decode(&path, &bytes).ok()))
     }
 

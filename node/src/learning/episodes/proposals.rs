@@ -66,7 +66,7 @@ impl Episodes {
                 continue;
             }
             ingest.take_back_removals(bank)?;
-            if !catalogue.roster(bank).is_some_and(|roster| roster.role(&ingest.author()).curator) {
+            if !ingest.library().curates(bank) {
                 continue;
             }
             for id in self.fallbacks().stranded(bank) {

@@ -174,7 +174,7 @@ impl Episodes {
         let claim = Claim::replacement(old.id, new);
         let standing = || catalogue.standing(&old.id, Some(&old.bank)).map(|(.., standing)| standing);
         let is_own = standing().is_some_and(|it| it.authors == [me]);
-        let curates = catalogue.roster(&old.bank).is_some_and(|roster| roster.role(&me).curator);
+        let curates = ingest.library().curates(&old.bank);
         let is_personal = catalogue.lesson(&new)?.is_some_and(|lesson| lesson.tags.has(PERSONAL_TAG));
         // The readers of another bank would lose the lesson, and get nothing for it.
         let may_move = (is_own || curates) && !is_personal;

@@ -28,8 +28,7 @@ impl Episodes {
 
     fn end_note(&self, bank: &BankId, id: LessonId) -> Answer<()> {
         let ingest = &self.0.ingest;
-        let is_public = ingest.store().banks().iter().any(|info| info.id == *bank && info.is_public());
-        if is_public || !ingest.catalogue().teaches(bank, &id) {
+        if ingest.is_public(bank) || !ingest.catalogue().teaches(bank, &id) {
             return Ok(());
         }
         Ok(ingest.claim(bank, vec![Claim::ending(id)])?)

@@ -26,7 +26,7 @@ mod placeholder;
 pub mod prompt;
 pub(crate) mod quotation;
 pub mod render;
-mod schema;
+pub(super) mod schema;
 pub(crate) mod trace;
 pub mod worker;
 

@@ -128,7 +128,7 @@ fn citation(ask: Ask, quote: Value, run: Value, step: Value) -> Value {
 }
 
 /// An object with exactly these fields, in this order.
-fn object(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
+pub(crate) fn object(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
     let (required, properties): (Vec<_>, Map<_, _>) =
         fields.into_iter().map(|(name, schema)| (name, (name.to_owned(), schema))).unzip();
     json!({"type": "object", "properties": properties, "required": required, "additionalProperties": false})

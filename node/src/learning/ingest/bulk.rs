@@ -8,7 +8,7 @@ use std::{
     mem::take,
 };
 
-use folklore_protocol::{BankId, Claim, Evidence, LessonDraft, Outcome, RunDigest};
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, Outcome, RunDigest};
 use folklore_store::{
     error::ReadError,
     jobs::Settings,
@@ -438,8 +438,9 @@ impl<'a> Bulk<'a> {
                 let mut drafts = learn::from_run(&run, &|id| ingest.injected_lesson(id)).lessons;
                 let supplied = ingest.supplied(&self.bank, [&run]);
                 drafts.retain(|draft| {
-                    let lesson = Redactions::default().automatic(draft.clone(), &supplied);
-                    lesson.is_ok_and(|(lesson, _)| !is_label_free(&lesson) && wanted.remove(&key(&lesson)))
+                    let learn::Draft { mut fields, mut evidence } = draft.clone();
+                    Redactions::default().withhold(&mut fields, &mut evidence, &supplied);
+                    Lesson::new(fields).is_ok_and(|lesson| !is_label_free(&lesson) && wanted.remove(&key(&lesson)))
                 });
                 self.pipeline.add_drafts(drafts, [&run]);
             }

@@ -6,7 +6,6 @@
 
 use std::{
     collections::BTreeSet,
-    fs,
     path::{Path, PathBuf},
 };
 
@@ -181,7 +180,7 @@ pub(super) fn entries(ingest: &Ingest) -> Vec<Entry> {
 
 /// Empty if there is no such file.
 fn read(path: &Path) -> Result<Vec<u8>, FileError> {
-    Ok(files::at(path, || files::optional(fs::read(path)))?.unwrap_or_default())
+    Ok(files::read(path)?.unwrap_or_default())
 }
 
 /// Durably adds a line for each item.

@@ -227,8 +227,7 @@ impl Ingest {
         if !self.is_public(bank) {
             return None;
         }
-        let curates = self.catalogue().roster(bank).is_some_and(|roster| roster.role(&self.author()).curator);
-        Some(if curates { public::Writer::Curator } else { public::Writer::Contributor })
+        Some(if self.library.curates(bank) { public::Writer::Curator } else { public::Writer::Contributor })
     }
 
     pub fn is_public(&self, bank: &BankId) -> bool {

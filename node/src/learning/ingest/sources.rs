@@ -166,8 +166,7 @@ impl LessonSources<'_> {
         };
         let is_taught_by_person = standing.evidence.iter().any(|evidence| !is_automatic(evidence));
         // A member withdraws only its own claim, but a curator withdraws the lesson for all of its authors.
-        let overrules_others = standing.authors.iter().any(|author| *author != me)
-            && catalogue.roster(bank).is_some_and(|roster| roster.role(&me).curator);
+        let overrules_others = standing.authors.iter().any(|author| *author != me) && self.0.library().curates(bank);
         // A rule also rests on the runs behind its earlier versions, which may be another site's.
         let has_earlier_runs = catalogue
             .lesson(lesson)?

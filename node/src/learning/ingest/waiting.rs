@@ -4,7 +4,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
     path::{Path, PathBuf},
 };
 
@@ -127,7 +126,7 @@ impl WaitingLessons {
     /// `None` if the file is damaged, or if a person has decided on it meanwhile.
     fn read(&self, name: &str) -> Result<Option<WaitingLesson>> {
         let path = self.0.join(name);
-        let bytes = files::at(&path, || files::optional(fs::read(&path))).map_err(IngestError::Waiting)?;
+        let bytes = files::read(&path).map_err(IngestError::Waiting)?;
         Ok(bytes.and_then(|bytes| {
             integrity::decode(&path, &bytes)
                 .inspect_err(|error| tracing::warn!(path = %path.display(), %error, "a waiting lesson is damaged"))

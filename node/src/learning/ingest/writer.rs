@@ -175,7 +175,7 @@ impl Ingest {
         if !is_control && self.catalogue.has_left(bank) {
             return Err(IngestError::UnknownBank(*bank));
         }
-        let info = self.store.banks().into_iter().find(|info| info.id == *bank);
+        let info = self.library.bank_info(bank);
         let info = info.ok_or(IngestError::UnknownBank(*bank))?;
         verdict.map_err(|denial| IngestError::Forbidden(info.name, denial))
     }

@@ -170,6 +170,6 @@ fn name_suffix(Conversation { identity, digest, .. }: &Conversation) -> String {
 
 /// `None` for a missing or damaged file.
 fn read(path: &Path) -> Result<Option<RunCorrections>, FileError> {
-    let bytes = files::at(path, || files::optional(fs::read(path)))?;
+    let bytes = files::read(path)?;
     Ok(bytes.and_then(|bytes| integrity::decode(path, &bytes).ok()))
 }

@@ -4,7 +4,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use crate::{
-    learning::induction::answer,
+    learning::induction::{answer, schema::object},
     recall::Harm,
     service::chat::{Prompt, Schemas},
 };
@@ -66,18 +66,9 @@ pub(super) fn prompt<'t>(notes: impl Iterator<Item = &'t str>) -> Prompt {
 }
 
 pub(super) fn schemas() -> Schemas {
-    let verdict = json!({
-        "type": "object",
-        "properties": {"note": {"type": "integer"}, "verdict": {"type": "string", "enum": VERDICTS}},
-        "required": ["note", "verdict"],
-        "additionalProperties": false,
-    });
-    let portable = json!({
-        "type": "object",
-        "properties": {"verdicts": {"type": "array", "items": verdict}},
-        "required": ["verdicts"],
-        "additionalProperties": false,
-    });
+    let verdict =
+        object([("note", json!({"type": "integer"})), ("verdict", json!({"type": "string", "enum": VERDICTS}))]);
+    let portable = object([("verdicts", json!({"type": "array", "items": verdict}))]);
     let mut constrained = portable.clone();
     constrained["properties"]["verdicts"]["maxItems"] = json!(super::MAX_BATCH);
     Schemas { constrained, portable }

@@ -25,7 +25,7 @@ impl Admin {
         let health = self.replication_health()?.banks;
         let mut unreached = BTreeMap::new();
         for bank in self.banks.within(self.banks.search_filter(request.bank.as_deref())?) {
-            let is_fleet = self.review.library.is_fleet_bank(&bank.id) && self.mailboxes.of_bank(&bank.id).is_none();
+            let is_fleet = self.mailboxes.is_fleet(&bank.id);
             queue.fleet |= is_fleet;
             if let Some(&waiting) = unlisted.get(&bank.id) {
                 let site = SiteNames::new(&self.banks, &bank).of(&self.banks.me);

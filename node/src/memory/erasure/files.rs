@@ -1,9 +1,6 @@
 //! Finds and erases words in the files of a home that are outside its database.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use super::phrase::Phrase;
 use crate::{
@@ -38,7 +35,7 @@ pub(super) fn holding(home: &Path, phrase: &Phrase) -> Answer<Vec<PathBuf>> {
             Err(error) if error.path().is_some_and(Path::exists) => return Err(ApiError::failed(error.to_string())),
             _ => continue,
         };
-        let bytes = private_files::at(&path, || private_files::optional(fs::read(&path)))?.unwrap_or_default();
+        let bytes = private_files::read(&path)?.unwrap_or_default();
         if String::from_utf8_lossy(&bytes).lines().any(|line| phrase.is_in_line(line)) {
             found.push(path.strip_prefix(home).unwrap_or(&path).to_owned());
         }

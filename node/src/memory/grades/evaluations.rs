@@ -4,7 +4,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -117,7 +116,7 @@ impl EvaluationQueue {
     /// `None` if the file is missing or damaged.
     fn read(&self, name: &str) -> Result<Option<Queued>, FileError> {
         let path = self.dir.join(name);
-        let Some(bytes) = files::at(&path, || files::optional(fs::read(&path)))? else { return Ok(None) };
+        let Some(bytes) = files::read(&path)? else { return Ok(None) };
         let report = |error: &serde_json::Error| tracing::warn!(?path, %error, "dropping a damaged evaluation");
         Ok(integrity::decode(&path, &bytes).inspect_err(report).ok())
     }

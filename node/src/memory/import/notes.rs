@@ -143,7 +143,7 @@ impl<'a> Notes<'a> {
     /// Reports the lessons in `bank` that the files no longer have, and returns those that this node can withdraw.
     fn find_outdated(&self, bank: &BankInfo, notes: &mut ImportNotes) -> Answer<BTreeSet<LessonId>> {
         let banks = &self.importer.jobs.banks;
-        let is_curator = !bank.is_public() && banks.roster(bank).role(&banks.me).curator;
+        let is_curator = !bank.is_public() && banks.curates(bank);
         let mut outdated = BTreeSet::new();
         let mut replaced = Vec::new();
         let readers = self.importer.mailboxes.readers(bank);

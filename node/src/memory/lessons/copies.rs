@@ -7,7 +7,7 @@ use folklore_protocol::{Claim, Lesson, LessonId};
 use folklore_store::{bank::BankInfo, sameness::Advice};
 
 use super::{Lessons, listing::share_project};
-use crate::{api::Answer, privacy::readers::public, recall::triggers};
+use crate::{api::Answer, learning::induction::quotation::single_spaced, privacy::readers::public, recall::triggers};
 
 /// The latest teachings of a bank that are compared, besides its withdrawn lessons and those of the project.
 const COMPARED_TEACHINGS: usize = 50_000;
@@ -110,16 +110,13 @@ fn passages(lesson: &Lesson) -> Vec<String> {
     let title = lesson.title.trim_end_matches(['.', '…']);
     let mut passages = vec![lesson.content.as_str(), title, &lesson.not_when];
     passages.extend(triggers::phrases(lesson));
-    passages.into_iter().map(collapsed).collect()
+    passages.into_iter().map(single_spaced).collect()
 }
 
 fn has_all(lesson: &Lesson, passages: &[String]) -> bool {
-    let fields = [&lesson.content, &lesson.title, &lesson.not_when, &lesson.applies_when].map(|text| collapsed(text));
+    let fields =
+        [&lesson.content, &lesson.title, &lesson.not_when, &lesson.applies_when].map(|text| single_spaced(text));
     passages.iter().all(|passage| fields.iter().any(|text| text.contains(passage)))
-}
-
-fn collapsed(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// A line of a response's `left` about lessons that were not erased. `None` if there are none.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, Lesson, LessonId};
+use folklore_protocol::{Lesson, LessonId};
 use folklore_store::{catalogue::Wish, phrases};
 
 use super::{
@@ -17,7 +17,7 @@ use super::{
 use crate::{
     api::{self, Answer, MAX_TRAIL_SITES, OtherBanks, SetAsideReason, TimeMs},
     banks::{names::SiteNames, shards::Shards},
-    privacy::{run_policy::BankUse, sanitize::redacted},
+    privacy::sanitize::redacted,
     recall::{Audience, Recipients, review::Parties, rules::RULE_TAG},
     scope::TEAM_TAG,
     workspace::project,
@@ -41,7 +41,7 @@ struct Contents {
 impl Lessons {
     pub fn handbooks(&self, request: &api::HandbooksRequest) -> Answer<api::HandbookList> {
         let main = self.banks.resolve(request.bank.as_deref())?.id;
-        let mut list = api::HandbookList { fleet: self.is_fleet(&main), ..Default::default() };
+        let mut list = api::HandbookList { fleet: self.mailboxes.is_fleet(&main), ..Default::default() };
         let mut listed = BTreeSet::new();
         for bank in self.banks.preferred(request.bank.as_deref())? {
             let shards = Shards::of(&self.banks.store, &bank.id);
@@ -119,7 +119,7 @@ impl Lessons {
         Ok(api::Handbook {
             project: project::main_name(tags),
             bank: bank.id.to_string(),
-            fleet: self.is_fleet(&bank.id),
+            fleet: self.mailboxes.is_fleet(&bank.id),
             total_rules: rules.len() + (own.current.len() + general.len()).saturating_sub(MAX_RULES),
             rules,
             marks: marks(&self.times_in_force(&shards, &events)?, &grades),
@@ -148,11 +148,6 @@ impl Lessons {
             }
         }
         Ok(times_ms)
-    }
-
-    /// Whether a bank is a fleet's, and not a team's.
-    pub(in crate::memory) fn is_fleet(&self, bank: &BankId) -> bool {
-        self.ingest.library().bank_use(bank).for_advice(self.mailboxes.of_bank(bank).is_some()) == BankUse::Fleet
     }
 
     /// A bank's newest current lessons, and whether it may have others.

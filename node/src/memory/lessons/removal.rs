@@ -204,7 +204,7 @@ impl Lessons {
             let withdrawal = Claim::Withdrawn { lesson_id: *id, reason: String::new() };
             let may_write = banks.catalogue.check_claim(&bank.id, &withdrawal).is_ok();
             let is_own = standing.authors == [banks.me];
-            let curates = banks.roster(bank).role(&banks.me).curator;
+            let curates = banks.curates(bank);
             if standing.withdrawn {
                 RemovalEffect::AlreadyRemoved
             } else if only_own && !(is_own && may_write) {

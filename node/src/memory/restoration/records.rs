@@ -68,7 +68,7 @@ impl Change {
         let catalogue = ingest.catalogue();
         let bank = &self.bank;
         ingest.check_may_write(bank)?;
-        if curates(services, bank) {
+        if ingest.library().curates(bank) {
             return Ok(());
         }
         let is_own = |id| catalogue.assess(bank, id).is_some_and(|it| it.standing.authors == [ingest.author()]);
@@ -149,7 +149,7 @@ impl RestoredCopy {
         let Some(info) = library.bank_info(bank) else { return Ok(claims) };
         let decisions = library.decisions(&info)?;
         let is_approved = decisions.approvals.contains_key(&self.original.id());
-        if is_approved && curates(services, bank) {
+        if is_approved && library.curates(bank) {
             claims.push(Decision::Approve { lesson }.to_claim());
         }
         if decisions.verdicts.clear(&self.original.id()) && !is_approved {
@@ -177,10 +177,6 @@ pub(super) fn commit(services: &Services, changes: &[Change]) -> Answer<()> {
     }
     services.episodes.fallbacks().refresh();
     Ok(())
-}
-
-fn curates(Services { banks, .. }: &Services, bank: &BankId) -> bool {
-    banks.catalogue.roster(bank).is_some_and(|roster| roster.role(&banks.me).curator)
 }
 
 fn without_history(lesson: &Lesson) -> LessonDraft {

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
     path::{Path, PathBuf},
 };
 
@@ -75,7 +74,7 @@ pub(super) fn digest(text: &str) -> String {
 impl Journal {
     pub fn open(home: &Path, project: &str) -> Answer<Self> {
         let path = home.join(DIR).join(format!("{}.json", digest(project)));
-        let stored = match files::at(&path, || files::optional(fs::read(&path)))? {
+        let stored = match files::read(&path)? {
             None => Self::default(),
             Some(bytes) => integrity::decode_required(&path, &bytes).map_err(|error| {
                 ApiError::failed(format!(

@@ -41,10 +41,6 @@ impl Pass<'_> {
         self.episodes.eligibility(self.audience.clone()).projects().to_vec()
     }
 
-    pub fn curates(&self, bank: &BankId) -> bool {
-        self.banks.catalogue.roster(bank).is_some_and(|roster| roster.role(&self.banks.me).curator)
-    }
-
     /// The lessons that the pass may show and change, with their states. Each bank's oldest come first.
     pub fn lessons(&self, warnings: &mut Vec<String>) -> Answer<Vec<(Candidate, State)>> {
         self.map_lessons(warnings, |candidate, state| (candidate, state))

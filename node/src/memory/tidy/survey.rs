@@ -110,7 +110,7 @@ impl Entry {
         Self {
             scope: Scope::of(&lesson),
             is_disputed: state == State::Disputed,
-            is_removable: standing.authors == [pass.banks.me] || pass.curates(&bank),
+            is_removable: standing.authors == [pass.banks.me] || pass.ingest.library().curates(&bank),
             concerns: Vec::new(),
             neighbours: Vec::new(),
             lacking: Vec::new(),

@@ -32,7 +32,7 @@ fn revert(pass: &Pass<'_>, intent: &Intent, done: &mut UndonePass) -> Answer<()>
     if let Some((new, first)) = new.zip(old.first()) {
         // A curator's plain withdrawal would also quarantine the old lessons, which resemble the new one.
         // A member's replacement would leave neither version, if another member wrote the same lesson.
-        let withdrawal = if pass.curates(bank) {
+        let withdrawal = if pass.ingest.library().curates(bank) {
             Claim::replacement(new, *first)
         } else {
             Claim::Withdrawn { lesson_id: new, reason: UNDONE.into() }
@@ -78,7 +78,7 @@ fn restoration(
     let mut claims = vec![(Claim::Taught { lesson_id: *id, evidence }, lesson)];
     // Its author must stay free to withdraw it. A curator's withdrawal would remove it for all.
     let has_author = catalogue.standing(id, Some(bank)).is_some_and(|(.., it)| !it.authors.is_empty());
-    if has_author && !pass.curates(bank) {
+    if has_author && !pass.ingest.library().curates(bank) {
         claims.push((Claim::Withdrawn { lesson_id: *id, reason: HANDED_BACK.into() }, None));
     }
     Ok(claims)

@@ -7,7 +7,6 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 use folklore_store::{
-    learn::Draft,
     redact::{Classes, redact},
     run::Run,
 };
@@ -58,13 +57,6 @@ impl Redactions {
         for text in [applies_when, not_when, content, task] {
             self.sanitize(text, Lines::Many);
         }
-    }
-
-    /// Removes the `supplied` values from an automatically made lesson, then sanitizes and validates it.
-    pub fn automatic(&mut self, draft: Draft, supplied: &Supplied) -> Result<(Lesson, Evidence), LessonError> {
-        let Draft { mut fields, mut evidence } = draft;
-        self.withhold(&mut fields, &mut evidence, supplied);
-        Ok((Lesson::new(fields)?, self.evidence(evidence)))
     }
 
     /// Sanitizes a draft, and removes the `supplied` values and those that it supplies itself.

@@ -101,7 +101,7 @@ impl Review {
     fn may_erase(&self, bank: &BankInfo, id: &LessonId) -> Answer<bool> {
         let claims = self.banks.catalogue.claims(&bank.id, id)?;
         let is_author = claims.iter().any(|it| it.author() == self.banks.me && it.claim().body().is_some());
-        Ok(is_author || (!claims.is_empty() && self.curates(bank)))
+        Ok(is_author || (!claims.is_empty() && self.banks.curates(bank)))
     }
 
     /// What a person can do about a leftover, with commands in backticks.

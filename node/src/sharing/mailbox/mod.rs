@@ -57,7 +57,7 @@ use crate::{
     config::home::Home,
     learning::ingest::Ingest,
     network::NetworkHandle,
-    privacy::readers::Readers,
+    privacy::{readers::Readers, run_policy::BankUse},
     recall::Approvals,
     workspace::project::{ProjectHistory, TeamFile},
 };
@@ -115,6 +115,16 @@ impl Mailboxes {
     pub fn of_bank(&self, bank: &BankId) -> Option<Arc<Link>> {
         let id = bank.to_string();
         self.all().into_iter().find(|link| link.settings.bank == id)
+    }
+
+    /// A team's bank is closed like a fleet's, but has a mailbox. Its agents get a team's advice.
+    pub fn use_for_advice(&self, bank: &BankId) -> BankUse {
+        if self.of_bank(bank).is_some() { BankUse::General } else { self.context.ingest.library().bank_use(bank) }
+    }
+
+    /// Whether a bank is a fleet's, and not a team's.
+    pub fn is_fleet(&self, bank: &BankId) -> bool {
+        self.use_for_advice(bank) == BankUse::Fleet
     }
 
     /// Who reads a bank. Does not block.

@@ -74,8 +74,7 @@ pub(super) fn publish(
 /// Updates the bank's page, if it has one and this node curates it.
 pub(super) fn refresh(context: &Context, exchange: &Exchange<'_>) -> Result<PageState> {
     let bank = exchange.publisher.bank;
-    let roster = context.ingest.catalogue().roster(&bank.id);
-    if !bank.is_public() || !roster.is_some_and(|roster| roster.role(&context.ingest.author()).curator) {
+    if !bank.is_public() || !context.ingest.library().curates(&bank.id) {
         return Ok(PageState::Absent);
     }
     let writes = &exchange.contents.page_writes;

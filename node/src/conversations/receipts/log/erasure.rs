@@ -1,6 +1,6 @@
 //! Erases receipts and texts. It reads whole segments, because their indexes have only the latest receipt of each key.
 
-use std::{collections::HashSet, fs};
+use std::collections::HashSet;
 
 use super::{Line, Receipt, ReceiptLog, Segment, Span};
 use crate::{
@@ -56,7 +56,7 @@ fn erase_where(segments: &mut [Segment], is_doomed: impl Fn(&Line) -> bool) -> R
 
 impl Segment {
     fn lines(&self) -> Result<Vec<(Span, Line)>, FileError> {
-        let content = files::at(&self.path, || files::optional(fs::read(&self.path)))?.unwrap_or_default();
+        let content = files::read(&self.path)?.unwrap_or_default();
         let mut lines = Vec::new();
         let mut offset = 0;
         for bytes in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {

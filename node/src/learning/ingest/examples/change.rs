@@ -273,7 +273,7 @@ impl<'a> Change<'a> {
     pub fn erase_if_unsupported(&mut self, id: &LessonId) {
         let Some((shard, assessment)) = self.find(id) else { return };
         let me = self.ingest.author();
-        let is_curator = self.ingest.catalogue.roster(&shard).is_some_and(|roster| roster.role(&me).curator);
+        let is_curator = self.ingest.library().curates(&shard);
         let may_ask_early = !is_curator && assessment.standing.authors.contains(&me);
         let is_due = self.open(id).is_none_or(|account| {
             account.total().support() == 0 || (may_ask_early && account.own.support() == 0 && account.own.failures == 0)

@@ -132,7 +132,7 @@ impl Entry {
 
 /// `None` for a file that is gone or damaged. `doctor` reports the damage.
 pub(super) fn read(path: &Path) -> Result<Option<Conversation>, FileError> {
-    let Some(bytes) = files::at(path, || files::optional(fs::read(path)))? else { return Ok(None) };
+    let Some(bytes) = files::read(path)? else { return Ok(None) };
     let KeptRun { mut run, graded_ms, guess } = match integrity::decode(path, &bytes) {
         Ok(kept) => kept,
         Err(error) => {

@@ -58,7 +58,7 @@ impl Queue {
         paths.sort_by_cached_key(|path| Reverse(fs::metadata(path).ok().map(|file| files::age(&file))));
         for path in paths.iter().take(MAX_QUEUED_AT_ONCE) {
             let _updating = self.updating.lock();
-            let Some(bytes) = files::at(path, || files::optional(fs::read(path)))? else { continue };
+            let Some(bytes) = files::read(path)? else { continue };
             match integrity::decode::<(String, Digest)>(path, &bytes) {
                 Ok((id, digest)) if self.ingest.library().bank_info(&digest.source.bank).is_some() => {
                     let job = self.save_digest(plan, id, &digest)?;

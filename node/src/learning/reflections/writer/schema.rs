@@ -1,10 +1,12 @@
 //! The JSON schema of the writer's answer.
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::{MAX_PASSAGE_CHARS, REPORT_LISTS, Reflection};
 use crate::{
-    learning::reflections::digest::TaskWording, recall::triggers::MAX_REFLECTED_PHRASES, service::chat::Schemas,
+    learning::{induction::schema::object, reflections::digest::TaskWording},
+    recall::triggers::MAX_REFLECTED_PHRASES,
+    service::chat::Schemas,
 };
 
 impl Reflection {
@@ -68,10 +70,4 @@ impl Reflection {
 
 fn list_of(kind: &str) -> Value {
     json!({"type": "array", "items": {"type": kind}})
-}
-
-fn object(fields: Vec<(&str, Value)>) -> Value {
-    let required: Vec<&str> = fields.iter().map(|(name, _)| *name).collect();
-    let properties: Map<String, Value> = fields.into_iter().map(|(name, schema)| (name.to_owned(), schema)).collect();
-    json!({"type": "object", "properties": properties, "required": required, "additionalProperties": false})
 }
