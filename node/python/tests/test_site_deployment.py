@@ -135,6 +135,9 @@ def test_the_site_script_sets_up_once_and_never_starts_a_fleet_unasked(
     refused = subprocess.run(command, env=env, capture_output=True, text=True, timeout=TIMEOUT)
     assert refused.returncode == 2
     assert "restore its backup" in refused.stderr
+    refused = subprocess.run(command, env=env | {"SITE_MODEL": ""}, capture_output=True, text=True, timeout=TIMEOUT)
+    assert refused.returncode == 2
+    assert "set SITE_MODEL" in refused.stderr
     with running(SITE_NEW_FLEET="true"):
         assert_fleet_defaults(site)
     upstream.received.clear()
@@ -142,3 +145,12 @@ def test_the_site_script_sets_up_once_and_never_starts_a_fleet_unasked(
         assert not upstream.received
     with running(SITE_MODEL="alias"):
         assert model_of(site) == "openai:alias"
+
+
+def test_set_up_warns_only_of_variables_that_differ_from_the_saved_settings(site: Daemon, upstream: Upstream) -> None:
+    address = f"127.0.0.1:{reserved_port()}"
+    env = os.environ | {"FOLKLORE_NETWORK_LISTEN": address, "FOLKLORE_INDUCTION_WINDOW": "50"}
+    command = [str(PROGRAM), "--data", str(site.home), "fleet", "init", "--address", address]
+    command += ["--upstream", upstream.url]
+    result = subprocess.run(command, env=env, capture_output=True, text=True, timeout=TIMEOUT, check=True)
+    assert re.findall(r"(\S+) is saved, but", result.stderr) == ["induction.window"]

@@ -2,6 +2,8 @@
 
 use std::{num::NonZeroU64, path::Path};
 
+use serde_json::Value;
+
 use super::{model_check, options::SiteArgs};
 use crate::{
     api::{Answer, ApiError, NamedBankRequest, RetentionPolicy, RetentionReport, RetentionRequest},
@@ -115,9 +117,11 @@ pub(super) async fn use_bank(id: &str, context: &Context) -> Answer<()> {
 /// What keeps the saved settings from working.
 async fn warnings(dir: &Path, changes: &[Change]) -> Answer<Vec<String>> {
     let config = running_flags(dir).await?.unwrap_or_default().parse()?.config(dir)?;
-    let is_set = |key: &str| changes.iter().any(|change| matches!(change, Change::Set(set, _) if *set == key));
+    let is_overridden = |key: &str, effective: &Value| {
+        changes.iter().any(|change| matches!(change, Change::Set(set, saved) if *set == key && saved != effective))
+    };
     let mut warnings = Vec::new();
-    for setting in config.show()?.iter().filter(|setting| is_set(&setting.key)) {
+    for setting in config.show()?.iter().filter(|setting| is_overridden(&setting.key, &setting.value)) {
         if config.sources.is_flag(&setting.key) {
             warnings.push(format!(
                 "{} is saved, but a flag of the daemon overrides it: run 'folklore down' and repeat this command, or \
