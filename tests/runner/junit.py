@@ -19,6 +19,7 @@ BROWSERS = (
     "google-chrome",
     "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
 )
+PYTEST = (sys.executable, "-m", "tests.runner.pytest_main")
 PYTEST_FOUND_NOTHING = 5
 
 
@@ -54,7 +55,7 @@ def python_files() -> list[str]:
 def run_python(file: str, name_filter: str) -> tuple[Tally, Finished]:
     with tempfile.TemporaryDirectory() as folder:
         report = Path(folder, "report.xml")
-        command = [sys.executable, "-m", "pytest", "-q", "--tb=short", f"--junitxml={report}", "-k", name_filter, file]
+        command = [*PYTEST, "-q", "--tb=short", f"--junitxml={report}", "-k", name_filter, file]
         # Without cached bytecode, every subprocess would compile the frameworks again.
         finished = run(command, PYTHONDONTWRITEBYTECODE="")
         if finished.status == PYTEST_FOUND_NOTHING and name_filter:

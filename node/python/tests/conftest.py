@@ -28,6 +28,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.add_cleanup(scratch.cleanup)
     for name in [name for name in os.environ if name.startswith(("FOLKLORE_", "LANGCHAIN_", "LANGSMITH_"))]:
         del os.environ[name]
+    roots = one_root_certificate(scratch.name)
     os.environ.update(
         FOLKLORE_PROGRAM=str(PROGRAM),
         PYTHONPATH=str(Path(__file__).resolve().parents[1]),
@@ -39,8 +40,10 @@ def pytest_configure(config: pytest.Config) -> None:
         HF_HUB_OFFLINE="1",
         HF_HUB_CACHE=scratch.name,
         DO_NOT_TRACK="1",
-        SSL_CERT_FILE=one_root_certificate(scratch.name),
+        SSL_CERT_FILE=roots,
     )
+    # A client with `trust_env=False` ignores the variable, and asks certifi.
+    certifi.where = lambda: roots
 
 
 @pytest.fixture(scope="session")

@@ -22,11 +22,11 @@ TIMEOUT = 120
 def wait_for(condition: Callable[[], T | None], what: str) -> T:
     """Poll until `condition` returns a true value, and return it."""
     deadline = time.monotonic() + TIMEOUT
-    pause = 0.02
+    pause = 0.05
     while not (value := condition()):
         assert time.monotonic() < deadline, f"timed out waiting for {what}"
         time.sleep(pause)
-        pause = min(1.25 * pause, 0.5)
+        pause = min(1.5 * pause, 0.5)
     return value
 
 

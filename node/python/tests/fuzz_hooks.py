@@ -1,5 +1,6 @@
 """Schemathesis hooks. Random names fail at the first lookup, so most requests get ones that exist."""
 
+import gc
 import json
 import os
 import zlib
@@ -8,6 +9,9 @@ from typing import Any
 import schemathesis
 
 KNOWN: dict[str, object] = json.loads(os.environ["KNOWN_VALUES"])
+
+# Schemathesis keeps its cases, so frequent collections would find little.
+gc.set_threshold(100_000)
 
 schemathesis.serializer.alias("application/vnd.folklore.bundle", "application/octet-stream")
 

@@ -70,6 +70,8 @@ def test_generated_requests_get_only_documented_responses(daemon: Daemon, token:
     ]
     hooks = Path(__file__).with_name("fuzz_hooks.py")
     env = os.environ | {"SCHEMATHESIS_HOOKS": str(hooks), "KNOWN_VALUES": json.dumps(known_values(daemon))}
+    # Otherwise `requests` searches the whole environment for proxies, twice for each request.
+    env["no_proxy"] = "127.0.0.1"
     done = subprocess.run(
         command, cwd=tmp_path, env=env, capture_output=True, text=True, timeout=10 * TIMEOUT, check=False
     )

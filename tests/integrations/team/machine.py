@@ -24,7 +24,7 @@ def wait_for(condition: Callable[[], object], what: str) -> None:
     while not condition():
         assert time.monotonic() < deadline, f"timed out waiting for {what}"
         time.sleep(pause)
-        pause = min(1.25 * pause, 0.5)
+        pause = min(1.5 * pause, 0.5)
 
 
 class Machine:

@@ -8,11 +8,18 @@ import ssl
 import subprocess
 import threading
 from collections.abc import Callable
+from functools import cache
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
 WRITER, READER = "writer-secret", "reader-secret"
+
+
+@cache
+def http_backend() -> Path:
+    """`git http-backend` would start one more process for each request."""
+    return Path(subprocess.check_output(["git", "--exec-path"], text=True).strip(), "git-http-backend")
 
 
 class Server(ThreadingHTTPServer):
@@ -119,8 +126,9 @@ class GitHandler(Handler):
             "CONTENT_TYPE": self.headers.get("Content-Type", ""),
             "HTTP_CONTENT_ENCODING": self.headers.get("Content-Encoding", ""),
             "GIT_PROTOCOL": self.headers.get("Git-Protocol", ""),
+            "GIT_CONFIG_PARAMETERS": "'receive.autogc=false'",
         }
-        output = subprocess.run(["git", "http-backend"], input=body, env=variables, capture_output=True).stdout
+        output = subprocess.run([http_backend()], input=body, env=variables, capture_output=True).stdout
         head, _, reply = output.partition(b"\r\n\r\n")
         return dict(line.split(": ", 1) for line in head.decode().splitlines()), reply
 
