@@ -1,11 +1,12 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
+import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { AxeBuilder } from "@axe-core/playwright";
 import { test as base, expect, type Locator, type Page } from "@playwright/test";
+import type Axe from "axe-core";
 import { Daemon, type Step } from "./daemon";
 
 export const LINK_ERROR = "area.c:(.text+0x1d): undefined reference to `sqrt'";
@@ -96,13 +97,18 @@ export async function submit(page: Page, label: string, fields: Record<string, s
   await button(dialog, label).click();
 }
 
+const AXE_SOURCE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
+/** The global that `AXE_SOURCE` defines in a page. */
+declare const axe: typeof Axe;
+
 export async function expectAccessible(page: Page): Promise<void> {
-  // The page has no frames, so axe need not open a second page to merge their results.
-  const { violations } = await new AxeBuilder({ page })
-    .setLegacyMode()
-    .options({ resultTypes: ["violations"] })
-    .analyze();
-  expect.soft(violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`))).toEqual([]);
+  // Loading axe costs more than a check, so a page loads it once.
+  if (await page.evaluate(() => typeof axe === "undefined")) await page.evaluate(AXE_SOURCE);
+  const problems = await page.evaluate(async () => {
+    const { violations } = await axe.run({ resultTypes: ["violations"] });
+    return violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
+  });
+  expect.soft(problems).toEqual([]);
   expect
     .soft(await page.evaluate(() => document.documentElement.scrollWidth), page.url())
     .toBe(page.viewportSize()?.width);
