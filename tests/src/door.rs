@@ -9,6 +9,8 @@ use serde_json::Value;
 
 use crate::PATIENCE;
 
+const JSON: &str = "application/json";
+
 /// A daemon's HTTP door and the token that opens it.
 #[derive(Debug, Clone)]
 pub struct Door {
@@ -58,9 +60,19 @@ impl Door {
 
     /// Sends a request to any path, and returns the status and the body as text.
     pub fn request(&self, method: &str, path: &str, body: &str) -> io::Result<(u16, String)> {
-        let (mut reply, mut bytes) = (self.send_to(method, path, body)?, Vec::new());
+        let (mut reply, mut bytes) = (self.send_to(method, path, JSON, body.as_bytes())?, Vec::new());
         reply.body.read_to_end(&mut bytes)?;
         Ok((reply.status, String::from_utf8_lossy(&bytes).into_owned()))
+    }
+
+    /// Posts to a route that takes or returns a file, and returns the reply's body. The request must succeed.
+    #[track_caller]
+    pub fn post_bytes(&self, route: &str, content_type: &str, body: &[u8]) -> Vec<u8> {
+        let mut reply = self.send_to("POST", &format!("/v1/{route}"), content_type, body).expect("a reply");
+        let mut bytes = Vec::new();
+        reply.body.read_to_end(&mut bytes).expect("the whole reply");
+        assert_eq!(reply.status, 200, "{route}: {}", String::from_utf8_lossy(&bytes));
+        bytes
     }
 
     /// Sends raw bytes and returns all that comes back; for requests that are no requests.
@@ -81,20 +93,20 @@ impl Door {
     }
 
     fn send(&self, method: &str, verb: &str, body: &str) -> io::Result<Reply> {
-        self.send_to(method, &format!("/v1/{verb}"), body)
+        self.send_to(method, &format!("/v1/{verb}"), JSON, body.as_bytes())
     }
 
-    fn send_to(&self, method: &str, path: &str, body: &str) -> io::Result<Reply> {
+    fn send_to(&self, method: &str, path: &str, content_type: &str, body: &[u8]) -> io::Result<Reply> {
         let mut stream = self.connect()?;
         let head = format!(
-            "{method} {path} HTTP/1.1\r\nHost: {}\r\nAuthorization: Bearer {}\r\nContent-Type: application/json\r\n\
+            "{method} {path} HTTP/1.1\r\nHost: {}\r\nAuthorization: Bearer {}\r\nContent-Type: {content_type}\r\n\
              Content-Length: {}\r\nConnection: close\r\n\r\n",
             self.address,
             self.token,
             body.len()
         );
         // In one write, so that a trace shows the request as one read.
-        stream.write_all([head.as_bytes(), body.as_bytes()].concat().as_slice())?;
+        stream.write_all([head.as_bytes(), body].concat().as_slice())?;
         Reply::read(BufReader::new(stream))
     }
 }

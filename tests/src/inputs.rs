@@ -39,6 +39,18 @@ pub fn lesson(about: &str) -> Value {
     })
 }
 
+/// Writes a file of `count` lessons of about 1 KB each, and returns its path. They fill a bank much faster than runs do.
+#[track_caller]
+pub fn lesson_file(dir: &Path, count: u64) -> PathBuf {
+    let mut lines = Vec::new();
+    for n in 0..count {
+        let mut lesson = lesson(&format!("word{n}"));
+        lesson["content"] = json!(format!("Warm the boiler first, then open the word{n} valve slowly. ").repeat(10));
+        lines.push(lesson.to_string());
+    }
+    write(dir, "lessons.jsonl", lines.join("\n").as_bytes())
+}
+
 /// Numbers that look random and are the same for the same seed (SplitMix64).
 #[derive(Debug, Clone)]
 pub struct Dice(pub u64);

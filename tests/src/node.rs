@@ -75,10 +75,10 @@ impl Node {
         Self { name: name.into(), dir, data, up_args: Vec::new(), env: Vec::new(), wrapper: Vec::new(), daemon: None }
     }
 
-    /// A node that is up.
+    /// A node that is up. Its daemon has made the home.
     #[track_caller]
     pub fn started(name: &str) -> Self {
-        let mut node = Self::new(name);
+        let mut node = Self::unmade(name);
         node.up();
         node
     }
@@ -275,6 +275,14 @@ impl Node {
         let (code, status) = self.door().get("status");
         assert_eq!(code, 200, "{status}");
         status
+    }
+
+    /// The queue of jobs for the model.
+    #[track_caller]
+    pub fn jobs(&self) -> Value {
+        let (code, jobs) = self.http().get("jobs");
+        assert_eq!(code, 200, "{jobs}");
+        jobs
     }
 
     /// One bank of `status`, by id.

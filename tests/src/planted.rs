@@ -90,18 +90,39 @@ fn one_of_each(dice: &mut Dice) -> Vec<Secret> {
 
 /// Which secret stands in `content` and where: a part of it as it is, as base64 at any alignment, or as hex.
 pub fn found_in(content: &[u8], secrets: &[Secret]) -> Option<String> {
-    let (mut forms, mut of) = (Vec::new(), Vec::new());
-    for secret in secrets {
-        for needle in &secret.needles {
-            forms.extend([vec![needle.clone(), hex(needle.as_bytes())], base64_cores(needle.as_bytes())].concat());
-            of.resize(forms.len(), secret.what);
+    SecretSearch::new(secrets).find(content)
+}
+
+/// [`found_in`] for many contents. Building the search costs more than running it on a small one.
+pub struct SecretSearch {
+    forms: AhoCorasick,
+    /// The kind of secret that each form belongs to.
+    kinds: Vec<&'static str>,
+}
+
+impl SecretSearch {
+    /// A search for all forms of these secrets in one pass.
+    pub fn new(secrets: &[Secret]) -> Self {
+        let mut forms = Vec::new();
+        let mut kinds = Vec::new();
+        for secret in secrets {
+            for needle in &secret.needles {
+                forms.extend([needle.clone(), hex(needle.as_bytes())]);
+                forms.extend(base64_cores(needle.as_bytes()));
+            }
+            kinds.resize(forms.len(), secret.what);
         }
+        Self { forms: AhoCorasick::new(&forms).expect("a search for plain words"), kinds }
     }
-    // All in one pass: there are hundreds of them, and hundreds of megabytes of logs.
-    let hit = AhoCorasick::new(&forms).expect("a search for plain words").find(content)?;
-    let (what, at) = (of[hit.pattern().as_usize()], hit.start());
-    let near = &content[at.saturating_sub(160)..(at + 40).min(content.len())];
-    Some(format!("{what} at byte {at}: …{:?}…", String::from_utf8_lossy(near)))
+
+    /// The kind, position and surroundings of the first secret in `content`.
+    pub fn find(&self, content: &[u8]) -> Option<String> {
+        let hit = self.forms.find(content)?;
+        let kind = self.kinds[hit.pattern().as_usize()];
+        let at = hit.start();
+        let near = &content[at.saturating_sub(160)..(at + 40).min(content.len())];
+        Some(format!("{kind} at byte {at}: …{:?}…", String::from_utf8_lossy(near)))
+    }
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -115,11 +136,12 @@ mod tests {
     #[test]
     fn the_search_for_secrets_finds_each_that_is_there() {
         let secrets = secrets(&mut Dice(7));
+        let search = SecretSearch::new(&secrets);
         for secret in &secrets {
             for needle in &secret.needles {
                 let forms = base64_cores(needle.as_bytes());
                 for hidden in [needle, &forms[0], &forms[1], &forms[2], &hex(needle.as_bytes())] {
-                    let found = found_in(format!("..{hidden}..").as_bytes(), &secrets);
+                    let found = search.find(format!("..{hidden}..").as_bytes());
                     assert!(found.is_some_and(|found| found.starts_with(secret.what)), "{}", secret.what);
                 }
             }

@@ -235,8 +235,10 @@ fn dial(node: &mut Node, peer: &Node) {
 
 /// Compares a running node with the release's answers about its home.
 fn assert_same_answers(release: &str, file: &str, node: &Node, is_compared: impl Fn(&Value) -> bool) {
+    // Several queries may point into the answer of one command.
+    let mut answers = BTreeMap::new();
     for query in recorded(release, file).into_iter().filter(is_compared) {
-        let answer = node.run(strings(&query["args"])).json();
+        let answer = answers.entry(strings(&query["args"])).or_insert_with_key(|args| node.run(args).json());
         let value = answer.pointer(&text(&query["pointer"]));
         assert!(value.is_some_and(|value| extends(value, &query["value"])), "recorded {query}\nbut got {answer}");
     }

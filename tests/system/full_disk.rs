@@ -14,7 +14,7 @@ use serde_json::json;
 
 /// Where the small disk is, inside. The directory is there on every system, and what was in it is hidden only here.
 const DISK: &str = "/mnt";
-const SMALL: &str = "3m";
+const SMALL: &str = "2m";
 const LARGE: &str = "64m";
 
 #[test]
@@ -44,7 +44,6 @@ fn an_answer_on_a_small_disk() {
     let url = format!("http://{}", model.address);
     node.up_args = ["--induce", "openai", "--induce-model", "m", "--induce-url", &url].map(Into::into).to_vec();
     node.up();
-    let jobs = |node: &Node| node.json(["jobs"]);
     let file = hotel_file(node.scratch(), "desk.json", 0..1);
     node.run(["import".into(), file.into_os_string(), "--induce".into(), "openai".into()]).ok();
     until("the model is asked", PATIENCE, || (!model.heard().is_empty()).then_some(()));
@@ -53,7 +52,7 @@ fn an_answer_on_a_small_disk() {
     loop {
         let mut big = lesson(&format!("word{acknowledged}"));
         big["content"] = json!(dice.text("abcdefghijklmnopqrstuvwxyz ", 6000));
-        if node.run_with(["teach"], &big.to_string()).code != Some(0) {
+        if node.http().post("teach", &big).0 != 200 {
             break;
         }
         acknowledged += 1;
@@ -63,21 +62,22 @@ fn an_answer_on_a_small_disk() {
     let mut rest = fs::File::create(Path::new(DISK).join("rest")).expect("a file");
     while rest.write_all(&[0; 512]).is_ok() {}
     model.thinks(false);
-    let unwritten = |node: &Node| jobs(node)["error"].as_str().is_some_and(|error| error.contains("cannot be written"));
+    let unwritten =
+        |node: &Node| node.jobs()["error"].as_str().is_some_and(|error| error.contains("cannot be written"));
     until("the answer cannot be written", PATIENCE, || unwritten(&node).then_some(()));
     // Whoever put the job back would have it asked about again at once, and a person who is in a hurry too.
     for _ in 0..8 {
         std::thread::sleep(Duration::from_millis(500));
         node.run(["jobs", "retry", "all"]);
     }
-    assert!(unwritten(&node) && jobs(&node)["waiting"] == 1, "{}", jobs(&node));
+    assert!(unwritten(&node) && node.jobs()["waiting"] == 1, "{}", node.jobs());
     let log = || fs::read_to_string(node.log()).unwrap_or_default();
-    assert_eq!(model.asked(), 1, "{}\n{}", jobs(&node), log());
+    assert_eq!(model.asked(), 1, "{}\n{}", node.jobs(), log());
 
     remount(DISK, &format!("size={LARGE}"));
     until("the answer is written", PATIENCE * 2, || {
         node.run(["jobs", "retry", "all"]);
-        (jobs(&node)["jobs"] == json!([])).then_some(())
+        (node.jobs()["jobs"] == json!([])).then_some(())
     });
     assert_eq!((model.asked(), held_besides_refused(&node, acknowledged).len()), (1, acknowledged + 1));
 }

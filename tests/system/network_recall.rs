@@ -2,7 +2,7 @@
 
 use folklore_tests::{
     Link, Node, PATIENCE,
-    inputs::{hotel_file, lesson},
+    inputs::{lesson, lesson_file},
     node::{join, text},
     until,
 };
@@ -53,7 +53,7 @@ fn what_is_not_here_yet_comes_from_the_peer_that_has_it() {
     let bank = join(&a, &b);
     link.cut();
     link.seen_as_cut(&a, &b);
-    let file = hotel_file(a.scratch(), "desk.json", 0..600);
+    let file = lesson_file(a.scratch(), 1_000);
     let last = a.door().import(&json!({"paths": [file]})).last().expect("events");
     assert_eq!(last["event"], "done", "{last}");
     // So slow a link that the backlog takes long, and a question with its answer does not.

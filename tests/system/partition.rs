@@ -2,7 +2,7 @@
 
 use folklore_tests::{
     Link, Node, PATIENCE,
-    inputs::{Dice, hotel_file, import_shared, lesson, required_data},
+    inputs::{Dice, import_shared, lesson, lesson_file, required_data},
     node::{join, text},
     program::workspace,
     until,
@@ -103,7 +103,7 @@ fn contacts_too_short_for_the_backlog_still_get_it_across() {
     let bank = join(&a, &b);
     link.cut();
     link.seen_as_cut(&a, &b);
-    let file = hotel_file(a.scratch(), "desk.json", 0..400);
+    let file = lesson_file(a.scratch(), 400);
     let done = import(&a, &json!({"paths": [file]}), |_| {});
     assert!(done["lessons"].as_u64() >= Some(300), "{done}");
 
@@ -136,7 +136,7 @@ fn a_node_killed_again_and_again_while_it_catches_up_gets_there() {
     let bank = join(&a, &b);
     link.cut();
     link.seen_as_cut(&a, &b);
-    let file = hotel_file(a.scratch(), "desk.json", 0..300);
+    let file = lesson_file(a.scratch(), 300);
     import(&a, &json!({"paths": [file]}), |_| {});
     link.limit(Some(400_000));
     link.heal();

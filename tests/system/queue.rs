@@ -47,19 +47,19 @@ fn jobs_survive_kills_at_any_moment_and_each_is_done_once() {
         let model = Model::new(true);
         let mut node = node(&model);
         assert_eq!(import(&node), RUNS);
-        until("the outage is noticed", PATIENCE, || jobs(&node)["error"].is_string().then_some(()));
-        assert_eq!(jobs(&node)["waiting"], RUNS, "{}", jobs(&node));
+        until("the outage is noticed", PATIENCE, || node.jobs()["error"].is_string().then_some(()));
+        assert_eq!(node.jobs()["waiting"], RUNS, "{}", node.jobs());
         // What is written meanwhile is there at once and stays.
         let taught = node.teach(&lesson("meanwhile"));
         node.kill();
         node.up();
-        assert_eq!(jobs(&node)["waiting"], RUNS, "seed {seed}: after a kill");
+        assert_eq!(node.jobs()["waiting"], RUNS, "seed {seed}: after a kill");
         model.away(false);
         let mut kills = 0;
         let began = Instant::now();
-        while jobs(&node)["waiting"] != json!(0) {
-            assert!(began.elapsed() < PATIENCE * 4, "seed {seed}: {}", jobs(&node));
-            node.json(["jobs", "retry", "all"]);
+        while node.jobs()["waiting"] != json!(0) {
+            assert!(began.elapsed() < PATIENCE * 4, "seed {seed}: {}", node.jobs());
+            assert_eq!(node.http().post("jobs/retry", &json!({"id": "all"})).0, 200);
             thread::sleep(Duration::from_millis(dice.below(400)));
             if kills < 5 {
                 node.kill();

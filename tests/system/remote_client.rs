@@ -198,7 +198,7 @@ fn refused_uploads_say_why() {
     let mut setup = Setup::new();
     setup.fails(&["import", "big.json"], 4, "big.json");
     let file = fs::File::create(setup.machine.scratch().join("big.json")).unwrap();
-    file.set_len(2 << 30).unwrap();
+    file.set_len((1 << 30) + 1).unwrap();
     setup.fails(&["import", "big.json"], 2, "in parts");
     file.set_len(200 << 20).unwrap();
     setup.fails(&["import", "big.json", "--model", "m"], 2, "model options");

@@ -10,7 +10,7 @@ use folklore_tests::{
     inputs::{Dice, hotel_file, hotel_run, lesson, write},
     model::Model,
     node::{join, same_root, text},
-    planted::{self, CREDENTIAL_KINDS, IDENTITY_KINDS, OF_EACH, Secret, found_in, secrets},
+    planted::{self, CREDENTIAL_KINDS, IDENTITY_KINDS, OF_EACH, Secret, SecretSearch, found_in, secrets},
     until,
 };
 use serde_json::{Value, json};
@@ -86,9 +86,10 @@ fn trajectory_with(secret: &Secret, n: usize) -> Value {
 /// Requires that no part of a secret is in any file below `path`. Returns how many files and bytes were searched.
 #[track_caller]
 fn nowhere_in(path: &Path, secrets: &[Secret]) -> (usize, u64) {
+    let search = SecretSearch::new(secrets);
     let (mut searched, mut bytes) = (0, 0);
     for (file, content) in contents(path).expect("the directory can be read") {
-        assert_eq!(found_in(&content, secrets), None, "in {}", file.display());
+        assert_eq!(search.find(&content), None, "in {}", file.display());
         searched += 1;
         bytes += content.len() as u64;
     }
@@ -257,9 +258,7 @@ fn plant_and_search(of_each: usize) {
     let args = args.map(Into::into).into_iter().chain([drawn.into_os_string()]);
     let queued = a.run::<std::ffi::OsString>(args).ok().json();
     assert_eq!(queued["queued"], secrets.len(), "{queued}");
-    until("the model has seen all runs", PATIENCE * 4, || {
-        (a.json(["jobs"])["jobs"].as_array()?.is_empty()).then_some(())
-    });
+    until("the model has seen all runs", PATIENCE * 4, || a.jobs()["jobs"].as_array()?.is_empty().then_some(()));
     assert!(model.asked() >= secrets.len(), "{}", model.asked());
     let heard = model.heard();
     assert!(heard.contains("update_booking_room"), "what stood around the secrets was sent");

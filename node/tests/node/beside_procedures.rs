@@ -121,10 +121,10 @@ struct Asked {
     off: Rate,
 }
 
-fn ask(name: &str, bank: &Bank, kinds: &[LessonKind]) -> (Asked, usize) {
+fn ask(name: &str, bank: &Bank) -> (Asked, usize) {
     let (mut asked, mut hits) = (Asked::default(), 0);
     for on in labelled::on_topic() {
-        let first = bank.first(&on.query, kinds);
+        let first = bank.first(&on.query, &[]);
         let right = first.iter().any(|(source, id)| *source == on.source && on.task_ids.contains(id));
         asked.on.add(!first.is_empty());
         asked.right.add(right);
@@ -132,7 +132,7 @@ fn ask(name: &str, bank: &Bank, kinds: &[LessonKind]) -> (Asked, usize) {
         hits += usize::from(right);
     }
     for query in labelled::off_topic() {
-        asked.off.add(!bank.first(query, kinds).is_empty());
+        asked.off.add(!bank.first(query, &[]).is_empty());
     }
     println!(
         "{name}: on-topic answered {}, hit@1 {}, by a procedure {}; off-topic answered {}",
@@ -152,10 +152,8 @@ fn thousands_of_procedures_drown_no_lesson_and_are_found_by_their_subquestions()
     let alone = Bank::of(&lessons);
     let mixed = Bank::of(&[lessons, procedures].concat());
 
-    let (_, hits_alone) = ask("lessons alone", &alone, &[]);
-    // Naming every kind asks for all of them as equals.
-    ask("all kinds as equals", &mixed, &LessonKind::ALL);
-    let (beside, hits_beside) = ask("beside procedures", &mixed, &[]);
+    let (_, hits_alone) = ask("lessons alone", &alone);
+    let (beside, hits_beside) = ask("beside procedures", &mixed);
     assert!(beside.off.at_most(OFF_TOPIC_MAX_PERCENT), "{}", beside.off);
     // The words of procedures count into how rare a word is, which moves an answer or two.
     assert!(hits_beside + 2 >= hits_alone, "{hits_beside} of {hits_alone}");

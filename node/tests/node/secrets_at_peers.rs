@@ -18,7 +18,7 @@ use folklore_node::{
 use folklore_protocol::{Admission, AuthorId, BankId, Config, Effect, Event, Keypair, Message, Node, Time};
 use folklore_tests::{
     inputs::Dice,
-    planted::{found_in, secrets},
+    planted::{SecretSearch, secrets},
 };
 use serde_json::json;
 use tokio::sync::mpsc::Receiver;
@@ -169,9 +169,10 @@ async fn planted_secrets_are_in_nothing_that_a_peer_is_sent() {
     }
     until("every query", async || peer.count("ask") >= secrets.len()).await;
     until("steps of every run", async || peer.count("run-steps") >= secrets.len()).await;
+    let search = SecretSearch::new(&secrets);
     let mut kinds: BTreeMap<&str, usize> = BTreeMap::new();
     for (kind, frame) in peer.heard.lock().expect("nobody panicked").iter() {
-        assert_eq!(found_in(frame, &secrets), None, "in a message '{kind}'");
+        assert_eq!(search.find(frame), None, "in a message '{kind}'");
         *kinds.entry(*kind).or_default() += 1;
     }
     println!("searched {kinds:?}");

@@ -691,11 +691,15 @@ fn a_full_disk_stops_writing_loses_nothing_and_opens_again_with_room() {
 #[test]
 #[ignore = "needs permission to mount"]
 fn after_a_full_disk_has_room_again_writing_goes_on_by_itself() {
-    let disk = SmallDisk::mount("size=64m").expect("no permission to mount a small file system");
+    let disk = SmallDisk::mount("size=16m").expect("no permission to mount a small file system");
     let dir = disk.0.path().join("data");
     let store = open_clean(&dir);
     let mut acknowledged = Vec::new();
     for round in 0..2u32 {
+        if round > 0 {
+            // Takes half of the new room, which is slow to fill with signed records.
+            fs::write(disk.0.path().join("ballast"), vec![1; 24 << 20]).unwrap();
+        }
         let error = loop {
             let from = acknowledged.len() as u32;
             match store.write(home().id, &key(1), 1, teach(from..from + 500)) {
@@ -707,7 +711,7 @@ fn after_a_full_disk_has_room_again_writing_goes_on_by_itself() {
         assert!(error.to_string().contains("the disk is full"), "{error}");
         // A rewrite would only make it worse, and is refused.
         assert!(store.rewrite().is_err());
-        disk.remount(["size=112m", "size=180m"][round as usize]);
+        disk.remount(["size=64m", "size=132m"][round as usize]);
         let until = Instant::now() + Duration::from_secs(60);
         while let Err(error) = store.writable() {
             assert!(Instant::now() < until, "{error}, {:?}", store.upkeep());

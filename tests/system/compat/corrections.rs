@@ -44,7 +44,7 @@ fn install_model(node: &Node, operations: &[Value]) {
 /// Waits until no job is left, and returns all prompts so far.
 #[track_caller]
 fn finish_jobs(node: &Node) -> String {
-    let jobs = until("the model's jobs", PATIENCE, || Some(node.json(["jobs"])).filter(|jobs| jobs["waiting"] == 0));
+    let jobs = until("the model's jobs", PATIENCE, || Some(node.jobs()).filter(|jobs| jobs["waiting"] == 0));
     assert_eq!(jobs["failed"], 0, "{jobs}");
     fs::read_to_string(node.scratch().join("prompts")).unwrap()
 }

@@ -82,8 +82,7 @@ fn queued_jobs_reach_the_model_with_their_runs_and_corrections() {
     for release in RELEASES_WITH_FLEETS {
         let model = Model::scripted(|_| json!({"operations": [], "lessons": []}).to_string());
         let owner = owner_with_model(release, &model);
-        let jobs =
-            until("the model's jobs", PATIENCE, || Some(owner.json(["jobs"])).filter(|jobs| jobs["waiting"] == 0));
+        let jobs = until("the model's jobs", PATIENCE, || Some(owner.jobs()).filter(|jobs| jobs["waiting"] == 0));
         assert_eq!(jobs["failed"], 0, "{jobs}");
         let heard = model.heard();
         for queued in ["Give it in months.", "Round it up.", "choose_sailing", "open tickets"] {
@@ -151,7 +150,7 @@ fn a_new_lesson_that_repeats_a_customers_uncommon_word_follows_the_released_rule
         let run = text(&owner.json(["begin", task])["run"]);
         owner.run_with(["step", &run], r#"{"n": 1, "action": "respond: No.", "observation": "Are you sure?"}"#).ok();
         owner.json(["end", &run, "--outcome", "failure", "--correction", CORRECTION]);
-        until("the model's jobs", PATIENCE, || (owner.json(["jobs"])["waiting"] == 0).then_some(()));
+        until("the model's jobs", PATIENCE, || (owner.jobs()["waiting"] == 0).then_some(()));
 
         let review = owner.json(["review"]);
         let waiting = review["lessons"].as_array().unwrap();

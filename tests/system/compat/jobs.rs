@@ -131,7 +131,7 @@ fn assert_jobs_finish(mut node: Node) {
     start_with_model(&mut node, &model);
     // The held task would still wait on a machine whose clock is behind the recording.
     node.json(["jobs", "retry", "attempts"]);
-    let jobs = until("the model's jobs", PATIENCE, || Some(node.json(["jobs"])).filter(|jobs| jobs["waiting"] == 0));
+    let jobs = until("the model's jobs", PATIENCE, || Some(node.jobs()).filter(|jobs| jobs["waiting"] == 0));
     assert_eq!(jobs["jobs"], json!([]));
 
     let prompts = model.prompts();

@@ -1,7 +1,7 @@
 //! A node without links, whose records a test carries to other nodes in any order.
 
 use std::{
-    fs,
+    collections::BTreeSet,
     sync::atomic::{AtomicU32, Ordering},
 };
 
@@ -29,7 +29,7 @@ pub struct Member {
 
 /// An owner and invited members, who all know of each other.
 pub fn team<const N: usize>(names: [&str; N]) -> [Member; N] {
-    let mut nodes = names.map(Node::new);
+    let mut nodes = names.map(Node::unmade);
     let mut tickets = Vec::new();
     if N > 1 {
         // Only a node that listens issues tickets.
@@ -54,8 +54,12 @@ pub fn team<const N: usize>(names: [&str; N]) -> [Member; N] {
 
 /// Gives each of `members` the records of all.
 pub fn meet(members: &[&Member]) {
-    let records: Vec<Record> = members.iter().flat_map(|member| member.records()).collect();
-    members.iter().for_each(|member| member.receive(&records));
+    let held: Vec<Vec<Record>> = members.iter().map(|member| member.records()).collect();
+    for (member, own) in members.iter().zip(&held) {
+        let mut seen = BTreeSet::from_iter(own);
+        let missing: Vec<Record> = held.iter().flatten().filter(|record| seen.insert(*record)).cloned().collect();
+        member.receive(&missing);
+    }
 }
 
 impl Member {
@@ -121,10 +125,8 @@ impl Member {
     }
 
     pub fn records(&self) -> Vec<Record> {
-        let file = self.node.scratch().join("out.bundle");
-        let _ = fs::remove_file(&file);
-        self.node.json(["bundle", "write", file.to_str().unwrap(), "--bank", &self.bank]);
-        let bundle = fs::read(file).unwrap();
+        let request = json!({"bank": self.bank}).to_string();
+        let bundle = self.node.http().post_bytes("bundle/write", "application/json", request.as_bytes());
         let data = zstd::decode_all(&bundle[BUNDLE_HEADER.len()..bundle.len() - CHECKSUM_BYTES]).unwrap();
         let mut entries = Vec::new();
         let mut rest = &data[..];
@@ -146,8 +148,8 @@ impl Member {
         }
         let mut bundle = [BUNDLE_HEADER, &zstd::encode_all(&data[..], 1).unwrap()].concat();
         bundle.extend(blake3::hash(&bundle).as_bytes());
-        let file = self.node.scratch().join("in.bundle");
-        fs::write(&file, bundle).unwrap();
-        self.node.json(["bundle", "read", file.to_str().unwrap()]);
+        let report = self.node.http().post_bytes("bundle/read", "application/vnd.folklore.bundle", &bundle);
+        let report: Value = serde_json::from_slice(&report).unwrap();
+        assert_eq!([&report["declined"], &report["invalid"]], [0, 0], "{report}");
     }
 }

@@ -335,7 +335,7 @@ fn whoever_got_the_old_lesson_gets_the_new_one(routes: &[Route]) {
             faults.push(format!("{route:?} of {kind:?}: the reply is untrue\n{reply}"));
         }
         let new = sites.current_with(&advice(new_port)).unwrap_or_else(|| panic!("{route:?} of {kind:?}: {reply}"));
-        sites.ann.node.json(["withdraw", &new]);
+        sites.ann.call("withdraw", &json!({"id": new}));
     }
     assert!(faults.is_empty(), "{}", faults.join("\n\n"));
 }

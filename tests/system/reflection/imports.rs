@@ -115,7 +115,8 @@ fn only_a_later_transcript_replaces_a_decision_and_its_undo_restores_that() {
 
 #[test]
 fn no_job_of_a_large_import_loses_its_digest() {
-    let mut site = Site::new("a");
+    // Once the budget is spent, the daemon no longer searches the growing queue for a job that it could start.
+    let mut site = Site::with("a", "calls_an_hour = 1");
     site.model.away(true);
     // One failed call suffices for a job.
     let calls = [("make", "Error: stale")];
