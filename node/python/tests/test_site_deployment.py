@@ -149,8 +149,8 @@ def test_the_site_script_sets_up_once_and_never_starts_a_fleet_unasked(
 
 def test_set_up_warns_only_of_variables_that_differ_from_the_saved_settings(site: Daemon, upstream: Upstream) -> None:
     address = f"127.0.0.1:{reserved_port()}"
-    env = os.environ | {"FOLKLORE_NETWORK_LISTEN": address, "FOLKLORE_INDUCTION_WINDOW": "50"}
+    env = os.environ | {"FOLKLORE_NETWORK_LISTEN": address, "FOLKLORE_GATEWAY_UPSTREAM": f"{upstream.url}/other"}
     command = [str(PROGRAM), "--data", str(site.home), "fleet", "init", "--address", address]
     command += ["--upstream", upstream.url]
     result = subprocess.run(command, env=env, capture_output=True, text=True, timeout=TIMEOUT, check=True)
-    assert re.findall(r"(\S+) is saved, but", result.stderr) == ["induction.window"]
+    assert re.findall(r"(\S+) is saved, but", result.stderr) == ["gateway.upstream"]
