@@ -12,11 +12,12 @@ use folklore_tests::{
 use serde_json::{Value, json};
 
 const FILES: u64 = 24;
+const RUNS_A_FILE: u64 = 10;
 
-fn run_files(node: &Node, runs_per_file: u64) -> Vec<PathBuf> {
+fn run_files(node: &Node) -> Vec<PathBuf> {
     let name = |file: u64| format!("desk-{file:02}.json");
     (0..FILES)
-        .map(|file| hotel_file(node.scratch(), &name(file), file * runs_per_file..(file + 1) * runs_per_file))
+        .map(|file| hotel_file(node.scratch(), &name(file), file * RUNS_A_FILE..(file + 1) * RUNS_A_FILE))
         .collect()
 }
 
@@ -34,25 +35,25 @@ fn import_all(node: &Node, files: &[PathBuf]) -> Value {
 
 #[test]
 fn what_an_import_reported_survives_a_kill_and_the_rest_comes_once() {
-    kill_imports(&[1, 2], 3);
+    kill_imports(&[1, 2]);
 }
 
 #[test]
 #[ignore = "takes a minute"]
 fn manual_what_an_import_reported_survives_a_kill_with_four_seeds() {
-    kill_imports(&[1, 2, 3, 5], 10);
+    kill_imports(&[1, 2, 3, 5]);
 }
 
-fn kill_imports(seeds: &[u64], runs_per_file: u64) {
+fn kill_imports(seeds: &[u64]) {
     let control = Node::started("control");
-    import_all(&control, &run_files(&control, runs_per_file));
+    import_all(&control, &run_files(&control));
     let whole: BTreeSet<String> = control.lesson_ids().into_iter().collect();
-    assert!(whole.len() as u64 >= FILES * runs_per_file / 2, "the made-up runs teach only {} lessons", whole.len());
+    assert!(whole.len() as u64 >= FILES * RUNS_A_FILE / 2, "the made-up runs teach only {} lessons", whole.len());
 
     for &seed in seeds {
         let mut dice = Dice(seed);
         let mut node = Node::started("killed");
-        let files = run_files(&node, runs_per_file);
+        let files = run_files(&node);
         let mut events = node.door().import(&json!({"paths": files}));
         let (wanted, pause) = (dice.below(FILES - 4), Duration::from_micros(dice.below(30_000)));
         let mut reported = BTreeSet::new();
@@ -80,7 +81,7 @@ fn kill_imports(seeds: &[u64], runs_per_file: u64) {
 
         let again = import_all(&node, &files);
         let (runs, duplicates) = (again["runs"].as_u64().unwrap_or(0), again["duplicates"].as_u64().unwrap_or(0));
-        assert_eq!(runs + duplicates, FILES * runs_per_file, "seed {seed}: {again}");
+        assert_eq!(runs + duplicates, FILES * RUNS_A_FILE, "seed {seed}: {again}");
         let listed = node.lesson_ids();
         assert_eq!(listed.len(), whole.len(), "seed {seed}");
         assert_eq!(listed.iter().cloned().collect::<BTreeSet<_>>(), whole, "seed {seed}");
@@ -98,7 +99,7 @@ fn kill_imports(seeds: &[u64], runs_per_file: u64) {
         let paths = files.iter().map(|path| path.clone().into_os_string());
         let third = node.run([std::ffi::OsString::from("import")].into_iter().chain(paths)).ok().json();
         assert_eq!((&third["runs"], &third["lessons"]), (&json!(0), &json!(0)), "{third}");
-        assert_eq!(third["duplicates"], FILES * runs_per_file, "{third}");
+        assert_eq!(third["duplicates"], FILES * RUNS_A_FILE, "{third}");
         assert_eq!(node.bank(&node.default_bank())["records"], records, "seed {seed}");
     }
 }

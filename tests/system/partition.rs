@@ -2,7 +2,7 @@
 
 use folklore_tests::{
     Link, Node, PATIENCE,
-    inputs::{Dice, import_shared, lesson, lesson_file, required_data},
+    inputs::{Dice, hotel_file, import_shared, lesson, lesson_file, required_data},
     node::{join, text},
     program::workspace,
     until,
@@ -136,7 +136,7 @@ fn a_node_killed_again_and_again_while_it_catches_up_gets_there() {
     let bank = join(&a, &b);
     link.cut();
     link.seen_as_cut(&a, &b);
-    let file = lesson_file(a.scratch(), 300);
+    let file = hotel_file(a.scratch(), "desk.json", 0..300);
     import(&a, &json!({"paths": [file]}), |_| {});
     link.limit(Some(400_000));
     link.heal();
@@ -144,6 +144,8 @@ fn a_node_killed_again_and_again_while_it_catches_up_gets_there() {
     let mut seen = Vec::new();
     for seed in 1..=4 {
         let wanted = seen.last().copied().unwrap_or(0) + Dice(seed).below(40) + 1;
+        // On a busy machine, the whole backlog may arrive before the last kill.
+        let wanted = wanted.min(held(&a));
         let now = until("B catches up", PATIENCE, || Some(held(&b)).filter(|now| *now >= wanted));
         b.kill();
         b.up();
