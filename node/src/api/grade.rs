@@ -81,7 +81,7 @@ impl From<Outcome> for Grade {
 }
 
 /// A correction, which may be empty, followed by the expected answer.
-pub(crate) fn with_expected(correction: &str, expected: &str) -> String {
+fn with_expected(correction: &str, expected: &str) -> String {
     elide(format!("{correction}\n{EXPECTED_ANSWER}{expected}").trim_start(), MAX_CORRECTION_BYTES)
 }
 
@@ -141,13 +141,21 @@ impl Grade {
         Ok(Self { outcome, ..self })
     }
 
-    /// For a node that has a model: lets the expected answer correct a run that has not passed.
-    pub fn correct_by_expected(&mut self) {
-        if let Some(expected) = &self.expected
-            && self.outcome != Outcome::Success
-        {
-            self.correction = Some(with_expected(self.correction.as_deref().unwrap_or_default(), expected));
+    /// Whether a model reads it as a correction. The expected answer corrects a run that has not passed.
+    pub fn corrects(&self) -> bool {
+        self.correction.is_some() || self.correcting_answer().is_some()
+    }
+
+    /// The correction that a model reads, if the grade [corrects](Self::corrects) its run.
+    pub fn correction_text(&self) -> Option<String> {
+        match self.correcting_answer() {
+            Some(expected) => Some(with_expected(self.correction.as_deref().unwrap_or_default(), expected)),
+            None => self.correction.clone(),
         }
+    }
+
+    fn correcting_answer(&self) -> Option<&str> {
+        if self.outcome == Outcome::Success { None } else { self.expected.as_deref() }
     }
 
     /// The grade to send instead, if `error` comes from a daemon that is too old to take a score.

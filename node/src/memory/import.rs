@@ -18,7 +18,7 @@ use std::{
 };
 
 use folklore_protocol::{LessonDraft, canonical::shorten};
-use folklore_store::run::{Run, RunStatus, one_line};
+use folklore_store::run::{Run, one_line};
 use tokio::sync::mpsc;
 
 use self::{
@@ -435,15 +435,10 @@ impl Reader<'_> {
         }
         match (&mut self.conversations, corrections) {
             (Some(conversations), _) if conversations.is_evidence(&run) => {
-                let mut remarks = corrections.unwrap_or_default().to_vec();
-                if let Some(expected) = expected.filter(|_| run.outcome.status != RunStatus::Success) {
-                    let latest = api::with_expected(&remarks.pop().unwrap_or_default(), expected);
-                    remarks.push(latest);
-                }
-                bulk.note_reflected(&conversations.add_graded(&run, &remarks));
+                bulk.note_reflected(&conversations.add_graded(&run, corrections.unwrap_or_default(), expected));
             }
             (Some(conversations), Some(corrections)) => {
-                bulk.note_reflected(&conversations.add_graded(&run, corrections))
+                bulk.note_reflected(&conversations.add_graded(&run, corrections, None))
             }
             (Some(conversations), None) => conversations.add(&run),
             (None, Some(_)) => {

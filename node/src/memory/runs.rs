@@ -43,7 +43,7 @@ use crate::{
     learning::{
         ingest::{Ingest, Report},
         job_plan::{JobPlan, RunFacts, plan_jobs},
-        reflections::{Conversation, Reflections},
+        reflections::{GradedCase, Reflections},
     },
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{Recipients, deliveries::Deliveries, kind_of_work::work_tag, results::TrialRun},
@@ -252,30 +252,25 @@ impl Runs {
     }
 
     pub fn end(&self, request: api::EndRequest) -> Answer<api::InBank<api::EndResponse>> {
-        self.end_with(&request, false, None)
+        self.end_with(&request, &request.outcome.into())
     }
 
-    /// No model job is queued for a run that `is_corrected`, because its correction gets one.
-    fn end_with(
-        &self,
-        request: &api::EndRequest,
-        is_corrected: bool,
-        score: Option<f64>,
-    ) -> Answer<api::InBank<api::EndResponse>> {
+    /// No model job is queued if `grade` corrects the run, because the correction gets one.
+    fn end_with(&self, request: &api::EndRequest, grade: &api::Grade) -> Answer<api::InBank<api::EndResponse>> {
         let label = self.banks.of_run(&request.run).ok().as_ref().map(Into::into);
         let lease = self.banks.lease(&request.run)?;
         let checkpoint = self.banks.store.checkpoint(&lease.name)?;
         let (bank, task_key) = (checkpoint.info.bank, checkpoint.info.task_key.clone());
         let mut response = match checkpoint.info.ended {
             Some(_) => repeated_end(&checkpoint.info, &lease, request.outcome)?,
-            None => self.end_open_run(checkpoint, lease.clone(), request, is_corrected, score)?,
+            None => self.end_open_run(checkpoint, lease.clone(), request, grade)?,
         };
         // Also on a repeated request: the node may have stopped between these commits.
         if let Ok(ended) = self.banks.store.run_info(&lease.name) {
             self.index_ended(&ended, self.given_examples(&ended))?;
             self.failover.publish_end(&ended)?;
         }
-        let facts = RunFacts { outcome: Some(request.outcome), is_corrected, ..RunFacts::default() };
+        let facts = RunFacts { outcome: Some(request.outcome), is_corrected: grade.corrects(), ..RunFacts::default() };
         if self.plan(&bank, facts).contrasts && self.ingest.check_may_write(&bank).is_ok() {
             add_report(&mut response, self.ingest.contrast_task(&bank, &task_key)?);
         }
@@ -287,8 +282,7 @@ impl Runs {
         checkpoint: Checkpoint,
         lease: Lease,
         request: &api::EndRequest,
-        is_corrected: bool,
-        score: Option<f64>,
+        grade: &api::Grade,
     ) -> Answer<api::EndResponse> {
         let (bank, state) = (checkpoint.info.bank, checkpoint.info.state);
         let info = self.deliveries.leased_run(&lease)?;
@@ -299,10 +293,10 @@ impl Runs {
             let given = self.ingest.with_banks(&bank, &info.given);
             self.ingest.count_run(&TrialRun::of(&info).key, &given, request.outcome, Some(ending.digest))?;
         }
-        let plan = self.plan(&bank, RunFacts { is_corrected, ..RunFacts::of(&run) });
+        let plan = self.plan(&bank, RunFacts { is_corrected: grade.corrects(), ..RunFacts::of(&run) });
         let mut report = self.ingest.end_run(&bank, &run, &ending, &plan)?;
         // The run has ended, so a full queue is reported and is no error.
-        let reflections = self.queue_planned_reflection(&plan, &info, &run, score).unwrap_or_else(|error| {
+        let reflections = self.queue_planned_reflection(&plan, &info, &run, grade).unwrap_or_else(|error| {
             report.no_lesson.push(api::NoLesson { run: run.source.clone(), reason: error.message });
             0
         });
@@ -332,14 +326,14 @@ impl Runs {
         grade: &api::Grade,
         response: &mut api::EndResponse,
     ) -> Answer<()> {
-        let is_corrected = grade.correction.is_some();
+        let is_corrected = grade.corrects();
         let is_regraded = response.outcome != Outcome::Unknown;
         let plan = self.plan(bank, RunFacts { is_corrected, is_regraded, is_late: true, ..RunFacts::of(run) });
         add_report(response, self.ingest.relabel(bank, digest, run, &plan)?);
         if plan.contrasts {
             add_report(response, self.ingest.contrast_task(bank, &run.task_key)?);
         }
-        response.queued += self.queue_late_reflection(&plan, bank, &response.name, run, grade.score)?;
+        response.queued += self.queue_late_reflection(&plan, bank, &response.name, run, grade)?;
         response.outcome = run.outcome.status.into();
         response.known = false;
         Ok(())
@@ -352,23 +346,22 @@ impl Runs {
         bank: &BankId,
         name: &str,
         run: &Run,
-        score: Option<f64>,
+        grade: &api::Grade,
     ) -> Answer<u64> {
         let digest = run_in_bank(bank, &run.digest());
         let info = self.banks.store.run_info(name).ok();
         let given: Vec<LessonId> = run.injected.iter().filter_map(|id| id.parse().ok()).collect();
         if let Some(mut info) = info.filter(|info| info.ended.is_some_and(|ended| ended.digest == digest)) {
             info.given = given;
-            return self.queue_planned_reflection(plan, &info, run, score);
+            return self.queue_planned_reflection(plan, &info, run, grade);
         }
-        if !plan.replaces_routine() {
+        if !plan.replaces_routine() || grade.corrects() {
             return Ok(0);
         }
         // The store no longer has the run's id, so the guess cannot know what a trial withheld from the run.
         let trial = TrialRun { key: RunKey::new(&digest_hex(&digest), bank, &run.agent, ""), given: &given };
-        let mut conversation = Conversation::of_recorded(*bank, run, Some(name), &self.ingest);
-        conversation.digest.source.score = score;
-        self.reflections.intake.queue_planned(plan, conversation, &trial)
+        let case = self.uncorrected_case(*bank, run, name, grade);
+        Ok(self.reflections.intake.take(plan, case, Some(&trial))?.jobs)
     }
 
     fn plan(&self, bank: &BankId, facts: RunFacts) -> JobPlan {
@@ -376,14 +369,22 @@ impl Runs {
         plan_jobs(&RunFacts { is_under_trials, ..facts }, &self.reflections.models())
     }
 
-    fn queue_planned_reflection(&self, plan: &JobPlan, info: &RunInfo, run: &Run, score: Option<f64>) -> Answer<u64> {
-        if plan.reflection.is_none() || self.ingest.check_may_write(&info.bank).is_err() {
+    /// A correction is left to [`Self::queue_correction`].
+    fn queue_planned_reflection(&self, plan: &JobPlan, info: &RunInfo, run: &Run, grade: &api::Grade) -> Answer<u64> {
+        if plan.reflection.is_none() || grade.corrects() || self.ingest.check_may_write(&info.bank).is_err() {
             return Ok(0);
         }
-        let mut conversation = Conversation::of_recorded(info.bank, run, Some(&info.name), &self.ingest);
-        conversation.digest.source.began_ms = info.began_ms;
-        conversation.digest.source.score = score;
-        self.reflections.intake.queue_planned(plan, conversation, &TrialRun::of(info))
+        let mut case = self.uncorrected_case(info.bank, run, &info.name, grade);
+        case.digest.source.began_ms = info.began_ms;
+        Ok(self.reflections.intake.take(plan, case, Some(&TrialRun::of(info)))?.jobs)
+    }
+
+    fn uncorrected_case(&self, bank: BankId, run: &Run, name: &str, grade: &api::Grade) -> GradedCase {
+        let mut case = GradedCase::of_recorded(bank, run, Some(name), &self.ingest);
+        // The stored run has the reason already, and has it shortened.
+        let grade = api::Grade { reason: None, ..grade.clone() };
+        case.attach_grade(&grade, Vec::new(), self.ingest.library().strictness(&bank));
+        case
     }
 
     pub fn resume(&self, request: &api::ResumeRequest) -> Answer<api::ResumeResponse> {

@@ -13,8 +13,8 @@ use crate::{
         session::Session,
     },
     learning::{
-        job_plan::{Models, ReflectionKind, RunFacts, plan_jobs},
-        reflections::Conversation,
+        job_plan::{JobPlan, Models, ReflectionKind, RunFacts, plan_jobs},
+        reflections::GradedCase,
     },
     privacy::readers::PRIVATE_TAG,
     stats::run_ledger::RunKey,
@@ -30,9 +30,11 @@ pub(crate) struct Finished {
     pub run: Run,
     /// The same with the agent's messages, from which its examples are made.
     pub dialogue: Run,
-    /// What the model reads with the correction, if there is one.
-    pub corrected: Option<Conversation>,
+    /// The case of a corrected conversation. It is taken in once its run is stored, because it cites that.
+    pub corrected: Option<GradedCase>,
     pub facts: RunFacts,
+    /// The jobs that follow from `facts`.
+    pub plan: JobPlan,
     /// Whether it had an outcome before this end.
     pub had_outcome: bool,
 }
@@ -66,8 +68,7 @@ impl Conversations {
         let conversation = event.origin.run_id();
         self.recorder.replay(Some(&event))?;
         let had_outcome = self.learner.facts(&conversation, None)?.is_graded();
-        let is_corrected = grade.correction.is_some();
-        let facts = RunFacts { is_corrected, ..self.learner.facts(&conversation, Some(&event))? };
+        let facts = RunFacts { is_corrected: grade.corrects(), ..self.learner.facts(&conversation, Some(&event))? };
         let plan = plan_jobs(&facts, models);
         let mut corrected = None;
         match plan.reflection {
@@ -86,7 +87,8 @@ impl Conversations {
             let bank = self.routing.target_bank(&session.origin)?;
             let run = to_run(&conversation, session);
             let dialogue = self.dialogue(session)?;
-            Ok(Finished { bank, key: self.routing.run_key(session), run, dialogue, corrected, facts, had_outcome })
+            let key = self.routing.run_key(session);
+            Ok(Finished { bank, key, run, dialogue, corrected, facts, plan, had_outcome })
         });
         finished?.transpose()
     }

@@ -21,7 +21,7 @@ use crate::{
         episodes::Episodes,
         ingest::{Ingest, unattended},
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
-        reflections::{Conversation, Digest, Reflections, Source},
+        reflections::{Digest, GradedCase, Reflections, Source},
     },
     privacy::run_policy::RunPolicy,
     recall::results::TrialRun,
@@ -208,28 +208,27 @@ impl Learner {
             let session = journal.session();
             Ok(Some((self.to_reflect_on(id, session, end)?, self.routing.run_key(session), session.given())))
         })?;
-        let Some((mut conversation, key, given)) = found else { return Ok(()) };
+        let Some((mut case, key, given)) = found else { return Ok(()) };
+        let bank = case.digest.source.bank;
         if let Some(grade) = grade {
-            let strictness = self.ingest.library().strictness(&conversation.digest.source.bank);
-            conversation.explain_outcome(grade.reason.as_deref().unwrap_or_default(), strictness);
-            conversation.digest.source.score = grade.score;
+            case.attach_grade(grade, Vec::new(), self.ingest.library().strictness(&bank));
         }
-        self.routing.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
+        self.routing.creation_of(bank).map_or(Ok(()), |create| create())?;
         let given: Vec<LessonId> = given.into_iter().map(|(_, lesson)| lesson).collect();
-        self.reflections.intake.queue_planned(plan, conversation, &TrialRun { key, given: &given }).map(drop)
+        self.reflections.intake.take(plan, case, Some(&TrialRun { key, given: &given })).map(drop)
     }
 
     /// The whole conversation, even if it has ended. It gets no ordinary reflection after this call.
-    pub(super) fn take_for_correction(&self, id: &str, end: &Event) -> Answer<Option<Conversation>> {
+    pub(super) fn take_for_correction(&self, id: &str, end: &Event) -> Answer<Option<GradedCase>> {
         let found = self.journals.read(id, |session| self.to_reflect_on(id, session, Some(end)))?.transpose()?;
-        if let Some(conversation) = &found {
-            self.routing.creation_of(conversation.digest.source.bank).map_or(Ok(()), |create| create())?;
-            self.reflections.intake.skip(conversation)?;
+        if let Some(case) = &found {
+            self.routing.creation_of(case.digest.source.bank).map_or(Ok(()), |create| create())?;
+            self.reflections.intake.skip(case)?;
         }
         Ok(found)
     }
 
-    fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> Answer<Conversation> {
+    fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> Answer<GradedCase> {
         let reported = end.and_then(|event| event.outcome).or(session.outcome);
         // The prompts may be about any of its projects.
         let is_private = self.journals.has_left_its_project(&session.origin)?;
@@ -241,7 +240,6 @@ impl Learner {
             is_control: session.is_control(),
             // The rules learn after an unattended conversation's last step, and its author may replace what they wrote.
             ended_ms: if session.origin.unattended { self.ingest.now_ms() } else { session.touched_ms },
-            outcome: reported.unwrap_or(Outcome::Unknown),
             instructions: session.instructions.clone(),
             unreported: unreported(session),
             work: session.work.clone(),
@@ -250,11 +248,11 @@ impl Learner {
         let transcript = session.transcript(end.map_or(&[], |event| &event.said));
         // A session that is resumed after its journal was deleted counts its steps from the start.
         let identity = format!("{id} {}", session.began_ms);
-        Ok(Conversation {
+        Ok(GradedCase {
             identity,
             task_key: None,
             steps: session.steps as usize,
-            digest: Digest { source, transcript },
+            digest: Digest::new(source, reported.unwrap_or(Outcome::Unknown).into(), transcript),
         })
     }
 

@@ -15,10 +15,11 @@ use folklore_protocol::{Claim, LessonId};
 
 use self::draft::project_lesson;
 use super::{
-    digest::{Digest, Source},
+    digest::Digest,
     known::KnownLessons,
     ledger::{self, Ledger},
     queue::Queue,
+    source::Source,
     support,
     writer::{Answered, Note, Operation},
 };
@@ -46,14 +47,14 @@ impl Committer {
     pub(super) fn apply(&self, answer: &Answered) -> Answer<Vec<LessonId>> {
         let digest = &answer.shown.digest;
         let source = &digest.source;
-        if source.correction.is_some() {
-            if !source.earlier_lessons().is_empty() || !source.shared_lessons().is_empty() {
+        if digest.grade.correction.is_some() {
+            if !digest.job.earlier_lessons.is_empty() || !digest.job.shared_lessons.is_empty() {
                 // Retract first, or a new lesson could be merged into one that goes.
-                support::take_back_support(&self.ingest, source, &self.without_ruined(digest, &answer.operations)?)?;
+                support::take_back_support(&self.ingest, digest, &self.without_ruined(digest, &answer.operations)?)?;
             }
             // A waiting rule lists every run of its prompt, and begins with the one that it was written for.
-            let ids = source.ids();
-            let own_sources = if source.writes_rules { 1 } else { usize::MAX };
+            let ids = digest.ids();
+            let own_sources = if digest.job.writes_rules { 1 } else { usize::MAX };
             self.ingest.waiting().remove_all(|it| it.sources.iter().take(own_sources).any(|id| ids.contains(id)))?;
         }
         let mut written = Vec::new();
@@ -61,9 +62,9 @@ impl Committer {
         let mut is_whole = true;
         for operation in &answer.operations {
             match operation {
-                Operation::Confirm(id) => match self.note_for_further_agent(source, id)? {
+                Operation::Confirm(id) => match self.note_for_further_agent(digest, id)? {
                     Some(note) => written.extend(self.add(answer, &note)?),
-                    None => self.confirm(source, id)?,
+                    None => self.confirm(digest, id)?,
                 },
                 Operation::Report(verdicts) => self.report(source, verdicts.clone())?,
                 Operation::Retire(id) => retirements.push(Claim::Withdrawn { lesson_id: *id, reason: RETIRED.into() }),
@@ -99,8 +100,9 @@ impl Committer {
         self.record(source, keys.map(|key| (key, 1)).collect())
     }
 
-    fn confirm(&self, source: &Source, id: &LessonId) -> Answer<()> {
-        if !self.has_counted(source, id) {
+    fn confirm(&self, digest: &Digest, id: &LessonId) -> Answer<()> {
+        let source = &digest.source;
+        if !self.has_counted(digest, id) {
             match self.episodes.confirm(&source.bank, id) {
                 // It was replaced while the model was answering.
                 Err(error) if error.code == ErrorCode::NotFound => return Ok(()),
@@ -108,21 +110,22 @@ impl Committer {
             }
             self.record(source, vec![(counted(source, id), 1), (ledger::supports(&source.id()), 1)])?;
         }
-        Ok(self.ingest.sources().link(&source.bank, id, &source.ids(), Relation::Confirmed)?)
+        Ok(self.ingest.sources().link(&source.bank, id, &digest.ids(), Relation::Confirmed)?)
     }
 
     /// Whether the conversation has confirmed a lesson before, or is the one that it was learned from.
-    fn has_counted(&self, source: &Source, id: &LessonId) -> bool {
+    fn has_counted(&self, digest: &Digest, id: &LessonId) -> bool {
+        let source = &digest.source;
         let ledger = Ledger::new(self.ingest.store());
-        if source.is_comparison() {
+        if digest.is_comparison() {
             // A task counts once, however often it is attempted.
-            let attempts = source.others.iter().filter(|run| source.is_attempt(run)).map(|run| run.id);
+            let attempts = digest.job.others.iter().filter(|run| digest.is_attempt(run)).map(|run| run.id);
             let mut linked = attempts.chain([source.id()]).flat_map(|it| self.ingest.sources().lessons_of(&it));
             if linked.any(|it| it.lesson == *id) {
                 return true;
             }
         }
-        let is_from_run = source.earlier_lessons().contains(id) || source.shared_lessons().contains(id);
+        let is_from_run = digest.job.earlier_lessons.contains(id) || digest.job.shared_lessons.contains(id);
         if is_from_run || ledger.get(&counted(source, id)) != 0 {
             return true;
         }
@@ -136,7 +139,7 @@ impl Committer {
     fn add(&self, answer: &Answered, note: &Note) -> Answer<Option<LessonId>> {
         let digest = &answer.shown.digest;
         let source = &digest.source;
-        if source.writes_rules && self.known.repeats_removed(source, &note.text) {
+        if digest.job.writes_rules && self.known.repeats_removed(source, &note.text) {
             self.leave_out(source, OmissionReason::Removed, &note.text)?;
             return Ok(None);
         }
@@ -153,7 +156,8 @@ impl Committer {
         if let Some(stamp_ms) = source.import_stamp_ms {
             self.queue.import_history().add_bank(stamp_ms, local)?;
         }
-        let digest = Digest { source: Source { bank: local, ..source.clone() }, transcript: digest.transcript.clone() };
+        let mut digest = digest.clone();
+        digest.source.bank = local;
         self.teach(&digest, answer, note, tags)
     }
 
@@ -169,7 +173,7 @@ impl Committer {
         ));
         let old_bank = answer.shown.digest.source.bank;
         lesson.supersedes = note.replaces.iter().map(|id| Replaced { id: *id, bank: old_bank }).collect();
-        if source.writes_rules && !note.personal {
+        if digest.job.writes_rules && !note.personal {
             self.make_rule(&mut lesson, answer, note);
         }
         self.tag_for_fleet(digest, &mut lesson.fields);
@@ -181,7 +185,7 @@ impl Committer {
         }
         let similar = self.episodes.closest(&source.bank, &source.projects, &note.text, MAX_COMPARED);
         lesson.counted =
-            similar.iter().map(|known| known.lesson.id()).filter(|id| self.has_counted(source, id)).collect();
+            similar.iter().map(|known| known.lesson.id()).filter(|id| self.has_counted(digest, id)).collect();
         let SupersedeResponse { taught, confirmed, .. } = self.episodes.teach_project(lesson)?;
         let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse::<LessonId>() else { return Ok(None) };
         if taught.state == Some(LessonState::Withdrawn) {
@@ -196,7 +200,7 @@ impl Committer {
             entries.push((ledger::dated(&source.bank, &id), source.ended_ms));
             let is_own = |id: &LessonId| answer.shown.known.iter().any(|known| known.id == *id && known.is_own);
             let restorable = replaced.iter().copied().find(is_own);
-            let stamps = source.others.iter().filter_map(|run| run.import_stamp_ms).chain(source.import_stamp_ms);
+            let stamps = digest.job.others.iter().filter_map(|run| run.import_stamp_ms).chain(source.import_stamp_ms);
             for stamp_ms in BTreeSet::from_iter(stamps) {
                 self.queue.import_history().note(stamp_ms, &Reflected::Lesson { id, replaced: restorable })?;
             }
@@ -205,12 +209,12 @@ impl Committer {
             }
         }
         self.record(source, entries)?;
-        if is_new && source.writes_rules {
+        if is_new && digest.job.writes_rules {
             self.link_rule(digest, note, &id)?;
             self.drop_earlier_drafts(digest, note, &id)?;
         } else if is_new || confirmed {
             let relation = if is_new { Relation::Wrote } else { Relation::Confirmed };
-            self.ingest.sources().link(&source.bank, &id, &source.ids(), relation)?;
+            self.ingest.sources().link(&source.bank, &id, &digest.ids(), relation)?;
         }
         Ok(is_new.then_some(id))
     }

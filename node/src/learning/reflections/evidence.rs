@@ -26,9 +26,11 @@ pub(super) use self::{
     system_prompts::SystemPrompts,
 };
 use super::{
-    Conversation,
-    digest::{Digest, MAX_ATTEMPTS, Source},
+    case::GradedCase,
+    digest::Digest,
+    job_context::MAX_ATTEMPTS,
     ledger::{self, Ledger},
+    source::Source,
 };
 use crate::{
     api::Answer,
@@ -99,11 +101,11 @@ impl Evidence {
     }
 
     /// The other runs of the same task, if it has scores.
-    pub fn attempts_beside(&self, run: &Conversation) -> Vec<&Entry> {
-        let source = &run.digest.source;
+    pub fn attempts_beside(&self, run: &GradedCase) -> Vec<&Entry> {
+        let digest = &run.digest;
         let task = entry::task_of(run);
-        let others = self.entries().filter(|it| it.task == task && it.id != source.id() && !it.is_corrected);
-        others.filter(|it| it.rank.score.or(source.score).is_some()).collect()
+        let others = self.entries().filter(|it| it.task == task && it.id != digest.source.id() && !it.is_corrected);
+        others.filter(|it| it.rank.score.or(digest.grade.score).is_some()).collect()
     }
 
     /// Each agent that the configured model has any of these runs of.
@@ -116,7 +118,7 @@ impl Evidence {
     /// says so. `prompt` is its system prompt without secrets.
     pub fn add(
         &mut self,
-        run: &mut Conversation,
+        run: &mut GradedCase,
         prompt: Option<String>,
         urgency: Urgency,
         ledger: &mut Ledger<'_>,
@@ -125,7 +127,7 @@ impl Evidence {
         let source = &mut run.digest.source;
         let is_paced = self.writes_rules(source);
         self.last_graded_ms = now_ms.max(self.last_graded_ms + 1);
-        source.graded_ms = self.last_graded_ms;
+        run.digest.grade.graded_ms = self.last_graded_ms;
         if let Some(prompt) = prompt.filter(|_| is_paced) {
             source.instructions = self.agent_mut(source).fixed_text.of(&source.conversation, &prompt);
         }
@@ -164,7 +166,7 @@ impl Evidence {
     pub fn release(
         &mut self,
         is_due: impl Fn(&Entry) -> bool,
-        queue: impl Fn(Conversation, ledger::Key) -> Answer<()>,
+        queue: impl Fn(GradedCase, ledger::Key) -> Answer<()>,
     ) -> Answer<()> {
         /// When a release that has failed is tried again.
         const RETRY_MS: u64 = 60_000;
@@ -187,17 +189,19 @@ impl Evidence {
     }
 
     /// How long a run's job should wait for further grades before it starts. A correction in words does not.
-    pub fn rest_of_burst(&self, source: &Source) -> Duration {
-        let may_wait = self.writes_rules(source) && source.correction.as_ref().is_none_or(|it| !it.is_in_words());
-        match self.agent_of(source).and_then(|agent| agent.runs.last()) {
-            Some(latest) if may_wait => pace::rest_of_burst(source.graded_ms, latest.graded_ms, self.ingest.now_ms()),
+    pub fn rest_of_burst(&self, digest: &Digest) -> Duration {
+        let may_wait = self.writes_rules(&digest.source) && !digest.grade.is_corrected_in_words;
+        match self.agent_of(&digest.source).and_then(|agent| agent.runs.last()) {
+            Some(latest) if may_wait => {
+                pace::rest_of_burst(digest.grade.graded_ms, latest.graded_ms, self.ingest.now_ms())
+            }
             _ => Duration::ZERO,
         }
     }
 
     /// Settles the new runs that the writer has read, and returns their keys in the ledger.
     pub fn note_read(&mut self, digest: &Digest, has_changed: bool) -> Vec<ledger::Key> {
-        let grades = digest.source.new_grades();
+        let grades = digest.new_grades();
         let mut keys = Vec::new();
         for agent in self.agents.iter_mut().filter(|agent| agent.runs.iter().any(|it| grades.contains(&it.graded_ms))) {
             let mut has_failure = false;
@@ -215,8 +219,8 @@ impl Evidence {
     }
 
     /// Whether any of the other runs in a prompt has been erased or graded again since it was read.
-    pub fn has_revoked(&self, source: &Source, loaded_at: Instant) -> bool {
-        self.revoked.iter().any(|(id, at)| *at >= loaded_at && source.others.iter().any(|run| run.id == *id))
+    pub fn has_revoked(&self, digest: &Digest, loaded_at: Instant) -> bool {
+        self.revoked.iter().any(|(id, at)| *at >= loaded_at && digest.job.others.iter().any(|run| run.id == *id))
     }
 
     /// Deletes these runs, also if their files are damaged, and discards the answers that they are being read for.

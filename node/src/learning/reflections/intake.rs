@@ -10,7 +10,7 @@ use folklore_protocol::BankId;
 use parking_lot::Mutex;
 
 use super::{
-    Conversation,
+    case::{GradedCase, without_secrets},
     digest::Digest,
     evidence::{Entry, Evidence, State, SystemPrompts, Urgency},
     interest::is_worth_reflection,
@@ -42,19 +42,32 @@ pub(crate) struct Intake {
     pub(super) author: Option<Plan>,
 }
 
+/// What became of a case.
+#[derive(Default)]
+pub(crate) struct Taken {
+    pub jobs: u64,
+    /// Tells the sender that the model does not get all of the case's corrections.
+    pub warning: Option<String>,
+}
+
 impl Intake {
-    /// Durably queues the guess or the reflection of a plan. A correction is left to the caller, who has its text.
-    pub fn queue_planned(&self, plan: &JobPlan, run: Conversation, trial: &TrialRun<'_>) -> Answer<u64> {
-        match &plan.reflection {
-            Some((ReflectionKind::Guess, model)) => self.queue_graded(model, run, Some(trial), plan.keeps_evidence),
-            Some((ReflectionKind::Selective, model)) => self.queue_graded(model, run, None, plan.keeps_evidence),
-            Some((ReflectionKind::Routine, model)) => self.queue_routine(model, run.digest.source.bank, vec![run]),
-            Some((ReflectionKind::Correction, _)) | None => Ok(0),
-        }
+    /// The way in for every case: durably keeps it and queues its reflection, as far as `plan` has one.
+    ///
+    /// `trial` says which lessons the run was given or denied. Only a guess needs it, and without it a failure gets a
+    /// selective reflection.
+    pub fn take(&self, plan: &JobPlan, case: GradedCase, trial: Option<&TrialRun<'_>>) -> Answer<Taken> {
+        let Some((kind, model)) = &plan.reflection else { return Ok(Taken::default()) };
+        let jobs = match kind {
+            ReflectionKind::Correction => return self.queue_corrected(model, case),
+            ReflectionKind::Guess => self.queue_graded(model, case, trial, plan.keeps_evidence)?,
+            ReflectionKind::Selective => self.queue_graded(model, case, None, plan.keeps_evidence)?,
+            ReflectionKind::Routine => self.queue_routine(model, case.digest.source.bank, vec![case])?,
+        };
+        Ok(Taken { jobs, warning: None })
     }
 
     /// Durably queues what is new and not trivial in each conversation. Returns the number of jobs.
-    pub fn queue_routine(&self, plan: &Plan, bank: BankId, conversations: Vec<Conversation>) -> Answer<u64> {
+    pub fn queue_routine(&self, plan: &Plan, bank: BankId, conversations: Vec<GradedCase>) -> Answer<u64> {
         let _updating = self.queue.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());
         let mut jobs = Vec::new();
@@ -89,7 +102,7 @@ impl Intake {
     }
 
     /// The digests that [`Self::queue_routine`] would queue.
-    pub fn pending(&self, plan: &Plan, conversation: &Conversation) -> Vec<Digest> {
+    pub fn pending(&self, plan: &Plan, conversation: &GradedCase) -> Vec<Digest> {
         new_parts(&Ledger::new(self.ingest.store()), plan, conversation)
     }
 
@@ -98,7 +111,7 @@ impl Intake {
         &self,
         evidence: &mut Evidence,
         plan: &Plan,
-        run: &mut Conversation,
+        run: &mut GradedCase,
         mut urgency: Urgency,
         ledger: &mut Ledger<'_>,
     ) -> Answer<State> {
@@ -110,8 +123,7 @@ impl Intake {
             urgency = Urgency::Now;
         }
         let strictness = self.ingest.library().strictness(&source.bank);
-        let prompt =
-            self.system_prompts.of(&source.conversation).map(|it| corrections::without_secrets(&it, strictness));
+        let prompt = self.system_prompts.of(&source.conversation).map(|it| without_secrets(&it, strictness));
         evidence.add(run, prompt, urgency, ledger)
     }
 
@@ -162,12 +174,13 @@ impl Intake {
 }
 
 /// A trivial remainder stays uncovered, and is part of the digest if the conversation goes on.
-fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &Conversation) -> Vec<Digest> {
-    let Digest { source, transcript } = &conversation.digest;
-    if let Some(correction) = &source.correction {
+fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &GradedCase) -> Vec<Digest> {
+    let digest = &conversation.digest;
+    let source = &digest.source;
+    if let Some(correction) = &digest.grade.correction {
         let is_new = ledger.get(&ledger::corrected(&source.bank, &conversation.identity))
             != corrections::fingerprint(correction);
-        return if is_new { vec![conversation.digest.clone()] } else { Vec::new() };
+        return if is_new { vec![digest.clone()] } else { Vec::new() };
     }
     let covered = ledger.get(&ledger::covered(&source.bank, &conversation.identity)) as usize;
     let is_followed =
@@ -175,13 +188,13 @@ fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &Conversation) -> V
     if is_followed || covered >= conversation.steps.max(1) {
         return Vec::new();
     }
-    let mut new = transcript.clone().after(covered);
-    if !source.learns_from_grade() && !is_worth_reflection(source, &new) {
+    let mut new = digest.transcript.clone().after(covered);
+    if !digest.learns_from_grade() && !is_worth_reflection(source, &new) {
         return Vec::new();
     }
     // All of a caller's data is needed to keep it out of the lessons.
     if !source.serves_callers {
         new.shorten_outputs();
     }
-    new.parts(plan.prompt_bytes).into_iter().map(|transcript| Digest { source: source.clone(), transcript }).collect()
+    new.parts(plan.prompt_bytes).into_iter().map(|part| digest.for_part(part)).collect()
 }

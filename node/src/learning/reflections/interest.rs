@@ -2,7 +2,7 @@
 
 use folklore_protocol::Outcome;
 
-use super::{digest::Source, transcript::Transcript};
+use super::{digest::Digest, source::Source, transcript::Transcript};
 use crate::{learning::induction::obstacle::has_obstacle, privacy::run_policy::RunKind};
 
 /// Whether a planned reflection is worth its call, given the steps that no earlier one has read.
@@ -24,15 +24,16 @@ pub(super) enum Interest {
 }
 
 /// Decides about a selective reflection, given the steps that no earlier one has covered.
-pub(super) fn interest(source: &Source, unread: &Transcript) -> Interest {
-    if matches!(source.outcome, Outcome::Failure | Outcome::Partial) || has_obstacle(&unread.steps) {
+pub(super) fn interest(digest: &Digest, unread: &Transcript) -> Interest {
+    let source = &digest.source;
+    if matches!(digest.grade.outcome, Outcome::Failure | Outcome::Partial) || has_obstacle(&unread.steps) {
         return Interest::Instructive;
     }
     // A member of the team may state a rule in any conversation, and states it only once.
     if !source.is_unattended && is_worth_reflection(source, unread) {
         return Interest::Instructive;
     }
-    if source.outcome == Outcome::Success || is_worth_reflection(source, unread) {
+    if digest.grade.outcome == Outcome::Success || is_worth_reflection(source, unread) {
         Interest::Routine
     } else {
         Interest::Trivial

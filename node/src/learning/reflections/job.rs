@@ -7,7 +7,9 @@ use folklore_store::jobs::{JobId, Settings};
 
 use super::{
     Reflections,
-    digest::{Digest, Inquiry, Source},
+    digest::Digest,
+    grade::CaseGrade,
+    source::{Inquiry, Source},
     support,
     transcript::Transcript,
     writer::{Answered, Operation, Reflection},
@@ -30,8 +32,8 @@ impl Reflections {
     pub fn delay(&self, subject: &Subject) -> Answer<Duration> {
         match subject {
             Subject::Digest(id) if self.writes_rules() => {
-                let source = self.queue.read(id)?.source;
-                Ok(self.intake.evidence.lock().rest_of_burst(&source))
+                let digest = self.queue.read(id)?;
+                Ok(self.intake.evidence.lock().rest_of_burst(&digest))
             }
             _ => Ok(Duration::ZERO),
         }
@@ -46,7 +48,7 @@ impl Reflections {
             Subject::Episode(id) => self.open_episode(id)?.map(digest_of_episode),
         };
         let Some(mut digest) = digest else { return Ok(None) };
-        if self.has_undone_grade(&digest.source)? {
+        if self.has_undone_grade(&digest)? {
             return Ok(None);
         }
         if let Some(Inquiry::Verification { lessons }) = &mut digest.source.inquiry {
@@ -58,16 +60,17 @@ impl Reflections {
         self.intake.evidence.lock().fill_window(&mut digest)?;
         drop(erasing);
         let mut digest = self.with_labels(support::with_earlier_lessons(&self.ingest, digest)?);
-        let source = &mut digest.source;
-        support::note_attempts_lessons(&self.ingest, source);
-        source.judges_words = self.committer.removes_only_identifiers(source);
-        source.task_wording = self.committer.task_wording(source);
-        if source.writes_rules && source.new_grades().len() > 1 {
+        support::note_attempts_lessons(&self.ingest, &mut digest);
+        digest.job.judges_words = self.committer.removes_only_identifiers(&digest.source);
+        digest.job.task_wording = self.committer.task_wording(&digest);
+        if digest.job.writes_rules && digest.new_grades().len() > 1 {
             // A report is about one conversation.
-            source.unreported.clear();
+            digest.source.unreported.clear();
         }
-        let has_subject = if source.is_merge() { self.known.has_open_pair(source) } else { !source.others.is_empty() };
-        if !digest.has_run() && (!digest.source.writes_rules || !has_subject) {
+        let source = &digest.source;
+        let has_subject =
+            if source.is_merge() { self.known.has_open_pair(source) } else { !digest.job.others.is_empty() };
+        if !digest.has_run() && (!digest.job.writes_rules || !has_subject) {
             return Ok(None);
         }
         Ok(Some(Reflection { known: self.known.with_holders(&digest), digest, loaded_at }))
@@ -75,7 +78,7 @@ impl Reflections {
 
     /// The reflection on one digest by itself, for a dry run.
     pub fn preview(&self, mut digest: Digest) -> Reflection {
-        digest.source.task_wording = self.committer.task_wording(&digest.source);
+        digest.job.task_wording = self.committer.task_wording(&digest);
         Reflection { known: self.known.stored(&digest), digest, loaded_at: Instant::now() }
     }
 
@@ -87,7 +90,7 @@ impl Reflections {
         let _running = self.ingest.imports.running.read();
         let _erasing = self.erasing.read();
         if let Some(answer) = &output.answer
-            && (self.is_outdated(answer) || self.has_undone_grade(&answer.shown.digest.source)?)
+            && (self.is_outdated(answer) || self.has_undone_grade(&answer.shown.digest)?)
         {
             return Ok(Completion::Requeue);
         }
@@ -111,7 +114,7 @@ impl Reflections {
             files::remove(&self.queue.path(id))?;
         }
         if let (Some(()), Some(answer)) = (committed, &output.answer) {
-            self.queue.drop_shared(&answer.shown.digest.source)?;
+            self.queue.drop_shared(&answer.shown.digest)?;
         }
         Ok(Completion::Done)
     }
@@ -119,7 +122,7 @@ impl Reflections {
     /// Lets a job that fails stand for all runs of its call, whose own jobs would repeat that call. They stay unread.
     pub fn fail_together(&self, reflection: &Reflection, prompt_bytes: usize) -> Answer<()> {
         let shown = reflection.fit(prompt_bytes, u64::MAX);
-        shown.map_or(Ok(()), |(_, shown)| self.queue.drop_shared(&shown.digest.source))
+        shown.map_or(Ok(()), |(_, shown)| self.queue.drop_shared(&shown.digest))
     }
 
     /// Sets aside the grades behind the changes that people have undone, as far as this node has heard of that.
@@ -134,31 +137,32 @@ impl Reflections {
     }
 
     /// A restoration may have arrived a moment ago, so a job cannot rely on the periodic scan.
-    fn has_undone_grade(&self, source: &Source) -> Answer<bool> {
+    fn has_undone_grade(&self, digest: &Digest) -> Answer<bool> {
         self.follow_restorations()?;
         let evidence = self.intake.evidence.lock();
-        Ok(evidence.is_set_aside(&source.id(), source.graded_ms)
-            || source.others.iter().any(|run| evidence.is_set_aside(&run.id, run.place.graded_ms)))
+        Ok(evidence.is_set_aside(&digest.source.id(), digest.grade.graded_ms)
+            || digest.job.others.iter().any(|run| evidence.is_set_aside(&run.id, run.grade.graded_ms)))
     }
 
     fn is_outdated(&self, Answered { shown, operations, .. }: &Answered) -> bool {
-        let source = &shown.digest.source;
+        let digest = &shown.digest;
         let changed = operations.iter().filter(|it| match it {
             Operation::Write(note) => !note.disagrees,
             other => matches!(other, Operation::Retire(_)),
         });
         let has_lost_lesson = || {
-            changed.flat_map(Operation::subjects).any(|id| !self.known.is_open_to_change(&source.bank, id))
+            changed.flat_map(Operation::subjects).any(|id| !self.known.is_open_to_change(&digest.source.bank, id))
                 || shown.known.iter().any(|known| self.ingest.store().is_forgotten(&known.id))
         };
-        self.intake.evidence.lock().has_revoked(source, shown.loaded_at) || (source.writes_rules && has_lost_lesson())
+        self.intake.evidence.lock().has_revoked(digest, shown.loaded_at)
+            || (digest.job.writes_rules && has_lost_lesson())
     }
 
     /// Returns the lessons that were written.
     fn apply(&self, answer: &Answered) -> Answer<Vec<LessonId>> {
         let digest = &answer.shown.digest;
         let written = self.committer.apply(answer)?;
-        if !written.is_empty() && digest.source.is_sample() {
+        if !written.is_empty() && digest.is_sample() {
             digest.source.sampled_kinds.iter().for_each(|kinds| self.intake.sample.note_lesson(kinds));
         }
         let mut evidence = self.intake.evidence.lock();
@@ -169,13 +173,13 @@ impl Reflections {
 
     /// Unmasks the labels in the corrections and in the agent's answers. What a user calls a password stays masked.
     fn with_labels(&self, mut digest: Digest) -> Digest {
-        let Digest { source, transcript } = &mut digest;
-        let others = source.others.iter_mut().map(|run| (&mut run.correction, &mut run.transcript));
-        for (correction, transcript) in others.chain([(&mut source.correction, transcript)]) {
-            let remarks = correction.iter_mut().flat_map(|it| it.earlier.iter_mut().chain([&mut it.latest]));
+        let Digest { source, grade, transcript, job } = &mut digest;
+        let others = job.others.iter_mut().map(|run| (&mut run.grade, &mut run.transcript));
+        for (grade, transcript) in others.chain([(grade, transcript)]) {
+            let remarks = grade.correction.iter_mut().flat_map(|it| it.earlier.iter_mut().chain([&mut it.latest]));
             let corrections = remarks.flat_map(|remark| [&mut remark.text, &mut remark.reason]);
             let answers = transcript.steps.iter_mut().filter(|step| !step.is_call()).map(|step| &mut step.action);
-            self.ingest.restore_labels(&source.bank, corrections.chain(answers));
+            self.ingest.restore_labels(&source.bank, corrections.chain(&mut grade.expected).chain(answers));
         }
         self.ingest.restore_labels(&source.bank, std::iter::once(&mut source.instructions));
         digest
@@ -199,5 +203,5 @@ fn digest_of_episode(episode: Episode) -> Digest {
         drops_personal: true,
         ..Source::new(episode.conversation, episode.agent, episode.bank, policy, episode.at_ms)
     };
-    Digest { source, transcript: Transcript { steps: episode.steps, ..Transcript::default() } }
+    Digest::new(source, CaseGrade::default(), Transcript { steps: episode.steps, ..Transcript::default() })
 }

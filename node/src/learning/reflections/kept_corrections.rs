@@ -14,8 +14,8 @@ use folklore_store::run::Run;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Conversation,
-    digest::{Correction, Remark},
+    case::GradedCase,
+    grade::{Correction, Remark},
     short_hash,
 };
 use crate::{
@@ -87,11 +87,11 @@ impl KeptCorrections {
         Self(home.join(DIR))
     }
 
-    pub(super) fn get(&self, conversation: &Conversation) -> Result<Option<RunCorrections>, FileError> {
+    pub(super) fn get(&self, conversation: &GradedCase) -> Result<Option<RunCorrections>, FileError> {
         read(&self.path(conversation))
     }
 
-    pub(super) fn put(&self, conversation: &Conversation, corrections: &RunCorrections) -> Result<(), FileError> {
+    pub(super) fn put(&self, conversation: &GradedCase, corrections: &RunCorrections) -> Result<(), FileError> {
         files::replace_json(&self.path(conversation), corrections)
     }
 
@@ -136,7 +136,7 @@ impl KeptCorrections {
         Ok(files::list(&self.0)?.iter().filter(|name| name.ends_with(".json")).map(|name| self.0.join(name)).collect())
     }
 
-    fn path(&self, conversation: &Conversation) -> PathBuf {
+    fn path(&self, conversation: &GradedCase) -> PathBuf {
         self.0.join(short_hash(&conversation.digest.source.conversation) + &name_suffix(conversation))
     }
 
@@ -158,13 +158,13 @@ impl KeptCorrections {
 
     /// The kept corrections of a finished run, oldest first.
     pub fn of_run(&self, bank: BankId, run: &Run) -> Result<Vec<String>, FileError> {
-        let suffix = name_suffix(&Conversation::of_any_run(bank, run, 0));
+        let suffix = name_suffix(&GradedCase::of_any_run(bank, run, 0));
         self.texts(|name| name.ends_with(&suffix))
     }
 }
 
 /// The part of a file's name that tells the runs of one name apart.
-fn name_suffix(Conversation { identity, digest, .. }: &Conversation) -> String {
+fn name_suffix(GradedCase { identity, digest, .. }: &GradedCase) -> String {
     format!("-{}.json", short_hash(&format!("{} {identity}", digest.source.bank)))
 }
 

@@ -9,8 +9,9 @@ use folklore_protocol::{BankId, Claim, LessonId, canonical::shorten, results::Fi
 use folklore_store::{catalogue::RemoteHits, sameness::Wording};
 
 use super::{
-    digest::{Digest, Inquiry, Source},
+    digest::Digest,
     ledger::{self, Ledger},
+    source::{Inquiry, Source},
     writer::{FormerVersion, KnownLesson, LESSON_LIMITS, Replaceable},
 };
 use crate::{
@@ -107,10 +108,10 @@ impl KnownLessons {
         let (asked_rules, other_rules) =
             self.rules_of_agent(digest).into_iter().partition(|it| asked.contains(&it.lesson.id()));
         show(asked_rules, asked.len());
-        show(self.among(source, source.earlier_lessons().iter().copied()), MAX_GIVEN);
-        show(self.among(source, source.shared_lessons().iter().copied()), MAX_GIVEN);
+        show(self.among(source, digest.job.earlier_lessons.iter().copied()), MAX_GIVEN);
+        show(self.among(source, digest.job.shared_lessons.iter().copied()), MAX_GIVEN);
         show(self.among(source, asked.iter().copied()), MAX_GIVEN);
-        show(self.among(source, source.attempts_lessons.iter().copied()), MAX_GIVEN);
+        show(self.among(source, digest.job.attempts_lessons.iter().copied()), MAX_GIVEN);
         show(self.nearest(digest, remote), MAX_NEAREST);
         show(self.given(source), MAX_GIVEN);
         show(other_rules, MAX_NEAREST);
@@ -123,15 +124,15 @@ impl KnownLessons {
         show(proposals.iter().map(|(it, _)| it.clone()).filter(is_related).collect(), MAX_NEAREST);
         show(self.most_confirmed(source, remote), MAX_CONFIRMED);
         shown.retain(|it| !self.ingest.store().is_forgotten(&it.lesson.id()));
-        let may_go_back = source.writes_rules && !source.is_merge();
+        let may_go_back = digest.job.writes_rules && !source.is_merge();
         let former =
             if may_go_back { self.former_versions(&source.bank, source.projects.first()) } else { BTreeMap::new() };
-        shown.iter().map(|it| self.describe(source, it, former.get(&it.lesson.id()))).collect()
+        shown.iter().map(|it| self.describe(digest, it, former.get(&it.lesson.id()))).collect()
     }
 
-    fn describe(&self, source: &Source, candidate: &Candidate, former: Option<&LessonId>) -> KnownLesson {
+    fn describe(&self, digest: &Digest, candidate: &Candidate, former: Option<&LessonId>) -> KnownLesson {
         let Candidate { lesson, standing, bank } = candidate;
-        let replaceable = self.replaceable(source, candidate);
+        let replaceable = self.replaceable(digest, candidate);
         let is_own = standing.authors.contains(&self.ingest.author());
         let former = match former {
             Some(id) if !is_own && replaceable == Replaceable::Yes => self.ingest.catalogue().lesson(id).ok().flatten(),
@@ -141,8 +142,8 @@ impl KnownLessons {
             id: lesson.id(),
             content: redacted(lesson).content,
             replaceable,
-            awaits_report: self.awaits_report(source, &lesson.id()),
-            record: self.record_to_show(source, candidate),
+            awaits_report: self.awaits_report(&digest.source, &lesson.id()),
+            record: self.record_to_show(&digest.source, candidate),
             is_shown: true,
             is_own,
             has_rivals: !self.ingest.catalogue().rivals(bank, &lesson.id()).is_empty(),
@@ -225,15 +226,16 @@ impl KnownLessons {
         found
     }
 
-    fn replaceable(&self, source: &Source, candidate: &Candidate) -> Replaceable {
+    fn replaceable(&self, digest: &Digest, candidate: &Candidate) -> Replaceable {
+        let source = &digest.source;
         let Candidate { lesson, standing, bank } = candidate;
-        if source.earlier_lessons().contains(&lesson.id()) && !source.writes_rules {
+        if digest.job.earlier_lessons.contains(&lesson.id()) && !digest.job.writes_rules {
             return Replaceable::Yes;
         }
         let shares_project = lesson.tags.projects().any(|project| source.projects.contains(project));
         let has_same_scope = shares_project || (!lesson.tags.has_project() && source.projects.is_empty());
-        if source.writes_rules {
-            return if has_same_scope && self.may_rewrite(source, candidate) {
+        if digest.job.writes_rules {
+            return if has_same_scope && self.may_rewrite(digest, candidate) {
                 Replaceable::Yes
             } else {
                 Replaceable::No
@@ -254,7 +256,7 @@ impl KnownLessons {
         let is_by_person = !standing.evidence.iter().all(is_automatic);
         // A correction outranks what a model wrote, but not a person's lesson or standing rule.
         // Further attempts likewise outrank what it wrote from the first ones.
-        let knows_more = source.correction.is_some() || source.attempts_lessons.contains(&lesson.id());
+        let knows_more = digest.grade.correction.is_some() || digest.job.attempts_lessons.contains(&lesson.id());
         if knows_more && !is_by_person && !lesson.tags.has(CORRECTION) {
             return Replaceable::Yes;
         }
@@ -287,8 +289,8 @@ impl KnownLessons {
 
 /// The texts whose nearest lessons a reflection is shown, the most important first.
 fn queries(digest: &Digest) -> Vec<String> {
-    let correction = digest.source.correction.iter().flat_map(|it| it.remarks().rev()).map(|remark| &remark.text);
-    let further = digest.source.others.iter().filter(|run| !run.place.is_earlier).map(|run| &run.transcript.task);
+    let correction = digest.grade.correction.iter().flat_map(|it| it.remarks().rev()).map(|remark| &remark.text);
+    let further = digest.job.others.iter().filter(|run| !run.place.is_earlier).map(|run| &run.transcript.task);
     bounded(correction.chain(&digest.transcript.queries()).chain(further))
 }
 

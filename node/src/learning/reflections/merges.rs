@@ -16,8 +16,8 @@ use folklore_store::example::agent::may_be_same;
 
 use super::{
     Reflections,
-    digest::Inquiry,
     ledger::{self, Ledger},
+    source::Inquiry,
     terms::{Frequencies, Terms},
 };
 use crate::{

@@ -2,7 +2,7 @@
 //!
 //! | step | type | what it does |
 //! | --- | --- | --- |
-//! | 1 | [`Intake`] | keeps a graded run as *evidence*, and queues a job now, later or never |
+//! | 1 | [`Intake`] | takes a [`GradedCase`], keeps it as *evidence*, and queues a job now, later or never |
 //! | 2 | [`Evidence`] | fills the job's *window* with the agent's other new runs, and with earlier ones |
 //! | 3 | [`KnownLessons`] | adds the lessons, and says which may be replaced |
 //! | 4 | [`Reflection`] | fits that into a prompt from `writer/prompts/`, asks, and checks the answer |
@@ -15,19 +15,22 @@
 //! With `induction.window = 1`, and for a user's conversation, the window holds only the attempts at one task. All
 //! calls block, except the one to the model.
 
+mod case;
 mod commit;
 mod digest;
 mod evidence;
+mod grade;
 mod intake;
 mod interest;
 mod job;
+mod job_context;
 mod kept_corrections;
 mod known;
 mod ledger;
 mod merges;
 mod queue;
-mod runs;
 mod sample;
+mod source;
 mod support;
 mod terms;
 mod transcript;
@@ -42,8 +45,20 @@ use std::{
 
 use folklore_protocol::{BankId, RunDigest};
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
-use serde::{Deserialize, Serialize};
 
+pub(crate) use self::{
+    case::{GradedCase, imported_conversation, transcript_of},
+    digest::Digest,
+    evidence::{DIR as ATTEMPTS_DIR, MAX_RUNS_OF_AGENT},
+    kept_corrections::DIR as CORRECTIONS_DIR,
+    merges::Merges,
+    queue::DIR as DIGESTS_DIR,
+    sample::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
+    source::Source,
+    support::was_removed,
+    transcript::Transcript,
+    writer::{Answered, Operation, Reflection},
+};
 use self::{
     commit::Committer,
     evidence::{Entry, Evidence, SystemPrompts},
@@ -52,18 +67,6 @@ use self::{
     known::KnownLessons,
     queue::Queue,
     sample::Sample,
-};
-pub(crate) use self::{
-    digest::{Digest, Source},
-    evidence::{DIR as ATTEMPTS_DIR, MAX_RUNS_OF_AGENT},
-    kept_corrections::DIR as CORRECTIONS_DIR,
-    merges::Merges,
-    queue::DIR as DIGESTS_DIR,
-    runs::{imported_conversation, transcript_of},
-    sample::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
-    support::was_removed,
-    transcript::Transcript,
-    writer::{Answered, Operation, Reflection},
 };
 use super::{
     episodes::Episodes,
@@ -84,18 +87,6 @@ pub(crate) struct Reflections {
     models: Arc<Models>,
     /// Jobs share it while they load and commit, and an erasure has it alone.
     erasing: Arc<RwLock<()>>,
-}
-
-/// A conversation as far as it has got.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Conversation {
-    /// Stays the same while steps are added, and differs for any other sequence of steps.
-    pub identity: String,
-    /// The key that its caller gave its task.
-    pub task_key: Option<String>,
-    /// The number of its steps. Last words that no step follows do not count.
-    pub steps: usize,
-    pub digest: Digest,
 }
 
 impl Reflections {

@@ -16,10 +16,11 @@ use folklore_store::jobs::{Job, JobId, Jobs, QueueError, Queued, Settings};
 use parking_lot::Mutex;
 
 use super::{
-    Conversation,
-    digest::{Digest, Source},
+    case::GradedCase,
+    digest::Digest,
     ledger::{self, Ledger},
     short_hash,
+    source::Source,
 };
 use crate::{
     api::{Answer, ApiError},
@@ -52,23 +53,23 @@ impl Queue {
     /// Durably queues a run, atomically with `ledger`. The caller holds `updating`.
     ///
     /// Returns the ids of its digests: none if there is no room, and several for a user's long conversation.
-    pub(super) fn submit(&self, plan: &Plan, run: &Conversation, ledger: Ledger<'_>) -> Answer<Vec<String>> {
-        let Digest { source, transcript } = &run.digest;
-        let is_whole = source.is_unattended || source.is_graders_case();
+    pub(super) fn submit(&self, plan: &Plan, run: &GradedCase, ledger: Ledger<'_>) -> Answer<Vec<String>> {
+        let Digest { source, grade, transcript, .. } = &run.digest;
+        let is_whole = source.is_unattended || run.digest.is_graders_case();
         let parts = if is_whole { vec![transcript.clone()] } else { transcript.parts(plan.prompt_bytes) };
         // The job for a new grade must not get the answer to the job that it replaces.
-        let corrections = source.correction.as_ref().map(|it| it.texts());
+        let corrections = grade.correction.as_ref().map(|it| it.texts());
         let name =
-            format!("{} {} {} {:?} {corrections:?}", run.identity, source.outcome, source.graded_ms, source.inquiry);
-        let suffix = match (&source.correction, &source.sampled_kinds) {
+            format!("{} {} {} {:?} {corrections:?}", run.identity, grade.outcome, grade.graded_ms, source.inquiry);
+        let suffix = match (&grade.correction, &source.sampled_kinds) {
             (Some(_), _) => CORRECTION_SUFFIX,
             (None, Some(_)) => SAMPLE_SUFFIX,
             (None, None) => "",
         };
         let mut ids = Vec::new();
         let mut jobs = Vec::new();
-        for transcript in parts {
-            let digest = Digest { source: source.clone(), transcript };
+        for part in parts {
+            let digest = run.digest.for_part(part);
             let id = digest_id(plan, &name, &digest) + suffix;
             jobs.push(self.save_digest(plan, id.clone(), &digest)?);
             ids.push(id);
@@ -78,10 +79,10 @@ impl Queue {
             self.queue_jobs(source.bank, jobs, settings)?;
         } else if self.queue_run_jobs(source.bank, jobs, settings.clone())? == 0 {
             ids.iter().try_for_each(|id| files::remove(&self.path(id)).map(drop))?;
-            let overflows = source.correction.is_some() && self.put_overflow(run, &ids[0])?;
+            let overflows = grade.correction.is_some() && self.put_overflow(run, &ids[0])?;
             return if overflows { self.write(source.bank, &settings).map(|()| ids) } else { Ok(Vec::new()) };
         }
-        if source.correction.is_some() {
+        if grade.correction.is_some() {
             self.remove_overflow(run)?;
         }
         Ok(ids)
@@ -166,14 +167,14 @@ impl Queue {
     }
 
     /// Drops the jobs of the other runs that a call has read.
-    pub(super) fn drop_shared(&self, source: &Source) -> Answer<()> {
-        let grades = source.new_grades();
-        let new = source.others.iter().filter(|run| grades.contains(&run.place.graded_ms));
+    pub(super) fn drop_shared(&self, digest: &Digest) -> Answer<()> {
+        let grades = digest.new_grades();
+        let new = digest.job.others.iter().filter(|run| grades.contains(&run.grade.graded_ms));
         let names = BTreeSet::from_iter(new.map(|run| short_hash(&run.conversation)));
         if names.is_empty() {
             return Ok(());
         }
-        let is_read = |digest: Digest| grades.contains(&digest.source.graded_ms);
+        let is_read = |digest: Digest| grades.contains(&digest.grade.graded_ms);
         self.drop_digests(|id| names.contains(conversation_in(id)) && self.read(id).is_ok_and(is_read)).map(drop)
     }
 
@@ -186,7 +187,7 @@ impl Queue {
 
     /// Drops the comparisons that release 0.1.4 queued, if their digests hold copies of these runs.
     pub(super) fn erase_from_comparisons(&self, runs: &[SourceId]) -> Answer<()> {
-        let has_run = |digest: Digest| digest.source.ids().iter().any(|id| runs.contains(id));
+        let has_run = |digest: Digest| digest.ids().iter().any(|id| runs.contains(id));
         self.drop_digests(|id| id.ends_with(COMPARISON_SUFFIX) && self.read(id).is_ok_and(has_run)).map(drop)
     }
 

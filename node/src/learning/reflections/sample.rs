@@ -77,7 +77,7 @@ impl Sample {
 }
 
 /// The hashes of a run's kinds of work.
-pub(super) fn kinds_of(Digest { source, transcript }: &Digest) -> Vec<String> {
+pub(super) fn kinds_of(Digest { source, transcript, .. }: &Digest) -> Vec<String> {
     let mut tools: BTreeSet<&str> = transcript.steps.iter().filter_map(tool_of).collect();
     if tools.is_empty() {
         tools.insert("");

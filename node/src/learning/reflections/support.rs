@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use folklore_protocol::{BankId, Claim, LessonId};
 
 use super::{
-    Conversation,
-    digest::{Digest, Source},
+    case::GradedCase,
+    digest::Digest,
     ledger::{self, Ledger},
     writer::Operation,
 };
@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Notes a conversation that is about to be read for the first time. Call it before its steps count as covered.
-pub(super) fn note_reading(ledger: &mut Ledger<'_>, conversation: &Conversation) {
+pub(super) fn note_reading(ledger: &mut Ledger<'_>, conversation: &GradedCase) {
     let source = &conversation.digest.source;
     let is_covered = ledger.get(&ledger::covered(&source.bank, &conversation.identity)) != 0;
     let is_followed = source.run.is_some() && ledger.get(&ledger::followed(&source.bank, &source.session)) != 0;
@@ -29,8 +29,8 @@ pub(super) fn note_reading(ledger: &mut Ledger<'_>, conversation: &Conversation)
 /// Lists in a corrected digest the current lessons that its run wrote or confirmed.
 pub(super) fn with_earlier_lessons(ingest: &Ingest, mut digest: Digest) -> Answer<Digest> {
     let lessons = lessons_of_corrected(ingest, &digest)?;
-    let ids = digest.source.ids();
-    let Source { bank, correction: Some(correction), .. } = &mut digest.source else { return Ok(digest) };
+    let ids = digest.ids();
+    let bank = &digest.source.bank;
     let catalogue = ingest.catalogue();
     let sources = ingest.sources();
     for (id, relation) in lessons {
@@ -44,21 +44,19 @@ pub(super) fn with_earlier_lessons(ingest: &Ingest, mut digest: Digest) -> Answe
             sources.ensure_writer(bank, &id, &ids)?;
         }
         if sources.has_other_support(bank, &id, &ids)? {
-            correction.shared_lessons.push(id);
+            digest.job.shared_lessons.push(id);
         } else {
-            correction.earlier_lessons.push(id);
+            digest.job.earlier_lessons.push(id);
         }
     }
     Ok(digest)
 }
 
-fn lessons_of_corrected(
-    ingest: &Ingest,
-    Digest { source, transcript }: &Digest,
-) -> Answer<BTreeMap<LessonId, Relation>> {
+fn lessons_of_corrected(ingest: &Ingest, digest: &Digest) -> Answer<BTreeMap<LessonId, Relation>> {
+    let Digest { source, grade, transcript, .. } = digest;
     let mut lessons = BTreeMap::new();
-    let Some(correction) = &source.correction else { return Ok(lessons) };
-    for id in source.ids() {
+    let Some(correction) = &grade.correction else { return Ok(lessons) };
+    for id in digest.ids() {
         let linked = ingest.sources().lessons_of(&id).into_iter().filter(|it| it.bank == source.bank);
         lessons.extend(linked.map(|it| (it.lesson, it.relation)));
     }
@@ -80,18 +78,19 @@ fn lessons_of_corrected(
 
 /// Takes back the corrected run's support for each lesson that the model has neither confirmed nor replaced, and
 /// retracts those that have no other.
-pub(super) fn take_back_support(ingest: &Ingest, source: &Source, operations: &[Operation]) -> Answer<()> {
-    let ids = source.ids();
+pub(super) fn take_back_support(ingest: &Ingest, digest: &Digest, operations: &[Operation]) -> Answer<()> {
+    let source = &digest.source;
+    let ids = digest.ids();
     let sources = ingest.sources();
     let mut retractions = Vec::new();
-    for id in source.earlier_lessons().iter().chain(source.shared_lessons()) {
+    for id in digest.job.earlier_lessons.iter().chain(&digest.job.shared_lessons) {
         let is_kept = operations.iter().any(|operation| operation.subjects().contains(id));
         if is_kept || !ingest.catalogue().teaches(&ingest.shard_of(&source.bank, id), id) {
             continue;
         }
         sources.take_back(&source.bank, id, &ids)?;
         // A lesson may have gained support while the model was answering.
-        if source.earlier_lessons().contains(id) && !sources.has_other_support(&source.bank, id, &ids)? {
+        if digest.job.earlier_lessons.contains(id) && !sources.has_other_support(&source.bank, id, &ids)? {
             retractions.push(Claim::Withdrawn { lesson_id: *id, reason: CORRECTED.into() });
         }
     }
@@ -99,9 +98,9 @@ pub(super) fn take_back_support(ingest: &Ingest, source: &Source, operations: &[
 }
 
 /// Takes back a run's support for its lessons, and withdraws those that have no other.
-pub(super) fn retract_lessons_of(ingest: &Ingest, source: &Source) -> Answer<()> {
-    let bank = &source.bank;
-    let ids = source.ids();
+pub(super) fn retract_lessons_of(ingest: &Ingest, digest: &Digest) -> Answer<()> {
+    let bank = &digest.source.bank;
+    let ids = digest.ids();
     let sources = ingest.sources();
     let catalogue = ingest.catalogue();
     ingest.waiting().erase(&ids)?;
@@ -121,12 +120,12 @@ pub(super) fn retract_lessons_of(ingest: &Ingest, source: &Source) -> Answer<()>
 }
 
 /// Lists in a comparison the lessons that were written from its attempts before.
-pub(super) fn note_attempts_lessons(ingest: &Ingest, source: &mut Source) {
-    if source.is_comparison() && !source.writes_rules {
-        let linked = source.ids().into_iter().flat_map(|id| ingest.sources().lessons_of(&id));
-        let written = linked.filter(|it| it.bank == source.bank && it.relation == Relation::Wrote);
-        source.attempts_lessons = written.map(|it| it.lesson).collect();
-        source.ended_ms = ingest.now_ms();
+pub(super) fn note_attempts_lessons(ingest: &Ingest, digest: &mut Digest) {
+    if digest.is_comparison() && !digest.job.writes_rules {
+        let linked = digest.ids().into_iter().flat_map(|id| ingest.sources().lessons_of(&id));
+        let written = linked.filter(|it| it.bank == digest.source.bank && it.relation == Relation::Wrote);
+        digest.job.attempts_lessons = written.map(|it| it.lesson).collect();
+        digest.source.ended_ms = ingest.now_ms();
     }
 }
 

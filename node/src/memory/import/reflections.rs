@@ -15,7 +15,7 @@ use crate::{
         induction::{Ask, Plan},
         ingest::{ImportLog, Ingest, upload},
         job_plan::{Models, RunFacts, plan_jobs},
-        reflections::{Conversation, MAX_RUNS_OF_AGENT},
+        reflections::{GradedCase, MAX_RUNS_OF_AGENT},
     },
     memory::jobs::Jobs,
     privacy::sanitize::{Redactions, Strictness, brief, redacted},
@@ -47,7 +47,7 @@ pub(super) struct ImportedConversations<'a> {
     keeps_personal: bool,
     file: FileContext,
     /// The conversations that the next flush queues.
-    batch: Vec<Conversation>,
+    batch: Vec<GradedCase>,
     queued: u64,
     /// The number of passes by project and agent.
     passes: BTreeMap<(Option<String>, String), usize>,
@@ -127,7 +127,7 @@ impl<'a> ImportedConversations<'a> {
         let mut facts = RunFacts::of(&run);
         facts.has_project |= self.file.project.is_some();
         if plan_jobs(&facts, &Models::requested(&self.plan)).reflection.is_some() {
-            self.push(Conversation::of_any_run(self.bank, &run, self.file.modified_ms));
+            self.push(GradedCase::of_any_run(self.bank, &run, self.file.modified_ms));
         }
     }
 
@@ -137,27 +137,32 @@ impl<'a> ImportedConversations<'a> {
         self.jobs.reflections.writes_rules()
             && facts.is_graded()
             && !facts.is_reasoning_trace
-            && Conversation::of_any_run(self.bank, run, 0).digest.source.is_comparable()
+            && GradedCase::of_any_run(self.bank, run, 0).digest.source.is_comparable()
     }
 
     /// For a run that has corrections or [is evidence](Self::is_evidence). Returns its digest as it is stored.
-    pub fn add_graded(&mut self, run: &Run, corrections: &[String]) -> RunDigest {
+    pub fn add_graded(&mut self, run: &Run, corrections: &[String], expected: Option<&str>) -> RunDigest {
         let mut run = run.clone();
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let digest = run.digest();
         if !self.file.opted_out {
-            let mut conversation = Conversation::of_any_run(self.bank, &run, self.file.modified_ms);
-            conversation.correct(corrections, run.outcome.reason.as_deref(), vec![digest], self.strictness());
-            if corrections.is_empty() {
-                conversation.explain_outcome(run.outcome.reason.as_deref().unwrap_or_default(), self.strictness());
-                conversation.digest.source.replaces_induction = true;
-            }
+            let mut conversation = GradedCase::of_any_run(self.bank, &run, self.file.modified_ms);
+            let earlier = &corrections[..corrections.len().saturating_sub(1)];
+            let grade = api::Grade {
+                reason: run.outcome.reason.clone(),
+                correction: corrections.last().cloned(),
+                expected: expected.map(String::from),
+                ..Outcome::from(run.outcome.status).into()
+            };
+            conversation.attach_grade(&grade, vec![digest], self.strictness());
+            conversation.attach_earlier_corrections(earlier, self.strictness());
+            conversation.digest.source.replaces_induction = !grade.corrects();
             self.push(conversation);
         }
         digest
     }
 
-    fn push(&mut self, mut conversation: Conversation) {
+    fn push(&mut self, mut conversation: GradedCase) {
         self.add_context(&mut conversation);
         // A run that was read before may have a new grade.
         let is_graded = conversation.digest.source.replaces_induction;
@@ -176,7 +181,7 @@ impl<'a> ImportedConversations<'a> {
         self.jobs.ingest.library().strictness(&self.bank)
     }
 
-    fn add_context(&self, conversation: &mut Conversation) {
+    fn add_context(&self, conversation: &mut GradedCase) {
         let source = &mut conversation.digest.source;
         if source.projects.is_empty() {
             source.projects.extend(self.file.project.clone());
@@ -187,7 +192,7 @@ impl<'a> ImportedConversations<'a> {
         source.import_stamp_ms = Some(self.log.stamp_ms);
     }
 
-    fn estimate(&mut self, conversation: &Conversation) {
+    fn estimate(&mut self, conversation: &GradedCase) {
         if !self.estimated.insert(conversation.identity.clone()) {
             return;
         }
@@ -216,7 +221,7 @@ impl<'a> ImportedConversations<'a> {
         }
         // The runs may all be stored already, and the import must still be listed for an undo.
         self.log.prepare(self.bank, Vec::new())?;
-        for Conversation { digest, .. } in &self.batch {
+        for GradedCase { digest, .. } in &self.batch {
             let source = &digest.source;
             self.jobs.episodes.count_errors(
                 self.bank,
@@ -227,8 +232,8 @@ impl<'a> ImportedConversations<'a> {
         }
         self.jobs.episodes.save()?;
         self.skip_surplus_passes(notes);
-        for graded in self.batch.extract_if(.., |it| it.digest.source.learns_from_grade()) {
-            if graded.digest.source.correction.is_none() {
+        for graded in self.batch.extract_if(.., |it| it.digest.learns_from_grade()) {
+            if graded.digest.grade.correction.is_none() {
                 self.queued += self.jobs.reflections.intake.queue_graded(&self.plan, graded, None, true)?;
                 continue;
             }
@@ -248,8 +253,9 @@ impl<'a> ImportedConversations<'a> {
     fn skip_surplus_passes(&mut self, notes: &mut api::ImportNotes) {
         let note = format!("after an agent's first {MAX_RUNS_OF_AGENT} passes, the model gets no routine ones");
         self.batch.retain(|run| {
-            let source = &run.digest.source;
-            if !source.replaces_induction || source.outcome != Outcome::Success {
+            let digest = &run.digest;
+            let source = &digest.source;
+            if !source.replaces_induction || digest.grade.outcome != Outcome::Success {
                 return true;
             }
             let count = self.passes.entry((source.projects.first().cloned(), source.agent.clone())).or_default();

@@ -11,7 +11,7 @@ use crate::{
     conversations::{Conversations, DropCause, Ended, Ending, Finished, GRADE_WITHOUT_RUN, Judge, Losses},
     learning::{
         ingest::{Backend, GradedRun, unattended},
-        job_plan::{Models, RunFacts, plan_jobs},
+        job_plan::{JobPlan, Models, RunFacts, plan_jobs},
     },
     privacy::sanitize::Redactions,
     service::{ChatProvider, Endpoint},
@@ -27,7 +27,7 @@ impl Jobs {
     pub fn end_conversation(&self, conversations: &Conversations, mut ending: Ending) -> Answer<Ended> {
         // A bare outcome comes from the header of a model call, whose sender never sees this reply.
         let is_sender_waiting = ending.grade.is_some() || ending.correction.is_some();
-        let mut grade = ending.take_grade()?;
+        let grade = ending.take_grade()?;
         let Ending { mut event, answer, judge, .. } = ending;
         let models = match judge {
             Some(judge) => self.backend_of(judge)?.plan().map(Models::requested).unwrap_or_default(),
@@ -35,24 +35,21 @@ impl Jobs {
         };
         let has_model = models.author().is_some();
         let is_corrected = grade.correction.is_some();
-        if has_model {
-            grade.correct_by_expected();
-        }
         let is_new_grade = grade.known_outcome().is_some() || grade.expected.is_some();
-        let Grade { correction, expected, reason, judged_by, reward_milli, score, .. } = grade.clone();
+        let Grade { expected, reason, judged_by, reward_milli, score, .. } = grade.clone();
         let answer = conversations.receipts.last_answer(&event.origin)?.or(answer);
         event.said.extend(answer.clone());
         let mut ended = Ended::default();
-        if correction.is_some() {
+        if is_corrected || (has_model && grade.corrects()) {
             // Replaced once the correction is queued.
             ended.warning = Some(if has_model { EXPIRED } else { NO_AUTHOR }.into());
         }
         let finished = conversations.finish(event, &models, &grade)?;
         let Some(finished) = finished else {
-            let has_grade = is_new_grade || correction.is_some();
+            let has_grade = is_new_grade || is_corrected;
             return if has_grade { Err(self.refuse_grade(is_sender_waiting)) } else { Ok(ended) };
         };
-        let Finished { bank, key, mut run, dialogue, corrected, facts, had_outcome } = finished;
+        let Finished { bank, key, mut run, dialogue, corrected, facts, plan, had_outcome } = finished;
         let corrects_examples = is_corrected && self.ingest.library().has_examples(&bank);
         let is_stored = facts.is_graded()
             || corrects_examples
@@ -86,17 +83,18 @@ impl Jobs {
                 example_warning =
                     self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
             }
-            self.store_run(&bank, digest, &run, facts, &models)?;
+            self.store_run(&bank, digest, &run, facts, &plan, &models)?;
             if let Some(score) = score {
                 self.ingest.usage().ended.set_score(&digest, score)?;
             }
             ended.run = Some(digest_hex(&digest));
         }
-        if let (Some(mut conversation), Some(correction), Some(model)) = (corrected, correction, models.author()) {
-            conversation.correct(&[correction], reason.as_deref(), runs, self.ingest.library().strictness(&bank));
-            let queued = self.reflections.intake.queue_corrected(model, conversation)?;
-            ended.queued = Some(queued.jobs);
-            ended.warning = queued.warning;
+        if let Some(mut case) = corrected {
+            // The stored run has the reason shortened.
+            case.attach_grade(&Grade { reason, ..grade }, runs, self.ingest.library().strictness(&bank));
+            let taken = self.reflections.intake.take(&plan, case, None)?;
+            ended.queued = Some(taken.jobs);
+            ended.warning = taken.warning;
         }
         ended.warning = ended.warning.or(example_warning);
         Ok(ended)
@@ -111,14 +109,22 @@ impl Jobs {
     }
 
     /// Stores a conversation's run with its jobs, unless it is stored and has no new grade.
-    fn store_run(&self, bank: &BankId, digest: RunDigest, run: &Run, facts: RunFacts, models: &Models) -> Answer<()> {
+    fn store_run(
+        &self,
+        bank: &BankId,
+        digest: RunDigest,
+        run: &Run,
+        facts: RunFacts,
+        plan: &JobPlan,
+        models: &Models,
+    ) -> Answer<()> {
         let stored = self.banks.store.run_outcome(&digest);
         if stored.is_some() && (stored == facts.outcome || !facts.is_graded()) {
             return Ok(());
         }
         let is_regraded = stored.is_some_and(|outcome| outcome != Outcome::Unknown);
-        let plan = plan_jobs(&RunFacts { is_regraded, ..facts }, models);
-        self.ingest.relabel(bank, digest, run, &plan)?;
+        let plan = if is_regraded { &plan_jobs(&RunFacts { is_regraded, ..facts }, models) } else { plan };
+        self.ingest.relabel(bank, digest, run, plan)?;
         if plan.contrasts {
             self.ingest.contrast_task(bank, &run.task_key)?;
         }

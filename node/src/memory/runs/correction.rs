@@ -11,22 +11,21 @@ use super::{Runs, convert::to_outcome};
 use crate::{
     api::{self, Answer, ApiError, NO_AUTHOR},
     banks::archive,
-    learning::{ingest::GradedRun, job_plan::RunFacts, reflections::Conversation},
+    learning::{ingest::GradedRun, job_plan::RunFacts, reflections::GradedCase},
     privacy::{run_policy::recorded_name, sanitize::Redactions},
 };
 
 impl Runs {
     /// Gives a checked grade to the run with this handle or digest.
-    pub fn grade(&self, run: String, mut grade: api::Grade) -> Answer<api::InBank<api::EndResponse>> {
+    pub fn grade(&self, run: String, grade: api::Grade) -> Answer<api::InBank<api::EndResponse>> {
         let has_model = self.reflections.correction_plan().is_some();
         let is_corrected = grade.correction.is_some();
-        if has_model {
-            grade.correct_by_expected();
-        }
-        let expected = grade.expected.take();
+        let expected = grade.expected.clone();
         let is_graded = grade.known_outcome().is_some() || expected.is_some() || is_corrected;
         let score = grade.score;
-        let mut ended = self.store_grade(run, grade)?;
+        // Only a model can read the expected answer as a correction.
+        let grade = if has_model { grade } else { api::Grade { expected: None, ..grade } };
+        let mut ended = self.store_grade(run, &grade)?;
         let response = &mut ended.response;
         if let Some(score) = score {
             self.store_score(score, response)?;
@@ -61,22 +60,23 @@ impl Runs {
             let (bank, run) = self.visible_run(&digest)?;
             let plan = self.plan(&bank.id, RunFacts { is_regraded: true, is_late: true, ..RunFacts::of(&run) });
             if plan.keeps_evidence {
-                response.queued += self.queue_late_reflection(&plan, &bank.id, &response.name, &run, Some(score))?;
+                let grade = api::Grade { score: Some(score), ..Outcome::Unknown.into() };
+                response.queued += self.queue_late_reflection(&plan, &bank.id, &response.name, &run, &grade)?;
             }
             response.known = false;
         }
         Ok(())
     }
 
-    fn store_grade(&self, run: String, grade: api::Grade) -> Answer<api::InBank<api::EndResponse>> {
+    fn store_grade(&self, run: String, grade: &api::Grade) -> Answer<api::InBank<api::EndResponse>> {
         let request = grade.to_end_request(run);
-        if grade.correction.is_none() && self.is_agents_own_end(&request)? {
-            return self.end_with(&request, false, grade.score);
+        if !grade.corrects() && self.is_agents_own_end(&request)? {
+            return self.end_with(&request, grade);
         }
         let (digest, ended_now) = match self.ended_digest(&request.run)? {
             Some(digest) => (digest, None),
             None => {
-                let ended = self.end_with(&request, true, grade.score)?.response;
+                let ended = self.end_with(&request, grade)?.response;
                 (archive::parse_digest(&ended.digest).ok_or_else(not_stored)?, Some(ended))
             }
         };
@@ -87,27 +87,40 @@ impl Runs {
             run.outcome = to_outcome(&request);
             run.tidy_to(MAX_STEP_BYTES);
             Redactions::default().sanitize_run(&mut run, MAX_STEP_BYTES);
-            self.regrade(&bank.id, digest, &run, &grade, &mut response)?;
+            self.regrade(&bank.id, digest, &run, grade, &mut response)?;
         }
-        let Some(correction) = grade.correction else {
-            return Ok(api::InBank { response, bank: Some((&bank).into()) });
-        };
-        if let Some(plan) = self.reflections.correction_plan() {
-            let mut conversation = Conversation::of_recorded(bank.id, &run, recorded_name(&run), &self.ingest);
-            let strictness = self.ingest.library().strictness(&bank.id);
-            let reason = request.reason.as_deref().map(|reason| elide(reason, MAX_REASON_BYTES));
-            conversation.correct(&[correction], reason.as_deref(), vec![run.digest()], strictness);
-            // A model's verdict must not contradict the correction.
-            conversation.digest.source.outcome = request.outcome;
-            let queued = self.reflections.intake.queue_corrected(&plan, conversation)?;
-            response.queued += queued.jobs;
-            response.no_lesson.extend(queued.warning.map(|reason| api::NoLesson { run: run.source, reason }));
-            response.known &= response.queued == 0;
-        } else {
-            tracing::warn!(run = response.name, "{NO_AUTHOR}");
-            response.no_lesson.push(api::NoLesson { run: run.source, reason: NO_AUTHOR.into() });
+        if grade.corrects() {
+            self.queue_correction(bank.id, &run, grade, &mut response)?;
         }
         Ok(api::InBank { response, bank: Some((&bank).into()) })
+    }
+
+    /// Queues the reflection on a stored run that `grade` corrects.
+    fn queue_correction(
+        &self,
+        bank: BankId,
+        run: &Run,
+        grade: &api::Grade,
+        response: &mut api::EndResponse,
+    ) -> Answer<()> {
+        let no_lesson = |reason: String| api::NoLesson { run: run.source.clone(), reason };
+        let plan = self.plan(&bank, RunFacts { is_corrected: true, ..RunFacts::of(run) });
+        if plan.reflection.is_none() {
+            tracing::warn!(run = response.name, "{NO_AUTHOR}");
+            response.no_lesson.push(no_lesson(NO_AUTHOR.into()));
+            return Ok(());
+        }
+        let mut case = GradedCase::of_recorded(bank, run, recorded_name(run), &self.ingest);
+        let reason = grade.reason.as_deref().map(|reason| elide(reason, MAX_REASON_BYTES));
+        let strictness = self.ingest.library().strictness(&bank);
+        case.attach_grade(&api::Grade { reason, ..grade.clone() }, vec![run.digest()], strictness);
+        // A model's verdict must not contradict the correction.
+        case.digest.grade.outcome = grade.outcome;
+        let taken = self.reflections.intake.take(&plan, case, None)?;
+        response.queued += taken.jobs;
+        response.no_lesson.extend(taken.warning.map(no_lesson));
+        response.known &= response.queued == 0;
+        Ok(())
     }
 
     /// Whether a request ends an open run, or repeats its end. A handle changes no outcome that it has given, because

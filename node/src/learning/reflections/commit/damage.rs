@@ -11,7 +11,8 @@ use crate::{
         episodes::ProjectLesson,
         ingest::{Damage, OmissionReason, Placement, SourceId, WaitingLesson},
         reflections::{
-            digest::{Digest, Source},
+            digest::Digest,
+            source::Source,
             writer::{MASK, Operation},
         },
     },
@@ -27,7 +28,7 @@ impl Committer {
     /// What redaction would take from the lesson that an operation writes, if anything.
     pub fn damage(&self, digest: &Digest, operation: &Operation) -> Answer<Option<Damage>> {
         let Operation::Write(note) = operation else { return Ok(None) };
-        self.damage_of(&digest.source, &project_lesson(&self.ingest, digest, note, ""), &note.replaces)
+        self.damage_of(digest, &project_lesson(&self.ingest, digest, note, ""), &note.replaces)
     }
 
     /// The operations that take effect now.
@@ -51,11 +52,11 @@ impl Committer {
         replaces: &[LessonId],
     ) -> Answer<bool> {
         let source = &digest.source;
-        let words = self.damage_of(source, lesson, replaces)?.map(|damage| damage.words).unwrap_or_default();
+        let words = self.damage_of(digest, lesson, replaces)?.map(|damage| damage.words).unwrap_or_default();
         if words.is_empty() {
             return Ok(false);
         }
-        if source.is_sample() && !self.removes_only_identifiers(source) {
+        if digest.is_sample() && !self.removes_only_identifiers(source) {
             self.leave_out(source, OmissionReason::PrivateWord, &lesson.fields.content)?;
             return Ok(true);
         }
@@ -68,7 +69,7 @@ impl Committer {
         let scope = lesson.stated.scope.clone();
         let merges = lesson.supersedes.iter().skip(1).chain(&lesson.untagged).map(|old| old.id).collect();
         waiting.placement = Some(Placement { projects: lesson.projects.clone(), scope, replaces, merges });
-        waiting.sources = source.ids();
+        waiting.sources = digest.ids();
         let read = self.ids_of_runs(digest).into_iter().flat_map(|(_, ids)| ids);
         // A recorded run is also erased under its name.
         for id in read.chain([SourceId::conversation(&source.conversation)]) {
@@ -78,19 +79,19 @@ impl Committer {
         }
         waiting.import_stamp_ms = source.import_stamp_ms;
         self.ingest.waiting().put(&waiting)?;
-        if source.writes_rules {
+        if digest.job.writes_rules {
             self.ingest.waiting().remove_all(|old| is_earlier_draft(old, &waiting))?;
         }
         Ok(true)
     }
 
-    fn damage_of(&self, source: &Source, lesson: &ProjectLesson, replaced: &[LessonId]) -> Answer<Option<Damage>> {
+    fn damage_of(&self, digest: &Digest, lesson: &ProjectLesson, replaced: &[LessonId]) -> Answer<Option<Damage>> {
         let text = &lesson.fields.content;
         // The bank has these very words already, so the text only confirms that lesson.
         let closest = self.episodes.closest(&lesson.bank, &lesson.projects, text, 1);
         let copied = closest.iter().find(|known| known.lesson.content == *text).map(|known| known.lesson.id());
         // With a new phrase it is stored again, which a bank without holes would refuse for a customer's name.
-        if replaced.is_empty() && copied.is_some() && !self.removes_only_identifiers(source) {
+        if replaced.is_empty() && copied.is_some() && !self.removes_only_identifiers(&digest.source) {
             return Ok(None);
         }
         let (draft, supplied) =
@@ -98,7 +99,7 @@ impl Committer {
         let mut damage = self.ingest.damage(&lesson.bank, &draft, &supplied);
         // The model has copied the mask of a value that it was not shown.
         if text.contains(MASK)
-            && (source.is_graders_case() || source.is_comparison() || self.removes_only_identifiers(source))
+            && (digest.is_graders_case() || digest.is_comparison() || self.removes_only_identifiers(&digest.source))
         {
             damage.get_or_insert_with(|| Damage { text: text.clone(), words: Vec::new() }).words.push(MASK.into());
         }

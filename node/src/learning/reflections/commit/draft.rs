@@ -13,7 +13,8 @@ use crate::{
         episodes::{ProjectLesson, title},
         ingest::Ingest,
         reflections::{
-            digest::{Digest, Inquiry, Source},
+            digest::Digest,
+            source::Inquiry,
             transcript::Transcript,
             writer::{Note, NoteKind},
         },
@@ -35,11 +36,11 @@ const MAX_ERROR_TAGS: usize = 3;
 
 pub(super) fn project_lesson(
     ingest: &Ingest,
-    digest @ Digest { source, transcript }: &Digest,
+    digest @ Digest { source, transcript, .. }: &Digest,
     note: &Note,
     author: &str,
 ) -> ProjectLesson {
-    let judged_by = judged_by(ingest, source, note);
+    let judged_by = judged_by(ingest, digest, note);
     let is_corrected = judged_by == FROM_CORRECTION;
     let is_guess = judged_by == FROM_VERDICT;
     let evidence =
@@ -88,16 +89,20 @@ pub(super) fn project_lesson(
 }
 
 /// A rule is as well founded as the best of its runs and earlier versions.
-fn judged_by(ingest: &Ingest, source: &Source, note: &Note) -> &'static str {
+fn judged_by(ingest: &Ingest, digest: &Digest, note: &Note) -> &'static str {
     let standings = note.replaces.iter().filter_map(|id| ingest.catalogue().standing(id, None));
     let earlier: Vec<Evidence> = standings.flat_map(|(.., standing)| standing.evidence).collect();
-    let inherits = |origin: &str| source.writes_rules && earlier.iter().any(|it| it.judged_by == origin);
-    let mut supporters = source.others.iter().filter(|run| note.rests_on(source, run));
-    if source.correction.is_some() || supporters.any(|run| run.correction.is_some()) || inherits(FROM_CORRECTION) {
+    let inherits = |origin: &str| digest.job.writes_rules && earlier.iter().any(|it| it.judged_by == origin);
+    let mut supporters = digest.job.others.iter().filter(|run| note.rests_on(&digest.source, run));
+    if digest.grade.correction.is_some()
+        || supporters.any(|run| run.grade.correction.is_some())
+        || inherits(FROM_CORRECTION)
+    {
         FROM_CORRECTION
     } else if matches!(note.kind, NoteKind::Convention | NoteKind::Decision) {
         FROM_CONVERSATION
-    } else if matches!(source.inquiry, Some(Inquiry::Guess { .. } | Inquiry::Revision { .. })) || inherits(FROM_VERDICT)
+    } else if matches!(digest.source.inquiry, Some(Inquiry::Guess { .. } | Inquiry::Revision { .. }))
+        || inherits(FROM_VERDICT)
     {
         FROM_VERDICT
     } else {
@@ -109,7 +114,7 @@ fn judged_by(ingest: &Ingest, source: &Source, note: &Note) -> &'static str {
 fn supplied(ingest: &Ingest, digest: &Digest, mut caller: Caller) -> Supplied {
     let source = &digest.source;
     let mut supplied = Supplied::of_work(caller, &digest.transcript.task, &digest.transcript.steps);
-    for run in &source.others {
+    for run in &digest.job.others {
         let agent = if run.agent.is_empty() { &source.agent } else { &run.agent };
         let theirs = RunPolicy::caller(source.serves_callers, agent, &run.transcript.steps);
         supplied.read(theirs, &run.transcript.task, &run.transcript.steps);
@@ -117,18 +122,19 @@ fn supplied(ingest: &Ingest, digest: &Digest, mut caller: Caller) -> Supplied {
             caller = theirs;
         }
     }
-    if may_have_lost_prompt(ingest, source) {
+    if may_have_lost_prompt(ingest, digest) {
         digest.transcripts().for_each(|read| supplied.assume_prompted(&read.steps));
-        if source.writes_rules {
+        if digest.job.writes_rules {
             supplied.read(caller, &source.instructions, []);
         }
     }
-    let mut reasons = Vec::from_iter(source.others.iter().map(|run| run.reason.as_str()).chain(source.shown_reason()));
-    reasons.retain(|reason| !reason.is_empty() && source.writes_rules);
+    let mut reasons =
+        Vec::from_iter(digest.job.others.iter().map(|run| run.grade.reason.as_str()).chain(digest.shown_reason()));
+    reasons.retain(|reason| !reason.is_empty() && digest.job.writes_rules);
     reasons.iter().for_each(|reason| supplied.read(caller, reason, []));
-    let corrections = Vec::from_iter(source.corrections().flat_map(|it| it.texts()));
+    let corrections = Vec::from_iter(digest.corrections().flat_map(|it| it.texts()));
     // A verdict is a correction without words. The lesson of either is of no use without its subject.
-    if source.is_graders_case() {
+    if digest.is_graders_case() {
         supplied.read_correction(caller, &corrections.join("\n"));
     }
     let steps = digest.transcripts().flat_map(|read| &read.steps);
@@ -140,8 +146,9 @@ fn supplied(ingest: &Ingest, digest: &Digest, mut caller: Caller) -> Supplied {
 }
 
 /// Whether a system prompt that came with the conversation may have been lost since.
-fn may_have_lost_prompt(ingest: &Ingest, source: &Source) -> bool {
-    if source.import_stamp_ms.is_some() && source.others.iter().all(|run| run.import_stamp_ms.is_some()) {
+fn may_have_lost_prompt(ingest: &Ingest, digest: &Digest) -> bool {
+    let source = &digest.source;
+    if source.import_stamp_ms.is_some() && digest.job.others.iter().all(|run| run.import_stamp_ms.is_some()) {
         return false;
     }
     // The source of a run that was graded late has the time of the grade.

@@ -7,7 +7,7 @@ use super::Committer;
 use crate::{
     api::Answer,
     learning::reflections::{
-        digest::{Digest, Source},
+        digest::Digest,
         writer::{Note, NoteKind},
     },
     recall::{
@@ -22,7 +22,7 @@ const MAX_DRAFT_TAGS: usize = 8;
 
 impl Committer {
     /// Tags a fleet's lesson with its run's kind of work, and the tools that it names.
-    pub(super) fn tag_for_fleet(&self, Digest { source, transcript }: &Digest, lesson: &mut LessonDraft) {
+    pub(super) fn tag_for_fleet(&self, Digest { source, transcript, .. }: &Digest, lesson: &mut LessonDraft) {
         if !source.serves_callers || !self.ingest.library().is_fleet_bank(&source.bank) {
             return;
         }
@@ -34,12 +34,13 @@ impl Committer {
 
     /// The lesson `id` as a note, if a correction has confirmed it for an agent that does not get it. The note
     /// replaces the lesson, and is then for both agents.
-    pub(super) fn note_for_further_agent(&self, source: &Source, id: &LessonId) -> Answer<Option<Note>> {
+    pub(super) fn note_for_further_agent(&self, digest: &Digest, id: &LessonId) -> Answer<Option<Note>> {
+        let source = &digest.source;
         let catalogue = self.ingest.catalogue();
-        if source.correction.is_none() || !catalogue.teaches(&self.ingest.shard_of(&source.bank, id), id) {
+        if digest.grade.correction.is_none() || !catalogue.teaches(&self.ingest.shard_of(&source.bank, id), id) {
             return Ok(None);
         }
-        if source.writes_rules && !self.known.is_writers_lesson(&source.bank, id) {
+        if digest.job.writes_rules && !self.known.is_writers_lesson(&source.bank, id) {
             return Ok(None);
         }
         let lesson = catalogue.lesson(id)?.filter(|lesson| Fit::of(&source.work, &lesson.tags) == Fit::Other);

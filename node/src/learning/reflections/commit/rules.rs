@@ -12,8 +12,10 @@ use crate::{
         episodes::{ProjectLesson, Replaced, Role},
         ingest::{SourceId, WaitingLesson},
         reflections::{
-            digest::{Digest, Inquiry, ShownRun},
+            digest::Digest,
+            job_context::ShownRun,
             ledger::{self, Ledger},
+            source::Inquiry,
             writer::{Answered, Note, Operation},
         },
     },
@@ -113,7 +115,7 @@ impl Committer {
             let mut ids = vec![run.id];
             if matches!(run.id, SourceId::Conversation(_)) {
                 ids.extend(stored.get(run.conversation.as_str()).copied().map(SourceId::Run));
-                let cited = run.correction.iter().flat_map(|it| it.runs.iter().rev().take(2));
+                let cited = run.grade.correction.iter().flat_map(|it| it.runs.iter().rev().take(2));
                 ids.extend(cited.map(|it| SourceId::Run(run_in_bank(&digest.source.bank, it))));
                 ids.dedup();
             }

@@ -8,7 +8,9 @@ use crate::{
     learning::{
         episodes::ProjectLesson,
         reflections::{
-            digest::{Digest, Inquiry, Source, TaskWording},
+            digest::Digest,
+            job_context::TaskWording,
+            source::Inquiry,
             writer::{MASK, Note},
         },
     },
@@ -21,12 +23,13 @@ const MAX_REQUEST_BYTES: usize = 1_000;
 
 impl Committer {
     /// A coding agent's lessons are seldom about its task, and a revision keeps the task of the lesson that it replaces.
-    pub fn task_wording(&self, source: &Source) -> TaskWording {
-        if source.writes_rules && (!source.others.is_empty() || source.graded_ms == 0) {
+    pub fn task_wording(&self, digest: &Digest) -> TaskWording {
+        let source = &digest.source;
+        if digest.job.writes_rules && (!digest.job.others.is_empty() || digest.grade.graded_ms == 0) {
             // No single run stands for a rule.
             return TaskWording::General;
         }
-        let is_graded = source.outcome != Outcome::Unknown || source.correction.is_some();
+        let is_graded = digest.grade.outcome != Outcome::Unknown || digest.grade.correction.is_some();
         let is_revision = matches!(source.inquiry, Some(Inquiry::Revision { .. }));
         if !source.serves_callers || !is_graded || is_revision {
             return TaskWording::Omitted;
@@ -52,7 +55,7 @@ impl Committer {
         replaced: &[LessonId],
     ) -> Answer<String> {
         // The bank's policy may have changed while the model was answering.
-        let mut wording = self.task_wording(&digest.source);
+        let mut wording = self.task_wording(digest);
         if wording == TaskWording::General && note.task.is_empty() && self.may_share_tasks(&digest.source.bank) {
             wording = TaskWording::Verbatim;
         }
@@ -66,7 +69,7 @@ impl Committer {
             TaskWording::General => note.task.replace(MASK, ""),
         };
         if task.is_empty() {
-            let old = replaced.first().filter(|_| digest.source.writes_rules);
+            let old = replaced.first().filter(|_| digest.job.writes_rules);
             let old = old.map(|id| self.ingest.catalogue().lesson(id)).transpose()?.flatten();
             return Ok(old.map(|old| old.task.clone()).unwrap_or_default());
         }

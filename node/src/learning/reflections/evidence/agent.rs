@@ -10,7 +10,7 @@ use super::{
     system_prompts::FixedText,
 };
 use crate::{
-    learning::reflections::digest::Source,
+    learning::reflections::source::Source,
     privacy::{run_policy::RunPolicy, sanitize::GATEWAY_AGENT},
 };
 

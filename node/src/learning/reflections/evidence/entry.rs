@@ -16,9 +16,11 @@ use crate::{
         induction::obstacle::{has_obstacle, tool_of},
         ingest::SourceId,
         reflections::{
-            Conversation,
-            digest::{Digest, Inquiry, Rank, Source},
+            case::GradedCase,
+            digest::Digest,
+            grade::{CaseGrade, Rank},
             ledger, short_hash,
+            source::Inquiry,
             terms::Terms,
         },
     },
@@ -27,7 +29,7 @@ use crate::{
 /// The contents of a file, which is named `TASK-SOURCE.json`.
 #[derive(Serialize, Deserialize)]
 struct KeptRun {
-    run: Conversation,
+    run: GradedCase,
     graded_ms: u64,
     /// Release 0.1.4 kept a guess's lessons here.
     #[serde(default, skip_serializing)]
@@ -85,32 +87,32 @@ pub(in crate::learning::reflections) struct Entry {
 }
 
 impl Entry {
-    pub fn new(path: PathBuf, run: &Conversation) -> Self {
-        let Digest { source, transcript } = &run.digest;
+    pub fn new(path: PathBuf, run: &GradedCase) -> Self {
+        let Digest { source, grade, transcript, .. } = &run.digest;
         let queries = transcript.queries();
-        let corrections = source.corrections().flat_map(|it| it.texts());
+        let corrections = run.digest.corrections().flat_map(|it| it.texts());
         let tools = transcript.steps.iter().filter_map(tool_of);
-        let is_corrected = source.correction.is_some();
+        let is_corrected = grade.correction.is_some();
         Self {
             id: source.id(),
             bytes: fs::metadata(&path).map_or(0, |file| file.len()),
             path,
             task: task_of(run),
-            rank: source.rank(),
-            graded_ms: source.graded_ms,
+            rank: grade.rank(),
+            graded_ms: grade.graded_ms,
             import_stamp_ms: source.import_stamp_ms,
             is_corrected,
-            is_failure: is_corrected || source.outcome != Outcome::Success || has_obstacle(&transcript.steps),
+            is_failure: is_corrected || grade.outcome != Outcome::Success || has_obstacle(&transcript.steps),
             terms: Terms::of(queries.iter().map(String::as_str).chain(tools).chain(corrections)),
             state: State::Settled,
         }
     }
 
     /// Durably writes a run's file into `dir`.
-    pub fn create(dir: &Path, run: &Conversation) -> Result<Self, FileError> {
-        let source = &run.digest.source;
-        let path = dir.join(format!("{}-{}.json", task_of(run), source.id()));
-        files::replace_json(&path, &KeptRun { run: run.clone(), graded_ms: source.graded_ms, guess: None })?;
+    pub fn create(dir: &Path, run: &GradedCase) -> Result<Self, FileError> {
+        let digest = &run.digest;
+        let path = dir.join(format!("{}-{}.json", task_of(run), digest.source.id()));
+        files::replace_json(&path, &KeptRun { run: run.clone(), graded_ms: digest.grade.graded_ms, guess: None })?;
         Ok(Self::new(path, run))
     }
 
@@ -120,18 +122,18 @@ impl Entry {
     }
 
     /// Whether the same run now has another grade. Only a pass takes back the correction of a failure.
-    pub fn is_regraded_by(&self, source: &Source) -> bool {
+    pub fn is_regraded_by(&self, grade: &CaseGrade) -> bool {
         if self.is_corrected {
             return matches!(self.rank.outcome, Outcome::Failure | Outcome::Partial)
-                && source.outcome == Outcome::Success;
+                && grade.outcome == Outcome::Success;
         }
-        let has_new_score = source.score.is_some() && !is_same_score(source.score, self.rank.score);
-        source.outcome != Outcome::Unknown && (source.outcome != self.rank.outcome || has_new_score)
+        let has_new_score = grade.score.is_some() && !is_same_score(grade.score, self.rank.score);
+        grade.outcome != Outcome::Unknown && (grade.outcome != self.rank.outcome || has_new_score)
     }
 }
 
 /// `None` for a file that is gone or damaged. `doctor` reports the damage.
-pub(super) fn read(path: &Path) -> Result<Option<Conversation>, FileError> {
+pub(super) fn read(path: &Path) -> Result<Option<GradedCase>, FileError> {
     let Some(bytes) = files::read(path)? else { return Ok(None) };
     let KeptRun { mut run, graded_ms, guess } = match integrity::decode(path, &bytes) {
         Ok(kept) => kept,
@@ -140,8 +142,8 @@ pub(super) fn read(path: &Path) -> Result<Option<Conversation>, FileError> {
             return Ok(None);
         }
     };
+    run.digest.grade.graded_ms = graded_ms;
     let source = &mut run.digest.source;
-    source.graded_ms = graded_ms;
     source.replaces_induction = true;
     if let Some(given) = guess {
         source.inquiry = Some(Inquiry::Guess { given });
@@ -150,8 +152,8 @@ pub(super) fn read(path: &Path) -> Result<Option<Conversation>, FileError> {
 }
 
 /// A hash that the attempts at one task share.
-pub(super) fn task_of(run: &Conversation) -> String {
-    let Digest { source, transcript } = &run.digest;
+pub(super) fn task_of(run: &GradedCase) -> String {
+    let Digest { source, transcript, .. } = &run.digest;
     // A first prompt may be just a greeting, which many tasks share.
     let task = run.task_key.clone().unwrap_or_else(|| transcript.opening_prompts().join("\0"));
     // Runs without any prompt have nothing in common.

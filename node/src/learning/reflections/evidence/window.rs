@@ -11,7 +11,9 @@ use super::{
 use crate::{
     api::Answer,
     learning::reflections::{
-        digest::{Digest, Inquiry, Place, ShownRun, Source},
+        digest::Digest,
+        job_context::Place,
+        source::{Inquiry, Source},
         terms::{Frequencies, Terms},
     },
 };
@@ -25,18 +27,18 @@ impl Evidence {
     /// Adds the other runs to a digest, the most important first.
     pub fn fill_window(&self, digest: &mut Digest) -> Answer<()> {
         let has_run = digest.has_run();
-        let source = &mut digest.source;
-        source.writes_rules = self.writes_rules(source) && (source.graded_ms != 0 || !has_run);
-        source.place = Place { number: 1, graded_ms: source.graded_ms, ..Place::default() };
+        let Digest { source, grade, job, .. } = &mut *digest;
+        job.writes_rules = self.writes_rules(source) && (grade.graded_ms != 0 || !has_run);
+        job.place = Place { number: 1, ..Place::default() };
         let mut agent = self.agent_of(source);
         if !has_run {
             agent = agent.or_else(|| self.agents.iter().find(|it| it.gets_lessons_of(source)));
         }
-        let Some(agent) = agent.filter(|_| source.writes_rules || source.graded_ms != 0) else { return Ok(()) };
+        let Some(agent) = agent.filter(|_| job.writes_rules || grade.graded_ms != 0) else { return Ok(()) };
         let own = agent.runs.iter().find(|it| it.id == source.id());
         let mut others = Vec::from_iter(agent.runs.iter().filter(|it| it.id != source.id() && self.may_share_call(it)));
         let mut chosen = own.map(|own| take_attempts(own, &mut others)).unwrap_or_default();
-        if source.writes_rules {
+        if job.writes_rules {
             let (unread, settled): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.state != State::Settled);
             let attempts = chosen.len();
             if has_run {
@@ -58,7 +60,7 @@ impl Evidence {
         } else if own.is_some_and(|own| is_ordinary_pass(own, &chosen)) {
             chosen.clear();
         }
-        attach(source, own, &chosen)
+        attach(digest, own, &chosen)
     }
 
     /// The correction of a run that has taught something needs its own call, which may take that back.
@@ -121,29 +123,29 @@ fn by_relevance<'e>(mut runs: Vec<&'e Entry>, wanted: &[&Terms]) -> Vec<&'e Entr
     ordered
 }
 
-/// Reads the chosen runs into `source`, which then has the strictest privacy of any of them.
-fn attach(source: &mut Source, own: Option<&Entry>, chosen: &[&Entry]) -> Answer<()> {
-    let mut grades = Vec::from_iter(chosen.iter().map(|it| it.graded_ms).chain([source.graded_ms]));
+/// Reads the chosen runs into `digest`, which then has the strictest privacy of any of them.
+fn attach(digest: &mut Digest, own: Option<&Entry>, chosen: &[&Entry]) -> Answer<()> {
+    let Digest { source, grade, job, .. } = digest;
+    let mut grades = Vec::from_iter(chosen.iter().map(|it| it.graded_ms).chain([grade.graded_ms]));
     grades.retain(|graded_ms| *graded_ms != 0);
     let number = |graded_ms: u64| grades.iter().filter(|other| **other <= graded_ms).count();
     let task = |run: &Entry| {
         let attempts = chosen.iter().chain(&own).filter(|it| it.id != run.id && are_attempts(run, it));
         attempts.map(|it| number(it.graded_ms.min(run.graded_ms))).min()
     };
-    source.place.number = number(source.graded_ms);
-    source.place.task = own.and_then(task);
-    let mut instructions_ms = if source.instructions.is_empty() { 0 } else { source.graded_ms };
+    job.place.number = number(grade.graded_ms);
+    job.place.task = own.and_then(task);
+    let mut instructions_ms = if source.instructions.is_empty() { 0 } else { grade.graded_ms };
     for kept in chosen {
-        let Some(mut digest) = entry::read(&kept.path)?.map(|run| run.digest) else { continue };
-        let theirs = &mut digest.source;
+        let Some(mut other) = entry::read(&kept.path)?.map(|run| run.digest) else { continue };
         let is_earlier = kept.state == State::Settled;
-        theirs.place =
-            Place { number: number(kept.graded_ms), task: task(kept), is_earlier, graded_ms: kept.graded_ms };
+        other.job.place = Place { number: number(kept.graded_ms), task: task(kept), is_earlier };
+        let theirs = &other.source;
         source.began_ms = source.began_ms.min(theirs.began_ms);
         source.serves_callers |= theirs.serves_callers;
         source.drops_personal |= theirs.drops_personal;
         source.is_control |= theirs.is_control;
-        if source.writes_rules && !theirs.instructions.is_empty() && kept.graded_ms > instructions_ms {
+        if job.writes_rules && !theirs.instructions.is_empty() && kept.graded_ms > instructions_ms {
             source.instructions.clone_from(&theirs.instructions);
             instructions_ms = kept.graded_ms;
         }
@@ -151,7 +153,7 @@ fn attach(source: &mut Source, own: Option<&Entry>, chosen: &[&Entry]) -> Answer
         if own.is_some_and(|own| are_attempts(own, kept) && own.rank.compare(&kept.rank).is_ne()) {
             source.inquiry = None;
         }
-        source.others.push(ShownRun::of(digest));
+        job.others.push(other.into_shown_run());
     }
     Ok(())
 }

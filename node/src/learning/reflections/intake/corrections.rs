@@ -3,68 +3,27 @@
 //! The correction is part of the job's digest and not of the stored run, so no peer can fetch it.
 
 use folklore_protocol::{BankId, RunDigest};
-use folklore_store::run::clean;
 
-use super::Intake;
+use super::{Intake, Taken};
 use crate::{
     api::{Answer, OLDEST_LEFT_OUT, QUEUE_FULL},
     banks::archive::run_in_bank,
     learning::{
         induction::{Ask, Plan, Work},
         reflections::{
-            Conversation,
-            digest::{Correction, Remark},
+            case::GradedCase,
             evidence::{State, Urgency},
+            grade::Correction,
             kept_corrections::RunCorrections,
             ledger::{self, Ledger},
             support,
         },
     },
-    privacy::sanitize::{Strictness, mask_message, redacted},
 };
-
-/// What became of a request's corrections.
-#[derive(Default)]
-pub(crate) struct QueuedCorrection {
-    pub jobs: u64,
-    /// Tells the sender that the model does not get all of the run's corrections.
-    pub warning: Option<String>,
-}
-
-impl Conversation {
-    /// Attaches the grader's reason for an outcome, without its secrets.
-    pub fn explain_outcome(&mut self, reason: &str, strictness: Strictness) {
-        self.digest.source.reason = without_secrets(reason, strictness);
-    }
-
-    /// Attaches corrections, oldest first, and the judge's `reason`, without their secrets. `runs` are the
-    /// conversation's stored runs.
-    pub fn correct(
-        &mut self,
-        texts: &[impl AsRef<str>],
-        reason: Option<&str>,
-        runs: Vec<RunDigest>,
-        strictness: Strictness,
-    ) {
-        let sanitize = |text: &str| without_secrets(text, strictness);
-        let mut earlier: Vec<Remark> =
-            texts.iter().map(|text| Remark { text: sanitize(text.as_ref()), reason: String::new() }).collect();
-        let Some(mut latest) = earlier.pop() else { return };
-        latest.reason = sanitize(reason.unwrap_or_default());
-        self.digest.source.correction = Some(Correction {
-            latest,
-            earlier,
-            is_incomplete: false,
-            runs,
-            earlier_lessons: Vec::new(),
-            shared_lessons: Vec::new(),
-        });
-    }
-}
 
 impl Intake {
     /// Prevents the guess and the ordinary reflection on a conversation whose correction is about to be queued.
-    pub fn skip(&self, conversation: &Conversation) -> Answer<()> {
+    pub fn skip(&self, conversation: &GradedCase) -> Answer<()> {
         let bank = conversation.digest.source.bank;
         let id = conversation.digest.source.id();
         let mut evidence = self.evidence.lock();
@@ -87,11 +46,11 @@ impl Intake {
     }
 
     /// Durably queues a corrected conversation with all of its corrections, unless the request repeats the latest one.
-    pub fn queue_corrected(&self, plan: &Plan, mut conversation: Conversation) -> Answer<QueuedCorrection> {
+    pub fn queue_corrected(&self, plan: &Plan, mut conversation: GradedCase) -> Answer<Taken> {
         // A correction is news, however old its run is.
         conversation.digest.source.ended_ms = self.ingest.now_ms();
-        let Some(mut correction) = conversation.digest.source.correction.take() else {
-            return Ok(QueuedCorrection::default());
+        let Some(mut correction) = conversation.digest.grade.correction.take() else {
+            return Ok(Taken::default());
         };
         let bank = conversation.digest.source.bank;
         let import_stamp_ms = conversation.digest.source.import_stamp_ms;
@@ -103,7 +62,7 @@ impl Intake {
         let previous = ledger.get(&corrected);
         let fingerprint = fingerprint(&correction);
         if previous == fingerprint {
-            return Ok(QueuedCorrection::default());
+            return Ok(Taken::default());
         }
         support::note_reading(&mut ledger, &conversation);
         ledger.set(&corrected, fingerprint);
@@ -116,11 +75,12 @@ impl Intake {
         all.join(&mut correction, import_stamp_ms);
         self.corrections.put(&conversation, &all)?;
 
-        conversation.digest.source.correction = Some(correction.clone());
+        conversation.digest.grade.correction = Some(correction.clone());
         let id = conversation.digest.source.id();
         let mut state = State::Queued;
         if evidence.writes_rules(&conversation.digest.source) {
-            let is_urgent = correction.is_in_words() || !self.ingest.sources().lessons_of(&id).is_empty();
+            let is_urgent =
+                conversation.digest.grade.is_corrected_in_words || !self.ingest.sources().lessons_of(&id).is_empty();
             let urgency = if is_urgent { Urgency::Now } else { Urgency::Paced };
             state = self.keep(&mut evidence, plan, &mut conversation, urgency, &mut ledger)?;
         } else if evidence.entries().any(|it| it.id == id) {
@@ -131,7 +91,7 @@ impl Intake {
             queued = self.queue.submit(plan, &conversation, ledger)?;
             if queued.is_empty() {
                 tracing::warn!("{QUEUE_FULL}");
-                return Ok(QueuedCorrection { jobs: 0, warning: Some(QUEUE_FULL.into()) });
+                return Ok(Taken { jobs: 0, warning: Some(QUEUE_FULL.into()) });
             }
         } else {
             self.queue.write(bank, &ledger.into_settings())?;
@@ -141,7 +101,7 @@ impl Intake {
         drop(updating);
         self.release(&mut evidence, |it| it.id == id && it.state == State::Queued)?;
         self.drop_induction_jobs(&bank, &correction)?;
-        Ok(QueuedCorrection { jobs: 1, warning: correction.is_incomplete.then(|| OLDEST_LEFT_OUT.into()) })
+        Ok(Taken { jobs: 1, warning: correction.is_incomplete.then(|| OLDEST_LEFT_OUT.into()) })
     }
 
     /// What is left of a run's corrections when none is kept: they have expired, or an earlier release got them.
@@ -151,7 +111,7 @@ impl Intake {
         if previous == 0 {
             return RunCorrections::default();
         }
-        match waiting.iter().find_map(|id| self.queue.read(id).ok()?.source.correction) {
+        match waiting.iter().find_map(|id| self.queue.read(id).ok()?.grade.correction) {
             Some(correction) => RunCorrections::of(&correction),
             None if new.remarks().any(|remark| ledger::fingerprint(&remark.text) == previous) => {
                 RunCorrections::default()
@@ -171,12 +131,6 @@ impl Intake {
         }
         Ok(())
     }
-}
-
-pub(super) fn without_secrets(text: &str, strictness: Strictness) -> String {
-    let mut text = redacted(clean(text).trim());
-    mask_message(&mut text, strictness);
-    text
 }
 
 /// Identifies the corrections of one request.

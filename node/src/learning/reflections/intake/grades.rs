@@ -8,12 +8,14 @@ use crate::{
     learning::{
         induction::Plan,
         reflections::{
-            Conversation,
-            digest::{Digest, Inquiry, Source},
+            case::GradedCase,
+            digest::Digest,
             evidence::{Evidence, State, Urgency},
+            grade::CaseGrade,
             interest::{Interest, interest},
             ledger::{self, Ledger},
             sample::kinds_of,
+            source::Inquiry,
             support,
         },
     },
@@ -39,23 +41,25 @@ struct Bearing {
 }
 
 impl Bearing {
-    fn of(run: &Conversation, evidence: &Evidence, ledger: &Ledger<'_>) -> Self {
-        let source = &run.digest.source;
-        if source.outcome == Outcome::Unknown || !source.is_unattended || source.is_private {
+    fn of(run: &GradedCase, evidence: &Evidence, ledger: &Ledger<'_>) -> Self {
+        let digest = &run.digest;
+        let source = &digest.source;
+        if digest.grade.outcome == Outcome::Unknown || !source.is_unattended || source.is_private {
             return Self::default();
         }
         let id = source.id();
         let earlier = evidence.entries().find(|it| it.id == id);
-        let is_regraded = earlier.is_some_and(|it| it.is_regraded_by(source));
+        let is_regraded = earlier.is_some_and(|it| it.is_regraded_by(&digest.grade));
         // A correction says more than any other grade.
         if !is_regraded && ledger.get(&ledger::corrected(&source.bank, &run.identity)) != 0 {
             return Self::default();
         }
         let attempts = evidence.attempts_beside(run);
         let is_compared = evidence.writes_rules(source) || (!attempts.is_empty() && (earlier.is_none() || is_regraded));
-        let is_kept = is_compared || is_regraded || source.score.is_some();
-        let is_first = source.score.is_some() || ledger.get(&ledger::graded(&source.bank, &run.identity)) == UNGRADED;
-        let orders = Vec::from_iter(attempts.iter().map(|other| source.rank().compare(&other.rank)));
+        let is_kept = is_compared || is_regraded || digest.grade.score.is_some();
+        let is_first =
+            digest.grade.score.is_some() || ledger.get(&ledger::graded(&source.bank, &run.identity)) == UNGRADED;
+        let orders = Vec::from_iter(attempts.iter().map(|other| digest.grade.rank().compare(&other.rank)));
         Self {
             is_kept,
             is_missing: is_regraded || (is_kept && earlier.is_none() && is_first),
@@ -74,7 +78,7 @@ impl Intake {
     pub fn queue_graded(
         &self,
         plan: &Plan,
-        mut run: Conversation,
+        mut run: GradedCase,
         trial: Option<&TrialRun<'_>>,
         keeps_evidence: bool,
     ) -> Answer<u64> {
@@ -101,7 +105,7 @@ impl Intake {
             return Ok(0);
         }
         prepare(&mut run.digest, trial, if bearing.is_kept { 0 } else { covered });
-        let urgency = match (trial, interest(&run.digest.source, &run.digest.transcript)) {
+        let urgency = match (trial, interest(&run.digest, &run.digest.transcript)) {
             _ if bearing.overturns => Urgency::Now,
             _ if bearing.is_extreme => Urgency::Paced,
             _ if is_covered => Urgency::Never,
@@ -115,7 +119,7 @@ impl Intake {
         let source = &run.digest.source;
         ledger.set(&ledger::covered(&bank, &run.identity), run.steps.max(1) as u64);
         if trial.is_none() || bearing.is_kept {
-            ledger.set(&ledger::graded(&bank, &run.identity), grade_of(source));
+            ledger.set(&ledger::graded(&bank, &run.identity), grade_of(&run.digest.grade));
         }
         if urgency != Urgency::Never && source.import_stamp_ms.is_none() {
             ledger.set(&ledger::followed(&bank, &source.session), 1);
@@ -139,19 +143,18 @@ impl Intake {
         }
         let jobs = self.queue.submit(plan, &run, ledger)?.len() as u64;
         drop(updating);
-        self.release(&mut evidence, |it| it.graded_ms == run.digest.source.graded_ms).map(|()| jobs)
+        self.release(&mut evidence, |it| it.graded_ms == run.digest.grade.graded_ms).map(|()| jobs)
     }
 
     /// Whether a run has had no grade before, and has nothing that the writer must read.
-    pub fn is_new_and_routine(&self, Conversation { identity, digest, .. }: &Conversation) -> bool {
-        let source = &digest.source;
+    pub fn is_new_and_routine(&self, GradedCase { identity, digest, .. }: &GradedCase) -> bool {
         let ledger = Ledger::new(self.ingest.store());
         let is_new =
-            [ledger::graded, ledger::corrected].iter().all(|key| ledger.get(&key(&source.bank, identity)) == 0);
+            [ledger::graded, ledger::corrected].iter().all(|key| ledger.get(&key(&digest.source.bank, identity)) == 0);
         is_new
-            && source.correction.is_none()
-            && source.score.is_none()
-            && interest(source, &digest.transcript) == Interest::Routine
+            && digest.grade.correction.is_none()
+            && digest.grade.score.is_none()
+            && interest(digest, &digest.transcript) == Interest::Routine
     }
 
     /// Counts a routine run, and returns whether it falls into the sample.
@@ -170,13 +173,14 @@ impl Intake {
 
     /// Lets a run be read again if it has turned out to be a failure or no failure after all, or if its grade
     /// `overturns` one in the evidence.
-    fn reopen_if_regraded(&self, Conversation { identity, digest, .. }: &Conversation, overturns: bool) -> Answer<()> {
+    fn reopen_if_regraded(&self, GradedCase { identity, digest, .. }: &GradedCase, overturns: bool) -> Answer<()> {
         let source = &digest.source;
         let ledger = Ledger::new(self.ingest.store());
         let [graded, covered, corrected] =
             [ledger::graded, ledger::covered, ledger::corrected].map(|key| key(&source.bank, identity));
         let earlier_grade = ledger.get(&graded);
-        let is_news = matches!((earlier_grade, grade_of(source)), (UNGRADED | PASSED, FAILED) | (FAILED, PASSED));
+        let is_news =
+            matches!((earlier_grade, grade_of(&digest.grade)), (UNGRADED | PASSED, FAILED) | (FAILED, PASSED));
         if !overturns && (!is_news || ledger.get(&corrected) != 0) {
             return Ok(());
         }
@@ -185,7 +189,7 @@ impl Intake {
             let waiting = self.queue.waiting_digests(digest);
             self.queue.drop_digests(|id| waiting.iter().any(|it| it == id))?;
             if earlier_grade != UNGRADED {
-                support::retract_lessons_of(&self.ingest, source)?;
+                support::retract_lessons_of(&self.ingest, digest)?;
             }
         }
         self.queue.update(source.bank, [(graded, 0), (covered, 0), (corrected, 0)])
@@ -201,8 +205,8 @@ fn prepare(digest: &mut Digest, trial: Option<&TrialRun<'_>>, covered: usize) {
     }
 }
 
-fn grade_of(source: &Source) -> u64 {
-    match source.outcome {
+fn grade_of(grade: &CaseGrade) -> u64 {
+    match grade.outcome {
         Outcome::Unknown => UNGRADED,
         Outcome::Success => PASSED,
         Outcome::Failure | Outcome::Partial => FAILED,

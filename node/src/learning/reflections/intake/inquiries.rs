@@ -11,9 +11,11 @@ use crate::{
     learning::{
         ingest::SourceId,
         reflections::{
-            Conversation,
-            digest::{Digest, Inquiry, Source},
+            case::GradedCase,
+            digest::Digest,
+            grade::CaseGrade,
             ledger::{self, Ledger},
+            source::{Inquiry, Source},
             support,
             transcript::Transcript,
         },
@@ -31,7 +33,7 @@ impl Intake {
     /// Durably queues the one revision of a lesson, with some sanitized `runs` of its bank that failed with it.
     pub fn queue_revision(&self, bank: BankId, lesson: &Lesson, runs: &[Run]) -> Answer<u64> {
         let Some((first, further)) = runs.split_first() else { return Ok(0) };
-        let mut conversation = Conversation::of_any_run(bank, first, self.ingest.now_ms());
+        let mut conversation = GradedCase::of_any_run(bank, first, self.ingest.now_ms());
         let evidence = self.evidence.lock();
         if evidence.writes_rules(&conversation.digest.source) {
             // The job finds the failures in the evidence, with their corrections and with passes beside them.
@@ -44,9 +46,9 @@ impl Intake {
         }
         conversation.mask(self.ingest.library().strictness(&bank));
         conversation.identity = format!("revision of {}", lesson.id());
+        conversation.digest.grade.outcome = Outcome::Unknown;
         let source = &mut conversation.digest.source;
         source.projects = lesson.tags.projects().cloned().collect();
-        source.outcome = Outcome::Unknown;
         // The runs may be of several users, so none of their words is a rule, and none of their data is kept.
         source.is_unattended = true;
         source.drops_personal = true;
@@ -91,7 +93,7 @@ impl Intake {
     }
 
     /// A job about the project and the agent of `like`.
-    fn without_run(&self, like: &Source, inquiry: Inquiry) -> Conversation {
+    fn without_run(&self, like: &Source, inquiry: Inquiry) -> GradedCase {
         let now_ms = self.ingest.now_ms();
         let identity = format!("inquiry at {now_ms} about {} {:?}", like.agent, like.work);
         let policy = RunPolicy::of_conversation(like.projects.clone(), false, true);
@@ -101,16 +103,16 @@ impl Intake {
             drops_personal: true,
             ..Source::new(identity.clone(), like.agent.clone(), like.bank, policy, now_ms)
         };
-        Conversation {
+        GradedCase {
             identity,
             task_key: None,
             steps: 0,
-            digest: Digest { source, transcript: Transcript::default() },
+            digest: Digest::new(source, CaseGrade::default(), Transcript::default()),
         }
     }
 
     /// Queues a job, atomically with the keys that prevent a second one.
-    fn queue_once(&self, conversation: Conversation, keys: &[ledger::Key]) -> Answer<u64> {
+    fn queue_once(&self, conversation: GradedCase, keys: &[ledger::Key]) -> Answer<u64> {
         let Some(plan) = &self.author else { return Ok(0) };
         let _updating = self.queue.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());

@@ -13,7 +13,8 @@ use super::KnownLessons;
 use crate::{
     banks::shards::Shards,
     learning::reflections::{
-        digest::{Digest, Inquiry, Source},
+        digest::Digest,
+        source::{Inquiry, Source},
         support::was_removed,
         terms::{Frequencies, Terms},
         writer::rewrites::is_same_rule,
@@ -49,7 +50,7 @@ impl KnownLessons {
     /// The most like the new runs first. A search would leave out a rule that another one covers.
     pub(super) fn rules_of_agent(&self, digest: &Digest) -> Vec<Candidate> {
         let source = &digest.source;
-        if !source.writes_rules {
+        if !digest.job.writes_rules {
             return Vec::new();
         }
         let project = source.projects.first().map(String::as_str);
@@ -57,7 +58,7 @@ impl KnownLessons {
         rules.retain(|it| {
             it.lesson.tags.has_project() == project.is_some() && may_be_same(&source.work, &it.lesson.tags)
         });
-        let new = digest.transcripts().take(source.new_grades().len().max(2));
+        let new = digest.transcripts().take(digest.new_grades().len().max(2));
         let wanted = Terms::of(new.map(|it| it.task.as_str()));
         let frequencies = Frequencies::of([]);
         rules
@@ -78,14 +79,15 @@ impl KnownLessons {
         stored.is_some_and(|it| !may_be_persons_word(&it.lesson, &it.standing)) && self.is_open_to_change(bank, id)
     }
 
-    pub(super) fn may_rewrite(&self, source: &Source, candidate: &Candidate) -> bool {
+    pub(super) fn may_rewrite(&self, digest: &Digest, candidate: &Candidate) -> bool {
+        let source = &digest.source;
         let Candidate { lesson, standing, bank } = candidate;
         let library = self.ingest.library();
         let is_own = standing.authors.contains(&self.ingest.author());
         // Until a person decides, each site keeps to its own version.
         let is_contested = library.is_in_disagreement(bank, &lesson.id()) && (!is_own || source.is_merge());
         // A new version is not stopped, so it takes a failure or a revision to write one.
-        let stays_stopped = library.stops(candidate) && (source.is_merge() || source.is_sample());
+        let stays_stopped = library.stops(candidate) && (source.is_merge() || digest.is_sample());
         // The undo of an import can have another site learn only a rule again.
         let is_irreversible = source.import_stamp_ms.is_some() && !is_own && !lesson.tags.has(RULE_TAG);
         let is_protected = may_be_persons_word(lesson, standing) || is_contested || stays_stopped || is_irreversible;

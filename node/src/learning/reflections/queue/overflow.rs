@@ -11,7 +11,7 @@ use crate::{
     integrity,
     learning::{
         induction::Plan,
-        reflections::{Conversation, digest::Digest, short_hash},
+        reflections::{case::GradedCase, digest::Digest, short_hash},
     },
 };
 
@@ -23,7 +23,7 @@ const MAX_QUEUED_AT_ONCE: usize = 256;
 
 impl Queue {
     /// Durably keeps the digest `id` in place of its run's earlier one. Returns false if too many are kept.
-    pub(super) fn put_overflow(&self, conversation: &Conversation, id: &str) -> Answer<bool> {
+    pub(super) fn put_overflow(&self, conversation: &GradedCase, id: &str) -> Answer<bool> {
         let path = self.overflow_path(conversation);
         if !path.exists() && self.overflow_names()?.len() >= MAX_FILES {
             return Ok(false);
@@ -32,7 +32,7 @@ impl Queue {
         Ok(true)
     }
 
-    pub(super) fn remove_overflow(&self, conversation: &Conversation) -> Answer<()> {
+    pub(super) fn remove_overflow(&self, conversation: &GradedCase) -> Answer<()> {
         files::remove(&self.overflow_path(conversation))?;
         Ok(())
     }
@@ -80,7 +80,7 @@ impl Queue {
         Ok(names)
     }
 
-    fn overflow_path(&self, Conversation { identity, digest, .. }: &Conversation) -> PathBuf {
+    fn overflow_path(&self, GradedCase { identity, digest, .. }: &GradedCase) -> PathBuf {
         let run = short_hash(&format!("{} {identity}", digest.source.bank));
         self.home.join(DIR).join(format!("{}-{run}.json", short_hash(&digest.source.conversation)))
     }

@@ -34,11 +34,11 @@ impl Reflection {
     ) -> Result<Answered, ModelError> {
         let (mut answer, shown) = self.send(calls, &[]).await?;
         let mut checked = shown.check(&answer);
-        let source = &shown.digest.source;
-        let asks_about_words = source.judges_words && source.writes_rules;
+        let digest = &shown.digest;
+        let asks_about_words = digest.job.judges_words && digest.job.writes_rules;
         let mut asked = BTreeSet::new();
         for round in 0..MAX_OBJECTIONS {
-            let objects_to_faults = round == 0 && !source.is_sample();
+            let objects_to_faults = round == 0 && !digest.is_sample();
             if !objects_to_faults && !asks_about_words {
                 break;
             }
@@ -65,7 +65,7 @@ impl Reflection {
                 checked.add_judgement(&next.judgement);
             }
         }
-        if !checked.is_usable() && !source.is_sample() {
+        if !checked.is_usable() && !digest.is_sample() {
             return Err(ModelError::NoLesson(checked.problems));
         }
         if !checked.problems.is_empty() {
@@ -78,7 +78,7 @@ impl Reflection {
     fn objection(&self, checked: &Checked, damages: Vec<Damage>, words: &BTreeSet<String>) -> String {
         let texts = Vec::from_iter(damages.into_iter().map(|damage| damage.text));
         let mut objection = prompt::objections(&checked.problems, &texts);
-        if self.digest.source.judges_words && !words.is_empty() {
+        if self.digest.job.judges_words && !words.is_empty() {
             objection += &prompt::clear_terms(&Vec::from_iter(words));
         }
         objection

@@ -17,7 +17,7 @@ use crate::{
     learning::{
         induction::{answer, quotation::single_spaced, render::QUOTE},
         reflections::{
-            digest::Inquiry,
+            source::Inquiry,
             transcript::{Voice, shortened},
         },
     },
@@ -148,15 +148,15 @@ impl Reflection {
             }
         };
         let sent = |text: &str| Prompt { system: String::new(), user: text.to_owned() }.outgoing().user;
-        let corrections = self.digest.source.corrections().flat_map(|it| it.texts()).map(|text| (Voice::Grader, text));
+        let corrections = self.digest.corrections().flat_map(|it| it.texts()).map(|text| (Voice::Grader, text));
         let texts = self
             .digest
             .transcripts()
             .flat_map(|transcript| transcript.texts())
             .chain(corrections)
             // A reason may be quoted, but unlike a correction it lays down no rule.
-            .chain(self.digest.source.shown_reason().map(|reason| (Voice::Output, reason)))
-            .chain(self.digest.source.others.iter().map(|other| (Voice::Output, other.reason.as_str())))
+            .chain(self.digest.shown_reason().map(|reason| (Voice::Output, reason)))
+            .chain(self.digest.job.others.iter().map(|other| (Voice::Output, other.grade.reason.as_str())))
             .chain(self.quotable_lessons().map(|text| (Voice::Grader, text)))
             .map(|(voice, text)| (voice, masked_line(&sent(text))));
         let judgement = WordJudgement::new(&strings(&lists, "names"), &strings(&lists, "terms"));
@@ -174,9 +174,9 @@ impl Reflection {
                 Err(problem) => {
                     checked.problems.push(format!("operation {number}: {problem}"));
                     checked.lose(value);
-                    let source = &self.digest.source;
+                    let digest = &self.digest;
                     checked.loses_statement |=
-                        value["kind"] == "decision" || source.correction.is_some() || source.writes_rules;
+                        value["kind"] == "decision" || digest.grade.correction.is_some() || digest.job.writes_rules;
                 }
             }
         }
@@ -212,7 +212,7 @@ fn shown_paths(patterns: &[String], conversation: &str) -> Vec<String> {
 
 impl Checker<'_> {
     fn operation(&self, value: &Value) -> Result<Operation, String> {
-        let source = &self.reflection.digest.source;
+        let digest = &self.reflection.digest;
         let Head { quote, action, id, merges } = Head::deserialize(value).map_err(|error| error.to_string())?;
         let voices = self.voices_of(&quote)?;
         let mut labels = match action {
@@ -220,27 +220,27 @@ impl Checker<'_> {
             Action::Add => Vec::new(),
             Action::Replace | Action::Retire | Action::Dispute => vec![id.unwrap_or_default()],
         };
-        if source.writes_rules && action != Action::Retire {
+        if digest.job.writes_rules && action != Action::Retire {
             labels.extend(merges.into_iter().flatten().filter(|label| !label.is_empty()));
         }
         let old = self.replaceable(labels, &voices)?;
-        match (&source.inquiry, &old[..]) {
+        match (&digest.source.inquiry, &old[..]) {
             (Some(Inquiry::Revision { .. }), []) => Err("only replace the lesson marked (to revise)".into()),
             (Some(Inquiry::Verification { .. }), []) => Err("only replace a lesson marked (to verify)".into()),
             // Each merge leaves fewer lessons, so that the sites' calls come to an end.
             (Some(Inquiry::Merge { .. }), [] | [_]) => Err("only merge: name further lessons under \"merges\"".into()),
             (_, [old]) if action == Action::Retire => {
                 self.check_authority(NoteKind::Strategy, &voices)?;
-                if !source.writes_rules || !old.is_own {
+                if !digest.job.writes_rules || !old.is_own {
                     return Err("that lesson cannot be retired here: replace it with what holds now".into());
                 }
                 let against = value["runs"].as_array().map_or(0, Vec::len);
-                if old.support > 1 && against < 2 && !source.correction.as_ref().is_some_and(|it| it.is_in_words()) {
+                if old.support > 1 && against < 2 && !digest.grade.is_corrected_in_words {
                     return Err("one grade cannot retire that lesson: list the \"runs\" that contradict it".into());
                 }
                 Ok(Operation::Retire(old.id))
             }
-            (_, [only]) if source.writes_rules => rewrite(only, self.note(value, &voices, &old)?, &action),
+            (_, [only]) if digest.job.writes_rules => rewrite(only, self.note(value, &voices, &old)?, &action),
             _ if action == Action::Dispute => Err(NOT_DISPUTABLE.into()),
             _ => Ok(Operation::Write(Box::new(self.note(value, &voices, &old)?))),
         }
@@ -295,7 +295,7 @@ impl Checker<'_> {
         }
         // So may the answer of a graded run.
         let is_answer = |(voice, text): &(Voice, String)| *voice == Voice::Assistant && *text == quote;
-        if self.reflection.digest.source.learns_from_grade() && !quote.is_empty() && self.texts.iter().any(is_answer) {
+        if self.reflection.digest.learns_from_grade() && !quote.is_empty() && self.texts.iter().any(is_answer) {
             return Ok(vec![Voice::Assistant]);
         }
         if quote.chars().filter(|c| c.is_alphanumeric()).count() < MIN_QUOTE_CHARS {
@@ -315,7 +315,8 @@ impl Checker<'_> {
 
     fn note(&self, value: &Value, voices: &[Voice], old: &[&KnownLesson]) -> Result<Note, String> {
         let written = Written::deserialize(value).map_err(|error| error.to_string())?;
-        let source = &self.reflection.digest.source;
+        let digest = &self.reflection.digest;
+        let source = &digest.source;
         let text = masked_lines(&written.text);
         let limits = self.reflection.limits();
         if text.is_empty() || text.chars().count() > limits.chars || text.len() > MAX_CONTENT_BYTES {
@@ -323,7 +324,7 @@ impl Checker<'_> {
         }
         self.check_authority(written.kind, voices)?;
         let mut context: Vec<String> = old.iter().map(|old| masked_line(&old.content)).collect();
-        if source.writes_rules {
+        if digest.job.writes_rules {
             context.push(masked_line(&source.instructions));
         }
         let sources: Vec<&str> = self.texts.iter().map(|(_, text)| text).chain(&context).map(String::as_str).collect();
@@ -355,7 +356,7 @@ impl Checker<'_> {
             runs: numbers(&written.runs.to_string()).filter_map(|number| number.parse().ok()).collect(),
             title: if title.contains(MASK) { String::new() } else { shorten(&title, MAX_TITLE_BYTES) },
             // A rule never counts as a user's word, which no trial may withhold.
-            kind: if source.writes_rules && written.kind != NoteKind::Pitfall {
+            kind: if digest.job.writes_rules && written.kind != NoteKind::Pitfall {
                 NoteKind::Strategy
             } else {
                 written.kind

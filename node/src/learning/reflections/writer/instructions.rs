@@ -6,7 +6,7 @@ use super::Reflection;
 use crate::{
     learning::{
         induction::obstacle::has_obstacle,
-        reflections::digest::{Inquiry, TaskWording},
+        reflections::{job_context::TaskWording, source::Inquiry},
     },
     privacy::sanitize::is_local_work,
 };
@@ -21,12 +21,12 @@ pub(super) const CONVERSATION: &str = prompt!("conversation");
 
 impl Reflection {
     pub(super) fn system_prompt(&self) -> String {
-        let source = &self.digest.source;
-        let mut text = String::from(if source.writes_rules { prompt!("rules") } else { CONVERSATION });
+        let digest = &self.digest;
+        let mut text = String::from(if digest.job.writes_rules { prompt!("rules") } else { CONVERSATION });
         if self.has_places() {
             text += prompt!("place_fields");
         }
-        if source.task_wording == TaskWording::General {
+        if digest.job.task_wording == TaskWording::General {
             text += prompt!("task_field");
         }
         text.trim_end().to_owned()
@@ -40,11 +40,11 @@ impl Reflection {
 
     /// The request for the lists `names` and `terms`, if redaction reads them.
     pub(super) fn word_lists(&self) -> Option<&'static str> {
-        let source = &self.digest.source;
-        if source.judges_words {
+        let digest = &self.digest;
+        if digest.job.judges_words {
             return Some(prompt!("lesson_word_lists"));
         }
-        source.corrections().next().map(|_| prompt!("word_lists"))
+        digest.corrections().next().map(|_| prompt!("word_lists"))
     }
 
     pub(super) fn asks_for_report(&self) -> bool {
@@ -53,19 +53,19 @@ impl Reflection {
 
     /// The instructions that follow the runs.
     pub(super) fn question(&self) -> String {
-        let source = &self.digest.source;
-        let mut parts = if source.writes_rules { self.about_many_tasks() } else { self.about_one_task() };
-        let correction = source.correction.as_ref();
-        let may_hide_failure = source.is_unattended
+        let digest = &self.digest;
+        let mut parts = if digest.job.writes_rules { self.about_many_tasks() } else { self.about_one_task() };
+        let correction = digest.grade.correction.as_ref();
+        let may_hide_failure = digest.source.is_unattended
             && correction.is_none()
-            && source.inquiry.is_none()
-            && self.digest.transcript.may_have_unmarked_failure();
+            && digest.source.inquiry.is_none()
+            && digest.transcript.may_have_unmarked_failure();
         for (part, applies) in [
             (prompt!("unmarked_failure"), may_hide_failure),
             (prompt!("several_corrections"), correction.is_some_and(|it| !it.earlier.is_empty())),
             (prompt!("lost_corrections"), correction.is_some_and(|it| it.is_incomplete)),
-            (prompt!("before_correction"), !source.earlier_lessons().is_empty()),
-            (prompt!("disagreement"), self.digest.has_run() && self.known.iter().any(|known| known.former.is_some())),
+            (prompt!("before_correction"), !digest.job.earlier_lessons.is_empty()),
+            (prompt!("disagreement"), digest.has_run() && self.known.iter().any(|known| known.former.is_some())),
             (prompt!("report"), self.asks_for_report()),
         ] {
             if applies {
@@ -77,46 +77,47 @@ impl Reflection {
     }
 
     fn about_many_tasks(&self) -> Vec<&'static str> {
-        let source = &self.digest.source;
-        let mut parts = Vec::from_iter(match source.inquiry {
+        let digest = &self.digest;
+        let mut parts = Vec::from_iter(match digest.source.inquiry {
             Some(Inquiry::Guess { .. }) => Some(prompt!("trials")),
             Some(Inquiry::Revision { .. }) => Some(prompt!("revision")),
             Some(Inquiry::Merge { .. }) => Some(prompt!("merge")),
             Some(Inquiry::Verification { .. }) => Some(prompt!("verification")),
             Some(Inquiry::Relearning { .. }) => Some(prompt!("relearning")),
-            None if source.correction.is_some() => None,
-            None if source.outcome != Outcome::Success => Some(prompt!("verdicts")),
-            None if has_obstacle(&self.digest.transcript.steps) => Some(prompt!("recovered")),
-            None if source.is_sample() => Some(prompt!("passed")),
+            None if digest.grade.correction.is_some() => None,
+            None if digest.grade.outcome != Outcome::Success => Some(prompt!("verdicts")),
+            None if has_obstacle(&digest.transcript.steps) => Some(prompt!("recovered")),
+            None if digest.is_sample() => Some(prompt!("passed")),
             None => None,
         });
-        if source.others.iter().any(|other| other.score.is_some()) {
+        if digest.job.others.iter().any(|other| other.grade.score.is_some()) {
             parts.push(prompt!("scores"));
         }
         parts
     }
 
     fn about_one_task(&self) -> Vec<&'static str> {
-        let source = &self.digest.source;
+        let digest = &self.digest;
+        let source = &digest.source;
         let mut parts = match source.inquiry {
-            _ if source.correction.is_some() => vec![prompt!("corrected")],
+            _ if digest.grade.correction.is_some() => vec![prompt!("corrected")],
             Some(Inquiry::Guess { .. }) => {
                 let verdict =
-                    if source.shown_reason().is_some() { prompt!("explained") } else { prompt!("unexplained") };
+                    if digest.shown_reason().is_some() { prompt!("explained") } else { prompt!("unexplained") };
                 vec![verdict, prompt!("guess"), prompt!("from_verdicts")]
             }
             Some(_) => vec![prompt!("revision"), prompt!("from_verdicts")],
-            None if !source.learns_from_grade() || !source.is_unattended => Vec::new(),
-            None if source.is_comparison() => vec![prompt!("compared")],
-            None if source.outcome != Outcome::Success => vec![prompt!("failed")],
-            None if has_obstacle(&self.digest.transcript.steps) => vec![prompt!("recovered")],
+            None if !digest.learns_from_grade() || !source.is_unattended => Vec::new(),
+            None if digest.is_comparison() => vec![prompt!("compared")],
+            None if digest.grade.outcome != Outcome::Success => vec![prompt!("failed")],
+            None if has_obstacle(&digest.transcript.steps) => vec![prompt!("recovered")],
             None => vec![prompt!("passed")],
         };
-        if source.learns_from_grade() {
+        if digest.learns_from_grade() {
             parts.push(prompt!("answers"));
         }
         if source.is_unattended {
-            parts.push(if source.is_graders_case() { prompt!("customer") } else { prompt!("unattended") });
+            parts.push(if digest.is_graders_case() { prompt!("customer") } else { prompt!("unattended") });
         }
         parts
     }

@@ -13,7 +13,11 @@ use std::{collections::BTreeMap, time::Instant};
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
-use super::digest::{Digest, Inquiry, ShownRun, Source};
+use super::{
+    digest::Digest,
+    job_context::ShownRun,
+    source::{Inquiry, Source},
+};
 use crate::{api::ReportVerdict, privacy::sanitize::WordJudgement, scope::StatedScope};
 
 /// What one answer may hold. The files in `prompts/` state the same numbers.
@@ -58,14 +62,14 @@ pub(crate) struct Answered {
 
 impl Reflection {
     fn limits(&self) -> Limits {
-        if self.digest.source.writes_rules { RULE_LIMITS } else { LESSON_LIMITS }
+        if self.digest.job.writes_rules { RULE_LIMITS } else { LESSON_LIMITS }
     }
 
     /// Confirming a corrected run's earlier lessons must leave room for new ones, and so must each further correction.
     fn max_operations(&self) -> usize {
-        let source = &self.digest.source;
-        let further = source.correction.as_ref().map_or(0, |correction| correction.earlier.len());
-        self.limits().operations + source.earlier_lessons().len() + further
+        let digest = &self.digest;
+        let further = digest.grade.correction.as_ref().map_or(0, |correction| correction.earlier.len());
+        self.limits().operations + digest.job.earlier_lessons.len() + further
     }
 }
 

@@ -10,7 +10,8 @@ use crate::{
     learning::{
         induction::render::{WHOLE, quoted},
         reflections::{
-            digest::{Inquiry, MAX_ATTEMPTS, ShownRun},
+            job_context::{MAX_ATTEMPTS, ShownRun},
+            source::Inquiry,
             transcript::{DETAILS, Detail, PASSED_DETAIL, Transcript, corrected_details, shortened},
         },
     },
@@ -36,11 +37,12 @@ impl Reflection {
     /// The most detailed prompt within `bytes` of material and `tokens` in all, and the part of the reflection that it
     /// shows. The correction of the job's own run is never shortened, and comes on top of `bytes`.
     pub fn fit(&self, bytes: usize, tokens: u64) -> Option<(Prompt, Self)> {
-        let source = &self.digest.source;
-        let bytes = bytes.saturating_add(source.correction.as_ref().map_or(0, |it| runs::render_correction(it).len()));
+        let digest = &self.digest;
+        let bytes =
+            bytes.saturating_add(digest.grade.correction.as_ref().map_or(0, |it| runs::render_correction(it).len()));
         let mut shown = self.clone();
-        let attempts = source.others.iter().take(MAX_ATTEMPTS - 1).take_while(|run| source.is_attempt(run)).count();
-        let optional = shown.digest.source.others.split_off(attempts);
+        let attempts = digest.job.others.iter().take(MAX_ATTEMPTS - 1).take_while(|run| digest.is_attempt(run)).count();
+        let optional = shown.digest.job.others.split_off(attempts);
         for (level, detail) in self.details() {
             // The context is shortened only once the conversation has lost its outputs.
             let divisor = 1 << level.saturating_sub(2);
@@ -57,14 +59,14 @@ impl Reflection {
 
     /// The details to try, each with its level among [`DETAILS`].
     fn details(&self) -> Vec<(usize, Detail)> {
-        let source = &self.digest.source;
+        let digest = &self.digest;
         // The cause of a failure may be anywhere in an output, and a task without calls has nothing but its text.
-        let is_pass_with_calls = source.outcome == Outcome::Success && self.digest.transcript.has_calls();
-        let first = if source.is_comparison() {
+        let is_pass_with_calls = digest.grade.outcome == Outcome::Success && digest.transcript.has_calls();
+        let first = if digest.is_comparison() {
             corrected_details().into_iter().chain([DETAILS[0]]).map(Detail::with_long_answers).collect()
-        } else if source.is_graders_case() || (source.learns_from_grade() && !is_pass_with_calls) {
+        } else if digest.is_graders_case() || (digest.learns_from_grade() && !is_pass_with_calls) {
             corrected_details().to_vec()
-        } else if source.learns_from_grade() {
+        } else if digest.learns_from_grade() {
             vec![PASSED_DETAIL]
         } else {
             Vec::new()
@@ -100,7 +102,7 @@ impl Reflection {
                 return (bare, self);
             }
             let mut filled = self.clone();
-            filled.digest.source.others.extend(chosen);
+            filled.digest.job.others.extend(chosen);
             let prompt = filled.render(&layout);
             if prompt.tokens() <= tokens && prompt.user.len() <= bytes {
                 return (prompt, filled);
@@ -110,16 +112,16 @@ impl Reflection {
     }
 
     fn render(&self, layout: &Layout) -> Prompt {
-        let source = &self.digest.source;
+        let digest = &self.digest;
         let mut user = String::new();
-        let instructions = shortened(&source.instructions, layout.instructions_bytes);
+        let instructions = shortened(&digest.source.instructions, layout.instructions_bytes);
         if !instructions.is_empty() {
-            let heading = if source.writes_rules { "THE AGENT'S SYSTEM PROMPT" } else { "INSTRUCTION FILES" };
+            let heading = if digest.job.writes_rules { "THE AGENT'S SYSTEM PROMPT" } else { "INSTRUCTION FILES" };
             user += &format!("{heading}\n{}\n", quoted(&instructions, WHOLE));
         }
-        let mut new = self.digest.runs();
+        let mut new = digest.runs();
         new.sort_by_key(|run| run.place.number);
-        let earlier: Vec<_> = new.extract_if(.., |run| run.place.is_earlier && !source.is_attempt(run)).collect();
+        let earlier: Vec<_> = new.extract_if(.., |run| run.place.is_earlier && !digest.is_attempt(run)).collect();
         if !earlier.is_empty() {
             user += &format!("EARLIER RUNS\n{}", runs::render_several(&earlier, &layout.earlier));
         }
@@ -135,13 +137,13 @@ impl Reflection {
     }
 
     fn render_new(&self, mut new: Vec<ShownRun>, detail: &Detail) -> String {
-        let source = &self.digest.source;
+        let digest = &self.digest;
         match &new[..] {
             [] => "There is no new run.\n\n".into(),
-            [only] if source.others.is_empty() => runs::render_one(only, detail, source.shown_reason().is_some()),
-            _ if !source.writes_rules => runs::render_attempts(new, detail, false),
+            [only] if digest.job.others.is_empty() => runs::render_one(only, detail, digest.shown_reason().is_some()),
+            _ if !digest.job.writes_rules => runs::render_attempts(new, detail, false),
             _ => {
-                let attempts: Vec<_> = new.extract_if(.., |run| source.is_attempt(run)).collect();
+                let attempts: Vec<_> = new.extract_if(.., |run| digest.is_attempt(run)).collect();
                 let mut text = String::new();
                 if !attempts.is_empty() {
                     text += &format!(
@@ -158,10 +160,10 @@ impl Reflection {
     }
 
     fn render_lesson(&self, known: &KnownLesson, number: usize) -> String {
-        let source = &self.digest.source;
+        let digest = &self.digest;
         let limit = match known.replaceable {
-            _ if source.earlier_lessons().contains(&known.id) => " (before the correction)",
-            Replaceable::Yes if source.attempts_lessons.contains(&known.id) => {
+            _ if digest.job.earlier_lessons.contains(&known.id) => " (before the correction)",
+            Replaceable::Yes if digest.job.attempts_lessons.contains(&known.id) => {
                 " (from some of these attempts: replace it if the others show more)"
             }
             Replaceable::Yes => "",
@@ -169,7 +171,7 @@ impl Reflection {
             Replaceable::Newer => " (newer than this conversation: do not replace or contradict it)",
             Replaceable::No => " (cannot be replaced)",
         };
-        let mark = match source.inquiry.as_ref().filter(|inquiry| inquiry.lessons().contains(&known.id)) {
+        let mark = match digest.source.inquiry.as_ref().filter(|inquiry| inquiry.lessons().contains(&known.id)) {
             Some(Inquiry::Revision { .. }) => " (to revise)",
             Some(Inquiry::Merge { .. }) => " (to merge)",
             Some(Inquiry::Verification { .. }) => " (to verify)",
@@ -178,7 +180,7 @@ impl Reflection {
             None => "",
         };
         let mut text = format!("L{number}{mark}{limit}:\n{}", quoted(&known.content, WHOLE));
-        if source.writes_rules && known.replaceable == Replaceable::Yes {
+        if digest.job.writes_rules && known.replaceable == Replaceable::Yes {
             let site = if known.is_own { "this" } else { "another" };
             text += &format!("Written at {site} site. Supporting runs: {} or more.\n", known.support);
             if known.has_rivals {

@@ -7,7 +7,8 @@ use folklore_protocol::Outcome;
 use crate::learning::{
     induction::render::{WHOLE, quoted},
     reflections::{
-        digest::{Correction, ShownRun},
+        grade::Correction,
+        job_context::ShownRun,
         transcript::{Detail, Voice, shortened},
     },
 };
@@ -21,11 +22,11 @@ const LABEL_BYTES: usize = 24;
 /// The only run of a prompt.
 pub(super) fn render_one(run: &ShownRun, detail: &Detail, shows_reason: bool) -> String {
     let mut text = run.transcript.render(detail) + "\n";
-    text.extend(run.correction.as_ref().map(render_correction));
+    text.extend(run.grade.correction.as_ref().map(render_correction));
     if shows_reason {
-        text += &format!("THE GRADER'S REASON\n{}\n", quoted(&shortened(&run.reason, REASON_BYTES), WHOLE));
+        text += &format!("THE GRADER'S REASON\n{}\n", quoted(&shortened(&run.grade.reason, REASON_BYTES), WHOLE));
     }
-    if run.outcome != Outcome::Unknown {
+    if run.grade.outcome != Outcome::Unknown {
         text += &format!("The task's reported outcome: {}.\n", describe_grade(run));
     }
     text
@@ -45,7 +46,7 @@ pub(super) fn render_several(runs: &[ShownRun], detail: &Detail) -> String {
 
 /// The attempts at one task, best first. `has_numbers` says whether an answer names runs by their numbers.
 pub(super) fn render_attempts(mut attempts: Vec<ShownRun>, detail: &Detail, has_numbers: bool) -> String {
-    attempts.sort_by(|one, other| other.rank().compare(&one.rank()));
+    attempts.sort_by(|one, other| other.grade.rank().compare(&one.grade.rank()));
     let mut texts = Texts { detail, first_places: BTreeMap::new(), min_named_bytes: 1 };
     let mut rendered = String::new();
     for (run, rank) in attempts.iter().zip(1_usize..) {
@@ -104,14 +105,14 @@ pub(super) fn shared_size(run: &ShownRun, others: &[&ShownRun], detail: &Detail)
 
 /// What the grader has said. Only an earlier run's correction is ever shortened.
 fn render_remarks(run: &ShownRun, detail: &Detail) -> String {
-    match &run.correction {
+    match &run.grade.correction {
         Some(correction) if run.place.is_earlier && correction.earlier.is_empty() => {
             let (label, text) = detail.show(Voice::Grader, correction.texts().join("\n").trim_end());
             format!("{label}:\n{}\n", quoted(&text, WHOLE))
         }
         Some(correction) => render_correction(correction),
-        None if run.reason.is_empty() => "\n".into(),
-        None => format!("the grader's reason:\n{}\n", quoted(&shortened(&run.reason, REASON_BYTES / 2), WHOLE)),
+        None if run.grade.reason.is_empty() => "\n".into(),
+        None => format!("the grader's reason:\n{}\n", quoted(&shortened(&run.grade.reason, REASON_BYTES / 2), WHOLE)),
     }
 }
 
@@ -130,8 +131,8 @@ pub(super) fn render_correction(correction: &Correction) -> String {
 }
 
 fn describe_grade(run: &ShownRun) -> String {
-    match run.score {
-        Some(score) => format!("{}, with score {score}", run.outcome.as_str()),
-        None => run.outcome.as_str().to_owned(),
+    match run.grade.score {
+        Some(score) => format!("{}, with score {score}", run.grade.outcome.as_str()),
+        None => run.grade.outcome.as_str().to_owned(),
     }
 }

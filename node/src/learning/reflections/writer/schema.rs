@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{MAX_PASSAGE_CHARS, REPORT_LISTS, Reflection};
 use crate::{
-    learning::{induction::schema::object, reflections::digest::TaskWording},
+    learning::{induction::schema::object, reflections::job_context::TaskWording},
     recall::triggers::MAX_REFLECTED_PHRASES,
     service::chat::Schemas,
 };
@@ -35,12 +35,12 @@ impl Reflection {
 
     /// Strict schemas have no optional fields, so a confirmation fills those that it does not need with anything.
     fn operation_schema(&self) -> Value {
-        let source = &self.digest.source;
+        let digest = &self.digest;
         let text = || json!({"type": "string"});
         let flag = || json!({"type": "boolean"});
         let mut actions = vec!["add", "confirm", "replace"];
         let mut kinds = vec!["strategy", "pitfall"];
-        if source.writes_rules {
+        if digest.job.writes_rules {
             actions.extend(["retire", "dispute"]);
         } else {
             kinds.extend(["convention", "decision"]);
@@ -54,10 +54,10 @@ impl Reflection {
             ("text", text()),
             ("when", list_of("string")),
         ];
-        if source.writes_rules {
+        if digest.job.writes_rules {
             fields.extend([("title", text()), ("merges", list_of("string")), ("runs", list_of("integer"))]);
         }
-        if source.task_wording == TaskWording::General {
+        if digest.job.task_wording == TaskWording::General {
             fields.push(("task", text()));
         }
         if self.has_places() {

@@ -1,0 +1,72 @@
+//! What a job adds to its case when it starts: the other runs in the prompt, and how the writer is asked.
+
+use std::collections::BTreeSet;
+
+use folklore_protocol::LessonId;
+use serde::Deserialize;
+
+use super::{grade::CaseGrade, transcript::Transcript};
+use crate::learning::source_id::SourceId;
+
+/// The attempts at one task that are compared.
+pub(super) const MAX_ATTEMPTS: usize = 8;
+
+/// The state of a running job. It is never written to disk, so a job sees the evidence and the lessons as they are when
+/// it starts.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct JobContext {
+    /// The runs that are read with the job's own, the most important first.
+    pub others: Vec<ShownRun>,
+    /// Where the job's own run stands among them.
+    pub place: Place,
+    /// The window reaches beyond the run's task, so the lessons are rules.
+    pub writes_rules: bool,
+    /// The lessons that were written from the compared attempts before.
+    pub attempts_lessons: BTreeSet<LessonId>,
+    /// The lessons that rest only on the corrected run.
+    pub earlier_lessons: Vec<LessonId>,
+    /// The lessons that the corrected run wrote or confirmed, and that have other support.
+    pub shared_lessons: Vec<LessonId>,
+    pub task_wording: TaskWording,
+    /// Whether the model decides which rare words and numbers its lessons keep.
+    pub judges_words: bool,
+}
+
+/// A run in a prompt. Only the comparisons that release 0.1.4 queued have any on disk.
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct ShownRun {
+    pub id: SourceId,
+    #[serde(flatten)]
+    pub grade: CaseGrade,
+    pub transcript: Transcript,
+    #[serde(skip)]
+    pub conversation: String,
+    #[serde(skip)]
+    pub agent: String,
+    #[serde(skip)]
+    pub import_stamp_ms: Option<u64>,
+    #[serde(skip)]
+    pub place: Place,
+}
+
+/// Where a run stands among the others in a prompt.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Place {
+    /// Counts from 1, in the order of the grades.
+    pub number: usize,
+    /// The number of the first attempt at its task, if there are several.
+    pub task: Option<usize>,
+    /// It has had its turn, and is shown only for comparison.
+    pub is_earlier: bool,
+}
+
+/// How a lesson names the task that taught it, so that a similar task finds the lesson.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum TaskWording {
+    #[default]
+    Omitted,
+    /// In the user's words.
+    Verbatim,
+    /// In general words that the model chooses, because the user's must stay on this node.
+    General,
+}

@@ -1,0 +1,126 @@
+//! Where a case comes from, and why the writer is asked about it. All of it is stored with the case.
+
+use folklore_protocol::{BankId, LessonId, RunDigest};
+use serde::{Deserialize, Serialize};
+
+use crate::{learning::source_id::SourceId, privacy::run_policy::RunPolicy};
+
+/// Where a case comes from.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Source {
+    /// The name under which the conversation is erased.
+    pub conversation: String,
+    /// The client's id of the conversation, which hooks and transcripts share. A lesson counts once for it.
+    pub session: String,
+    pub agent: String,
+    pub bank: BankId,
+    /// The project's tags, the main one first.
+    pub projects: Vec<String>,
+    /// The prompts come from programs or customers, so they state no rule.
+    pub is_unattended: bool,
+    /// The agent works with its callers' data, which must stay out of lessons.
+    pub serves_callers: bool,
+    pub is_control: bool,
+    /// It has worked in several projects, so its lessons stay on this node.
+    #[serde(default)]
+    pub is_private: bool,
+    /// Its user has no local bank on this node, so nothing personal can be kept.
+    #[serde(default)]
+    pub drops_personal: bool,
+    /// What this node has taught since then may come from the conversation itself.
+    pub began_ms: u64,
+    pub ended_ms: u64,
+    /// The project's instruction files, or the fixed text of the agent's system prompt.
+    pub instructions: String,
+    /// The timestamp of the import that it belongs to.
+    pub import_stamp_ms: Option<u64>,
+    /// The lessons that the conversation was given, unless its agent has reported on them itself.
+    #[serde(default)]
+    pub unreported: Vec<LessonId>,
+    #[serde(default)]
+    pub inquiry: Option<Inquiry>,
+    /// The storage key of a recorded or imported run. `None` for a conversation of hooks or the gateway.
+    #[serde(default)]
+    pub run: Option<RunDigest>,
+    /// The tags of its agents' kinds of work, in a fleet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub work: Vec<String>,
+    /// The model that its request named, unless that is the configured one. No other model may read the run.
+    #[serde(default)]
+    pub model: Option<String>,
+    /// No induction reads the run, so this reflection must also learn from its grade.
+    #[serde(default, rename = "is_only_reading")]
+    pub replaces_induction: bool,
+    /// Present for a routine run that is read as one of a sample: its kinds of work, which the sample counts.
+    #[serde(default)]
+    pub sampled_kinds: Option<Vec<String>>,
+}
+
+impl Source {
+    /// A conversation that took place at `at_ms`.
+    pub fn new(conversation: String, agent: String, bank: BankId, policy: RunPolicy, at_ms: u64) -> Self {
+        Self {
+            session: conversation.clone(),
+            conversation,
+            agent,
+            bank,
+            projects: policy.projects,
+            is_unattended: policy.is_unattended,
+            serves_callers: policy.may_serve_callers,
+            is_control: false,
+            is_private: policy.is_private,
+            drops_personal: false,
+            began_ms: at_ms,
+            ended_ms: at_ms,
+            instructions: String::new(),
+            import_stamp_ms: None,
+            unreported: Vec::new(),
+            inquiry: None,
+            run: None,
+            work: Vec::new(),
+            model: None,
+            replaces_induction: false,
+            sampled_kinds: None,
+        }
+    }
+
+    pub fn id(&self) -> SourceId {
+        self.run.map_or_else(|| SourceId::conversation(&self.conversation), SourceId::Run)
+    }
+
+    /// Whether it is one of many runs of a program, which may be read together.
+    pub fn is_comparable(&self) -> bool {
+        self.is_unattended && self.serves_callers && !self.is_private
+    }
+
+    pub fn is_merge(&self) -> bool {
+        matches!(self.inquiry, Some(Inquiry::Merge { .. }))
+    }
+}
+
+/// What the model is asked, beyond what a grade says.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Inquiry {
+    /// Why a run has failed. It had the lessons `given`.
+    Guess { given: Vec<LessonId> },
+    /// What is wrong with a lesson whose results are bad.
+    Revision { lesson: LessonId },
+    /// Which of these rules, whose writers have not seen each other's, are about one subject.
+    Merge { lessons: Vec<LessonId> },
+    /// Whether this site's runs bear out these rules, into which another site has merged this one's.
+    Verification { lessons: Vec<LessonId> },
+    /// What these runs show, now that their rules have gone with another run.
+    Relearning { runs: Vec<SourceId> },
+}
+
+impl Inquiry {
+    /// The lessons that it is about.
+    pub fn lessons(&self) -> &[LessonId] {
+        match self {
+            Self::Guess { given: lessons } | Self::Merge { lessons } | Self::Verification { lessons } => lessons,
+            Self::Relearning { .. } => &[],
+            Self::Revision { lesson } => std::slice::from_ref(lesson),
+        }
+    }
+}
