@@ -5,6 +5,7 @@
 //! because they are 128-bit JSON numbers.
 
 use super::{
+    details::DetailedRun,
     prelude::*,
     spans::{Span, run_of},
 };
@@ -16,7 +17,7 @@ pub(super) const FORMAT: Format = Format {
     gives: Gives::Runs,
     from_description: false,
     detect: Detect::Fields(|item| item.all(&["spans"])),
-    read: Read::Run(parse),
+    read: Read::Several(|bytes, _, parts| parse(bytes).map(|run| parts.detailed("", run))),
 };
 
 #[derive(Deserialize)]
@@ -50,7 +51,7 @@ struct Parent<'a> {
     span_id: Option<&'a RawValue>,
 }
 
-fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
+fn parse(bytes: &[u8]) -> Parsed<DetailedRun> {
     let document: Document<'_> = decode(bytes)?;
     let spans = document.spans.into_iter().map(|entry| {
         let of = |name: &str| entry.status.get(name).and_then(Value::as_str);
@@ -65,12 +66,13 @@ fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
             ..Span::default()
         }
     });
-    let mut run = run_of(spans.collect())?;
+    let mut read = run_of(spans.collect())?;
+    let run = &mut read.run;
     let answer = text_of(&document.final_output);
     if !answer.is_empty() && !run.steps.iter().any(Step::is_message) {
         run.steps.push(Step::message(&answer));
     }
-    Ok(run)
+    Ok(read)
 }
 
 #[cfg(test)]
@@ -82,9 +84,9 @@ mod tests {
         let document = br#"{"spans":[{"name":"call_llm m","start_time":5,"context":{"trace_id":115825058289444712299650141807529952578,"span_id":1},
             "parent":{"trace_id":null,"span_id":null},"status":{"status_code":"error","description":"no key"},
             "attributes":{"gen_ai.operation.name":"call_llm","gen_ai.request.model":"m","gen_ai.output":"Here."}}],"final_output":"x"}"#;
-        let run = parse(document, "").unwrap();
+        let run = parse(document).unwrap().run;
         assert_eq!((run.agent.as_str(), run.steps[0].action.as_str(), run.steps.len()), ("m", "respond: Here.", 1));
         assert!(run.outcome.reason.unwrap().contains("no key"));
-        assert!(parse(br#"{"spans":[]}"#, "").unwrap_err().to_string().contains("none of its 0 spans"));
+        assert!(parse(br#"{"spans":[]}"#).unwrap_err().to_string().contains("none of its 0 spans"));
     }
 }

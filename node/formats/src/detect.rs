@@ -178,11 +178,15 @@ fn identify(bytes: &[u8]) -> Parsed<Identity> {
     }
 }
 
-/// Whether an item is a SWE-bench report, or a row with an id and a verdict but no steps.
+/// Whether an item is a SWE-bench report, a platform's score, or a row with an id and a verdict but no steps.
 fn is_label_table(fields: &Fields<'_>) -> bool {
     let mut nested = fields.0.values().filter_map(|row| Fields::parse(row.get().as_bytes()));
     let is_row = fields.any(&["instance_id", "task_id", "id"])
         && fields.any(&["resolved", "success", "is_success", "passed"])
         && fields.0.len() <= MAX_ROW_FIELDS;
-    is_row || fields.any(&["resolved_ids"]) || (fields.0.len() == 1 && nested.any(|row| row.any(&["resolved"])))
+    let is_score = fields.all(&["name", "value", "dataType"]) || fields.all(&["key", "run_id", "feedback_source"]);
+    is_row
+        || is_score
+        || fields.any(&["resolved_ids"])
+        || (fields.0.len() == 1 && nested.any(|row| row.any(&["resolved"])))
 }

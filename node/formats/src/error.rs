@@ -205,7 +205,10 @@ pub(crate) enum TableError {
     Json(#[from] serde_json::Error),
     #[error(transparent)]
     Csv(#[from] csv::Error),
-    #[error("it is not JSON, and no header row names an id column and a verdict column, such as instance_id,resolved")]
+    #[error(
+        "it is not JSON, and no header row names an id column and a verdict column, such as instance_id,resolved \
+         or id,expected"
+    )]
     NoHeader,
     #[error("it has more cells than the header; quote values that contain the separator")]
     ExtraCells,
@@ -215,7 +218,7 @@ pub(crate) enum TableError {
     NoId,
     #[error("{0} holds something that is not an id")]
     BadId(&'static str),
-    #[error("{} has no resolved, success, passed or reward", brief(.0))]
+    #[error("{} has no resolved, success, passed, reward or expected", brief(.0))]
     NoVerdict(String),
     #[error("neither true, false nor a number from 0 to 1: '{}'", brief(.0))]
     BadVerdict(String),

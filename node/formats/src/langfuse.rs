@@ -5,24 +5,33 @@
 //! at several levels, so the run is reconstructed twice: from the sequence of generations and tool calls, and from the
 //! longest input history. The version with more steps wins.
 //!
-//! A score is used as a label only if its name denotes success and it came from a person or the traced program. Scores
-//! from Langfuse's model judges are ignored.
+//! The Python SDK writes the same fields in snake case.
 
-use super::{chat::Role, prelude::*, steps::Status};
+use super::{
+    NoteKind,
+    answers::returned_answer,
+    chat::Role,
+    details::{DetailedRun, epoch_ms},
+    prelude::*,
+    scores::{
+        Score,
+        platforms::{langfuse_observation, langfuse_score},
+    },
+    steps::Status,
+};
 use std::collections::BTreeSet;
 
 pub(super) const FORMAT: Format = Format {
     name: "langfuse",
-    shape: "{trace{name, input, scores}, observations[{type, name, startTime, input, output}]}, one document a run",
+    shape: "{trace{name, input, scores}, observations[{type, name, startTime, input, output}]}, one document a run; \
+            labelled by its scores",
     gives: Gives::Runs,
     from_description: false,
     detect: Detect::Fields(|item| item.all(&["observations"]) && item.any(&["trace", "scores", "projectId"])),
-    read: Read::Run(parse),
+    read: Read::Several(parse),
 };
 
-/// Names of scores that say whether the task was solved.
-const VERDICTS: [&str; 8] =
-    ["success", "is_success", "resolved", "passed", "solved", "correct", "correctness", "reward"];
+const SCORE_IDS: &str = "the trace has only the ids of its scores: export the scores, and give that file to --outcomes";
 
 #[derive(Deserialize)]
 struct Document {
@@ -47,54 +56,91 @@ pub(super) struct Observation {
     pub level: Option<String>,
     #[serde(rename = "statusMessage")]
     pub status: Option<String>,
+    pub id: Value,
+    #[serde(rename = "parentObservationId")]
+    pub parent: Value,
+    /// `parent` in snake case.
+    pub parent_observation_id: Value,
+    /// `start` in snake case. It must not order the steps, because that would change the digests of imported runs.
+    pub start_time: Value,
 }
 
-fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
+impl Observation {
+    fn start_ms(&self) -> Option<u64> {
+        epoch_ms(&self.start.as_str().into()).or_else(|| epoch_ms(&self.start_time))
+    }
+}
+
+fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let document: Document = decode(bytes)?;
     let rest = Value::Object(document.rest);
     let trace = if document.trace.is_object() { &document.trace } else { &rest };
     let mut observations = document.observations;
     // Times are ISO 8601 in UTC, which sort as texts.
     observations.sort_by(|a, b| a.start.cmp(&b.start));
-    to_run(trace, &observations)
+    let mut read = to_run(trace, &observations)?;
+    read.details.at_ms = observations.iter().filter_map(Observation::start_ms).min();
+    read.read_date(&trace["timestamp"]);
+    for name in ["scores", "corrections"] {
+        add_scores(list(trace.get(name).unwrap_or(&rest[name])), &observations, &mut read);
+    }
+    let comments = list(trace.get("comments").unwrap_or(&rest["comments"]));
+    read.scores.extend(comments.iter().map(|it| Score::new("langfuse", "comment", it["content"].clone())));
+    parts.detailed(trace_name(&trace["id"]), read);
+    Ok(())
 }
 
-/// Reconstructs a trace's run from its observations, which are in time order.
-pub(super) fn to_run(trace: &Value, observations: &[Observation]) -> Parsed<Run> {
+/// Names a run after its trace, so that a label table finds it.
+pub(super) fn trace_name(trace_id: &Value) -> String {
+    id(trace_id).map(|id| format!("trace {id}")).unwrap_or_default()
+}
+
+fn add_scores(records: &[Value], observations: &[Observation], read: &mut DetailedRun) {
+    // A score of the root or of the last model call is about the run's answer.
+    let roots = observations.iter().filter(|one| one.parent.is_null() && one.parent_observation_id.is_null());
+    let roots = roots.filter(|one| !["GENERATION", "TOOL", "RETRIEVER"].contains(&one.kind.as_str()));
+    let last_call = observations.iter().filter(|one| one.kind == "GENERATION").max_by_key(|one| one.start_ms());
+    let whole_run: BTreeSet<String> = roots.chain(last_call).filter_map(|one| id(&one.id)).collect();
+    for record in records {
+        if !record.is_object() {
+            read.notes.push((NoteKind::UnreadGrade, SCORE_IDS.to_owned()));
+            continue;
+        }
+        let is_of_step = langfuse_observation(record).is_some_and(|id| !whole_run.contains(&id));
+        read.scores.push(Score { is_of_step, ..langfuse_score(record) });
+    }
+}
+
+/// Reconstructs the run of a trace, `{name, input, output}`, from its observations, which are in time order.
+pub(super) fn to_run(trace: &Value, observations: &[Observation]) -> Parsed<DetailedRun> {
     let by_order = in_order(observations);
     let by_history = longest_history(observations);
     let acts = |steps: &[Step]| steps.iter().filter(|step| !step.action.is_empty()).count();
-    let (mut task, steps) = if acts(&by_order.1) >= acts(&by_history.1) { by_order } else { by_history };
-    if steps.is_empty() {
-        return Err(ItemError::EmptyObservations(observations.len()));
-    }
+    let (mut task, mut steps) = if acts(&by_order.1) >= acts(&by_history.1) { by_order } else { by_history };
     if task.trim().is_empty() {
-        task = asked(trace.get("input").unwrap_or(&Value::Null));
+        task = asked(&trace["input"]);
+    }
+    let output = returned_answer(&trace["output"]);
+    if steps.is_empty() {
+        // A program may be traced without its model calls.
+        let answer = output.as_deref().filter(|_| !trace["input"].is_null());
+        steps.push(Step::message(answer.ok_or(ItemError::EmptyObservations(observations.len()))?));
+        if task.trim().is_empty() {
+            task = text_of(&trace["input"]);
+        }
     }
     let model = observations.iter().filter_map(|one| one.model.clone()).find(|model| !model.is_empty());
     let agent = model.unwrap_or_else(|| trace.get("name").map(text_of).unwrap_or_default());
     let failed = observations.iter().rev().find(|one| one.level.as_deref() == Some("ERROR"));
-    let mut outcome = outcome(trace);
-    if outcome.reason.is_none() {
-        outcome.reason = failed.and_then(|one| one.status.clone()).map(|why| format!("an observation failed: {why}"));
+    let reason = failed.and_then(|one| one.status.clone()).map(|why| format!("an observation failed: {why}"));
+    let run = Run { agent, outcome: unlabelled(reason), ..new_run(task, steps) };
+    let mut read = DetailedRun { run, output, ..DetailedRun::default() };
+    let mut calls: Vec<_> = observations.iter().filter(|one| one.kind == "GENERATION").collect();
+    calls.sort_by_cached_key(|one| one.start_ms());
+    for call in calls {
+        read.details.read_request(&unwrapped(&call.input));
     }
-    Ok(Run { agent, outcome, ..new_run(task, steps) })
-}
-
-fn outcome(trace: &Value) -> RunOutcome {
-    for score in trace.get("scores").and_then(Value::as_array).into_iter().flatten() {
-        let text = |name: &str| score.get(name).and_then(Value::as_str).unwrap_or_default();
-        let is_verdict = VERDICTS.contains(&text("name").to_ascii_lowercase().as_str());
-        if !is_verdict || text("source") == "EVAL" {
-            continue;
-        }
-        if let Some(outcome) = rewarded(score["value"].as_f64(), &format!("langfuse score {}", text("name"))) {
-            let reward_milli = if text("dataType") == "NUMERIC" { outcome.reward_milli } else { None };
-            let reason = (outcome.status != RunStatus::Success).then(|| text("comment").to_owned());
-            return RunOutcome { reward_milli, reason, ..outcome };
-        }
-    }
-    RunOutcome::default()
+    Ok(read)
 }
 
 /// What an input asks for: the user's messages, a prompt, or the words.
@@ -185,16 +231,19 @@ fn answer(output: &Value, chat: &mut Chat) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::parts::Part;
     use serde_json::json;
 
     fn read(document: &Value) -> Parsed<Run> {
-        parse(document.to_string().as_bytes(), "")
+        let mut parts = Parts::default();
+        parse(document.to_string().as_bytes(), "", &mut parts)?;
+        let Some((_, Part::Detailed(read))) = parts.0.pop() else { panic!() };
+        Ok(read.run)
     }
 
     #[test]
     fn generations_and_tools_become_steps_in_time_order() {
-        let document = json!({"trace": {"name": "t", "scores": [
-                {"name": "toxicity", "value": 0.8, "source": "API"}, {"name": "correctness", "value": 0, "source": "EVAL", "dataType": "NUMERIC"}]},
+        let document = json!({"trace": {"name": "t"},
             "observations": [
                 {"type": "TOOL", "name": "weather", "startTime": "2025-01-01T00:00:02Z", "input": "{\"city\":\"Rome\"}", "output": "sunny"},
                 {"type": "GENERATION", "name": "g", "startTime": "2025-01-01T00:00:01Z", "model": "m",
@@ -205,16 +254,13 @@ mod tests {
         let got: Vec<_> = run.steps.iter().map(|s| (s.action.as_str(), s.observation.as_str())).collect();
         assert_eq!(got, [("weather {\"city\":\"Rome\"}", "sunny"), ("respond: It is sunny.", "")]);
         assert_eq!((run.task.as_str(), run.agent.as_str()), ("How is Rome?", "m"));
-        assert_eq!(run.outcome.status, RunStatus::Unknown, "a model's score is no label");
     }
 
     #[test]
-    fn a_persons_score_is_a_label_and_an_empty_trace_is_refused() {
+    fn the_input_of_a_trace_is_its_task_and_an_empty_trace_is_refused() {
         let mut document = json!({"id": "t", "projectId": "p", "input": "q", "observations": [
-                {"type": "GENERATION", "startTime": "1", "input": "hello", "output": "hi"}],
-            "scores": [{"name": "Success", "value": 1, "source": "ANNOTATION", "dataType": "BOOLEAN"}]});
-        let run = read(&document).unwrap();
-        assert_eq!((run.outcome.status, run.outcome.reward_milli, run.task.as_str()), (RunStatus::Success, None, "q"));
+                {"type": "GENERATION", "startTime": "1", "input": "hello", "output": "hi"}]});
+        assert_eq!(read(&document).unwrap().task, "q");
         document["observations"] = json!([{"type": "SPAN", "startTime": "1"}]);
         assert!(read(&document).unwrap_err().to_string().contains("none of its 1 observations"));
     }

@@ -10,6 +10,7 @@
 //! Items that are hidden from this documentation serve `folklore-node` alone, and may change in any release.
 
 mod aider;
+mod answers;
 mod any_agent;
 mod arguments;
 mod atif;
@@ -25,6 +26,7 @@ mod codex_exec;
 pub mod copilot;
 mod cq;
 mod cursor;
+mod details;
 mod detect;
 mod dynamic_cheatsheet;
 mod error;
@@ -32,6 +34,7 @@ mod events;
 mod folklore;
 #[doc(hidden)]
 pub mod gemini_cli;
+mod grading;
 mod gsm8k;
 mod harbor;
 mod input;
@@ -47,6 +50,7 @@ pub mod markdown;
 mod memento;
 mod messages;
 mod mini_swe_agent;
+mod mlflow;
 mod notes;
 mod opencode;
 mod openhands;
@@ -63,6 +67,7 @@ mod reader;
 mod reasoning_bank;
 mod reasoning_traces;
 mod reflexion;
+mod scores;
 mod script;
 mod session;
 mod skillbook;
@@ -91,6 +96,8 @@ mod who_and_when;
 mod workflow;
 mod zip_archive;
 
+#[doc(hidden)]
+pub use details::RunDetails;
 pub use error::FileError;
 pub use notes::{ImportNote, ImportNotes, NoteKind};
 pub use outcomes::{Outcomes, OutcomesError};
@@ -191,6 +198,7 @@ pub fn formats() -> &'static [Format] {
         otlp::FORMAT,
         any_agent::FORMAT,
         langfuse::FORMAT,
+        mlflow::FORMAT,
         inspect_ai::FORMAT,
         gsm8k::SOLUTIONS,
         skillrl::FORMAT,
@@ -284,7 +292,7 @@ pub fn read_path(
     read_with_notes(path, options, &mut ImportNotes::default(), sink)
 }
 
-type Sink<'a> = dyn FnMut(Item) -> ControlFlow<()> + 'a;
+type Sink<'a> = dyn FnMut(Item, RunDetails) -> ControlFlow<()> + 'a;
 
 /// Like [`read_path`], and reports input that was passed over or only partly understood.
 #[doc(hidden)]
@@ -292,7 +300,20 @@ pub fn read_with_notes(
     path: &Path,
     options: &ReadOptions<'_>,
     notes: &mut ImportNotes,
-    sink: &mut Sink<'_>,
+    sink: &mut dyn FnMut(Item) -> ControlFlow<()>,
+) -> Result<FileSummary, FileError> {
+    read_with_details(path, options, notes, &mut |item, _| sink(item))
+}
+
+/// Like [`read_with_notes`], and passes on what the file says about each run beyond what a [`Run`] can hold.
+///
+/// A chat that has a right answer but no answer of its own is a run without steps.
+#[doc(hidden)]
+pub fn read_with_details(
+    path: &Path,
+    options: &ReadOptions<'_>,
+    notes: &mut ImportNotes,
+    sink: &mut dyn FnMut(Item, RunDetails) -> ControlFlow<()>,
 ) -> Result<FileSummary, FileError> {
     let file = file_name(path);
     let unreadable = |error| FileError::unreadable(&file, error);
@@ -329,14 +350,14 @@ fn read_source(
         Some(format) => format,
         None => detect::format(container, source, &file)?,
     };
+    let is_text = matches!(format.read, Read::Text(_));
+    if container == Container::Text && !is_text {
+        return Err(FileError::unknown(&file, "it is not JSON"));
+    }
     let mut reader = Reader::new(&file, format, options, notes, sink);
     reader.trial = harbor::Trial::of(source).map_err(|error| FileError::broken(&file, error))?;
-    let input = source.text().map_err(unreadable)?;
-    match (container, format.read) {
-        (_, Read::Text(_)) | (Container::Lines, _) => reader.lines(input).map_err(unreadable)?,
-        (Container::Text, _) => return Err(FileError::unknown(&file, "it is not JSON")),
-        (Container::Array | Container::Document, _) => reader.values(input).map_err(unreadable)?,
-    }
+    reader.survey_scales(container, source).map_err(unreadable)?;
+    reader.read(container, source.text().map_err(unreadable)?).map_err(unreadable)?;
     reader.end()
 }
 

@@ -1,11 +1,19 @@
 //! Plain chat logs and training sets: rows that each hold a conversation, or a file that is one list of messages.
 
-use super::{chat::Role, mini_swe_agent, outcomes::verdict_in, prelude::*, session::Sessions};
+use super::{
+    chat::Role,
+    details::{DetailedRun, epoch_ms},
+    mini_swe_agent,
+    outcomes::verdict_in,
+    prelude::*,
+    scores::{Meaning, Score},
+    session::Sessions,
+};
 use serde_json::json;
 
 pub(super) const ROWS: Format = Format {
     name: "messages",
-    shape: "{messages | conversations | contents, reward?} in OpenAI, Anthropic, Gemini or ShareGPT form, a run each",
+    shape: "{messages | conversations | contents, reward?, expected?} in OpenAI, Anthropic, Gemini or ShareGPT form, a run each",
     gives: Gives::Runs,
     from_description: true,
     detect: Detect::Fields(|fields| {
@@ -29,6 +37,12 @@ pub(super) const LIST: Format = Format {
 /// Fields that hold a conversation.
 const LISTS: [&str; 5] = ["messages", "conversations", "conversation", "contents", "trajectory"];
 
+/// Fields that say when a conversation or a message took place.
+const DATES: [&str; 8] =
+    ["timestamp", "created_at", "createdAt", "created", "start_time", "started_at", "datetime", "date"];
+/// Fields that are the right answer if the conversation has no answer of its own, as in training sets for rewards.
+const SOLUTIONS: [&str; 2] = ["answer", "solution"];
+
 fn has_messages(value: &Value) -> bool {
     value.as_array().is_some_and(|list| list.iter().any(|message| Role::of(message).is_some()))
 }
@@ -47,11 +61,13 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
     } else {
         read(&messages, parts)
     };
-    if steps.is_empty() {
+    let levels = [&row, &row["info"], &row["metadata"]];
+    let scores = scores_in(&levels, steps.is_empty());
+    let has_expected = scores.iter().any(|score| score.meaning == Meaning::Expected);
+    if steps.is_empty() && (task.is_empty() || !has_expected) {
         return Err("the assistant said and did nothing in it".into());
     }
     let mut run = Run { agent: string(&row, &["model", "model_name", "agent"]).to_owned(), ..new_run(task, steps) };
-    let levels = [&row, &row["info"], &row["metadata"]];
     run.task_key =
         levels.iter().find_map(|level| id(field(level, &["instance_id", "task_id"]))).unwrap_or(run.task_key);
     run.attempt = row["trial"].as_u64().and_then(|trial| trial.try_into().ok());
@@ -59,9 +75,35 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
         Ok(outcome) => run.outcome = outcome.unwrap_or_default(),
         Err(error) => parts.skip("label", ItemError::BadLabel(error)),
     }
-    let session = id(field(&row, &["session_id", "conversation_id", "id"]));
-    parts.run(session.map(|id| format!("session {id}")).unwrap_or_default(), run);
+    let mut read = DetailedRun { run, scores, ..DetailedRun::default() };
+    if read.run.outcome.status != RunStatus::Unknown {
+        read.scores.retain(|score| !score.meaning.is_grade());
+    }
+    let date = levels.into_iter().chain(&messages).map(|level| field(level, &DATES)).find(|date| !date.is_null());
+    read.read_date(date.unwrap_or(&Value::Null));
+    read.details.read_request(&Value::Array(messages));
+    read.details.read_request(&row);
+    let session = id(field(&row, &["session_id", "conversation_id", "id", "trace_id"]));
+    parts.detailed(session.map(|id| format!("session {id}")).unwrap_or_default(), read);
     Ok(())
+}
+
+/// The grades, the right answer and the corrections in a row and in its metadata.
+fn scores_in(levels: &[&Value], lacks_answer: bool) -> Vec<Score> {
+    let mut scores = Vec::new();
+    // Of several right answers the last one counts, so the row's own fields come last.
+    if lacks_answer && let Some(solution) = levels.iter().map(|level| field(level, &SOLUTIONS)).find(|it| !it.is_null())
+    {
+        scores.push(Score::new("field", "expected", solution.clone()));
+    }
+    for level in levels.iter().rev() {
+        scores.extend(Score::in_record(level));
+        // In a preference set it judges the answer, and in a classification set it is the right one.
+        if let Some(label) = level.get("label") {
+            scores.push(Score::new("field", "label", label.clone()));
+        }
+    }
+    scores
 }
 
 /// Reads a conversation and reports the first message that it cannot read in full.
@@ -94,9 +136,14 @@ impl Assembler for MessageList {
     fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
         let message: Value = decode(bytes)?;
         let session = id(field(&message, &["session_id", "conversation_id"])).map(|id| format!("session {id}"));
-        let chat = &mut self.0.of(&session.unwrap_or_default(), bytes.len(), parts).chat;
-        chat.is_verbatim = true;
-        add(chat, &message)
+        let session = self.0.of(&session.unwrap_or_default(), bytes.len(), parts);
+        let details = session.details.get_or_insert_default();
+        details.at_ms = details.at_ms.or_else(|| epoch_ms(field(&message, &DATES)));
+        if session.chat.is_empty() && Role::of(&message) == Some(Role::System) {
+            details.read_request(&json!([message]));
+        }
+        session.chat.is_verbatim = true;
+        add(&mut session.chat, &message)
     }
 
     fn end(&mut self, parts: &mut Parts) {

@@ -38,6 +38,12 @@ pub enum NoteKind {
     /// Rows of such tables that have no right answer. It is sent only as `exact_kind`.
     #[schemars(skip)]
     UnusedRow,
+    /// Runs with a score or a right answer that could not be used. It is sent only as `exact_kind`.
+    #[schemars(skip)]
+    UnreadGrade,
+    /// Runs whose date was not understood. It is sent only as `exact_kind`.
+    #[schemars(skip)]
+    UnreadDate,
 }
 
 /// Occurrences with the same kind and reason.

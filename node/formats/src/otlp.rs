@@ -101,7 +101,8 @@ mod tests {
         }
         assert!(traces.take(b"{\"resourceSpans\":[]}", &mut parts).unwrap_err().to_string().contains("no spans"));
         traces.end(&mut parts);
-        let (name, Part::Run(run)) = &parts.0[0] else { panic!() };
+        let (name, Part::Detailed(read)) = &parts.0[0] else { panic!() };
+        let run = &read.run;
         assert_eq!((name.as_str(), run.task.as_str(), run.steps.len()), ("trace a", "find it", 2));
         assert_eq!(run.steps[1].action, "respond: Here.");
         assert!(matches!(&parts.0[1], (name, Part::Skipped(_)) if name == "trace b"));

@@ -3,6 +3,7 @@
 //! A table is JSON, JSON lines or CSV, detected from the content, or a folder of such files.
 
 mod agent;
+mod loader;
 mod report;
 mod row;
 mod spreadsheet;
@@ -18,12 +19,18 @@ use super::{
     paths::{file_name, has_extension},
     session,
 };
-use crate::{ImportNotes, NoteKind, error::TableError};
+use crate::{ImportNotes, NoteKind, answers::compare, error::TableError};
 use encoding_rs::{UTF_8, WINDOWS_1252};
-use folklore_store::run::{Run, RunOutcome, RunStatus};
+use folklore_store::run::{Run, RunOutcome};
+use loader::Loader;
 use row::Row;
 use serde_json::{Value, json};
-use std::{collections::BTreeMap, fs::File, io::Read, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::File,
+    io::Read,
+    path::Path,
+};
 use walkdir::WalkDir;
 
 /// Bytes of a label table. A row is about 100 bytes; this is for half a million of them.
@@ -70,9 +77,11 @@ pub struct Outcomes {
     file: String,
     /// By task, then by agent; the empty agent is a row that names none.
     labels: BTreeMap<String, BTreeMap<String, Label>>,
+    /// The right answers, keyed like `labels`. A row without a verdict may have one too.
+    expected: BTreeMap<String, BTreeMap<String, String>>,
     /// The corrections in the order of their rows, keyed like `labels`. A row without a verdict may have one too.
     corrections: BTreeMap<String, BTreeMap<String, Vec<String>>>,
-    /// The keys of `corrections`, which include those of `labels`, by their lower-case form; `None` where that is ambiguous.
+    /// The keys of `corrections`, which include those of the other maps, by their lower-case form; `None` where that is ambiguous.
     folded: BTreeMap<String, Option<String>>,
 }
 
@@ -85,10 +94,11 @@ impl Outcomes {
     #[doc(hidden)]
     pub fn read_with_notes(path: &Path, notes: &mut ImportNotes) -> Result<Self, OutcomesError> {
         let folder = file_name(path);
+        let mut table = Loader::new(&folder);
         if !path.is_dir() {
-            return Self::parse(&read_file(path, &folder)?, &folder);
+            table.add_file(rows(&read_file(path, &folder)?), &folder)?;
+            return table.finish(notes);
         }
-        let mut table = Self { file: folder.clone(), ..Self::default() };
         let unreadable = |reason| OutcomesError::Unreadable { file: folder.clone(), reason };
         for (at, entry) in WalkDir::new(path).max_depth(MAX_WALK_DEPTH).sort_by_file_name().into_iter().enumerate() {
             let found = entry.map_err(|error| unreadable(error.to_string()))?.into_path();
@@ -104,21 +114,14 @@ impl Outcomes {
                 rows => table.add_file(rows, &file)?,
             }
         }
-        table.non_empty()
+        table.finish(notes)
     }
 
     /// Parses a table's bytes; `file` is the name that messages and outcomes carry.
     pub fn parse(bytes: &[u8], file: &str) -> Result<Self, OutcomesError> {
-        let mut table = Self { file: file.to_owned(), ..Self::default() };
+        let mut table = Loader::new(file);
         table.add_file(rows(bytes), file)?;
-        table.non_empty()
-    }
-
-    fn non_empty(self) -> Result<Self, OutcomesError> {
-        if self.is_empty() {
-            return Err(OutcomesError::NotATable { file: self.file, reason: "it has no labels".into() });
-        }
-        Ok(self)
+        table.finish(&mut ImportNotes::default())
     }
 
     /// The labels as rows that [`Self::parse`] reads back.
@@ -132,9 +135,9 @@ impl Outcomes {
                     row["reward"] =
                         label.reward_milli.map_or(json!(label.status), |milli| json!(f64::from(milli) / 1000.0));
                     row["reason"] = json!(label.reason);
-                    if let Some(expected) = &label.expected {
-                        row["expected"] = json!(expected);
-                    }
+                }
+                if let Some(expected) = self.expected.get(id).and_then(|answers| answers.get(agent)) {
+                    row["expected"] = json!(expected);
                 }
                 if corrections.is_empty() {
                     rows.push(row.clone());
@@ -154,33 +157,41 @@ impl Outcomes {
         &self.file
     }
 
-    /// How many tasks have a label.
+    /// How many tasks have a label or a right answer.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.labels.len()
+        self.task_keys().count()
     }
 
-    /// Whether there is no label at all.
+    /// Whether there is no label and no right answer at all.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.labels.is_empty()
+        self.labels.is_empty() && self.expected.is_empty()
     }
 
-    /// The tasks that have a label, in order.
+    /// The tasks that have a label or a right answer, in order.
     pub fn task_keys(&self) -> impl Iterator<Item = &str> {
-        self.labels.keys().map(String::as_str)
+        self.labels.keys().chain(self.expected.keys()).map(String::as_str).collect::<BTreeSet<_>>().into_iter()
     }
 
     /// Gives a run the table's label for its session id or task key, and says whether there is one. The table overrides
     /// what the file says, because the user named it.
+    ///
+    /// A right answer without a verdict labels a run whose answer can be compared with it.
     pub fn label(&self, run: &mut Run) -> bool {
-        let Some(label) = self.find(&self.labels, run) else { return false };
+        self.label_with_output(run, None)
+    }
+
+    /// Like [`Self::label`], for a run whose program has returned `output`.
+    pub(crate) fn label_with_output(&self, run: &mut Run, output: Option<&str>) -> bool {
+        let by_comparison = || compare(run, output, self.expected(run)?).map(Label::new);
+        let Some(label) = self.find(&self.labels, run).cloned().or_else(by_comparison) else { return false };
         let old = std::mem::take(&mut run.outcome);
         run.outcome = RunOutcome {
             status: label.status,
             reward_milli: label.reward_milli,
             judged_by: Some(self.file.clone()),
-            reason: label.reason.clone().or(old.reason),
+            reason: label.reason.or(old.reason),
             ..old
         };
         run.tidy();
@@ -199,18 +210,19 @@ impl Outcomes {
         self.find(&self.corrections, run).map_or(&[], Vec::as_slice)
     }
 
-    /// The right answer of a labelled run, if the table has one.
+    /// The right answer of a run, if the table has one.
     #[doc(hidden)]
     #[must_use]
     pub fn expected(&self, run: &Run) -> Option<&str> {
-        self.find(&self.labels, run)?.expected.as_deref()
+        self.find(&self.expected, run).map(String::as_str)
     }
 
     /// The one of [`Self::task_keys`] that names a run.
     #[doc(hidden)]
     #[must_use]
     pub fn key_of(&self, run: &Run) -> Option<&str> {
-        self.entry(&self.labels, run).map(|(key, _)| key.as_str())
+        let labelled = self.entry(&self.labels, run).map(|(key, _)| key.as_str());
+        labelled.or_else(|| self.entry(&self.expected, run).map(|(key, _)| key.as_str()))
     }
 
     fn find<'a, T>(&self, rows: &'a BTreeMap<String, BTreeMap<String, T>>, run: &Run) -> Option<&'a T> {
@@ -224,29 +236,6 @@ impl Outcomes {
         // A session's verdict says nothing about the tasks that it gave to subagents.
         let session = if run.source.contains(session::SIDECHAIN) { None } else { session::session_id(run) };
         session.and_then(find).or_else(|| find(&run.task_key))
-    }
-
-    fn add_file(&mut self, rows: Result<Vec<Row>, TableError>, file: &str) -> Result<(), OutcomesError> {
-        let added = rows.and_then(|rows| self.add(rows));
-        added.map_err(|error| OutcomesError::NotATable { file: file.to_owned(), reason: error.to_string() })
-    }
-
-    fn add(&mut self, rows: Vec<Row>) -> Result<(), TableError> {
-        for Row { id, agent, mut label } in rows {
-            self.folded.entry(id.to_lowercase()).or_insert_with(|| Some(id.clone())).take_if(|other| *other != id);
-            let corrections = self.corrections.entry(id.clone()).or_default().entry(agent.clone()).or_default();
-            corrections.extend(label.correction.take().filter(|text| corrections.last() != Some(text)));
-            if label.status == RunStatus::Unknown {
-                continue;
-            }
-            let known = self.labels.entry(id.clone()).or_default().entry(agent).or_insert_with(|| label.clone());
-            if known.status != label.status || known.reward_milli.zip(label.reward_milli).is_some_and(|(a, b)| a != b) {
-                return Err(TableError::Conflict(id));
-            }
-            known.reason = known.reason.take().or(label.reason);
-            known.expected = label.expected.or(known.expected.take());
-        }
-        Ok(())
     }
 }
 
@@ -277,6 +266,7 @@ fn rows(bytes: &[u8]) -> Result<Vec<Row>, TableError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use folklore_store::run::RunStatus;
 
     fn status(table: &str, key: &str) -> Option<RunStatus> {
         let table = Outcomes::parse(table.as_bytes(), "labels.json").unwrap();

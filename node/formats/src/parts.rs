@@ -7,6 +7,7 @@ use folklore_protocol::{
 use folklore_store::run::{Run, Step, clean, one_line, shorten_unredacted};
 
 use crate::{
+    details::DetailedRun,
     dropped_characters,
     error::{ItemError, Parsed},
 };
@@ -28,6 +29,7 @@ pub struct BankLesson {
 /// One result of parsing an item.
 pub(super) enum Part {
     Run(Box<Run>),
+    Detailed(Box<DetailedRun>),
     Lesson(Box<LessonDraft>, Box<Evidence>),
     Skipped(ItemError),
     /// Says that a lesson or a note file had invisible characters.
@@ -41,6 +43,10 @@ pub(super) struct Parts(pub(super) Vec<(String, Part)>);
 impl Parts {
     pub(super) fn run(&mut self, name: impl Into<String>, run: Run) {
         self.0.push((name.into(), Part::Run(Box::new(run))));
+    }
+
+    pub(super) fn detailed(&mut self, name: impl Into<String>, run: DetailedRun) {
+        self.0.push((name.into(), Part::Detailed(Box::new(run))));
     }
 
     /// A run, or the reason why it is skipped.

@@ -1,9 +1,14 @@
 //! Parses a file's items in order, applies labels, and passes results and skip reasons to the sink.
 
 use super::{
-    BankLesson, FileError, FileSummary, Format, Item, Read, ReadOptions, blobs, cursor,
+    BankLesson, FileError, FileSummary, Format, Item, Read, ReadOptions, RunDetails, Sink, blobs, cursor,
+    details::DetailedRun,
+    detect::Container,
     error::Parsed,
+    grading::{Graded, Grader},
     harbor::Trial,
+    input::Source,
+    langfuse, langsmith, messages, mlflow,
     parts::{Assembler, Part, Parts},
     split::{self, Splitter},
     steps::UNNAMED_TOOL,
@@ -13,7 +18,7 @@ use crate::{
     json::{repair_surrogates, strip_bom},
 };
 use folklore_protocol::lesson::Lesson;
-use folklore_store::run::{Run, one_line};
+use folklore_store::run::one_line;
 use std::{
     borrow::Cow,
     fmt::Display,
@@ -21,12 +26,20 @@ use std::{
     ops::ControlFlow,
 };
 
+/// The formats whose runs have named scores.
+const SCORED_FORMATS: [&str; 4] =
+    [langfuse::FORMAT.name, langsmith::FORMAT.name, mlflow::FORMAT.name, messages::ROWS.name];
+/// The start of a file that is read beforehand, to find the scales of its scores.
+const SURVEY_BYTES: u64 = 16 * 1024 * 1024;
+const SURVEY_ITEMS: usize = 2_000;
+
 /// Reads one file's items into the sink.
 pub(super) struct Reader<'a> {
     file: &'a str,
     format: &'static Format,
     options: &'a ReadOptions<'a>,
-    sink: &'a mut dyn FnMut(Item) -> ControlFlow<()>,
+    sink: &'a mut Sink<'a>,
+    grader: Grader,
     notes: &'a mut ImportNotes,
     pub(super) trial: Option<Trial>,
     assembler: Option<Box<dyn Assembler>>,
@@ -43,17 +56,55 @@ impl<'a> Reader<'a> {
         format: &'static Format,
         options: &'a ReadOptions<'a>,
         notes: &'a mut ImportNotes,
-        sink: &'a mut dyn FnMut(Item) -> ControlFlow<()>,
+        sink: &'a mut Sink<'a>,
     ) -> Self {
         let assembler = match format.read {
             Read::Grouped(new) | Read::Text(new) => Some(new()),
             Read::Run(_) | Read::Several(_) => None,
         };
         let summary = FileSummary { format: format.name, runs: 0, lessons: 0, skipped: 0, labelled: 0 };
-        Self { file, format, options, sink, notes, trial: None, assembler, summary, reason: None, stopped: false }
+        Self {
+            file,
+            format,
+            options,
+            sink,
+            grader: Grader::default(),
+            notes,
+            trial: None,
+            assembler,
+            summary,
+            reason: None,
+            stopped: false,
+        }
     }
 
-    pub(super) fn values<R: BufRead>(&mut self, input: R) -> io::Result<()> {
+    /// Looks ahead, so that a score of 1 is not taken for a pass just because it comes before the first 5.
+    pub(super) fn survey_scales(&mut self, container: Container, source: &mut dyn Source) -> io::Result<()> {
+        if !SCORED_FORMATS.contains(&self.format.name) {
+            return Ok(());
+        }
+        let mut items = 0;
+        let mut count = |_, _| {
+            items += 1;
+            if items < SURVEY_ITEMS { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        };
+        let options = ReadOptions::default();
+        let mut notes = ImportNotes::default();
+        let mut survey = Reader::new(self.file, self.format, &options, &mut notes, &mut count);
+        survey.read(container, io::Read::take(source.text()?, SURVEY_BYTES))?;
+        survey.flush();
+        self.grader.scales = survey.grader.scales;
+        Ok(())
+    }
+
+    pub(super) fn read<R: BufRead>(&mut self, container: Container, input: R) -> io::Result<()> {
+        match (container, self.format.read) {
+            (_, Read::Text(_)) | (Container::Lines | Container::Text, _) => self.lines(input),
+            (Container::Array | Container::Document, _) => self.values(input),
+        }
+    }
+
+    fn values<R: BufRead>(&mut self, input: R) -> io::Result<()> {
         let (mut splitter, first) = Splitter::new(input)?;
         let is_array = first == Some(b'[');
         let mut at = 0;
@@ -80,7 +131,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    pub(super) fn lines<R: BufRead>(&mut self, mut input: R) -> io::Result<()> {
+    fn lines<R: BufRead>(&mut self, mut input: R) -> io::Result<()> {
         let is_text = matches!(self.format.read, Read::Text(_));
         let mut at = 0;
         while let Some(line) = split::next_line(&mut input)? {
@@ -98,8 +149,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Flushes open sessions and returns the totals.
-    pub(super) fn end(mut self) -> Result<FileSummary, FileError> {
+    /// Finishes the open sessions and traces.
+    fn flush(&mut self) {
         if !self.stopped
             && let Some(mut assembler) = self.assembler.take()
         {
@@ -107,6 +158,11 @@ impl<'a> Reader<'a> {
             assembler.end(&mut parts);
             self.emit("", parts);
         }
+    }
+
+    /// Flushes open sessions and returns the totals.
+    pub(super) fn end(mut self) -> Result<FileSummary, FileError> {
+        self.flush();
         match self.reason {
             // What is wrong with the file as a whole is the file's error, not an item's.
             Some(reason) if self.summary.runs + self.summary.lessons == 0 => {
@@ -159,24 +215,27 @@ impl<'a> Reader<'a> {
             match made {
                 Part::Skipped(reason) => self.skip(name, reason),
                 Part::Respelled => self.notes.add_respelled(&source),
-                Part::Run(run) => self.run(*run, source),
+                Part::Run(run) => self.run((*run).into(), source),
+                Part::Detailed(run) => self.run(*run, source),
                 Part::Lesson(fields, evidence) => match Lesson::new(*fields) {
                     Err(error) => self.skip(name, error),
                     Ok(lesson) => {
                         self.summary.lessons += 1;
                         let fields = lesson.fields().clone();
-                        self.send(Item::Lesson(Box::new(BankLesson { source, fields, evidence: *evidence })));
+                        let lesson = BankLesson { source, fields, evidence: *evidence };
+                        self.send(Item::Lesson(Box::new(lesson)), RunDetails::default());
                     }
                 },
             }
         }
     }
 
-    fn run(&mut self, mut run: Run, source: String) {
+    fn run(&mut self, mut read: DetailedRun, source: String) {
+        let run = &mut read.run;
         run.source = source;
-        blobs::elide(&mut run);
+        blobs::elide(run);
         if let Some(trial) = &self.trial {
-            trial.apply(&mut run);
+            trial.apply(run);
         }
         run.tidy();
         if run.task.is_empty() {
@@ -186,15 +245,16 @@ impl<'a> Reader<'a> {
             self.notes.add(NoteKind::UnreadCall, "the shape is unknown, so only the raw text is kept", &run.source);
         }
         if self.format.name == cursor::FORMAT.name {
-            for _ in 0..cursor::calls_without_results(&run) {
+            for _ in 0..cursor::calls_without_results(run) {
                 self.notes.add(NoteKind::UnreadCall, cursor::NO_RESULTS, &run.source);
             }
         }
-        if self.options.outcomes.is_some_and(|table| table.label(&mut run)) {
+        let Graded { run, details, is_labelled } = self.grader.grade(read, self.options.outcomes, self.notes);
+        if is_labelled {
             self.summary.labelled += 1;
         }
         self.summary.runs += 1;
-        self.send(Item::Run(Box::new(run)));
+        self.send(Item::Run(Box::new(run)), details);
     }
 
     fn skip(&mut self, item: String, reason: impl Display) {
@@ -206,10 +266,10 @@ impl<'a> Reader<'a> {
             return;
         }
         self.summary.skipped += 1;
-        self.send(Item::Skipped { item, reason });
+        self.send(Item::Skipped { item, reason }, RunDetails::default());
     }
 
-    fn send(&mut self, item: Item) {
-        self.stopped |= (self.sink)(item).is_break();
+    fn send(&mut self, item: Item, details: RunDetails) {
+        self.stopped |= (self.sink)(item, details).is_break();
     }
 }

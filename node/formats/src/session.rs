@@ -2,6 +2,7 @@
 
 use super::{
     chat::Chat,
+    details::{DetailedRun, RunDetails},
     parts::{Parts, new_run},
 };
 use folklore_store::run::{Run, Step};
@@ -23,6 +24,8 @@ pub(super) struct Session {
     pub agent: String,
     /// The task if the user types none: the slash command that started the work.
     pub default_task: String,
+    /// For a format that has them.
+    pub details: Option<RunDetails>,
     key: String,
     /// Bytes of the lines so far.
     held: usize,
@@ -98,6 +101,7 @@ impl Sessions {
             let mut next = Session {
                 key: session.key.clone(),
                 agent: session.agent.clone(),
+                details: session.details.clone(),
                 pieces: session.pieces + 1,
                 ..Session::default()
             };
@@ -124,7 +128,11 @@ impl Sessions {
             let agent = if session.agent.is_empty() { client.to_owned() } else { session.agent };
             parts.run(name, coding_run(&session.key, agent, task, steps));
         } else {
-            parts.run(name, Run { agent: session.agent, ..new_run(task, steps) });
+            let run = Run { agent: session.agent, ..new_run(task, steps) };
+            match session.details {
+                Some(details) => parts.detailed(name, DetailedRun { run, details, ..DetailedRun::default() }),
+                None => parts.run(name, run),
+            }
         }
     }
 

@@ -8,6 +8,7 @@ mod evaluation;
 mod flattened;
 mod messages;
 mod pairing;
+mod request;
 mod span;
 mod trace;
 mod tree;
@@ -18,12 +19,15 @@ pub(super) use span::{Attributes, Span};
 pub use trace::Trace;
 pub(super) use turn::Key;
 
-use super::prelude::*;
+use super::{
+    details::{DetailedRun, epoch_ms},
+    prelude::*,
+};
 
 const MODELS: [&str; 3] = ["gen_ai.response.model", "gen_ai.request.model", "llm.model_name"];
 
 /// Builds the run of one trace.
-pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<Run> {
+pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<DetailedRun> {
     // The sort is stable: spans of one moment stay as the file has them.
     spans.sort_by_key(|span| span.start);
     let evaluations = spans.iter_mut().flat_map(Evaluation::take_from).collect();
@@ -32,6 +36,7 @@ pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<Run> {
     if !trace.is_gen_ai() {
         return Err(ItemError::NoGenAiSpans(spans.len()));
     }
+    let evaluators = trace.evaluator_spans();
     let run = trace.into_run();
     if run.steps.is_empty() {
         return Err(ItemError::EmptySpans(spans.len()));
@@ -40,7 +45,13 @@ pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<Run> {
     let error = spans.iter().rfind(|span| span.is_root).and_then(|root| root.error.as_deref());
     let reason = error.map(|error| if error.is_empty() { "no message" } else { error });
     let outcome = unlabelled(reason.map(|reason| format!("the trace ended with an error: {reason}")));
-    Ok(Run { agent, outcome: evaluation::outcome_of(evaluations).unwrap_or(outcome), ..run })
+    let mut read = DetailedRun::from(Run { agent, outcome, ..run });
+    read.details.at_ms = spans.iter().find_map(|span| epoch_ms(&span.start.into()));
+    for span in spans.iter().filter(|span| !span.key().is_some_and(|key| evaluators.contains(&key))) {
+        read.details.read_request(&request::of(span));
+    }
+    evaluation::grade(&mut read, evaluations);
+    Ok(read)
 }
 
 #[cfg(test)]
@@ -53,7 +64,7 @@ mod tests {
     }
 
     fn steps(spans: Vec<Span>) -> (String, Vec<[String; 3]>) {
-        let run = run_of(spans).unwrap();
+        let run = run_of(spans).unwrap().run;
         (run.task, run.steps.into_iter().map(|s| [s.think, s.action, s.observation]).collect())
     }
 

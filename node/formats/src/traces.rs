@@ -1,7 +1,6 @@
 //! Groups interleaved spans by trace id in bounded memory.
 
-use super::{error::Parsed, parts::Parts};
-use folklore_store::run::Run;
+use super::{details::DetailedRun, error::Parsed, parts::Parts};
 use serde_json::Value;
 
 /// Beyond either limit, the trace that began first is taken as finished.
@@ -18,11 +17,11 @@ struct Trace<S> {
 pub(super) struct Traces<S> {
     open: Vec<Trace<S>>,
     bytes: usize,
-    to_run: fn(Vec<S>) -> Parsed<Run>,
+    to_run: fn(Vec<S>) -> Parsed<DetailedRun>,
 }
 
 impl<S> Traces<S> {
-    pub(super) fn new(to_run: fn(Vec<S>) -> Parsed<Run>) -> Self {
+    pub(super) fn new(to_run: fn(Vec<S>) -> Parsed<DetailedRun>) -> Self {
         Self { open: Vec::new(), bytes: 0, to_run }
     }
 
@@ -50,7 +49,11 @@ impl<S> Traces<S> {
     fn close_oldest(&mut self, parts: &mut Parts) {
         let Trace { id, spans, bytes } = self.open.remove(0);
         self.bytes -= bytes;
-        parts.add(format!("trace {}", if id.is_empty() { "without id" } else { &id }), (self.to_run)(spans));
+        let name = format!("trace {}", if id.is_empty() { "without id" } else { &id });
+        match (self.to_run)(spans) {
+            Ok(run) => parts.detailed(name, run),
+            Err(reason) => parts.skip(name, reason),
+        }
     }
 }
 

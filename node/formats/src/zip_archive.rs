@@ -11,7 +11,7 @@ use super::{
     read_source,
     reader::Reader,
 };
-use crate::ImportNotes;
+use crate::{ImportNotes, RunDetails};
 use folklore_store::run::one_line;
 use serde_json::Value;
 use std::{
@@ -120,7 +120,7 @@ impl Archive {
                 continue;
             }
             let Some(mut found) = Found::in_directory(path, role, notes) else { continue };
-            let mut forward = |mut item: Item| {
+            let mut forward = |mut item: Item, details: RunDetails| {
                 match &mut item {
                     Item::Run(_) => total.runs += 1,
                     Item::Lesson(_) => total.lessons += 1,
@@ -129,7 +129,7 @@ impl Archive {
                         *item = one_line(&format!("{name} {item}"));
                     }
                 }
-                let flow = sink(item);
+                let flow = sink(item, details);
                 stopped |= flow.is_break();
                 flow
             };
@@ -137,7 +137,10 @@ impl Archive {
             match found.problem.take().map_or_else(|| read_source(&mut member, options, notes, &mut forward), Err) {
                 Ok(summary) => total.labelled += summary.labelled,
                 Err(error) if found.passes_over(&error) => found.note_passed_over(&error, notes),
-                Err(error) => _ = forward(Item::Skipped { item: String::new(), reason: one_line(&error.to_string()) }),
+                Err(error) => {
+                    let skipped = Item::Skipped { item: String::new(), reason: one_line(&error.to_string()) };
+                    _ = forward(skipped, RunDetails::default());
+                }
             }
             if stopped {
                 break;

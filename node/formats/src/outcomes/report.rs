@@ -1,9 +1,10 @@
 //! Label tables in JSON: rows, objects keyed by id, and benchmark reports that wrap either.
 
-use super::row::{Label, Row, is_verdict_column, row_id};
+use super::row::{Label, Row, is_label_column, is_verdict_column, row_id};
 use crate::{
     error::TableError,
     json::{repair_surrogates, same_name},
+    scores::platforms::exported_row,
     value::{id, list},
 };
 use folklore_store::run::RunStatus;
@@ -43,7 +44,7 @@ fn add(value: &Value, rows: &mut Vec<Row>) -> Result<(), TableError> {
     let has_id_lists = ID_LISTS.iter().any(|(name, ..)| value[name].is_array());
     if has_id_lists {
         add_id_lists(value, rows)
-    } else if single.is_err() && nested.peek().is_some() {
+    } else if (single.is_err() || !has_column(value, is_verdict_column)) && nested.peek().is_some() {
         nested.try_for_each(|(name, inner)| add(inner, rows).map_err(|error| error.at(name)))
     } else if row_id(value).is_some() || fields.keys().any(|name| is_verdict_column(name)) {
         single.map(|row| rows.extend(row))
@@ -53,11 +54,15 @@ fn add(value: &Value, rows: &mut Vec<Row>) -> Result<(), TableError> {
 }
 
 fn holds_rows(name: &str, value: &Value) -> bool {
-    let has_verdict = |row: &Value| row.as_object().is_some_and(|row| row.keys().any(|name| is_verdict_column(name)));
-    (row_id(&value[0]).is_some() && has_verdict(&value[0]))
+    (row_id(&value[0]).is_some() && has_column(&value[0], is_label_column))
+        || exported_row(&value[0]).is_some()
         || (value.is_object()
-            && Row::parse(value, Some(name)).is_err()
+            && (!has_column(value, is_verdict_column) || Row::parse(value, Some(name)).is_err())
             && WRAPPERS.iter().any(|wrapper| same_name(name, wrapper)))
+}
+
+fn has_column(row: &Value, is_wanted: fn(&str) -> bool) -> bool {
+    row.as_object().is_some_and(|row| row.keys().any(|name| is_wanted(name)))
 }
 
 fn add_id_lists(report: &Value, rows: &mut Vec<Row>) -> Result<(), TableError> {
@@ -65,7 +70,7 @@ fn add_id_lists(report: &Value, rows: &mut Vec<Row>) -> Result<(), TableError> {
         for value in report[name].as_array().into_iter().flatten() {
             let id = id(value).ok_or(TableError::BadId(name))?;
             let label = Label { reason: reason.map(str::to_owned), ..Label::new(status) };
-            rows.push(Row { id, agent: String::new(), label });
+            rows.push(Row::labelled(id, label));
         }
     }
     // Terminal-Bench also lists each trial, with its failing tests.
@@ -79,7 +84,7 @@ fn add_keyed(fields: &Map<String, Value>, rows: &mut Vec<Row>) -> Result<(), Tab
             rows.extend(Row::parse(value, Some(id))?);
         } else {
             let label = Label::parse(value).map_err(|error| error.at(id))?;
-            rows.extend(label.map(|label| Row { id: id.clone(), agent: String::new(), label }));
+            rows.extend(label.map(|label| Row::labelled(id.clone(), label)));
         }
     }
     Ok(())

@@ -4,7 +4,7 @@ use super::MAX_CORRECTION_BYTES;
 use crate::{
     error::TableError,
     json::same_name,
-    spreadsheet::is_missing,
+    scores::{Meaning, Score, platforms::exported_row},
     value::{id, list},
     verdict::from_reward,
 };
@@ -14,8 +14,19 @@ use folklore_store::{
 };
 use serde_json::Value;
 
-pub(super) const ID_COLUMNS: [&str; 8] =
-    ["instance_id", "task_id", "task_key", "task_name", "session_id", "trace_id", "id", "task"];
+pub(super) const ID_COLUMNS: [&str; 11] = [
+    "instance_id",
+    "task_id",
+    "task_key",
+    "task_name",
+    "session_id",
+    "trace_id",
+    "id",
+    "task",
+    "conversation_id",
+    "run_id",
+    "request_id",
+];
 /// Fields that are a verdict wherever they occur.
 const VERDICTS: [&str; 7] = ["resolved", "success", "is_success", "passed", "reward", "is_resolved", "solved"];
 /// Columns that are a verdict only in a label table.
@@ -28,13 +39,11 @@ pub(crate) struct Label {
     pub status: RunStatus,
     pub reward_milli: Option<i32>,
     pub reason: Option<String>,
-    pub correction: Option<String>,
-    pub expected: Option<String>,
 }
 
 impl Label {
-    pub(super) fn new(status: RunStatus) -> Self {
-        Self { status, reward_milli: None, reason: None, correction: None, expected: None }
+    pub(crate) fn new(status: RunStatus) -> Self {
+        Self { status, reward_milli: None, reason: None }
     }
 
     /// Parses a Boolean, a reward or a word. `None` for a missing value.
@@ -72,44 +81,62 @@ pub(super) struct Row {
     pub id: String,
     /// Empty if the row names no agent.
     pub agent: String,
-    pub label: Label,
+    /// `None` if the row has no verdict column, or leaves it blank.
+    pub label: Option<Label>,
+    /// Its right answer, its corrections, and its other grades if it has no verdict.
+    pub scores: Vec<Score>,
 }
 
 impl Row {
-    /// Parses an object, whose id is `key` if given. `None` if its verdict is left blank, unless it has a
-    /// correction. The status is then unknown.
+    pub(super) fn labelled(id: String, label: Label) -> Self {
+        Self { id, agent: String::new(), label: Some(label), scores: Vec::new() }
+    }
+
+    /// Parses an object, whose id is `key` if given. `None` if it is left blank.
     pub(super) fn parse(row: &Value, key: Option<&str>) -> Result<Option<Self>, TableError> {
-        row.as_object().ok_or(TableError::NotAnObject)?;
-        let id = key.map(str::to_owned).or_else(|| row_id(row)).ok_or(TableError::NoId)?;
-        let verdict = columns(row, &VERDICTS).chain(columns(row, &TABLE_VERDICTS)).next();
-        let (name, value) = verdict.ok_or_else(|| TableError::NoVerdict(id.clone()))?;
-        let label = Label::parse(value).map_err(|error| TableError::Column(name, error.into()).at(&id))?;
-        let text = |names| columns(row, names).find_map(|(_, value)| self::id(value));
-        let reasons = [failing_tests_reason(failing_tests(row)), text(&["reason", "explanation"])];
-        let reason = reasons.into_iter().flatten().reduce(|tests, reason| format!("{tests}\n{reason}"));
-        // A grader may give the right calls as JSON.
-        let text_or_json = |names| {
-            columns(row, names).find_map(|(_, value)| match value {
-                Value::Null | Value::String(_) => self::id(value),
-                _ => Some(value.to_string()),
-            })
-        };
-        let correction = text_or_json(&["correction"]);
-        let expected = text_or_json(&["expected"]).filter(|text| !is_missing(text));
-        if let Some(text) = &correction
-            && text.len() > MAX_CORRECTION_BYTES
-        {
-            return Err(TableError::LongCorrection { bytes: text.len(), limit: MAX_CORRECTION_BYTES }.at(&id));
+        let fields = row.as_object().ok_or(TableError::NotAnObject)?;
+        if let Some((id, scores)) = exported_row(row).filter(|_| columns(row, &VERDICTS).next().is_none()) {
+            return Ok(Some(Self { id, agent: String::new(), label: None, scores }));
         }
-        if let Some(text) = &expected
-            && text.len() > MAX_CORRECTION_BYTES
-        {
-            return Err(TableError::LongExpected { bytes: text.len(), limit: MAX_CORRECTION_BYTES }.at(&id));
+        let id = key.map(str::to_owned).or_else(|| row_id(row)).ok_or(TableError::NoId)?;
+        if !fields.keys().any(|name| is_label_column(name)) {
+            return Err(TableError::NoVerdict(id));
+        }
+        let text = |names| columns(row, names).find_map(|(_, value)| self::id(value));
+        let reasons = [failing_tests_reason(failing_tests(row)), text(&["reason", "explanation", "rationale"])];
+        let reason = reasons.into_iter().flatten().reduce(|tests, reason| format!("{tests}\n{reason}"));
+        let mut scores = Score::in_record(row);
+        check_lengths(&scores).map_err(|error| error.at(&id))?;
+        let mut label = None;
+        if let Some((name, value)) = columns(row, &VERDICTS).chain(columns(row, &TABLE_VERDICTS)).next() {
+            label = Label::parse(value).map_err(|error| TableError::Column(name, error.into()).at(&id))?;
+            scores.retain(|score| !score.meaning.is_grade() && score.meaning != Meaning::Aspect);
+        }
+        if let Some(grade) = scores.iter_mut().find(|score| score.meaning.is_grade()) {
+            grade.comment = reason.clone().unwrap_or_default();
+        }
+        if label.is_none() && scores.is_empty() {
+            return Ok(None);
         }
         let agent = text(&["model", "agent"]).unwrap_or_default();
-        let label = label.or_else(|| correction.is_some().then(|| Label::new(RunStatus::Unknown)));
-        Ok(label.map(|label| Self { id, agent, label: Label { reason, correction, expected, ..label } }))
+        Ok(Some(Self { id, agent, label: label.map(|label| Label { reason, ..label }), scores }))
     }
+}
+
+/// Refuses a long `correction` or `expected`. Under another name it is left out with a note, since that column may
+/// have been written for another reader.
+fn check_lengths(scores: &[Score]) -> Result<(), TableError> {
+    let limit = MAX_CORRECTION_BYTES;
+    for score in scores {
+        let bytes = score.text().len();
+        if bytes > limit && same_name(&score.name, "correction") {
+            return Err(TableError::LongCorrection { bytes, limit });
+        }
+        if bytes > limit && same_name(&score.name, "expected") {
+            return Err(TableError::LongExpected { bytes, limit });
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn row_id(row: &Value) -> Option<String> {
@@ -131,6 +158,11 @@ fn failing_tests(row: &Value) -> impl Iterator<Item = &str> {
 
 pub(crate) fn is_verdict_column(name: &str) -> bool {
     VERDICTS.iter().chain(&TABLE_VERDICTS).any(|column| same_name(name, column))
+}
+
+/// Whether a column has a verdict, another grade, a right answer or a correction.
+pub(super) fn is_label_column(name: &str) -> bool {
+    is_verdict_column(name) || !matches!(Meaning::of_name(name), Meaning::Aspect | Meaning::Remark)
 }
 
 /// The row's values for those of `names` that it has, in the order of `names`.

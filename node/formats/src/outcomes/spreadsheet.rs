@@ -1,9 +1,10 @@
 //! Label tables in CSV, as spreadsheets save it.
 
-use super::row::{ID_COLUMNS, Row, is_verdict_column};
+use super::row::{ID_COLUMNS, Row, is_label_column, is_verdict_column};
 use crate::{
     error::TableError,
     json::same_name,
+    scores::platforms::is_export,
     spreadsheet::{self, MAX_TITLE_ROWS, SEPARATORS},
 };
 use csv::StringRecord;
@@ -12,7 +13,7 @@ use serde_json::Value;
 /// The parser allocates for each cell of a row, even an empty one.
 const MAX_CELLS: usize = 1_000_000;
 
-/// The separator is the one under which some row names an id column and a verdict column.
+/// The separator is the one under which some row names an id column and a column of labels.
 pub(super) fn rows(text: &str) -> Result<Vec<Row>, TableError> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     for separator in SEPARATORS {
@@ -56,11 +57,17 @@ fn has_wide_row(text: &str, separator: u8) -> bool {
 }
 
 fn is_header(record: &StringRecord) -> bool {
-    record.iter().any(is_verdict_column) && record.iter().any(|cell| ID_COLUMNS.iter().any(|id| same_name(cell, id)))
+    has_id_column(record) && (record.iter().any(is_label_column) || is_export(&Vec::from_iter(record)))
+}
+
+fn has_id_column(record: &StringRecord) -> bool {
+    record.iter().any(|cell| ID_COLUMNS.iter().any(|id| same_name(cell, id)))
 }
 
 fn row(header: &StringRecord, record: &StringRecord) -> Result<Option<Row>, TableError> {
-    if record.iter().all(str::is_empty) || is_header(record) {
+    // Tables that were joined repeat their header.
+    let is_repeat = record == header || (has_id_column(record) && record.iter().any(is_verdict_column));
+    if record.iter().all(str::is_empty) || is_repeat {
         return Ok(None);
     }
     if record.iter().skip(header.len()).any(|cell| !cell.is_empty()) {

@@ -6,9 +6,12 @@ use folklore_store::run::RunOutcome;
 
 use super::{span::Span, turn::key};
 use crate::{
+    NoteKind,
+    details::DetailedRun,
     outcomes::{Clarity, read_verdict},
     prelude::judged,
-    value::text_of,
+    scores::Score,
+    value::{brief, text_of},
 };
 
 const EVENT: &str = "gen_ai.evaluation.result";
@@ -78,13 +81,31 @@ pub(super) fn response_name(id: &str) -> Option<String> {
     (!id.is_empty()).then(|| format!("response-{:016x}", key(&[id])))
 }
 
+/// Gives an imported run the outcome and the right answer of its evaluations, and notes those that decide nothing.
+pub(super) fn grade(read: &mut DetailedRun, mut evaluations: Vec<Evaluation>) {
+    evaluations.sort_by_key(|evaluation| evaluation.time_ns);
+    let Some(outcome) = outcome_of(evaluations.clone()) else {
+        for Evaluation { name, .. } in &evaluations {
+            let reason = format!(
+                "the evaluation '{}' has no label such as pass or fail: to use it, give each run's verdict with \
+                 --outcomes, in a table of id,success,expected",
+                brief(name)
+            );
+            read.notes.push((NoteKind::UnreadGrade, reason));
+        }
+        return;
+    };
+    read.run.outcome = outcome;
+    let expected = evaluations.into_iter().map(|evaluation| evaluation.expected).filter(|text| !text.is_empty());
+    read.scores.extend(expected.map(|text| Score::new("attribute", "expected", text.into())));
+}
+
 /// The outcome of a whole trace: a failure if the latest evaluation of any name is one.
-pub(super) fn outcome_of(mut evaluations: Vec<Evaluation>) -> Option<RunOutcome> {
+fn outcome_of(mut evaluations: Vec<Evaluation>) -> Option<RunOutcome> {
     evaluations.retain(|evaluation| evaluation.has_passed(None).is_some());
     if evaluations.is_empty() {
         return None;
     }
-    evaluations.sort_by_key(|evaluation| evaluation.time_ns);
     let latest: BTreeMap<&str, &Evaluation> = evaluations.iter().map(|it| (it.name.as_str(), it)).collect();
     let failures = latest.values().filter(|evaluation| evaluation.has_passed(None) == Some(false));
     let explanations: Vec<&str> = failures.map(|evaluation| evaluation.explanation.as_str()).collect();

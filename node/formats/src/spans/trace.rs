@@ -153,6 +153,10 @@ impl Trace {
         self.entries.len()
     }
 
+    pub(super) fn evaluator_spans(&self) -> BTreeSet<Key> {
+        self.tree.evaluator_spans()
+    }
+
     fn turns(&self) -> impl Iterator<Item = &Turn> {
         self.agent_entries().map(|entry| &entry.turn)
     }

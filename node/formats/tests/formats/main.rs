@@ -11,8 +11,10 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 mod every;
+mod grades;
 mod labels;
 mod logs;
+mod platforms;
 mod real;
 mod samples;
 mod shapes;

@@ -207,6 +207,12 @@ pub const SAMPLES: &[(&str, &str, usize, usize)] = &[
         0,
     ),
     (
+        "mlflow",
+        r#"{"info":{"trace_id":"tr-1","request_time":"2026-06-01T10:00:00Z","assessments":[{"assessment_name":"correctness","source":{"source_type":"HUMAN"},"feedback":{"value":false},"rationale":"r"},{"assessment_name":"expected_response","expectation":{"value":"b"}}]},"data":{"spans":[{"name":"m","span_id":"AAAAAAAAAAE=","start_time_unix_nano":1,"status":{"code":"STATUS_CODE_OK"},"attributes":{"mlflow.spanType":"\"LLM\"","mlflow.spanInputs":{"input":"q"},"mlflow.spanOutputs":"\"a\""}}]}}"#,
+        1,
+        0,
+    ),
+    (
         "langsmith",
         r#"{"id":"r","run_type":"chain","inputs":{"input":"q"},"child_runs":[{"run_type":"llm","outputs":{"generations":[[{"text":"a"}]]}}]}"#,
         1,

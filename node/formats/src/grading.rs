@@ -1,0 +1,126 @@
+//! Gives a run its outcome, its right answer and its corrections, and reports the grades that could not be used.
+//!
+//! The first of these decides the outcome: the label table's verdict, the label table's right answer, the format's own
+//! verdict, the run's scores, and the run's own right answer.
+
+use std::collections::BTreeSet;
+
+use folklore_store::run::{Run, RunOutcome, RunStatus};
+
+use crate::{
+    ImportNotes, NoteKind, Outcomes, RunDetails,
+    answers::compare,
+    details::DetailedRun,
+    outcomes::MAX_CORRECTION_BYTES,
+    scores::{Review, Scales},
+    value::join,
+};
+
+/// The judge of a run whose outcome follows from its own right answer.
+const COMPARISON: &str = "comparison with the expected answer";
+const NOT_COMPARED: &str = "the run has a right answer but no verdict, and only labels, numbers and JSON are compared: \
+                            give its verdict with --outcomes, in a table of id,success";
+/// Notes name scores, and a file may have any number of names.
+const MAX_REASONS: usize = 16;
+const MORE_REASONS: &str = "further scores were not understood: give each run's verdict with --outcomes";
+
+/// Reports what was wrong with the grades of one file, in a bounded number of notes.
+#[derive(Default)]
+pub(crate) struct GradeNotes {
+    reasons: BTreeSet<String>,
+}
+
+impl GradeNotes {
+    pub(crate) fn add(&mut self, problems: Vec<String>, example: &str, notes: &mut ImportNotes) {
+        for problem in BTreeSet::from_iter(problems) {
+            if self.reasons.len() < MAX_REASONS {
+                self.reasons.insert(problem.clone());
+            }
+            let reason = if self.reasons.contains(&problem) { &problem } else { MORE_REASONS };
+            notes.add(NoteKind::UnreadGrade, reason, example);
+        }
+    }
+}
+
+/// Grades the runs of one file.
+#[derive(Default)]
+pub(crate) struct Grader {
+    pub scales: Scales,
+    grade_notes: GradeNotes,
+}
+
+/// A run with all that is known about it.
+pub(crate) struct Graded {
+    pub run: Run,
+    pub details: RunDetails,
+    /// Whether its outcome is the label table's.
+    pub is_labelled: bool,
+}
+
+impl Grader {
+    pub(crate) fn grade(&mut self, read: DetailedRun, table: Option<&Outcomes>, notes: &mut ImportNotes) -> Graded {
+        let DetailedRun { mut run, mut details, scores, output, notes: format_notes } = read;
+        let has_scores = !scores.is_empty();
+        self.scales.observe(&scores);
+        let mut review = Review::of(scores, &self.scales);
+        if run.outcome.status == RunStatus::Unknown {
+            let reason = review.outcome.reason.take().or(run.outcome.reason.take());
+            let RunOutcome { status, reward_milli, judged_by, .. } = std::mem::take(&mut review.outcome);
+            let judged_by = judged_by.or(run.outcome.judged_by.take());
+            run.outcome = RunOutcome { status, reward_milli, judged_by, reason, ..std::mem::take(&mut run.outcome) };
+        }
+        let is_labelled = table.is_some_and(|table| table.label_with_output(&mut run, output.as_deref()));
+
+        let table_expected = table.and_then(|table| table.expected(&run));
+        details.expected = table_expected.map(str::to_owned).or(review.expected.take());
+        if run.outcome.status == RunStatus::Unknown
+            && !review.is_unclear
+            && let Some(expected) = &details.expected
+        {
+            match compare(&run, output.as_deref(), expected) {
+                Some(status) => {
+                    run.outcome.status = status;
+                    run.outcome.judged_by = Some(COMPARISON.to_owned());
+                }
+                None if run.steps.is_empty() => {}
+                None => review.problems.push(NOT_COMPARED.to_owned()),
+            }
+        }
+
+        details.corrections = review.corrections;
+        add_remarks(review.remarks, &mut run, &mut details);
+        details.corrections.extend_from_slice(table.map_or(&[], |table| table.corrections(&run)));
+        if has_scores {
+            run.tidy();
+        }
+
+        if run.outcome.status == RunStatus::Unknown {
+            review.problems.append(&mut review.unused);
+        }
+        for (kind, reason) in format_notes {
+            match kind {
+                NoteKind::UnreadGrade => review.problems.push(reason),
+                _ => notes.add(kind, &reason, &run.source),
+            }
+        }
+        // The label table is the remedy for most problems.
+        if is_labelled {
+            review.problems.retain(|problem| !problem.contains("--outcomes"));
+        }
+        self.grade_notes.add(review.problems, &run.source, notes);
+        Graded { run, details, is_labelled }
+    }
+}
+
+/// Remarks correct a run that has failed. Without an outcome they may as well be praise, so they only explain.
+fn add_remarks(remarks: Vec<String>, run: &mut Run, details: &mut RunDetails) {
+    for remark in remarks {
+        match run.outcome.status {
+            RunStatus::Success => {}
+            RunStatus::Failure | RunStatus::Partial if remark.len() <= MAX_CORRECTION_BYTES => {
+                details.corrections.push(remark);
+            }
+            _ => join(run.outcome.reason.get_or_insert_default(), &remark),
+        }
+    }
+}
