@@ -1,31 +1,51 @@
-//! Tables of tasks and answers, in CSV or JSON, which an import stores as examples.
+//! Tables of past cases, in CSV, XLSX or JSON.
 //!
 //! Almost any row with two texts could be such a table. It is therefore not among [`formats`](crate::formats), and the
-//! importer tries it only on a file that they all refuse. A table is read whole, because a later row may overrule an
-//! earlier one.
+//! importer tries it only on a file that they all refuse. A table is read whole, because the role of a column and the
+//! order of day and month follow from all its cells.
+//!
+//! `source` reads any file into a `Grid`, `columns` gives the columns their roles, and `cases` converts the rows.
 
+mod answers;
+mod assertions;
+mod cases;
+mod cells;
 mod chats;
 mod columns;
+mod compare;
+mod date_text;
+mod dates;
 mod delimited;
 mod error;
+mod examples;
 mod exported;
+mod grid;
+mod header;
+mod inputs;
+mod leaks;
+mod mapping;
+mod names;
+mod number_format;
 mod objects;
-mod rows;
+mod scores;
+mod source;
 mod text;
 mod verdicts;
+mod workbook;
+mod wrapper;
 
-use std::{io::Read, path::Path};
+use std::path::Path;
 
 #[doc(hidden)]
 pub use self::exported::{EXPORT_HEADER, export_row};
-pub use self::rows::{BadRow, SolvedTask, Table};
-use self::{error::Problem, text::Text};
-use crate::{
-    FileError, file_name,
-    input::{DiskFile, Source},
-    paths::has_extension,
-    walk::uncompressed,
+pub use self::{
+    cases::{BadRow, CaseRow, CaseTable},
+    compare::{is_comparable_answer, is_same_answer},
+    examples::{SolvedTask, Table},
+    mapping::Mapping,
 };
+use self::{columns::Columns, error::Problem, grid::Grid};
+use crate::{FileError, file_name, paths::has_extension, walk::uncompressed};
 
 /// The word for `--format`.
 pub const NAME: &str = "examples";
@@ -33,29 +53,85 @@ pub const NAME: &str = "examples";
 pub const SHAPE: &str = "CSV or JSON lines with the columns input and answer, and optionally grade and expected";
 
 const MAX_BYTES: u64 = 256 * 1024 * 1024;
-/// The columns must be named within this many bytes. A large file that is no table is then refused unread.
-const START_BYTES: u64 = 1024 * 1024;
 /// A longer row is skipped unparsed. This also bounds the number of its cells.
 const MAX_ROW_BYTES: usize = 1024 * 1024;
-const TABLE_EXTENSIONS: [&str; 5] = ["csv", "tsv", "xlsx", "xls", "ods"];
+const TABLE_EXTENSIONS: [&str; 7] = ["csv", "tsv", "xlsx", "xlsm", "xlsb", "xls", "ods"];
 
-/// Reads a file that the user has called a table.
-pub fn read(path: &Path) -> Result<Table, FileError> {
-    parse(path).map_err(|problem| FileError::broken(&file_name(path), problem))
+/// What the rows are read for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Cases,
+    /// An example is found by the text of its task, so that text must stay what earlier releases stored.
+    Examples,
 }
 
-/// Reads a file that the other formats have refused. Returns their `refusal` if it does not look like a table either.
+#[derive(Clone, Copy)]
+struct Request<'a> {
+    mapping: &'a Mapping,
+    purpose: Purpose,
+}
+
+/// Reads the cases of a file that the user has called a table.
+pub fn read_cases(path: &Path, mapping: &Mapping) -> Result<CaseTable, FileError> {
+    read_named(path, Request { mapping, purpose: Purpose::Cases })
+}
+
+/// Reads the cases of a file that the other formats have refused. Returns their `refusal` if it does not look like a
+/// table either.
+pub fn read_refused_cases(path: &Path, refusal: FileError) -> Result<CaseTable, FileError> {
+    read_unknown(path, refusal, Purpose::Cases)
+}
+
+/// Reads the examples of a file that the user has called a table.
+pub fn read(path: &Path) -> Result<Table, FileError> {
+    let request = Request { mapping: &Mapping::default(), purpose: Purpose::Examples };
+    read_named(path, request).map(examples_with_warnings)
+}
+
+/// Like [`read_refused_cases`], for examples.
 pub fn read_refused(path: &Path, refusal: FileError) -> Result<Table, FileError> {
+    read_unknown(path, refusal, Purpose::Examples).map(examples_with_warnings)
+}
+
+/// Whether a file's name says that it is a spreadsheet, which no other format reads.
+pub fn is_spreadsheet(path: &Path) -> bool {
+    has_extension(&uncompressed(path), &TABLE_EXTENSIONS)
+}
+
+fn examples_with_warnings(cases: CaseTable) -> Table {
+    let mut table = cases.to_examples();
+    for warning in &cases.warnings {
+        table.reading = format!("{}. {warning}", table.reading.trim_end_matches('.'));
+    }
+    table
+}
+
+fn read_named(path: &Path, request: Request<'_>) -> Result<CaseTable, FileError> {
+    open(path, request)
+        .and_then(|(grid, columns)| cases::read(grid, &columns, request.purpose))
+        .map_err(|problem| FileError::broken(&file_name(path), problem))
+}
+
+fn read_unknown(path: &Path, refusal: FileError, purpose: Purpose) -> Result<CaseTable, FileError> {
     if !refusal.is_unknown() && !refusal.is_side_file() {
         return Err(refusal);
     }
-    parse(path).map_err(|problem| {
+    let table = match open(path, Request { mapping: &Mapping::default(), purpose }) {
+        // One field such as `output` does not make a table of a settings file or of a label table.
+        Ok((grid, columns)) if !columns.inputs.is_named && !is_spreadsheet(path) => {
+            if refusal.is_side_file() || grid.readable_rows().count() < 2 {
+                return Err(refusal);
+            }
+            cases::read(grid, &columns, purpose)
+        }
+        opened => opened.and_then(|(grid, columns)| cases::read(grid, &columns, purpose)),
+    };
+    table.map_err(|problem| {
         let file = file_name(path);
-        let is_named_as_table = has_extension(&uncompressed(path), &TABLE_EXTENSIONS);
         match (problem, refusal) {
             (Problem::Empty, refusal) => refusal,
-            (problem, _) if is_named_as_table || problem.follows_header() => FileError::broken(&file, problem),
-            (problem @ Problem::OneColumnMissing { .. }, FileError::UnknownFormat { .. }) => {
+            (problem, _) if is_spreadsheet(path) || problem.follows_header() => FileError::broken(&file, problem),
+            (problem, FileError::UnknownFormat { .. }) if problem.may_need_flag() => {
                 FileError::unknown(&file, format!("not a known format: {problem}"))
             }
             (_, refusal) => refusal,
@@ -63,52 +139,15 @@ pub fn read_refused(path: &Path, refusal: FileError) -> Result<Table, FileError>
     })
 }
 
-fn parse(path: &Path) -> Result<Table, Problem> {
-    let start = read_start(path, START_BYTES)?;
-    if (start.len() as u64) < START_BYTES {
-        return parse_bytes(start);
-    }
-    if let Err(problem) = parse_bytes(start)
+fn open(path: &Path, request: Request<'_>) -> Result<(Grid, Columns), Problem> {
+    // A large file that is no table is refused unread.
+    if let Some(start) = source::read_start(path, request)?
+        && let Err(problem) = Columns::find(&start, request)
         && !problem.follows_header()
     {
         return Err(problem);
     }
-    let bytes = read_start(path, MAX_BYTES + 1)?;
-    if bytes.len() as u64 > MAX_BYTES {
-        return Err(Problem::TooLarge(MAX_BYTES));
-    }
-    parse_bytes(bytes)
-}
-
-fn parse_bytes(bytes: Vec<u8>) -> Result<Table, Problem> {
-    let text = Text::decode(bytes)?;
-    let mut table = match text.content.trim_start().chars().next() {
-        None => return Err(Problem::Empty),
-        Some('[' | '{') => objects::read(&text)?,
-        Some(_) => match delimited::read(&text) {
-            // A comment or a broken line may precede JSON lines.
-            Err(problem) if !problem.follows_header() && objects::is_json_lines(&text.content) => objects::read(&text)?,
-            read => read?,
-        },
-    };
-    if text.is_windows_1252 {
-        table.reading.push_str("; it is not UTF-8, and was read as Windows-1252");
-    }
-    Ok(table)
-}
-
-/// The first `limit` bytes of a file, after decompression.
-fn read_start(path: &Path, limit: u64) -> Result<Vec<u8>, Problem> {
-    // Opening a pipe would wait for a writer.
-    let metadata = path.metadata()?;
-    if !metadata.is_file() {
-        return Err(Problem::NotAFile);
-    }
-    if metadata.len() > MAX_BYTES {
-        return Err(Problem::TooLarge(MAX_BYTES));
-    }
-    let mut source = DiskFile::new(path, None)?;
-    let mut bytes = Vec::new();
-    source.text()?.take(limit).read_to_end(&mut bytes)?;
-    Ok(bytes)
+    let grid = source::read(path, request)?;
+    let columns = Columns::find(&grid, request)?;
+    Ok((grid, columns))
 }

@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use super::error::RowError;
+use super::{error::RowError, grid::Cell};
 use crate::{
     chat::{Role, body},
-    value::{field, list},
+    value::{field, list, unwrapped},
 };
 
 /// The question, and the answer or an empty text.
@@ -24,6 +24,31 @@ pub(super) fn exchange(messages: &Value) -> Result<(String, String), RowError> {
         }
         _ => Err(RowError::NotOneExchange),
     }
+}
+
+/// The messages of a cell that holds a chat, perhaps as JSON in a text or under the field `messages`.
+pub(super) fn messages(cell: Cell<'_>) -> Option<Value> {
+    let text = cell.text();
+    let text = text.trim_start();
+    let may_have_role = ["role", "from", "type", "kwargs"].iter().any(|field| text.contains(field));
+    if !text.starts_with(['[', '{', '"']) || !may_have_role {
+        return None;
+    }
+    let mut value = unwrapped(&Value::from(text));
+    if value.as_object().is_some_and(|fields| fields.len() == 1) && value["messages"].is_array() {
+        value = value["messages"].take();
+    }
+    list(&value).iter().any(|message| Role::of(message).is_some()).then_some(value)
+}
+
+pub(super) fn system_prompt(messages: &Value) -> Option<String> {
+    let prompts = list(messages).iter().filter(|message| Role::of(message) == Some(Role::System));
+    let prompts: Vec<String> = prompts.filter_map(|message| words(body(message)).ok()).collect();
+    if prompts.is_empty() { None } else { Some(prompts.join("\n\n")) }
+}
+
+pub(super) fn has_answer(messages: &Value) -> bool {
+    list(messages).iter().any(|message| Role::of(message) == Some(Role::Assistant))
 }
 
 fn words(message: &Value) -> Result<String, RowError> {

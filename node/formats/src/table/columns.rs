@@ -1,171 +1,143 @@
-//! Finds what each column of a table holds, from its name.
+//! Gives each column of a table its role, from the flags, its name and its cells.
 
-use super::{error::Problem, exported::PROJECT_COLUMN, verdicts::Meaning};
-use crate::{json::same_name, value::brief};
+use super::{
+    Purpose, Request,
+    answers::Answers,
+    dates::{DateColumn, DateSearch},
+    error::Problem,
+    grid::Grid,
+    inputs::Inputs,
+    mapping::resolve,
+};
 
-// In each list, an earlier name is preferred to a later one.
-const TASKS: &str = "input inputs question prompt query instruction user_input user_message user_query input_text text \
-                     utterance sentence request problem message task user";
-const ANSWERS: &str = "answer output outputs response completion reply actual_output model_output model_answer \
-                       model_response output_text assistant solution";
-const PREDICTIONS: &str = "prediction predicted predicted_label pred";
-const EXPECTED: &str = "expected expected_answer expected_output expected_response expected_label correct_answer \
-                        right_answer ground_truth reference_answer reference_output reference_outputs gold gold_answer \
-                        gold_label true_label ideal target target_text";
-/// The right answers of a classification. Beside a column of answers, they only describe the row.
-const CLASSES: &str = "label_text label_name label labels intent category class reference";
-const GRADES: &str = "grade outcome verdict passed pass pass_fail success is_success correct is_correct accepted approved \
-                      resolved is_resolved solved";
-/// These are the grade only if no column is named as a verdict.
-const MEASURES: &str = "reward score result status";
-const QUERIES: &str = "sql sql_query gold_sql";
-const CHATS: &str = "messages conversations conversation contents chat";
-
-/// The most columns that a table's header is searched for.
-pub(super) const MAX_COLUMNS: usize = 1024;
-const SHOWN_COLUMNS: usize = 12;
-
-/// The positions of the columns that are read. There is an `answer`, an `expected` or both.
 pub(super) struct Columns {
-    names: Vec<String>,
-    /// What precedes the task, in a table with both `instruction` and `input`.
-    pub instruction: Option<usize>,
-    pub task: usize,
-    /// The answer that was given, and that `grade` judges.
-    pub answer: Option<usize>,
-    pub expected: Option<usize>,
-    pub grade: Option<usize>,
-    /// Present in a table that `export` wrote.
-    pub project: Option<usize>,
-    /// The other columns, any of which may cast doubt on a pass. Empty if a column is named `grade`.
-    pub others: Vec<(usize, Meaning)>,
-    /// Whether `task` holds a list of messages.
-    pub is_chat: bool,
+    pub inputs: Inputs,
+    pub answers: Answers,
+    pub date: Option<DateColumn>,
+    /// Whether each column helps to identify a row. That does not depend on `--input`.
+    pub identifies: Vec<bool>,
+    /// The column that identifies a row by its messages before the answer.
+    pub identifying_chat: Option<usize>,
+    pub warnings: Vec<String>,
 }
 
 impl Columns {
-    /// Like [`Self::find`], but a list of messages may hold the task. Its answer counts as one more column.
-    pub fn find_in_objects(names: &[String]) -> Result<Self, Problem> {
-        let chat = match (Self::find(names), position(names, CHATS)) {
-            (Err(problem), Some(chat)) if !problem.follows_header() => chat,
-            (found, _) => return found,
-        };
-        let mut renamed = names.to_vec();
-        "input".clone_into(&mut renamed[chat]);
-        let mut shown = names.to_vec();
-        if position(names, ANSWERS).is_none() {
-            renamed.push("answer".to_owned());
-            shown.push(names[chat].clone());
+    pub fn find(grid: &Grid, Request { mapping, purpose }: Request<'_>) -> Result<Self, Problem> {
+        let named = mapping.input_columns(grid)?;
+        let expected = mapping.expected.as_ref().map(|name| resolve(grid, "--expected", name)).transpose()?;
+        if let Some(at) = expected.filter(|at| grid.is_within(*at, &named)) {
+            return Err(Problem::AnswerInTask(grid.name(at)));
         }
-        Ok(Self { names: shown, is_chat: true, ..Self::find(&renamed)? })
+        let mut answers = Answers::find(grid, expected, &named, purpose);
+        answers.check(grid, &named)?;
+
+        let has_usual_task = Inputs::usual_task(grid, &answers).is_some();
+        let mut dates = DateSearch {
+            grid,
+            // Earlier releases read such a table without its dates.
+            must_succeed: has_usual_task && mapping.is_empty() && !grid.is_part,
+            warnings: Vec::new(),
+        };
+        let date = match purpose {
+            Purpose::Examples if has_usual_task => None,
+            _ => dates.find(mapping.date.as_deref(), &answers.used())?,
+        };
+
+        let without_flag = (!named.is_empty()).then(|| Answers::find(grid, expected, &[], purpose));
+        let identifying_chat = without_flag.as_ref().unwrap_or(&answers).chat;
+        let outcomes = without_flag.as_ref().unwrap_or(&answers).all();
+        let identifies = (0..grid.columns.len()).map(|at| !grid.is_within(at, &outcomes)).collect();
+
+        let inputs = Inputs::find(grid, named, &answers, date.as_ref().map(|date| date.column), purpose)?;
+        let parts = inputs.parts();
+        answers
+            .doubts
+            .retain(|(at, _)| !parts.iter().any(|part| grid.is_within(*at, &[*part]) || grid.is_within(*part, &[*at])));
+        let warnings = [&grid.warnings[..], &answers.warnings, &inputs.warnings, &dates.warnings].concat();
+        let columns = Self { inputs, answers, date, identifies, identifying_chat, warnings };
+        columns.check_repeats(grid, mapping.input.is_empty(), expected)?;
+        Ok(columns)
     }
 
-    pub fn find(names: &[String]) -> Result<Self, Problem> {
-        // Any row may be tried as the header. Without this, each known name would scan a long cell's punctuation again.
-        let letters: Vec<String> = names.iter().map(|name| name.matches(char::is_alphanumeric).collect()).collect();
-        let find = |known: &str| position(&letters, known);
-        let mut expected = find(EXPECTED);
-        let mut answer = find(ANSWERS);
-        let meanings: Vec<Meaning> = names.iter().map(|name| Meaning::of(name)).collect();
-        let verdict = meanings.iter().position(|meaning| *meaning == Meaning::Verdict);
-        let mut grade = find(GRADES).or(verdict).or_else(|| find(MEASURES));
-        let label_beside_answer = find("label").zip(answer);
-        if answer.is_none() {
-            answer = find(PREDICTIONS);
-            if answer.is_some() {
-                expected = expected.or_else(|| find(CLASSES));
-            } else if expected.is_none() {
-                // Beside a question, a query is its translation.
-                let query = find("query").filter(|at| Some(*at) != find(TASKS));
-                answer = find(QUERIES).or_else(|| find(CLASSES)).or(query);
+    /// The columns that are read.
+    pub fn used(&self) -> Vec<usize> {
+        let date = self.date.as_ref().map(|date| date.column);
+        let single = [self.inputs.system_prompt, self.inputs.project, date];
+        [self.inputs.parts(), self.answers.used(), single.into_iter().flatten().collect()].concat()
+    }
+
+    /// The columns that a row is of no use without.
+    pub fn essential(&self) -> Vec<usize> {
+        let single = [self.answers.given, self.answers.expected, self.answers.grade, self.inputs.project];
+        self.inputs.parts().into_iter().chain(single.into_iter().flatten()).collect()
+    }
+
+    /// A name that occurs twice cannot choose a column.
+    fn check_repeats(&self, grid: &Grid, is_task_guessed: bool, expected: Option<usize>) -> Result<(), Problem> {
+        let is_single_guess = is_task_guessed && self.inputs.task.len() == 1;
+        for at in self.essential() {
+            if Some(at) == expected || (self.inputs.task.contains(&at) && !is_single_guess) {
+                continue;
+            }
+            let is_twin = |other: usize| {
+                let names = [at, other].map(|at| grid.columns[at].name.as_str());
+                other != at
+                    && crate::json::same_name(names[0], names[1])
+                    && !names.iter().any(|name| name.starts_with("__"))
+            };
+            if grid.children(grid.columns[at].parent).any(is_twin) {
+                return Err(Problem::RepeatedColumn(grid.name(at)));
             }
         }
-        // Without the answers that it judges, a grade changes nothing.
-        if answer.is_none() {
-            grade = None;
-        }
-
-        let missing = |content, name| Problem::OneColumnMissing { columns: listed(names), content, name };
-        let task = match (find(TASKS), answer.or(expected)) {
-            (Some(task), Some(_)) => task,
-            (Some(_), None) => return Err(missing("answers", "answer")),
-            (None, Some(_)) => return Err(missing("tasks", "input")),
-            (None, None) => return Err(Problem::UnknownColumns(listed(names))),
-        };
-        let instruction = find("instruction").filter(|at| *at != task);
-        let mut columns = Self {
-            names: names.to_vec(),
-            instruction,
-            task,
-            answer,
-            expected,
-            grade,
-            project: find(PROJECT_COLUMN),
-            others: Vec::new(),
-            is_chat: false,
-        };
-        if find("grade").is_none() {
-            let used = columns.used();
-            columns.others = meanings.into_iter().enumerate().filter(|(at, _)| !used.contains(at)).collect();
-        }
-        if let (Some((label, answer)), None, None) = (label_beside_answer, expected, grade) {
-            return Err(Problem::AmbiguousLabel { label: columns.name(label), answer: columns.name(answer) });
-        }
-        let is_repeated = |at: &usize| names.iter().filter(|name| same_name(name, &names[*at])).count() > 1;
-        match columns.used().into_iter().find(is_repeated) {
-            Some(at) => Err(Problem::RepeatedColumn(columns.name(at))),
-            None => Ok(columns),
-        }
-    }
-
-    pub fn used(&self) -> Vec<usize> {
-        [self.instruction, Some(self.task), self.answer, self.expected, self.grade, self.project]
-            .into_iter()
-            .flatten()
-            .collect()
-    }
-
-    /// A column's name, quoted for a message.
-    pub fn name(&self, at: usize) -> String {
-        quoted(&self.names[at])
+        Ok(())
     }
 
     /// Says which column was taken for what, so that the user notices a wrong choice.
-    pub fn describe(&self) -> String {
+    pub fn describe(&self, grid: &Grid) -> String {
+        let Self { inputs, answers, .. } = self;
+        let grades: Vec<usize> = answers.grade.into_iter().chain(answers.scores.iter().copied()).collect();
         let roles = [
-            ("instructions", self.instruction),
-            ("tasks", Some(self.task)),
-            ("answers", self.answer),
-            ("grades", self.grade),
-            ("expected answers", self.expected),
-            ("projects", self.project),
+            ("system prompts", inputs.system_prompt.as_slice()),
+            ("instructions", inputs.instruction.as_slice()),
+            ("tasks", &inputs.task),
+            ("answers", answers.given.as_slice()),
+            ("grades", &grades),
+            ("expected answers", answers.expected.as_slice()),
+            ("corrected answers", answers.corrected.as_slice()),
+            ("corrections", answers.correction.as_slice()),
+            ("reasons", answers.reason.as_slice()),
+            ("projects", inputs.project.as_slice()),
         ];
-        let roles: Vec<String> =
-            roles.into_iter().filter_map(|(role, at)| Some(format!("{role} from {}", self.name(at?)))).collect();
-        let mut text = roles.join(", ");
-        if self.grade.is_none() && self.expected.is_none() {
-            text.push_str("; it has no grades, so every answer counts as right");
+        let roles = roles.into_iter().filter(|(_, columns)| !columns.is_empty());
+        let mut roles: Vec<String> =
+            roles.map(|(role, columns)| format!("{role} from {}", grid.names(columns))).collect();
+        if let Some(date) = &self.date {
+            roles.push(format!("dates from {} ({})", grid.name(date.column), date.spelling));
         }
-        let used = self.used();
-        let others = self.names.iter().enumerate().filter(|(at, name)| !used.contains(at) && !name.is_empty());
-        let others: Vec<String> = others.map(|(_, name)| name.clone()).collect();
-        if others.is_empty() { text } else { format!("{text}; not read: {}", listed(&others)) }
+
+        let mut clauses = vec![roles.join(", ")];
+        if !answers.is_judged() {
+            let is_corrected = answers.corrected.or(answers.correction).is_some();
+            let which = if is_corrected { "uncorrected answer" } else { "answer" };
+            clauses.push(format!("it has no grades, so every {which} counts as right"));
+        }
+        let unread = unread(grid, None, &self.used());
+        if !unread.is_empty() {
+            clauses.push(format!("not read: {}", grid.names(&unread)));
+        }
+        clauses.extend_from_slice(&grid.notes);
+        clauses.join("; ")
     }
 }
 
-/// The column that has the earliest of the `known` names.
-fn position(names: &[String], known: &str) -> Option<usize> {
-    known.split(' ').find_map(|it| names.iter().position(|name| same_name(name, it)))
-}
-
-fn quoted(name: &str) -> String {
-    format!("'{}'", brief(name))
-}
-
-fn listed(names: &[String]) -> String {
-    let mut shown: Vec<String> = names.iter().take(SHOWN_COLUMNS).map(|name| quoted(name)).collect();
-    if names.len() > SHOWN_COLUMNS {
-        shown.push("…".to_owned());
+fn unread(grid: &Grid, parent: Option<usize>, used: &[usize]) -> Vec<usize> {
+    let mut columns = Vec::new();
+    for at in grid.children(parent).filter(|at| !used.contains(at) && !grid.columns[*at].name.is_empty()) {
+        if used.iter().any(|inner| grid.is_within(*inner, &[at])) {
+            columns.extend(unread(grid, Some(at), used));
+        } else {
+            columns.push(at);
+        }
     }
-    shown.join(", ")
+    columns
 }

@@ -1,32 +1,29 @@
 //! Reads the rows of a table in CSV.
 
-use std::{cmp::Reverse, io::Cursor};
+use std::io::Cursor;
 
 use csv::{Reader, ReaderBuilder, StringRecord};
 
 use super::{
-    MAX_ROW_BYTES,
-    columns::{Columns, MAX_COLUMNS},
+    MAX_ROW_BYTES, Mapping, Purpose, Request,
     error::{Problem, RowError},
-    rows::{Table, TableBuilder},
-    text::Text,
+    grid::{Cells, Grid, MAX_COLUMNS},
+    header::{Fit, Header, SAMPLE_ROWS},
 };
-use crate::spreadsheet::{MAX_TITLE_ROWS, SEPARATORS};
+use crate::spreadsheet::SEPARATORS;
 
 /// A text's rows under one separator.
 struct Rows<'a> {
     text: &'a str,
     separator: u8,
     reader: Reader<Cursor<&'a str>>,
-    /// No row so far has had two cells.
-    is_in_title: bool,
 }
 
 impl<'a> Rows<'a> {
     fn new(text: &'a str, separator: u8) -> Self {
         let reader =
             ReaderBuilder::new().delimiter(separator).has_headers(false).flexible(true).from_reader(Cursor::new(text));
-        Self { text, separator, reader, is_in_title: true }
+        Self { text, separator, reader }
     }
 
     /// Up to `limit` bytes of the next row, and the empty lines before it. Unlike the parser, this allocates nothing.
@@ -49,39 +46,45 @@ impl<'a> Rows<'a> {
     }
 }
 
-/// The header is the first row that names the tasks and the answers, under any separator.
-pub(super) fn read(text: &Text) -> Result<Table, Problem> {
-    // Failing that, the error quotes the likeliest header. Width comes last, because cells may be full of separators.
-    let mut problem = Problem::Empty;
-    let mut best = None;
-    let mut readings = SEPARATORS.map(|separator| Rows::new(&text.content, separator));
-    let mut record = StringRecord::new();
-    for number in 0..MAX_TITLE_ROWS {
-        for rows in &mut readings {
-            let (source, _) = rows.peek(MAX_ROW_BYTES + 1);
-            if source.len() > MAX_ROW_BYTES || !rows.reader.read_record(&mut record)? {
-                continue;
-            }
-            let names = cells(&record);
-            let found = match Columns::find(&names) {
-                Ok(columns) => return read_rows(rows, &record, &columns, text),
-                Err(found) if found.follows_header() => return Err(found),
-                Err(found) => found,
-            };
-            let width = names.iter().filter(|name| !name.is_empty()).count();
-            let rank = Some((matches!(found, Problem::OneColumnMissing { .. }), width > 1, Reverse(number), width));
-            if rows.is_in_title && width > 0 && rank > best {
-                problem = found;
-                best = rank;
-            }
-            rows.is_in_title &= width < 2;
-        }
+pub(super) fn read(text: &str, request: Request<'_>) -> Result<Grid, Problem> {
+    let (separator, found) = find_header(text, request.mapping)?.ok_or(Problem::Empty)?;
+    let mut rows = Rows::new(text, separator);
+    let mut header = StringRecord::new();
+    for _ in 0..=found.row {
+        rows.reader.read_record(&mut header)?;
     }
-    Err(problem)
+    let mut grid = Grid::with_header("line", header.iter());
+    read_rows(&mut rows, &header, &mut grid, request.purpose)?;
+    Ok(grid)
 }
 
-fn read_rows(rows: &mut Rows<'_>, header: &StringRecord, columns: &Columns, text: &Text) -> Result<Table, Problem> {
-    let mut table = TableBuilder::new(columns, text);
+pub(super) fn has_known_header(text: &str, mapping: &Mapping) -> Result<bool, Problem> {
+    Ok(find_header(text, mapping)?.is_some_and(|(_, header)| header.rank.fit == Fit::Whole))
+}
+
+/// The likeliest header under any separator, and that separator.
+fn find_header(text: &str, mapping: &Mapping) -> Result<Option<(u8, Header)>, Problem> {
+    let mut best: Option<(u8, Header)> = None;
+    let mut record = StringRecord::new();
+    for separator in SEPARATORS {
+        let mut rows = Rows::new(text, separator);
+        let mut start = Vec::new();
+        while start.len() < SAMPLE_ROWS
+            && rows.peek(MAX_ROW_BYTES + 1).0.len() <= MAX_ROW_BYTES
+            && rows.reader.read_record(&mut record)?
+        {
+            start.push(record.iter().take(MAX_COLUMNS).map(|cell| cell.trim().to_owned()).collect());
+        }
+        if let Some(header) = Header::find(&start, mapping)
+            && best.as_ref().is_none_or(|(_, best)| header.rank > best.rank)
+        {
+            best = Some((separator, header));
+        }
+    }
+    Ok(best)
+}
+
+fn read_rows(rows: &mut Rows<'_>, header: &StringRecord, grid: &mut Grid, purpose: Purpose) -> Result<(), Problem> {
     let mut record = StringRecord::new();
     loop {
         let mut position = rows.reader.position().clone();
@@ -92,11 +95,11 @@ fn read_rows(rows: &mut Rows<'_>, header: &StringRecord, columns: &Columns, text
         if source.len() > MAX_ROW_BYTES {
             position.set_byte(end).set_line(line + source.matches('\n').count() as u64);
             rows.reader.seek(position)?;
-            table.add(format!("line {line}"), Err(RowError::TooLong))?;
+            grid.add(line, Err(RowError::TooLong))?;
             continue;
         }
         if !rows.reader.read_record(&mut record)? {
-            return table.finish();
+            return Ok(());
         }
         let trimmed = || record.iter().map(str::trim);
         // Files that were joined repeat their header, each perhaps with a byte order mark.
@@ -110,28 +113,26 @@ fn read_rows(rows: &mut Rows<'_>, header: &StringRecord, columns: &Columns, text
         } else if trimmed().skip(header.len()).any(|cell| !cell.is_empty()) {
             Err(RowError::ExtraCells)
         } else {
-            Ok(cells_with_whole_answers(&record, source, columns))
+            Ok(Cells::of_texts(record.iter().take(grid.columns.len()).map(|cell| unpadded(cell, source, purpose))))
         };
-        table.add(format!("line {line}"), row)?;
+        grid.add(line, row)?;
     }
 }
 
-fn cells(record: &StringRecord) -> Vec<String> {
-    record.iter().take(MAX_COLUMNS).map(|cell| cell.trim().to_owned()).collect()
-}
-
-/// Spaces around an answer are padding, unless they are within its quotation marks.
-fn cells_with_whole_answers(record: &StringRecord, source: &str, columns: &Columns) -> Vec<String> {
-    let mut cells = cells(record);
-    for at in columns.answer.into_iter().chain(columns.expected) {
-        if let Some(whole) = record.get(at)
-            && whole != whole.trim()
-            && source.contains(&format!("\"{}\"", whole.replace('"', "\"\"")))
-        {
-            whole.clone_into(&mut cells[at]);
-        }
+/// Spaces around a cell are padding, unless they are within its quotation marks.
+fn unpadded<'a>(cell: &'a str, row: &str, purpose: Purpose) -> &'a str {
+    let trimmed = cell.trim();
+    if trimmed.len() == cell.len() || !row.contains('"') {
+        return trimmed;
     }
-    cells
+    if row.contains(&format!("\"{}\"", cell.replace('"', "\"\""))) {
+        return cell;
+    }
+    // After a space, as in `"a", "b"`, the parser takes the marks for text.
+    match trimmed.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+        Some(inside) if purpose == Purpose::Cases && !inside.contains('"') => inside,
+        _ => trimmed,
+    }
 }
 
 /// The parser accepts a quoted cell that swallows the next rows, or that the end of the file cuts off.

@@ -1,7 +1,8 @@
-//! Why a table of examples, or one of its rows, cannot be read.
+//! Why a table of cases, or one of its rows, cannot be read.
 
 use std::io;
 
+use super::grid::MAX_COLUMNS;
 use crate::{error::ItemError, value::brief};
 
 /// Why nothing is imported from a table.
@@ -15,8 +16,16 @@ pub(super) enum Problem {
     NotAFile,
     #[error("it is empty")]
     Empty,
-    #[error("it is a workbook, an archive or other binary data; save it as CSV")]
+    #[error("it is not text, nor an XLSX workbook without a password; save it as CSV or XLSX")]
     Binary,
+    #[error("the workbook is damaged ({}); save it again, or as CSV", brief(.0))]
+    DamagedWorkbook(String),
+    #[error("the workbook is too large: {part} expands to more than {} MiB; split it, or save the sheet as CSV", .limit >> 20)]
+    LargeWorkbook { part: String, limit: u64 },
+    #[error(
+        "the sheet {sheet} has a value in row {row}, column {column}, but a table may have at most {MAX_COLUMNS} columns; delete it"
+    )]
+    WideSheet { sheet: String, row: u64, column: usize },
     #[error("it is not in UTF-8, UTF-16 or Windows-1252; save it as CSV in UTF-8")]
     Encoding,
     #[error("a table may have at most {} MiB; split it", .0 >> 20)]
@@ -25,16 +34,30 @@ pub(super) enum Problem {
     TooManyRows(usize),
     #[error("none of its items is a JSON object with fields")]
     NoObjects,
+    #[error("a table may have at most {0} cells; split it")]
+    TooManyCells(usize),
     #[error(
-        "its columns are {0}; to import it as examples, name the tasks' column 'input' and the answers' column 'answer'"
+        "its columns are {columns}; name the column of the right answers with --expected, and those of the task with --input"
     )]
-    UnknownColumns(String),
-    #[error("its columns are {columns}; to import it as examples, name the column of the {content} '{name}'")]
-    OneColumnMissing { columns: String, content: &'static str, name: &'static str },
+    NoAnswers { columns: String, is_like_table: bool },
+    #[error(
+        "its columns are {0}, and none holds a task; name one with --input, or give a table of labels to --outcomes"
+    )]
+    NoTask(String),
+    #[error("{flag} names {name}, but its columns are {columns}")]
+    NoSuchColumn { flag: &'static str, name: String, columns: String },
+    #[error("{flag} names {name}, which may be any of {columns}; give the whole name, or rename one")]
+    AmbiguousColumn { flag: &'static str, name: String, columns: String },
+    #[error("both --input and --expected name {0}, so the task would give its answer away")]
+    AnswerInTask(String),
+    #[error("{column} holds assertions such as {example}, which are not answers; {remedy}")]
+    OnlyAssertions { column: String, example: String, remedy: String },
+    #[error("{0}")]
+    AmbiguousDates(String),
     #[error("two columns are named {0}; rename one")]
     RepeatedColumn(String),
     #[error(
-        "the column {label} may hold the right answers or the grades of {answer}; rename it to 'expected' or 'grade'"
+        "the column {label} may hold the right answers or the grades of {answer}; name it with --expected, or rename it to 'expected' or 'grade'"
     )]
     AmbiguousLabel { label: String, answer: String },
     #[error(
@@ -49,17 +72,27 @@ pub(super) enum Problem {
 }
 
 impl Problem {
-    /// Whether the file has the columns of a table of examples.
+    /// Whether the file has the columns of a table of cases.
     pub fn follows_header(&self) -> bool {
         matches!(
             self,
             Self::TooManyRows(_)
+                | Self::TooManyCells(_)
+                | Self::LargeWorkbook { .. }
+                | Self::WideSheet { .. }
+                | Self::OnlyAssertions { .. }
+                | Self::AmbiguousDates(_)
                 | Self::RepeatedColumn(_)
                 | Self::AmbiguousLabel { .. }
                 | Self::UnknownScale { .. }
                 | Self::NoRows
                 | Self::OnlyBadRows { .. }
         )
+    }
+
+    /// Whether the file may be a table whose columns have other names.
+    pub fn may_need_flag(&self) -> bool {
+        matches!(self, Self::NoAnswers { is_like_table: true, .. } | Self::NoTask(_))
     }
 }
 

@@ -1,126 +1,169 @@
-//! Reads the rows of a table in JSON lines, or in a JSON array.
+//! Reads the rows of a table in JSON lines, or in a JSON array. A nested field is a column too.
 
-use std::collections::BTreeMap;
+use std::{collections::HashMap, fmt};
 
-use serde_json::Value;
+use serde::{
+    Deserialize, Deserializer,
+    de::{MapAccess, Visitor},
+};
+use serde_json::value::RawValue;
 
 use super::{
-    MAX_ROW_BYTES, chats,
-    columns::{Columns, MAX_COLUMNS},
+    MAX_ROW_BYTES, Mapping,
     error::{Problem, RowError},
-    rows::{Table, TableBuilder},
-    text::Text,
+    grid::{CellKind, Cells, Column, Grid, MAX_COLUMNS, Span},
+    names::letters,
+    wrapper,
 };
 use crate::{
-    chat::Role,
-    decode,
-    json::{repair_surrogates, same_name, strip_bom},
+    json::{repair_surrogates, strip_bom},
     split::Splitter,
-    value::{Fields, field, list, text_of},
 };
 
 /// Lines that are searched for a whole object, because the first ones may be broken.
 const SNIFF_LINES: usize = 16;
+/// The most parts of a dotted path.
+const MAX_DEPTH: usize = 4;
 
 /// The columns are the fields of all rows, because a field such as `expected` may occur in only a few.
-pub(super) fn read(text: &Text) -> Result<Table, Problem> {
-    let mut names: Vec<String> = Vec::new();
-    // Each spelling of a name, with its position in `names`.
-    let mut positions: BTreeMap<String, usize> = BTreeMap::new();
-    for_each_object(&text.content, |_, object| {
-        for key in object.into_iter().flat_map(|fields| fields.0.into_keys()) {
-            if positions.len() < MAX_COLUMNS && !positions.contains_key(&key) {
-                let at = names.iter().position(|name| same_name(name, &key)).unwrap_or(names.len());
-                if at == names.len() {
-                    names.push(key.clone());
-                }
-                positions.insert(key, at);
-            }
-        }
-        Ok(())
-    })?;
-    if names.is_empty() {
-        return Err(Problem::NoObjects);
-    }
-    let columns = Columns::find_in_objects(&names)?;
-    let used = columns.used();
-
-    let cells = |fields: Fields<'_>| -> Result<Vec<String>, RowError> {
-        let mut cells = vec![String::new(); names.len()];
-        for (name, at) in &positions {
-            let Some(json) = fields.raw(name) else { continue };
-            if columns.is_chat && *at == columns.task {
-                let messages: Value = decode(&repair_surrogates(json.as_bytes()))?;
-                let (task, answer) = chats::exchange(&messages)?;
-                cells[*at] = task;
-                cells.push(answer);
-            } else if used.contains(at) {
-                cells[*at] = cell(name, json, *at == columns.task)?;
-            } else {
-                // It is only compared with the words for a verdict.
-                cells[*at] = serde_json::from_str::<String>(json).unwrap_or_else(|_| json.to_owned());
-            }
-        }
-        Ok(cells)
+pub(super) fn read(text: &str, mapping: &Mapping) -> Result<Grid, Problem> {
+    let grid = if let Some(grid) = wrapper::read(text, mapping)? {
+        grid
+    } else if is_json_lines(text) {
+        read_lines(text)?
+    } else {
+        read_items(text, usize::MAX)?
     };
-    let mut table = TableBuilder::new(&columns, text);
-    for_each_object(&text.content, |place, object| table.add(place, object.and_then(cells)))?;
-    table.finish()
-}
-
-fn for_each_object(
-    text: &str,
-    mut visit: impl FnMut(String, Result<Fields<'_>, RowError>) -> Result<(), Problem>,
-) -> Result<(), Problem> {
-    if is_json_lines(text) {
-        for (at, line) in text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty()) {
-            visit(format!("line {}", at + 1), parse_row(strip_bom(line.as_bytes())))?;
-        }
-        return Ok(());
-    }
-    let (mut splitter, _) = Splitter::new(text.as_bytes())?;
-    let mut number = 0_u64;
-    while let Some(piece) = splitter.next()? {
-        number += 1;
-        let place = format!("item {number}");
-        match piece {
-            Ok(bytes) => visit(place, parse_row(&bytes))?,
-            Err(error) => visit(place, Err(error.into()))?,
-        }
-    }
-    Ok(())
-}
-
-fn parse_row(bytes: &[u8]) -> Result<Fields<'_>, RowError> {
-    if bytes.len() > MAX_ROW_BYTES {
-        return Err(RowError::TooLong);
-    }
-    Fields::parse(bytes).ok_or(RowError::NotAnObject)
+    if grid.columns.is_empty() { Err(Problem::NoObjects) } else { Ok(grid) }
 }
 
 pub(super) fn is_json_lines(text: &str) -> bool {
     let text = text.trim_start();
-    let is_object = |line: &str| line.starts_with('{') && parse_row(line.as_bytes()).is_ok();
+    let is_object = |line: &str| line.starts_with('{') && line.len() <= MAX_ROW_BYTES && Object::parse(line).is_some();
     !text.starts_with('[') && text.lines().take(SNIFF_LINES).any(is_object)
 }
 
-/// The text of a field. A structured value stays JSON.
-fn cell(name: &str, json: &str, is_task: bool) -> Result<String, RowError> {
-    let value: Value = decode(&repair_surrogates(json.as_bytes()))?;
-    let role = if is_task { Role::User } else { Role::Assistant };
-    let is_message = |item: &&Value| Role::of(item).as_ref() == Some(&role) && item.get("content").is_some();
-    if let Some(message) = list(&value).iter().rfind(is_message) {
-        return Ok(text_of(field(message, &["content", "tool_calls"])));
+fn read_lines(text: &str) -> Result<Grid, Problem> {
+    let mut builder = GridBuilder::new("line");
+    for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
+        let cells = builder.cells(strip_bom(line.as_bytes()));
+        builder.grid.add(number, cells)?;
     }
-    // LangSmith's data sets have rows like {"inputs": {"question": …}, "outputs": {"answer": …}}.
-    let is_wrapper = matches!(name, "inputs" | "outputs" | "reference_outputs");
-    Ok(match value {
-        Value::Null => String::new(),
-        Value::String(text) => text,
-        Value::Object(fields) if is_wrapper && fields.len() == 1 => fields.values().map(text_of).collect(),
-        other if is_task && (json.contains('\n') || json.contains("\\u")) => other.to_string(),
-        // These keep the order of fields and the digits of numbers. No JSON string spans lines.
-        _ if json.contains('\n') => json.lines().map(str::trim).collect(),
-        _ => json.to_owned(),
-    })
+    Ok(builder.grid)
+}
+
+/// Reads up to `limit` elements of an array, or objects that follow each other.
+pub(super) fn read_items(text: &str, limit: usize) -> Result<Grid, Problem> {
+    let mut builder = GridBuilder::new("item");
+    let (mut splitter, _) = Splitter::new(text.as_bytes())?;
+    for number in (1..).take(limit) {
+        let Some(piece) = splitter.next()? else { break };
+        let cells = piece.map_err(RowError::from).and_then(|bytes| builder.cells(&bytes));
+        builder.grid.add(number, cells)?;
+    }
+    Ok(builder.grid)
+}
+
+struct GridBuilder {
+    grid: Grid,
+    /// The column of each spelling of a field, by the column of its object.
+    positions: HashMap<(Option<usize>, String), usize>,
+    outer_fields: usize,
+    nested_fields: usize,
+}
+
+impl GridBuilder {
+    fn new(unit: &'static str) -> Self {
+        Self { grid: Grid::new(unit), positions: HashMap::new(), outer_fields: 0, nested_fields: 0 }
+    }
+
+    fn cells(&mut self, bytes: &[u8]) -> Result<Cells, RowError> {
+        if bytes.len() > MAX_ROW_BYTES {
+            return Err(RowError::TooLong);
+        }
+        let bytes = repair_surrogates(bytes);
+        let row = std::str::from_utf8(&bytes).map_err(|_| RowError::NotUtf8)?;
+        let object = Object::parse(row).ok_or(RowError::NotAnObject)?;
+        let mut spans = Vec::new();
+        self.add_fields(row, object, None, &mut spans);
+        Ok(Cells::new(row, spans))
+    }
+
+    fn add_fields(&mut self, row: &str, object: Object<'_>, parent: Option<usize>, spans: &mut Vec<Span>) {
+        for (field, json) in object.0 {
+            let Some(column) = self.column(parent, field) else { continue };
+            // The parser has borrowed `json` from `row`.
+            let start = json.as_ptr().addr() - row.as_ptr().addr();
+            let range = start..start + json.len();
+            let may_nest = json.starts_with('{') && self.grid.lineage(column).count() < MAX_DEPTH;
+            if may_nest && let Some(inner) = Object::parse(json) {
+                spans.push(Span::new(column, CellKind::Parent, range));
+                self.add_fields(row, inner, Some(column), spans);
+            } else {
+                spans.push(Span::new(column, CellKind::Json, range));
+            }
+        }
+    }
+
+    /// `None` for a new field beyond the limit.
+    fn column(&mut self, parent: Option<usize>, field: String) -> Option<usize> {
+        let key = (parent, field);
+        if let Some(column) = self.positions.get(&key) {
+            return Some(*column);
+        }
+        // An object that is keyed by ids must not use up the columns of the outer fields.
+        let count = if parent.is_some() { &mut self.nested_fields } else { &mut self.outer_fields };
+        if *count == MAX_COLUMNS {
+            return None;
+        }
+        *count += 1;
+
+        let field = key.1.as_str();
+        let wanted = letters(field);
+        let columns = &mut self.grid.columns;
+        let is_same = |column: &Column| column.parent == parent && column.letters == wanted;
+        let column = columns.iter().position(is_same).unwrap_or_else(|| {
+            let name = parent.map_or_else(|| field.to_owned(), |parent| format!("{}.{field}", columns[parent].name));
+            columns.push(Column::new(name, field, parent));
+            columns.len() - 1
+        });
+        self.positions.insert(key, column);
+        Some(column)
+    }
+}
+
+/// An object's fields in their order, with their values not yet decoded.
+pub(super) struct Object<'a>(pub Vec<(String, &'a str)>);
+
+impl<'a> Object<'a> {
+    /// `None` unless `json` is one object.
+    pub fn parse(json: &'a str) -> Option<Self> {
+        serde_json::from_str(json).ok()
+    }
+}
+
+impl<'de> Deserialize<'de> for Object<'de> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(ObjectVisitor)
+    }
+}
+
+struct ObjectVisitor;
+
+impl<'de> Visitor<'de> for ObjectVisitor {
+    type Value = Object<'de>;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        let mut fields = Vec::new();
+        while let Some((name, value)) = map.next_entry::<String, &RawValue>()? {
+            if fields.len() < MAX_COLUMNS {
+                fields.push((name, value.get()));
+            }
+        }
+        Ok(Object(fields))
+    }
 }

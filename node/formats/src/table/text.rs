@@ -23,10 +23,13 @@ impl Text {
             Err(error) => Self::decode_invalid(error.as_bytes())?,
         };
         // DOS tools end a file with Ctrl-Z.
-        text.content = text.content.trim_start_matches('\u{feff}').trim_end_matches('\u{1a}').to_owned();
+        text.content.truncate(text.content.trim_end_matches('\u{1a}').len());
+        let marks = text.content.len() - text.content.trim_start_matches('\u{feff}').len();
+        text.content.drain(..marks);
         // Where lines end with `\n`, a carriage return belongs to its cell.
         if text.content.chars().find(|c| matches!(c, '\r' | '\n')) == Some('\r') {
-            text.content = text.content.replace("\r\n", "\n").replace('\r', "\n");
+            text.content = text.content.replace("\r\n", "\n");
+            text.content = text.content.replace('\r', "\n");
         }
         Ok(text)
     }

@@ -3,6 +3,10 @@
 use folklore_store::run::RunStatus;
 use serde_json::Value;
 
+use super::{
+    names::{has, spaced},
+    scores,
+};
 use crate::{
     outcomes::{Clarity, Label, read_verdict},
     spreadsheet::is_missing,
@@ -33,7 +37,6 @@ impl Meaning {
         let mut words = spaced.split_whitespace().rev();
         let last = words.next().unwrap_or_default();
         let before = words.next().unwrap_or_default();
-        let has = |list: &str, word: &str| list.split(' ').any(|known| known == word);
         if has(OBJECTIONS, last) || (before == "thumbs" && last == "down") || (before == "not" && has(VERDICTS, last)) {
             Self::Objection
         } else if has(VERDICTS, last) || (has(JUDGES, before) && has(MEASURES, last)) {
@@ -56,21 +59,9 @@ impl Meaning {
 }
 
 /// Whether a cell rejects an answer under any column name.
-fn is_rejection(cell: &str) -> bool {
+pub(super) fn is_rejection(cell: &str) -> bool {
     matches!(read_verdict(cell), Some((false, Clarity::Label | Clarity::Judgement)))
         && !cell.eq_ignore_ascii_case("false")
-}
-
-/// `humanRating` or `Human-Rating` as `human rating`.
-fn spaced(name: &str) -> String {
-    let mut text = String::new();
-    for letter in name.chars() {
-        if letter.is_uppercase() && text.ends_with(char::is_lowercase) {
-            text.push(' ');
-        }
-        text.push(if letter.is_alphabetic() { letter } else { ' ' });
-    }
-    text.to_lowercase()
 }
 
 /// `None` for a text that is no grade.
@@ -78,10 +69,18 @@ pub(super) fn status(grade: &str) -> Option<RunStatus> {
     if is_missing(grade) {
         return Some(RunStatus::Unknown);
     }
+    if grade.starts_with(['[', '{']) {
+        return scores::status([("", grade)]);
+    }
     // This is no verdict on a run, because the grader may have crashed. It still rules out an example.
     if grade.eq_ignore_ascii_case("error") {
         return Some(RunStatus::Failure);
     }
     let label = Label::parse(&Value::from(grade)).ok()?;
     Some(label.map_or(RunStatus::Unknown, |label| label.status))
+}
+
+/// Whether a cell that is no grade is a number, and so shows another scale.
+pub(super) fn is_number(cell: &str) -> bool {
+    cell.trim_matches(['[', ']']).trim().replace(',', ".").parse::<f64>().is_ok()
 }

@@ -95,8 +95,8 @@ fn a_comment_a_total_or_a_stray_byte_does_not_refuse_the_table() {
 #[test]
 fn an_unclear_table_is_refused_with_the_remedy() {
     let cases: [(&str, &[u8], &str); 10] = [
-        ("a.csv", b"Title\nFrage;Antwort\na;b\n", "its columns are 'Frage', 'Antwort'; to import"),
-        ("a.jsonl", br#"{"input":"a","desk":"b"}"#, "name the column of the answers 'answer'"),
+        ("a.csv", b"Title\nFrage;Antwort\na;b\n", "its columns are 'Frage', 'Antwort'; name the column"),
+        ("a.jsonl", br#"{"input":"a","desk":"b"}"#, "the right answers with --expected"),
         ("a.csv", b"input,output,label\na,b,0\n", "rename it to 'expected' or 'grade'"),
         ("a.csv", b"input,answer,Answer\na,b,c\n", "two columns are named 'answer'"),
         ("a.csv", b"input,answer,score\na,b,1\nc,d,5\n", "line 3: the grade in 'score' is 5"),
