@@ -13,7 +13,7 @@ use folklore_protocol::{Lesson, LessonId};
 use folklore_store::sameness::identity;
 
 use crate::{
-    learning::{episodes::Episodes, ingest::Ingest},
+    learning::{ingest::Ingest, teaching::Teacher},
     recall::{
         Activity, Audience, BUDGET, Candidate, Seen, Selection, Selector, compact,
         examples::{ExampleAdvice, ExampleRequest},
@@ -66,7 +66,7 @@ pub(crate) struct Advice {
 
 /// Advises one run, and gives no lesson twice.
 pub(crate) struct Advisor<'a> {
-    episodes: &'a Episodes,
+    teacher: &'a Teacher,
     ingest: &'a Ingest,
     pub audience: Audience<'a>,
     /// Without a run, no trial withholds anything.
@@ -86,10 +86,10 @@ pub(crate) struct Advisor<'a> {
 }
 
 impl<'a> Advisor<'a> {
-    pub fn new(episodes: &'a Episodes, ingest: &'a Ingest, audience: Audience<'a>) -> Self {
+    pub fn new(teacher: &'a Teacher, ingest: &'a Ingest, audience: Audience<'a>) -> Self {
         let budget = BUDGET + if audience.is_fleet { ingest.library().extra_room } else { 0 };
         Self {
-            episodes,
+            teacher,
             ingest,
             audience,
             run: None,
@@ -125,7 +125,7 @@ impl<'a> Advisor<'a> {
             && (self.ingest.catalogue().has_tagged(&[PATHS_TAG]) || self.ingest.library().has_query_only_bank())
         {
             let files = find_files();
-            let selection = self.episodes.selector(Audience { files: &files, ..self.audience.clone() }).for_files();
+            let selection = self.teacher.selector(Audience { files: &files, ..self.audience.clone() }).for_files();
             advice.push(self.give_unless_own(selection));
         }
         if self.search_room > 0
@@ -151,7 +151,7 @@ impl<'a> Advisor<'a> {
     }
 
     pub fn selector(&self) -> Selector<'a> {
-        self.episodes.selector(self.audience.clone())
+        self.teacher.selector(self.audience.clone())
     }
 
     /// Gives a selection, without the lessons that a trial denies to the run and those that do not fit.
@@ -200,7 +200,7 @@ impl<'a> Advisor<'a> {
             }
             Briefing::Arrivals(arrived) => {
                 let newcomer = Audience { seen: BTreeMap::new(), ..self.audience.clone() };
-                let mut selection = self.episodes.selector(newcomer).for_task(task);
+                let mut selection = self.teacher.selector(newcomer).for_task(task);
                 let is_missed = |Candidate { lesson, .. }: &Candidate| {
                     arrived.contains(&lesson.id()) && !self.audience.seen.contains_key(&identity(lesson))
                 };

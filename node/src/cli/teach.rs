@@ -21,7 +21,7 @@ use crate::{
     },
     banks::engine::local_bank,
     interfaces::{client::typed, http::MAX_TEACH_BYTES},
-    learning::episodes::title,
+    learning::teaching::title,
     privacy::readers::PRIVATE_TAG,
     recall::{OptionNames, teach_guidance},
     sharing::mailbox::team_bank,

@@ -29,7 +29,7 @@ pub(crate) use event::{CheckoutBelow, Event, Kind, MAX_EVENT_BYTES, Origin, Repl
 pub(crate) use losses::{DropCause, Losses};
 pub(crate) use names::run_name;
 pub(crate) use service::{
-    Conversations, JOURNALS_DIR, RECEIPTS_DIR, TRACES_DIR,
+    Conversations, JOURNALS_DIR, LearningServices, RECEIPTS_DIR, TRACES_DIR,
     finish::{Finished, Handover},
     grading::{NamedConversation, RunPart},
     listing::{ShownConversation, gateway_run_name},

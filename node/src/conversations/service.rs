@@ -62,6 +62,7 @@ use crate::{
         episodes::{Episodes, trial::ToolCall},
         ingest::Ingest,
         reflections::Reflections,
+        teaching::Teacher,
     },
     recall::{Approvals, kind_of_work::work_tag, redacted},
     sharing::mailbox::Mailboxes,
@@ -96,6 +97,7 @@ pub(crate) struct Conversations {
     pub is_refused: AtomicBool,
     ingest: Ingest,
     episodes: Episodes,
+    teacher: Teacher,
     reflections: Reflections,
     journals: Arc<Journals>,
     backlog: Arc<Backlog>,
@@ -103,16 +105,23 @@ pub(crate) struct Conversations {
     injector: Arc<Injector>,
 }
 
+/// The services that learn from conversations.
+pub(crate) struct LearningServices {
+    pub ingest: Ingest,
+    pub episodes: Episodes,
+    pub teacher: Teacher,
+    pub reflections: Reflections,
+}
+
 impl Conversations {
     pub(crate) fn open(
         home: &Home,
-        ingest: Ingest,
-        episodes: Episodes,
-        reflections: Reflections,
+        learning: LearningServices,
         mailboxes: Arc<Mailboxes>,
         resolve_bank: Box<BankResolver>,
         health: HealthSource,
     ) -> Result<Self, HomeError> {
+        let LearningServices { ingest, episodes, teacher, reflections } = learning;
         let settings = Arc::new(HookSettings::load(home)?);
         let dir = home.dir();
         let journals = Arc::new(Journals::new(dir.join(JOURNALS_DIR)));
@@ -123,14 +132,15 @@ impl Conversations {
             unused_local_bank: local_bank::info(&home.keypair()?).id,
         );
         let counters = part!(Counters: ingest, journals, routing);
-        let learner = part!(Learner: ingest, episodes, reflections, mailboxes, journals, routing, counters);
-        let backlog = part!(Backlog: episodes, journals, learner;
+        let learner = part!(Learner: ingest, episodes, teacher, reflections, mailboxes, journals, routing, counters);
+        let backlog = part!(Backlog: episodes, teacher, journals, learner;
             sender: sender,
             receiver: receiver.into(),
             replaying: Mutex::default(),
             delayed: Default::default(),
         );
-        let recorder = part!(Recorder: ingest, episodes, reflections, journals, settings, routing, counters, backlog;
+        let recorder = part!(Recorder: ingest, episodes, teacher, reflections, journals, settings, routing, counters,
+            backlog;
             spool: Spool::new(home.dir()),
             losses: Losses::new(home.dir()),
         );
@@ -144,18 +154,19 @@ impl Conversations {
         let receipts = part!(Receipts: ingest, reflections, journals, routing, recorder;
             log: ReceiptLog::new(dir.join(RECEIPTS_DIR), settings.max_bytes),
         );
-        let notices = part!(Notices: ingest, episodes, mailboxes, routing;
+        let notices = part!(Notices: ingest, teacher, mailboxes, routing;
             outages: Outages::new(health),
             has_searched_rules: false.into(),
         );
-        let injector = part!(Injector: ingest, episodes, mailboxes, settings, routing);
-        let explainer = part!(Explainer: ingest, episodes, journals, routing, listing);
+        let injector = part!(Injector: ingest, teacher, mailboxes, settings, routing);
+        let explainer = part!(Explainer: ingest, episodes, teacher, journals, routing, listing);
         Ok(Self {
-            approvals: episodes.approvals().clone(),
+            approvals: teacher.approvals().clone(),
             gateways: Gateways::open(dir.join(HOOKS_DIR).join("gateways.json")),
             is_refused: AtomicBool::new(false),
             ingest,
             episodes,
+            teacher,
             reflections,
             journals,
             settings,
@@ -218,7 +229,7 @@ impl Conversations {
                 self.journals.with(&conversation, |journal| self.recorder.record_queued(journal, &queued))?;
             return self
                 .backlog
-                .complete(follow_up, |learned| self.episodes.announce_later(&learned))
+                .complete(follow_up, |learned| self.teacher.announce_later(&learned))
                 .map(|()| Reply::default());
         }
         let only = if event.origin.confined { self.routing.chosen_bank(&event.origin)? } else { None };
@@ -251,7 +262,8 @@ impl Conversations {
         reply.notices.extend(notices?);
         if event.kind == Kind::TurnEnd {
             let saving = FollowUp::default();
-            saving.writes.push(Episodes::save);
+            let teacher = self.teacher.clone();
+            saving.writes.push(move |_| teacher.save());
             self.backlog.postpone(saving);
         }
         Ok(reply)

@@ -36,7 +36,7 @@ use crate::{
         induction::{InductionOptions, InductionSettings},
         settings::UpOptions,
     },
-    conversations::Conversations,
+    conversations::{Conversations, LearningServices},
     embedding::{Backend, EmbedderSettings, Embedding},
     interfaces::{
         access::{Authority, Tokens},
@@ -191,7 +191,7 @@ impl Node {
         let usage = memory.ingest().usage().clone();
         let screening = Screening {
             ingest: memory.ingest().clone(),
-            approvals: memory.episodes().approvals().clone(),
+            approvals: memory.teacher().approvals().clone(),
             induction: self.induction.clone(),
             scratch: memory.home().dir().join(upload::DIR),
         };
@@ -334,11 +334,16 @@ impl Daemon {
 
 fn open_conversations(home: &Home, memory: &Memory) -> Result<Arc<Conversations>, DaemonError> {
     let (banks, admin) = (memory.clone(), memory.clone());
+    let services = memory.services();
+    let learning = LearningServices {
+        ingest: services.ingest.clone(),
+        episodes: services.episodes.clone(),
+        teacher: services.teacher.clone(),
+        reflections: services.reflections.clone(),
+    };
     let conversations = Conversations::open(
         home,
-        memory.ingest().clone(),
-        memory.episodes().clone(),
-        memory.services().reflections.clone(),
+        learning,
         memory.mailboxes().clone(),
         Box::new(move |name| banks.bank(Some(name))),
         Box::new(move || admin.services().admin.replication_health()),

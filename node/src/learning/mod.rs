@@ -11,7 +11,8 @@
 //! - An *episode* ([`episodes`]) is an error that recurred or was overcome. The agent at work is asked for its lesson.
 //! - The *extractor* finds the fixes of errors without a model.
 //!
-//! [`ingest`] redacts, deduplicates and commits the drafts of every author.
+//! [`teaching`] decides what a lesson confirms or replaces, and [`ingest`] redacts, deduplicates and commits the drafts of
+//! every author.
 //!
 //! # Example
 //!
@@ -35,3 +36,4 @@ pub(crate) mod run_finder;
 pub(crate) mod scan;
 pub(crate) mod screening;
 mod source_id;
+pub(crate) mod teaching;

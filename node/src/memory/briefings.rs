@@ -12,7 +12,7 @@ use crate::{
     api::{self, Answer, ApiError},
     banks::service::Banks,
     conversations::{Conversations, Origin},
-    learning::episodes::Episodes,
+    learning::teaching::Teacher,
     privacy::sanitize::{brief, redacted},
     recall::{Approvals, Audience, BUDGET, Pin, compact, decisions::Decision},
     sharing::mailbox::Mailboxes,
@@ -24,7 +24,7 @@ const PINNED_CHARS: usize = BUDGET / 2;
 
 pub(crate) struct Briefings {
     pub(super) banks: Arc<Banks>,
-    pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
     pub(super) approvals: Approvals,
     pub(super) mailboxes: Arc<Mailboxes>,
     pub(super) curation: Curation,
@@ -81,7 +81,7 @@ impl Briefings {
     ) -> Answer<api::Briefing> {
         let next = self.next_conversation(conversations, &request.project)?;
         conversations.listing.with_audience(next.origin, next.previous.as_deref(), |audience| {
-            let selector = self.episodes.selector(audience.clone());
+            let selector = self.teacher.selector(audience.clone());
             // A pin can outlast its lesson, whose prefix then no longer resolves.
             let id = match request.id.parse::<LessonId>() {
                 Ok(id) if request.remove => id,
@@ -171,7 +171,7 @@ impl Briefings {
     fn check_pin(&self, audience: &Audience<'_>, id: LessonId, pins: &[LessonId]) -> Answer<()> {
         // Another client may not load the same notes.
         let audience = Audience { loaded: &[], ..audience.clone() };
-        let selection = self.episodes.selector(audience).among(pins.iter().copied());
+        let selection = self.teacher.selector(audience).among(pins.iter().copied());
         // The pin lifts a stop.
         let given = [selection.injected, selection.stopped].concat();
         if given.iter().all(|it| it.lesson.id() != id) {
@@ -188,12 +188,12 @@ impl Briefings {
     }
 
     fn brief(&self, audience: &Audience<'_>, task: &str, bank_assumed: bool) -> Answer<api::Briefing> {
-        let selector = self.episodes.selector(audience.clone());
+        let selector = self.teacher.selector(audience.clone());
         let pins = selector.pins()?;
         let mut selection = selector.for_task(task);
         let text = selection.render(BUDGET).unwrap_or_default();
         let mut ids: Vec<_> = selection.injected.iter().map(|it| it.lesson.id()).collect();
-        let rules = self.episodes.selector(audience.clone()).rules_left_out();
+        let rules = self.teacher.selector(audience.clone()).rules_left_out();
         let without_room: Vec<_> = rules.iter().map(|rule| rule.lesson.id()).collect();
         for id in pins.iter().map(|pin| pin.lesson).chain(selection.held_ids()).chain(without_room.iter().copied()) {
             if !ids.contains(&id) {

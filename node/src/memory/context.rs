@@ -17,7 +17,7 @@ use crate::{
     advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion},
     api::{self, Answer, ApiError, ContextRequest, ContextResponse},
     banks::{engine::local_bank, service::Banks},
-    learning::{episodes::Episodes, ingest::Ingest},
+    learning::{ingest::Ingest, teaching::Teacher},
     privacy::{
         personal,
         run_policy::RunKind,
@@ -33,7 +33,7 @@ const MAX_EXCLUDED: usize = 4_096;
 
 pub(crate) struct Contexts {
     pub(super) ingest: Ingest,
-    pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
     pub(super) banks: Arc<Banks>,
     pub(super) deliveries: Arc<Deliveries>,
     pub(super) mailboxes: Arc<Mailboxes>,
@@ -80,7 +80,7 @@ impl Contexts {
         let is_declaration = lease.is_some() && request.candidates.is_some();
         let bank = audience.bank;
         let run_id = run.as_ref().map(|run| run.key.id.clone());
-        let mut advisor = Advisor::new(&self.episodes, &self.ingest, audience);
+        let mut advisor = Advisor::new(&self.teacher, &self.ingest, audience);
         advisor.budget = request.budget.unwrap_or(advisor.budget);
         advisor.search_room = search_room;
         advisor.counts_usage = run.is_none() || request.candidates.is_none();

@@ -83,11 +83,11 @@ impl Services {
 
 impl Search<'_> {
     fn eligibility(&self) -> Eligibility<'_> {
-        self.services.episodes.eligibility(self.audience.clone())
+        self.services.teacher.eligibility(self.audience.clone())
     }
 
     fn selector(&self) -> Selector<'_> {
-        self.services.episodes.selector(self.audience.clone())
+        self.services.teacher.selector(self.audience.clone())
     }
 
     /// Leaves out a lesson that agents would not be given.
@@ -171,7 +171,7 @@ impl Search<'_> {
         if self.services.banks.view.bank.is_some() {
             return 0;
         }
-        let history = self.services.episodes.history();
+        let history = self.services.teacher.history();
         let counts = projects.iter().flat_map(|project| tags.iter().map(|tag| history.conversations(project, tag)));
         counts.max().unwrap_or(0).into()
     }
@@ -194,7 +194,7 @@ impl Search<'_> {
 
     /// The errors of the project's lessons that agents would be given.
     fn of_lessons(&self) -> Vec<Problem> {
-        let history = self.services.episodes.history();
+        let history = self.services.teacher.history();
         let ranked = self.audience.projects.iter().flat_map(|project| history.ranking(project)).take(RANKED_ERRORS);
         let tags = ranked.map(|(tag, _)| tag).chain([RECOVERY.to_owned()]);
         let eligibility = self.eligibility();

@@ -29,6 +29,7 @@ use crate::{
         episodes::Episodes,
         reflections::Reflections,
         run_finder::{RunFinder, is_id},
+        teaching::Teacher,
     },
 };
 
@@ -38,6 +39,7 @@ pub(crate) struct History {
     pub(super) states: Arc<States>,
     pub(super) finder: Arc<RunFinder>,
     pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
     pub(super) reflections: Reflections,
     pub(super) jobs: Arc<Jobs>,
     pub(super) searches: Arc<RunSearches>,

@@ -9,7 +9,10 @@ use crate::{
     api::{self, Answer, ApiError, OtherBanks, RunSummary, TimeMs},
     banks::service::Banks,
     conversations::Conversations,
-    learning::episodes::{Authored, Episode, Episodes, State, unknown_episode},
+    learning::{
+        episodes::{Authored, Episode, Episodes, State, unknown_episode},
+        teaching::Teacher,
+    },
     privacy::sanitize::redacted,
     recall::Audience,
     scope::StatedScope,
@@ -19,6 +22,7 @@ use crate::{
 pub(crate) struct Inbox {
     pub(super) banks: Arc<Banks>,
     pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
 }
 
 impl Inbox {
@@ -34,10 +38,7 @@ impl Inbox {
         open.retain(|it| !self.has_lesson(it));
         let page = open.iter().skip(request.offset).take(api::RUN_PAGE);
         let runs = live_runs(&self.banks, conversations, |id| page.clone().any(|it| it.conversation == id))?;
-        Ok(api::EpisodeList {
-            episodes: page.map(|it| to_view(&self.episodes, it, &runs)).collect(),
-            total: open.len(),
-        })
+        Ok(api::EpisodeList { episodes: page.map(|it| to_view(&self.teacher, it, &runs)).collect(), total: open.len() })
     }
 
     /// Whether the rules, an agent, a reflection or a peer have taught a lesson for the episode's error since.
@@ -47,7 +48,7 @@ impl Inbox {
         let Some(cause) = errors.causes.iter().find(|cause| cause.id() == error.id).cloned() else { return false };
         let audience =
             Audience { projects: episode.projects.clone(), ..Audience::new(Some(episode.bank), OtherBanks::None) };
-        let known = self.episodes.selector(audience).working(&failed.observation, &errors.about(&cause));
+        let known = self.teacher.selector(audience).working(&failed.observation, &errors.about(&cause));
         known.is_some_and(|known| episode.revises.is_none_or(|(old, _)| old != known.lesson.id()))
     }
 
@@ -75,7 +76,7 @@ impl Inbox {
             (None, State::Open) => self.episodes.decline(episode).map(|()| None)?,
             (None, _) => None,
         };
-        self.episodes.save()?;
+        self.teacher.save()?;
         Ok(api::ClosedEpisode { taught })
     }
 }
@@ -103,7 +104,7 @@ pub(super) fn run_of<'a>(episode: &Episode, runs: &'a [RunSummary]) -> Option<&'
     runs.iter().find(|run| run.id == episode.conversation || run.name == episode.conversation)
 }
 
-pub(super) fn to_view(episodes: &Episodes, episode: &Episode, runs: &[RunSummary]) -> api::EpisodeView {
+pub(super) fn to_view(teacher: &Teacher, episode: &Episode, runs: &[RunSummary]) -> api::EpisodeView {
     let error = episode.error.as_ref();
     api::EpisodeView {
         id: episode.id.clone(),
@@ -112,7 +113,7 @@ pub(super) fn to_view(episodes: &Episodes, episode: &Episode, runs: &[RunSummary
         bank: episode.bank.to_string(),
         at: TimeMs(episode.at_ms),
         error: error.map(|it| redacted(&it.line)),
-        conversations: error.map_or(1, |it| episodes.history().conversations(episode.project(), &it.id).max(1)),
+        conversations: error.map_or(1, |it| teacher.history().conversations(episode.project(), &it.id).max(1)),
         steps: episode.steps.iter().enumerate().map(|(position, step)| to_detail(position + 1, step)).collect(),
         revises: episode.revises.map(|(id, _)| id.to_string()),
         run: run_of(episode, runs).map(|run| run.id.clone()),

@@ -29,6 +29,7 @@ use crate::{
         ingest::{Backend, Ingest},
         job_plan::rewords_callers_data,
         reflections::{Answered, Digest, Operation, Reflection, Reflections},
+        teaching::Teacher,
     },
     privacy::sanitize::{Caller, Supplied, brief},
 };
@@ -37,6 +38,7 @@ pub(crate) struct Jobs {
     pub(super) ingest: Ingest,
     pub(super) induction: Arc<Induction>,
     pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
     pub(super) reflections: Reflections,
     pub(super) banks: Arc<Banks>,
     pub(super) remote: Arc<RemoteRuns>,

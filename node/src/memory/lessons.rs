@@ -40,7 +40,7 @@ use crate::{
         views::{to_author, to_claim, to_standing, to_summary, to_view},
     },
     config::home::files::{self, Eraser},
-    learning::{episodes::Episodes, ingest::Ingest},
+    learning::{episodes::Episodes, ingest::Ingest, teaching::Teacher},
     privacy::sanitize::Redactions,
     recall::review::Review,
     sharing::mailbox::Mailboxes,
@@ -55,6 +55,7 @@ pub(crate) struct Lessons {
     pub(super) ingest: Ingest,
     pub(super) banks: Arc<Banks>,
     pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
     pub(super) review: Arc<Review>,
     pub(super) mailboxes: Arc<Mailboxes>,
     pub(super) timelines: Arc<TimelineCache>,
@@ -67,7 +68,7 @@ impl Lessons {
                 "'{text}' is too short for a lesson id: give at least {MIN_ID_PREFIX} characters of it"
             )));
         }
-        self.episodes.fallbacks().refresh();
+        self.teacher.fallbacks().refresh();
         let found = match (self.banks.catalogue.find(text), self.banks.view.bank) {
             (Ok(id), Some(bank))
                 if self.banks.catalogue.standing(&id, Some(&self.ingest.shard_of(&bank, &id))).is_none() =>
@@ -147,7 +148,7 @@ impl Lessons {
 
     /// Lets a correction that has just been approved replace the lessons that its author named.
     pub fn replace_proposed(&self, id: &str) -> Answer<()> {
-        id.parse().map_or(Ok(()), |id| self.episodes.replace_proposed(&id))?;
+        id.parse().map_or(Ok(()), |id| self.teacher.replace_proposed(&id))?;
         self.update_lesson_files()
     }
 
@@ -175,7 +176,7 @@ impl Lessons {
         let claim = claim(reason);
         check_not_erasure(&claim)?;
         if matches!(claim, Claim::Withdrawn { .. }) {
-            self.episodes.keep_fallbacks_of(&bank.id, &[id])?;
+            self.teacher.keep_fallbacks_of(&bank.id, &[id])?;
         }
         self.ingest.claim(&bank.id, vec![claim])?;
         self.update_lesson_files()?;
@@ -368,7 +369,7 @@ impl Lessons {
         request: api::ListRequest,
         read: impl FnOnce(&Wish, usize, usize) -> Answer<(Vec<Listed>, usize)>,
     ) -> Answer<api::ListResponse> {
-        self.episodes.fallbacks().refresh();
+        self.teacher.fallbacks().refresh();
         if request.limit == 0 || request.limit > api::MAX_LIST_LIMIT {
             return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
         }

@@ -149,7 +149,7 @@ impl LostRules<'_> {
 
     fn relearn(&self, bank: BankId, mut lost: BTreeSet<LessonId>) -> Answer<()> {
         let intake = &self.reflections.intake;
-        self.lessons.episodes.fallbacks().refresh();
+        self.lessons.teacher.fallbacks().refresh();
         // While its author is away, a rule may still be in use, and the writer would only confirm it.
         lost.retain(|id| self.ingest.library().current(&bank, id).is_none() && !intake.was_relearned(id));
         for removed in Vec::from_iter(lost.iter().copied().filter(|id| was_removed(self.ingest, &bank, id))) {
@@ -185,7 +185,7 @@ impl LostRules<'_> {
             && let Some(Claim::Taught { evidence, .. }) = own.map(Record::claim)
             && let Some(lesson) = catalogue.lesson(id)?
         {
-            self.lessons.episodes.put_back(bank, &lesson, evidence.clone())?;
+            self.lessons.teacher.put_back(bank, &lesson, evidence.clone())?;
         }
         Ok(())
     }

@@ -118,8 +118,8 @@ impl Memory {
         &self.0.banks
     }
 
-    pub(crate) fn episodes(&self) -> &crate::learning::episodes::Episodes {
-        &self.0.episodes
+    pub(crate) fn teacher(&self) -> &crate::learning::teaching::Teacher {
+        &self.0.teacher
     }
 
     pub(crate) fn joining(&self) -> &Joining {

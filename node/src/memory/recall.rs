@@ -19,7 +19,7 @@ use crate::{
         shards::Shards,
         views::{to_standing, to_view},
     },
-    learning::episodes::Episodes,
+    learning::teaching::Teacher,
     privacy::sanitize::redacted,
     recall::{
         Approvals, Audience, Candidate, Library, Recipients,
@@ -53,7 +53,7 @@ pub(crate) struct Recall {
     pub(super) library: Library,
     pub(super) embedders: Arc<Embedders>,
     pub(super) deliveries: Arc<Deliveries>,
-    pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
     pub(super) metrics: Arc<Metrics>,
     pub(super) pool: BlockingPool,
 }
@@ -118,7 +118,7 @@ impl Recall {
         }
         validate(&request)?;
         let query = Query::new(&request.task);
-        let bound = self.episodes.history().bound_to(&[], query.error_tags());
+        let bound = self.teacher.history().bound_to(&[], query.error_tags());
         let query = query.with_answers(bound);
         if query.text().is_empty() {
             return Err(ApiError::bad_request("the task is empty: say what is to be done"));
@@ -159,7 +159,7 @@ impl Recall {
         let catalogue = &self.banks.catalogue;
         let query = query.rerank_within(timing::wait(RERANK_EXPLICIT));
         let gathered = responses.judge(catalogue, &query);
-        let substituted = self.episodes.fallbacks().substituted();
+        let substituted = self.teacher.fallbacks().substituted();
         let stopped = self.stopped(options.bank, &gathered.hits)?;
         let shards = options.bank.map(|bank| Shards::of(&self.banks.store, &bank));
         options.bank = shards.as_ref().map(Shards::whole_id);
@@ -275,7 +275,7 @@ impl Recall {
         }
         self.banks.catalogue.cache_used(remote, &ids);
         let audience = Audience { is_explicit: true, ..Audience::new(Some(bank), api::OtherBanks::None) };
-        self.episodes.eligibility(audience).with_remote(remote.clone()).describe_rivals(&lesson.id())
+        self.teacher.eligibility(audience).with_remote(remote.clone()).describe_rivals(&lesson.id())
     }
 
     /// Why each hit is held back, if it is. Judging ten hits takes longer than finding them in most banks.

@@ -23,9 +23,9 @@ use crate::{
 
 /// Each bank or shard gets one commit, so an interruption leaves it unchanged or wholly restored.
 pub(crate) fn restore(services: &Services, request: &api::RestoreRequest) -> Answer<api::RestoreResponse> {
-    let Services { ingest, lessons, reflections, episodes, .. } = services;
+    let Services { ingest, lessons, reflections, teacher, .. } = services;
     let _paused = request.confirm.is_some().then(|| reflections.pause());
-    episodes.fallbacks().refresh();
+    teacher.fallbacks().refresh();
     let (bank, steps) = steps_for(services, request)?;
     if bank.is_public() || ingest.catalogue().query_only(&bank.id).is_some() {
         return Err(ApiError::refused(

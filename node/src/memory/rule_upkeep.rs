@@ -57,14 +57,14 @@ impl Memory {
 impl Upkeep {
     fn round(
         &mut self,
-        services @ Services { review, ingest, lessons, reflections, banks, episodes, .. }: &Services,
+        services @ Services { review, ingest, lessons, reflections, banks, teacher, .. }: &Services,
     ) -> Answer<()> {
-        for id in episodes.fallbacks().cleared_proposals() {
-            episodes.replace_proposed(&id)?;
+        for id in teacher.fallbacks().cleared_proposals() {
+            teacher.replace_proposed(&id)?;
         }
         let revision = Some(banks.catalogue.revision());
         if self.settled != revision {
-            episodes.settle_proposals()?;
+            teacher.settle_proposals()?;
             self.settled = revision;
         }
         let rules = banks.catalogue.tagged_ids(&[RULE_TAG]);

@@ -37,7 +37,7 @@ use crate::{
     embedding::{Embedding, reranker::Reranker},
     learning::{
         episodes::Episodes, induce::Inducer, induction::Induction, ingest::Ingest, reflections::Reflections,
-        run_finder::RunFinder,
+        run_finder::RunFinder, teaching::Teacher,
     },
     network::NetworkHandle,
     recall::{
@@ -89,6 +89,7 @@ pub(super) struct Shared {
     ingest: Ingest,
     approvals: Approvals,
     episodes: Episodes,
+    teacher: Teacher,
     reflections: Reflections,
     deliveries: Arc<Deliveries>,
     mailboxes: Arc<Mailboxes>,
@@ -115,8 +116,10 @@ impl Shared {
         let approvals = Approvals::new(parts.home.dir(), ingest.library().clone(), accepts_curators);
         let adviser: Arc<dyn Adviser> = Arc::new(Holder::new(ingest.library().clone(), approvals.clone()));
         parts.engine.set_adviser(&adviser);
-        let episodes = Episodes::open(parts.home.dir(), ingest.clone(), approvals.clone());
-        let reflections = Reflections::open(parts.home.dir(), ingest.clone(), induction.clone(), episodes.clone());
+        let teacher = Teacher::open(parts.home.dir(), ingest.clone(), approvals.clone());
+        let episodes = Episodes::open(parts.home.dir(), ingest.clone(), teacher.clone());
+        let reflections =
+            Reflections::open(parts.home.dir(), ingest.clone(), induction.clone(), teacher.clone(), episodes.clone());
         induction
             .reassign_jobs(|job| reflections.correction_plan().is_some() && reflections.queue.is_about_own_run(job));
         let mailboxes = Arc::new(Mailboxes::new(&parts.home, ingest.clone(), approvals.clone(), parts.network.clone()));
@@ -127,6 +130,7 @@ impl Shared {
             ingest,
             approvals,
             episodes,
+            teacher,
             lineage: reflections.lineage(),
             reflections,
             deliveries,
@@ -173,6 +177,7 @@ pub(crate) struct Services {
     pub importer: Importer,
     pub admin: Admin,
     pub episodes: Episodes,
+    pub teacher: Teacher,
     pub reflections: Reflections,
     pub ingest: Ingest,
 }
@@ -192,6 +197,7 @@ impl Services {
             ingest,
             approvals,
             episodes,
+            teacher,
             reflections,
             deliveries,
             mailboxes,
@@ -216,10 +222,10 @@ impl Services {
         let library = ingest.library();
         let review = Arc::new(wire!(Review: banks, approvals, library, conflicts, lineage));
         let embedders = Arc::new(wire!(Embedders: catalogue, embedding));
-        let recall = Arc::new(wire!(Recall: banks, approvals, library, embedders, deliveries, episodes, metrics, pool));
+        let recall = Arc::new(wire!(Recall: banks, approvals, library, embedders, deliveries, teacher, metrics, pool));
         let remote = Arc::new(wire!(RemoteRuns: banks, pool));
         let finder = Arc::new(wire!(RunFinder: ingest, banks, remote, pool));
-        let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, reflections, banks, remote, pool));
+        let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, teacher, reflections, banks, remote, pool));
         let failover = Arc::new(wire!(Failover: ingest, banks, deliveries, taking_over));
         let states = Arc::new(wire!(States: ingest, failover, banks, deliveries));
         let threads = Arc::new(wire!(Threads: ingest, banks, states));
@@ -227,24 +233,25 @@ impl Services {
         let joining = Arc::new(wire!(Joining: banks, peers, ingest));
         let governance = Arc::new(wire!(Governance: banks, ingest, deciding));
         let curation = wire!(Curation: banks, ingest, approvals);
-        let briefings = Arc::new(wire!(Briefings: banks, episodes, approvals, mailboxes, curation));
+        let briefings = Arc::new(wire!(Briefings: banks, teacher, approvals, mailboxes, curation));
         Self {
             teams: wire!(Teams: banks, joining, governance, mailboxes, ingest),
             community: wire!(Community: banks, joining, mailboxes, ingest),
             invitations: wire!(Invitations: banks, network, ingest),
             attempts: Arc::new(wire!(Attempts: banks, finder, remote, recall, induction, episodes, pool)),
             inducer: Arc::new(wire!(Inducer: ingest, induction, finder, pool)),
-            lessons: wire!(Lessons: ingest, banks, episodes, review, mailboxes, timelines),
-            contexts: wire!(Contexts: ingest, episodes, banks, deliveries, mailboxes, metrics),
-            tidy: wire!(Tidy: banks, ingest, episodes, induction, mailboxes, briefings, tidying),
+            lessons: wire!(Lessons: ingest, banks, episodes, teacher, review, mailboxes, timelines),
+            contexts: wire!(Contexts: ingest, teacher, banks, deliveries, mailboxes, metrics),
+            tidy: wire!(Tidy: banks, ingest, teacher, induction, mailboxes, briefings, tidying),
             briefings,
             curation,
-            waiting: wire!(Waiting: banks, ingest, episodes),
-            inbox: wire!(Inbox: banks, episodes),
-            history: wire!(History: banks, runs, states, finder, episodes, reflections, jobs, searches),
+            waiting: wire!(Waiting: banks, ingest, teacher),
+            inbox: wire!(Inbox: banks, episodes, teacher),
+            history: wire!(History: banks, runs, states, finder, episodes, teacher, reflections, jobs, searches),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
             admin: wire!(Admin: network, metrics, induction, ingest, banks, peers, embedders, reranker, jobs, review, mailboxes, threads, http, opening, verifying),
             episodes: episodes.clone(),
+            teacher: teacher.clone(),
             reflections: reflections.clone(),
             ingest: ingest.clone(),
             pool: pool.clone(),

@@ -9,8 +9,8 @@ use crate::{
     api::{self, Answer, ApiError, Check, MIN_ID_PREFIX, short_id},
     banks::{service::Banks, shards::is_within},
     learning::{
-        episodes::Episodes,
         ingest::{Ingest, WaitingLesson},
+        teaching::Teacher,
     },
     privacy::sanitize::Strictness,
     recall::{Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, triggers},
@@ -21,7 +21,7 @@ use crate::{
 pub(crate) struct Waiting {
     pub(super) banks: Arc<Banks>,
     pub(super) ingest: Ingest,
-    pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
 }
 
 impl Waiting {
@@ -71,8 +71,8 @@ impl Waiting {
                 request.id
             )));
         }
-        let id = self.episodes.release(&lesson)?;
-        self.episodes.accept_released(&bank.id, id)?;
+        let id = self.teacher.release(&lesson)?;
+        self.teacher.accept_released(&bank.id, id)?;
         let lesson =
             HeldLesson { id: id.to_string(), reason: reason(&lesson), text: shown_text(&lesson), approved: true };
         Ok(Some(Approval { lesson, banks: Vec::new(), stored_in: Some((&bank).into()), proposed_in: Vec::new() }))

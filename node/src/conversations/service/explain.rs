@@ -27,6 +27,7 @@ use crate::{
     learning::{
         episodes::{Episode, Episodes, State, Watch, trial::Trial},
         ingest::{Ingest, Relation, SourceId},
+        teaching::Teacher,
     },
     recall::{Audience, Place, Selector, redacted},
     workspace::project,
@@ -49,6 +50,7 @@ struct Occurrence<'a> {
 pub(crate) struct Explainer {
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
     pub(super) journals: Arc<Journals>,
     pub(super) routing: Arc<Routing>,
     pub(super) listing: Arc<Listing>,
@@ -171,7 +173,7 @@ impl Explainer {
         let tags: Vec<String> = error_tags.chain(session.projects()).collect();
         let offers = session.contexts().flat_map(|(_, context)| context.offers.values());
         let mut listed: BTreeSet<LessonId> = offers.map(|offer| offer.lesson).collect();
-        let selector = self.episodes.selector(audience);
+        let selector = self.teacher.selector(audience);
         let texts = trigger_texts(&session.task, session.numbered_steps().map(|(.., step)| step));
         let folded = texts.iter().flat_map(|(text, place)| selector.folded_in(text, *place));
         let folded = folded
@@ -193,7 +195,7 @@ impl Explainer {
         mut listed: BTreeSet<LessonId>,
     ) -> Vec<SetAsideLesson> {
         let texts = trigger_texts(task, steps.iter().rev().take(MAX_SEARCHED_STEPS));
-        let mut found = stopped_matches(&self.episodes.selector(audience), task, &texts, None);
+        let mut found = stopped_matches(&self.teacher.selector(audience), task, &texts, None);
         found.retain(|(id, ..)| listed.insert(*id));
         found.into_iter().take(MAX_SET_ASIDE).map(|it| self.set_aside_lesson(it)).collect()
     }
@@ -216,7 +218,7 @@ impl Explainer {
     fn rules_left_out(&self, session: &Session, only: Option<BankId>) -> Vec<LessonName> {
         let audience = Audience { loaded: &session.loaded, ..self.routing.audience(session) };
         let given: BTreeSet<LessonId> = session.context(None).offers.values().map(|offer| offer.lesson).collect();
-        let mut rules = self.episodes.selector(audience).rules_left_out();
+        let mut rules = self.teacher.selector(audience).rules_left_out();
         rules.retain(|rule| is_within(self.ingest.store(), only, &rule.bank) && !given.contains(&rule.lesson.id()));
         rules.iter().map(|rule| self.lesson_name(&rule.lesson.id())).collect()
     }
@@ -237,7 +239,7 @@ impl Explainer {
     /// Adds what happened after the steps: the decision, the episode's fate and today's lessons.
     fn error(&self, session: &Session, it: Occurrence, episodes: &[Episode], asked: &[RequestReport]) -> ErrorReport {
         let Occurrence { key, step, errors, mut report } = it;
-        let selector = self.episodes.selector(self.routing.audience(session));
+        let selector = self.teacher.selector(self.routing.audience(session));
         let working = errors.and_then(|errors| selector.working(&step.observation, &errors));
         report.lesson = working.map(|known| self.lesson_name(&known.lesson.id()));
         report.reason = session.decision(&key).unwrap_or(report.reason);

@@ -18,7 +18,10 @@ use super::{Learner, blocking, delayed_syncs::DelayedSyncs, learner::Learning, l
 use crate::{
     api::Answer,
     conversations::{files, journal::Journals},
-    learning::episodes::{Deferred, Episodes},
+    learning::{
+        episodes::{Deferred, Episodes},
+        teaching::Teacher,
+    },
     timing,
 };
 
@@ -53,6 +56,7 @@ pub(super) struct Backlog {
     pub replaying: parking_lot::Mutex<HashSet<PathBuf>>,
     pub delayed: DelayedSyncs,
     pub episodes: Episodes,
+    pub teacher: Teacher,
     pub journals: Arc<Journals>,
     pub learner: Arc<Learner>,
 }
@@ -78,7 +82,7 @@ impl Backlog {
     pub(super) fn postpone(&self, follow_up: FollowUp) {
         // The queue is full, or the daemon is stopping.
         if let Err(refused) = self.sender.try_send(follow_up) {
-            logged("sync a run", self.complete(refused.into_inner(), |learned| self.episodes.announce_later(&learned)));
+            logged("sync a run", self.complete(refused.into_inner(), |learned| self.teacher.announce_later(&learned)));
         }
     }
 
@@ -158,7 +162,7 @@ impl Backlog {
         }
         for follow_up in batch {
             let synced = follow_up.conversation.as_ref().and_then(|id| synced.get(id)).cloned().unwrap_or(Ok(()));
-            logged("sync a run", self.conclude(follow_up, synced, |learned| self.episodes.announce_later(&learned)));
+            logged("sync a run", self.conclude(follow_up, synced, |learned| self.teacher.announce_later(&learned)));
         }
     }
 

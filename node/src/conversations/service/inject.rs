@@ -16,11 +16,9 @@ use crate::{
         session::{Entry, Offer, Session},
     },
     learning::{
-        episodes::{
-            Episodes,
-            trial::{ToolCall, Trial},
-        },
+        episodes::trial::{ToolCall, Trial},
         ingest::Ingest,
+        teaching::Teacher,
     },
     packages::package_of,
     privacy::{
@@ -43,7 +41,7 @@ struct Draft<'a> {
 
 pub(super) struct Injector {
     pub ingest: Ingest,
-    pub episodes: Episodes,
+    pub teacher: Teacher,
     pub mailboxes: Arc<Mailboxes>,
     pub settings: Arc<HookSettings>,
     pub routing: Arc<Routing>,
@@ -200,7 +198,7 @@ impl Injector {
         let given: Vec<_> = session.given().into_iter().map(|(_, lesson)| lesson).collect();
         let is_own = |lesson: &Lesson| !context.compacted && own_calls::has_taught(&session.steps_of(subagent), lesson);
         let search_chars = self.settings.search_tokens.saturating_mul(CHARS_PER_TOKEN);
-        let mut advisor = Advisor::new(&self.episodes, &self.ingest, audience);
+        let mut advisor = Advisor::new(&self.teacher, &self.ingest, audience);
         advisor.run = Some(TrialRun { key: self.routing.run_key(session), given: &given });
         advisor.search_room = search_chars.saturating_sub(context.searched_chars());
         advisor.has_repository = !event.origin.unattended;
@@ -273,7 +271,7 @@ impl Injector {
 
     /// Whether the user has yet to be told about a held lesson. Notes that this reply tells them.
     fn is_news(&self, draft: &Draft<'_>, held: &Candidate) -> bool {
-        let announced = self.episodes.approvals().announced();
+        let announced = self.teacher.approvals().announced();
         let id = held.lesson.id();
         if announced.contains(&id) {
             return false;

@@ -22,6 +22,7 @@ use crate::{
         ingest::{Ingest, unattended},
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
         reflections::{Digest, GradedCase, Reflections, Source},
+        teaching::Teacher,
     },
     privacy::run_policy::RunPolicy,
     recall::results::TrialRun,
@@ -51,6 +52,7 @@ pub(super) enum Learning {
 pub(crate) struct Learner {
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
     pub(super) reflections: Reflections,
     pub(super) mailboxes: Arc<Mailboxes>,
     pub(super) journals: Arc<Journals>,
@@ -116,7 +118,7 @@ impl Learner {
             }
             ids.extend(ingest.learn(&bank, &session.origin.session, run)?);
         }
-        session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&bank, &audience, rule))?;
+        session.new_rules.iter().try_for_each(|rule| self.teacher.enact(&bank, &audience, rule))?;
         if session.origin.unattended {
             // There is no user to announce them to.
             ids.clear();
@@ -131,7 +133,7 @@ impl Learner {
     }
 
     pub(super) fn expire(&self, id: &str, expiry: Expiry) -> Answer<()> {
-        let learned = self.learn(id).and_then(|lessons| self.episodes.announce_later(&lessons));
+        let learned = self.learn(id).and_then(|lessons| self.teacher.announce_later(&lessons));
         // After an error the conversation stays open, and the idle timeout tries again.
         let learned = learned.and(self.counters.count_results(id, expiry));
         // A conversation that expires has had its guess, or ended while its bank had no trials.

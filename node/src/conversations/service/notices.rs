@@ -17,7 +17,7 @@ use crate::{
         outages::Outages,
         session::{Entry, Session},
     },
-    learning::{episodes::Episodes, ingest::Ingest},
+    learning::{ingest::Ingest, teaching::Teacher},
     privacy::personal,
     sharing::mailbox::Mailboxes,
 };
@@ -30,7 +30,7 @@ pub(super) struct Notices {
     /// Whether the banks were searched for rules from prompts since the start.
     pub has_searched_rules: AtomicBool,
     pub ingest: Ingest,
-    pub episodes: Episodes,
+    pub teacher: Teacher,
     pub mailboxes: Arc<Mailboxes>,
     pub routing: Arc<Routing>,
 }
@@ -45,7 +45,7 @@ impl Notices {
         mut learned: Vec<LessonId>,
     ) -> Answer<Vec<String>> {
         if !is_awaited(journal, event) {
-            return self.episodes.announce_later(&learned).map(|()| Vec::new());
+            return self.teacher.announce_later(&learned).map(|()| Vec::new());
         }
         let session = journal.session();
         if event.replaces_reply() {
@@ -56,9 +56,9 @@ impl Notices {
                 && only.is_none_or(|bank| self.ingest.catalogue().teaches(&self.ingest.shard_of(&bank.id, id), id))
         };
         // A notice states the fix, and some agents can read it. The control group hears only of its own lessons.
-        let unannounced = if session.is_control() { Vec::new() } else { self.episodes.unannounced().ids()? };
+        let unannounced = if session.is_control() { Vec::new() } else { self.teacher.unannounced().ids()? };
         for id in unannounced.into_iter().filter(is_visible) {
-            if self.episodes.unannounced().remove_unsynced(&id)? {
+            if self.teacher.unannounced().remove_unsynced(&id)? {
                 learned.push(id);
             }
         }

@@ -26,6 +26,7 @@ use crate::{
         episodes::{Deferred, Episodes, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
         ingest::Ingest,
         reflections::Reflections,
+        teaching::Teacher,
     },
     recall::{Audience, kind_of_work::adds_work},
 };
@@ -35,6 +36,7 @@ pub(crate) struct Recorder {
     pub(super) losses: Losses,
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
     pub(super) reflections: Reflections,
     pub(super) journals: Arc<Journals>,
     pub(super) settings: Arc<HookSettings>,
@@ -243,7 +245,8 @@ impl Recorder {
             let offer = Offer { trial: Some(trial), ..offer.clone() };
             let Offer { bank, lesson, .. } = offer;
             if let Some(verdict) = offer.verdict() {
-                writes.push(move |episodes| episodes.rate(&bank, lesson, verdict));
+                let teacher = self.teacher.clone();
+                writes.push(move |_| teacher.rate(&bank, lesson, verdict));
             }
             Some(Entry::Offer { identity: identity.clone(), offer })
         };
@@ -308,9 +311,7 @@ impl Recorder {
             })?;
             match recorded {
                 Some(follow_up) if is_urgent => self.backlog.postpone(follow_up),
-                Some(follow_up) => {
-                    self.backlog.complete(follow_up, |learned| self.episodes.announce_later(&learned))?
-                }
+                Some(follow_up) => self.backlog.complete(follow_up, |learned| self.teacher.announce_later(&learned))?,
                 None => {}
             }
             Ok(())
@@ -337,7 +338,7 @@ impl Recorder {
             matches!(event.kind, Kind::Prompt { .. } | Kind::SubagentStart { .. } | Kind::Compacted);
         let was_briefing = context.briefed_by.as_ref().map_or(asks_for_briefing, |by| *by == event.id);
         let is_first_miss = was_briefing && !context.missed_briefing && !journal.session().is_reply_lost(&event.id);
-        self.episodes.announce_later(journal.session().announced_by(&event.id))?;
+        self.teacher.announce_later(journal.session().announced_by(&event.id))?;
         self.unannounce_held(journal.session(), event)?;
         append(journal, event, vec![Entry::ReplyLost { event: event.id.clone() }])?;
         if is_first_miss {
@@ -350,7 +351,7 @@ impl Recorder {
     pub(super) fn unannounce_held(&self, session: &Session, event: &Event) -> Answer<()> {
         let offers = session.context(event.subagent.as_deref()).offers.values();
         for offer in offers.filter(|offer| offer.event == event.id && offer.trial.is_none()) {
-            self.episodes.approvals().announced().remove_unsynced(&offer.lesson)?;
+            self.teacher.approvals().announced().remove_unsynced(&offer.lesson)?;
         }
         Ok(())
     }

@@ -98,7 +98,7 @@ impl Conversations {
             self.telemetry.clone().record_traces(&stop)
         );
         logged("save the counts of the sample", blocking(&self, |it| it.reflections.save_sample()).await);
-        logged("save the error history", blocking(&self, |service| service.episodes.save()).await);
+        logged("save the error history", blocking(&self, |service| service.teacher.save()).await);
     }
 
     fn sweep(&self, stop: &CancellationToken) -> Answer<()> {
@@ -108,7 +108,7 @@ impl Conversations {
         logged("apply retention to receipts", self.receipts.sweep_receipts());
         logged("save the counts of the sample", self.reflections.save_sample());
         logged("delete old digests, corrections and graded runs", self.reflections.sweep());
-        logged("store the lessons that a declaration releases", self.episodes.release_declared());
-        self.episodes.sweep().and_then(|()| self.episodes.save())
+        logged("store the lessons that a declaration releases", self.teacher.release_declared());
+        self.episodes.sweep().and_then(|()| self.teacher.save())
     }
 }

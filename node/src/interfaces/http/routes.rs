@@ -164,7 +164,7 @@ fn runs() -> Vec<Route> {
                 return Ok(stored);
             }
             let approval = s.curation.approve(&q)?;
-            s.episodes.fallbacks().refresh_after_approval();
+            s.teacher.fallbacks().refresh_after_approval();
             if !q.local {
                 s.lessons.replace_proposed(&approval.lesson.id)?;
             }
@@ -243,11 +243,11 @@ fn membership() -> Vec<Route> {
         post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| s.governance.policy(&q)),
         post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q: api::PolicyUpdate| {
             if q.approval == Some(false) {
-                s.episodes.settle_proposals()?;
+                s.teacher.settle_proposals()?;
             }
             let set = |bank| s.governance.set_policy(&api::PolicyUpdate { bank, ..q.clone() });
             let change = s.governance.in_all_shards(q.bank.clone(), set)?;
-            s.episodes.release_declared().map(|()| change)
+            s.teacher.release_declared().map(|()| change)
         }),
         post("/v1/bank/remove", ManageBank, "Remove a member", |s, q: api::RemoveRequest| {
             s.governance

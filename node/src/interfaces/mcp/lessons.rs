@@ -19,7 +19,7 @@ use crate::{
         TeachRequest, short_id,
     },
     banks::engine::local_bank,
-    learning::episodes::title,
+    learning::teaching::title,
     recall::{OptionNames, teach_guidance, with_warnings},
     workspace::dependencies::Dependencies,
     workspace::touched::pattern_from_root,

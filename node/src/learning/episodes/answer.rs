@@ -1,14 +1,12 @@
 //! Commits the lesson that a model wrote for an episode.
 
-use folklore_protocol::{BankId, Evidence, LessonId, State as LessonState, Verdict};
-use folklore_store::{
-    learn::Draft,
-    run::{Run, Step},
-};
+use folklore_protocol::{Evidence, LessonId, Verdict};
+use folklore_store::{learn::Draft, run::Run};
 
-use super::{Episode, Episodes, Replaced, Role, State, Stated, draft::draft, links};
+use super::{Episode, Episodes, State, draft::draft};
 use crate::{
     api::{Answer, ApiError, SupersedeResponse, UsageCounts},
+    learning::teaching::{Replaced, Role, Stated},
     privacy::{
         run_policy::CODING,
         sanitize::{Supplied, brief},
@@ -62,6 +60,7 @@ impl Episodes {
     /// Teaches the lesson and retires the one that it replaces. A second answer replaces the first.
     pub fn answer(&self, mut episode: Episode, authored: Authored<'_>) -> Answer<SupersedeResponse> {
         let ingest = &self.0.ingest;
+        let teacher = &self.0.teacher;
         let content = authored.content.trim();
         if content.is_empty() || content.chars().count() > MAX_CONTENT_CHARS {
             let limit =
@@ -79,7 +78,7 @@ impl Episodes {
             && let Some(old) = ingest.catalogue().lesson(&only.id)?.filter(|old| old.content == content)
         {
             // The same words, after the agent has met the error, are evidence for the lesson and not a revision.
-            self.rate(&only.bank, only.id, Verdict::Helped)?;
+            teacher.rate(&only.bank, only.id, Verdict::Helped)?;
             fields = old.fields().clone();
         }
         authored.scope.apply(&mut fields)?;
@@ -94,32 +93,32 @@ impl Episodes {
         let role = if episode.error.is_none() { Some(Role::Rule) } else { None };
         let stated = Stated { scope: authored.scope, role, ..Stated::default() };
         let lesson = Draft { fields, evidence: self.evidence(&episode, authored.author) };
-        let response = self.replace(self.successor(episode.bank, lesson, &stated, &replaced)?, |lesson| {
+        let response = teacher.replace(teacher.successor(episode.bank, lesson, &stated, &replaced)?, |lesson| {
             let taught = ingest.teach_from(&episode.bank, lesson, self.supplied_in(&episode))?;
             if let (None, Some(statement)) = (&episode.error, episode.steps.last())
                 && let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse()
             {
-                self.0.approvals.approve_as_stated(&id, &statement.observation)?;
+                teacher.approvals().approve_as_stated(&id, &statement.observation)?;
             }
             Ok(taught)
         })?;
         let id = response.stored_id().ok_or_else(|| unknown_episode(&episode.id))?;
-        self.enact_taught(&episode.bank, &id)?;
+        teacher.enact_taught(&episode.bank, &id)?;
         if earlier.is_none() {
             ingest.usage().add(episode.bank, UsageCounts { answers: 1, ..UsageCounts::default() });
         }
         if let Some(error) = &episode.error {
-            self.0.history.update(episode.project(), &error.id, |seen| seen.answered());
+            teacher.history().update(episode.project(), &error.id, |seen| seen.answered());
         }
         episode.state = State::Answered(id);
         self.0.archive.put(&episode)?;
         if response.taught.new {
-            self.0.unannounced.insert(&id)?;
+            teacher.unannounced().insert(&id)?;
         }
         let bank = ingest.library().bank_info(&episode.bank);
         let warning = bank.as_ref().and_then(|bank| ingest.engine().sharing_warning(ingest.catalogue(), bank));
         let stored = ingest.catalogue().lesson(&id)?;
-        let held = stored.and_then(|lesson| self.0.approvals.holds(&lesson)).map(|danger| danger.to_string());
+        let held = stored.and_then(|lesson| teacher.approvals().holds(&lesson)).map(|danger| danger.to_string());
         Ok(SupersedeResponse {
             bank: Some(episode.bank.to_string()),
             bank_name: bank.map(|bank| bank.name),
@@ -137,25 +136,6 @@ impl Episodes {
         Ok(self.0.archive.put(&episode)?)
     }
 
-    /// The tag that holds a lesson about a conversation, if it has a link that neither the user nor the agent used.
-    pub fn link_tag_after(&self, text: &str, task: &str, steps: &[Step]) -> Option<String> {
-        let task = Step { observation: task.to_owned(), ..Step::default() };
-        let used: Vec<String> = steps.iter().chain([&task]).flat_map(links::used_by).collect();
-        links::has_unused(text, used.iter()).then(|| links::UNVERIFIED_TAG.into())
-    }
-
-    /// Whether agents can be given the lesson, unless it is a proposal. One that is held or hidden must not displace another.
-    pub fn is_usable(&self, id: &LessonId, bank: &BankId) -> bool {
-        let catalogue = self.0.ingest.catalogue();
-        let state = catalogue.standing(id, Some(&self.0.ingest.shard_of(bank, id))).map(|(_, state, _)| state);
-        !matches!(state, None | Some(LessonState::Withdrawn | LessonState::Quarantined))
-            && catalogue
-                .lesson(id)
-                .ok()
-                .flatten()
-                .is_some_and(|lesson| self.0.approvals.holds_for_danger(&lesson).is_none())
-    }
-
     /// The stored episodes that are `wanted`, in any state.
     pub fn matching(&self, wanted: impl Fn(&Episode) -> bool) -> Answer<Vec<Episode>> {
         let all = self.0.archive.ids()?.into_iter().filter_map(|id| self.0.archive.get(&id).transpose());
@@ -163,7 +143,7 @@ impl Episodes {
     }
 
     fn evidence(&self, episode: &Episode, author: &str) -> Evidence {
-        let count = |id: &str| self.0.history.conversations(episode.project(), id);
+        let count = |id: &str| self.0.teacher.history().conversations(episode.project(), id);
         Evidence {
             attempts: episode.error.as_ref().map_or(1, |error| count(&error.id).max(1)),
             judged_by: match &episode.error {

@@ -48,7 +48,7 @@ impl Episodes {
                 }
             };
             let episode = Episode { revises, ..Episode::of_failure(scene, watch, found, self.0.ingest.now_ms()) };
-            let seen = self.0.history.get(project, error);
+            let seen = self.0.teacher.history().get(project, error);
             let waiting = self.open_episode(&seen);
             if let Some(asked) =
                 waiting.as_ref().filter(|it| it.is_unresolved() && it.conversation == scene.conversation)
@@ -68,7 +68,7 @@ impl Episodes {
             unasked(error, Reason::OtherRequest);
             if waiting.is_none_or(|waiting| waiting.is_unresolved()) {
                 self.store(scene, &episode)?;
-                self.0.history.update(project, error, |seen| seen.episode = Some(episode.id.clone()));
+                self.0.teacher.history().update(project, error, |seen| seen.episode = Some(episode.id.clone()));
             }
         }
         Ok(request)
@@ -85,10 +85,10 @@ impl Episodes {
         for found in progress.unresolved.iter().filter(|found| self.is_due(scene, found)) {
             let error = found.cause.id();
             let Some((failed, errors)) = failure(watch, found) else { continue };
-            if self.selector(scene.audience.clone()).working(&failed.observation, &errors).is_some() {
+            if self.0.teacher.selector(scene.audience.clone()).working(&failed.observation, &errors).is_some() {
                 continue;
             }
-            if !self.0.history.get(scene.project(), error).may_ask() {
+            if !self.0.teacher.history().get(scene.project(), error).may_ask() {
                 unasked(error, Reason::BackingOff);
             } else if !scene.may_ask {
                 unasked(error, Reason::OtherRequest);
@@ -102,18 +102,18 @@ impl Episodes {
 
     /// Whether an unresolved error recurs, and the agent has had its time to get past it.
     fn is_due(&self, scene: &Scene<'_>, found: &Found) -> bool {
-        let seen = self.0.history.get(scene.project(), found.cause.id());
+        let seen = self.0.teacher.history().get(scene.project(), found.cause.id());
         // A compiler rejects the code of many tasks in the same words, so its symbols must recur too.
         let conversations = match found.cause.kind {
-            CauseKind::Code => self.0.history.conversations(scene.project(), &found.cause.exact_tag),
+            CauseKind::Code => self.0.teacher.history().conversations(scene.project(), &found.cause.exact_tag),
             _ => seen.conversations,
         };
         is_time_to_ask(&seen, conversations, found.changes.is_empty())
     }
 
     fn ask_about(&self, scene: &Scene<'_>, episode: &Episode, error: &str) -> Answer<Request> {
-        let request = self.ask(scene, episode, self.0.history.conversations(scene.project(), error))?;
-        self.0.history.update(scene.project(), error, |seen| {
+        let request = self.ask(scene, episode, self.0.teacher.history().conversations(scene.project(), error))?;
+        self.0.teacher.history().update(scene.project(), error, |seen| {
             seen.asked();
             seen.episode = Some(episode.id.clone());
         });
@@ -133,7 +133,7 @@ impl Episodes {
         found: &Found,
     ) -> Result<Option<(LessonId, BankId)>, Reason> {
         let (failed, errors) = failure(watch, found).ok_or(Reason::NoCause)?;
-        let selector = self.selector(scene.audience.clone());
+        let selector = self.0.teacher.selector(scene.audience.clone());
         if let Some(known) = selector.working(&failed.observation, &errors) {
             if scene.is_control || !self.needs_revision(scene, watch, found, &known.lesson) {
                 return Err(Reason::Known);
@@ -146,7 +146,7 @@ impl Episodes {
             let is_cleared = scene.verdicts.contains(&(disputed.lesson.id(), Verdict::Helped));
             return if is_cleared { Err(Reason::Known) } else { Ok(Some((disputed.lesson.id(), disputed.bank))) };
         }
-        let recurs = self.0.history.conversations(scene.project(), found.cause.id()) >= RECURRING;
+        let recurs = self.0.teacher.history().conversations(scene.project(), found.cause.id()) >= RECURRING;
         if found.ending == Ending::Fix && !recurs { Err(Reason::FirstOccurrence) } else { Ok(None) }
     }
 
@@ -155,16 +155,16 @@ impl Episodes {
         let error = found.cause.id();
         match fix_result(watch, found, lesson) {
             FixResult::Worked => {
-                self.0.history.update(project, error, Recurrence::fix_worked);
-                self.lesson_use().set_blocked(&lesson.id(), false, self.0.ingest.now_ms());
+                self.0.teacher.history().update(project, error, Recurrence::fix_worked);
+                self.0.teacher.lesson_use().set_blocked(&lesson.id(), false, self.0.ingest.now_ms());
                 false
             }
             FixResult::Blocked => {
-                self.lesson_use().set_blocked(&lesson.id(), true, self.0.ingest.now_ms());
+                self.0.teacher.lesson_use().set_blocked(&lesson.id(), true, self.0.ingest.now_ms());
                 true
             }
             _ if scene.verdicts.contains(&(lesson.id(), Verdict::Hurt)) => true,
-            FixResult::Bypassed => self.0.history.update(project, error, Recurrence::returned),
+            FixResult::Bypassed => self.0.teacher.history().update(project, error, Recurrence::returned),
             FixResult::Unknown => false,
         }
     }

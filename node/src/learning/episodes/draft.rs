@@ -1,27 +1,22 @@
 //! Turns a model's answer into a lesson. The model gives the advice; the title, triggers and project are derived.
 
-use std::sync::LazyLock;
-
 use folklore_fixes::{
     dependencies,
     lesson_text::{FixCondition, RULE_CONDITION},
     tags::{CORRECTION, EPISODE, NEEDS_PREFIX, RECOVERY, TEMPORARY},
 };
 use folklore_protocol::{LessonDraft, LessonKind, lesson::MAX_TAG_BYTES};
-use folklore_store::run::{one_line, shorten};
-use regex::Regex;
+use folklore_store::run::one_line;
 
-use super::{Episode, links, record::EpisodeError};
+use super::{Episode, record::EpisodeError};
 use crate::{
-    api::TimeMs,
-    recall::{expiry_tag, ran},
+    learning::teaching::{add_expiry, links, sounds_temporary, title},
+    recall::ran,
 };
 
-const TITLE_BYTES: usize = 100;
 /// A shorter error line may occur in advice by chance.
 const MIN_QUOTE_BYTES: usize = 20;
 const MAX_NEEDS: usize = 3;
-const TEMPORARY_MS: u64 = 14 * 24 * 3_600_000;
 
 /// `tags` are the author's own, such as `temporary`.
 pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now_ms: u64) -> LessonDraft {
@@ -61,22 +56,6 @@ pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now
     LessonDraft { kind, title, applies_when, not_when: String::new(), content, task, domain: "coding".into(), tags }
 }
 
-/// Gives a note that is tagged as temporary its last day. Returns whether it is one.
-pub(crate) fn add_expiry(tags: &mut Vec<String>, now_ms: u64) -> bool {
-    let is_temporary = tags.iter().any(|tag| tag == TEMPORARY);
-    if is_temporary {
-        tags.push(expiry_tag(TimeMs(now_ms + TEMPORARY_MS)));
-    }
-    is_temporary
-}
-
-/// The first sentence.
-pub(crate) fn title(content: &str) -> String {
-    let line = one_line(content);
-    let end = [". ", "。"].iter().filter_map(|stop| line.find(stop)).filter(|end| *end >= 20).min();
-    shorten(&line[..end.unwrap_or(line.len())], TITLE_BYTES)
-}
-
 /// Whether the advice is about a file or symbol in the error, so that it does not fit the same error about another.
 fn is_specific(error: &EpisodeError, content: &str) -> bool {
     let content = content.to_lowercase();
@@ -90,15 +69,4 @@ fn needs(episode: &Episode, content: &str) -> Vec<String> {
     let is_named = |need: &String| content.contains(need.trim_start_matches("script:"));
     let tags = dependencies(&script).into_iter().filter(is_named).map(|need| format!("{NEEDS_PREFIX}{need}"));
     tags.filter(|tag| tag.len() <= MAX_TAG_BYTES).take(MAX_NEEDS).collect()
-}
-
-pub(super) fn sounds_temporary(content: &str) -> bool {
-    static TEMPORARY: LazyLock<Regex> = LazyLock::new(|| {
-        let pattern = concat!(
-            r"(?i)\b(already|currently) (fail(s|ing)?|broken|red)\b|\b(fail(s|ing)?|broken|red) on (main|master|trunk)\b",
-            r"|\bpre-?existing (test )?(fail|error)|\bfor now\b|\btemporarily (down|broken|unavailable)",
-        );
-        Regex::new(pattern).expect("the pattern is valid")
-    });
-    TEMPORARY.is_match(content)
 }

@@ -9,56 +9,33 @@ mod archive;
 mod asking;
 mod deferred;
 mod draft;
-mod exceptions;
 #[cfg(test)]
 mod fixtures;
-mod held_versions;
-mod links;
-mod project_lesson;
-mod proposals;
 mod record;
-mod release;
-mod replacement;
-mod reporting;
 mod request;
-mod successor;
 pub(crate) mod trial;
 mod upkeep;
 mod watch;
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, VecDeque},
-    path::Path,
-    sync::Arc,
-};
+use std::{cmp::Reverse, collections::BTreeMap, path::Path, sync::Arc};
 
 use folklore_fixes::{Dismissal, EPISODE_STEPS, Progress};
 use folklore_protocol::{BankId, LessonId, Verdict};
 use folklore_store::run::{Run, Step};
-use parking_lot::Mutex;
 
 use self::archive::Archive;
 pub(crate) use self::{
     answer::{Authored, unknown_episode},
     deferred::Deferred,
-    draft::{add_expiry, title},
-    project_lesson::ProjectLesson,
     record::{Episode, State},
-    replacement::MAX_REPLACED,
-    successor::{ProjectSource, Replaced, Role, Sharing, Stated, rewording},
     watch::Watch,
 };
-use super::ingest::Ingest;
+use super::{ingest::Ingest, teaching::Teacher};
 use crate::{
     api::{Answer, OtherBanks, Reason, UsageCounts},
-    config::private_files::{self, HOOKS_DIR, LessonSet},
-    recall::{
-        Approvals, Audience, Eligibility, LessonUse, SelectionState, Selector,
-        ran::{self, RecentCommands},
-    },
-    stats::errors::{ErrorHistory, learnable_tags},
-    workspace::project::ProjectHistory,
+    config::private_files,
+    recall::Audience,
+    stats::errors::learnable_tags,
 };
 
 /// The directory in a home.
@@ -72,18 +49,8 @@ pub(crate) struct Episodes(Arc<Inner>);
 
 struct Inner {
     ingest: Ingest,
-    approvals: Approvals,
-    projects: ProjectHistory,
-    history: ErrorHistory,
-    selection: SelectionState,
+    teacher: Teacher,
     archive: Archive,
-    /// Lessons that were learned while no reply could tell the user.
-    unannounced: LessonSet,
-    /// The links that this node's agents used last.
-    links: Mutex<VecDeque<String>>,
-    risky_commands: Mutex<RecentCommands>,
-    /// Held while a report is added to the totals that this node has published.
-    reporting: Mutex<()>,
 }
 
 /// The conversation that a step belongs to.
@@ -112,45 +79,8 @@ pub(crate) struct Request {
 }
 
 impl Episodes {
-    pub fn open(home: &Path, ingest: Ingest, approvals: Approvals) -> Self {
-        Self(Arc::new(Inner {
-            ingest,
-            approvals,
-            projects: ProjectHistory::new(home),
-            history: ErrorHistory::open(home.join(DIR).join("errors.json")),
-            selection: SelectionState::open(&home.join(DIR)),
-            archive: Archive(home.join(DIR).join("records")),
-            unannounced: LessonSet(home.join(HOOKS_DIR).join("unannounced")),
-            links: Mutex::default(),
-            risky_commands: Mutex::default(),
-            reporting: Mutex::default(),
-        }))
-    }
-
-    pub fn eligibility<'a>(&'a self, audience: Audience<'a>) -> Eligibility<'a> {
-        Eligibility::new(self.0.ingest.library(), &self.0.approvals, audience)
-            .with_tag_cache(&self.0.selection.tagged)
-            .with_other_names(&self.0.projects)
-    }
-
-    pub fn selector<'a>(&'a self, audience: Audience<'a>) -> Selector<'a> {
-        Selector::new(self.eligibility(audience), &self.0.history, &self.0.selection)
-    }
-
-    pub fn approvals(&self) -> &Approvals {
-        &self.0.approvals
-    }
-
-    pub fn lesson_use(&self) -> &LessonUse {
-        &self.0.selection.lesson_use
-    }
-
-    pub fn history(&self) -> &ErrorHistory {
-        &self.0.history
-    }
-
-    pub fn unannounced(&self) -> &LessonSet {
-        &self.0.unannounced
+    pub fn open(home: &Path, ingest: Ingest, teacher: Teacher) -> Self {
+        Self(Arc::new(Inner { ingest, teacher, archive: Archive(home.join(DIR).join("records")) }))
     }
 
     /// Acts on the last step of `watch`, which made `progress`. Returns at most one request.
@@ -165,8 +95,8 @@ impl Episodes {
         unasked: &mut dyn FnMut(&str, Reason),
     ) -> Answer<Option<Request>> {
         let Some(step) = watch.recent().next_back() else { return Ok(None) };
-        self.remember(step);
-        self.0.approvals.note_command(&step.action)?;
+        self.0.teacher.remember_step(step);
+        self.0.teacher.approvals().note_command(&step.action)?;
         self.count(scene, progress)?;
         if !scene.is_control {
             self.end_notes(scene, &progress.passed)?;
@@ -184,7 +114,8 @@ impl Episodes {
     /// Call it before [`Self::stepped`], which notes the error.
     pub fn is_repeat(&self, projects: &[String], conversation: &str, progress: &Progress) -> bool {
         let project = projects.first().map_or("", String::as_str);
-        learnable_tags(&progress.causes).any(|tag| self.0.history.get(project, tag).is_repeated_by(conversation))
+        learnable_tags(&progress.causes)
+            .any(|tag| self.0.teacher.history().get(project, tag).is_repeated_by(conversation))
     }
 
     fn count(&self, scene: &Scene<'_>, progress: &Progress) -> Answer<()> {
@@ -192,14 +123,15 @@ impl Episodes {
         let now_ms = self.0.ingest.now_ms();
         let is_repeat = self.is_repeat(&scene.audience.projects, scene.conversation, progress);
         for tag in learnable_tags(&progress.causes) {
-            let new_total = self.0.history.update(project, tag, |seen| seen.occur(scene.conversation, now_ms));
+            let new_total =
+                self.0.teacher.history().update(project, tag, |seen| seen.occur(scene.conversation, now_ms));
             if let Some(conversations @ 2..) = new_total {
                 self.report_cost(scene, tag, conversations)?;
             }
         }
         for (cause, dismissal) in &progress.dismissed {
             if matches!(dismissal, Dismissal::OwnBug | Dismissal::Slip) && Dismissal::of_kind(cause.kind).is_none() {
-                self.0.history.update(project, cause.id(), |seen| seen.was_dismissed = true);
+                self.0.teacher.history().update(project, cause.id(), |seen| seen.was_dismissed = true);
             }
         }
         self.0.ingest.usage().add(scene.bank, UsageCounts { repeated: is_repeat.into(), ..UsageCounts::default() });
@@ -259,7 +191,7 @@ impl Episodes {
         let mut open: Vec<_> =
             latest.into_iter().filter(|(_, it)| it.state == State::Open && it.at_ms <= before_ms).collect();
         open.sort_by_cached_key(|((project, error), episode)| {
-            Reverse((self.0.history.conversations(project, error), episode.at_ms))
+            Reverse((self.0.teacher.history().conversations(project, error), episode.at_ms))
         });
         Ok(open.into_iter().map(|(_, episode)| episode).collect())
     }
@@ -267,35 +199,10 @@ impl Episodes {
     /// Closes an episode in which a background author found nothing reusable, and backs off from its error.
     pub fn decline(&self, mut episode: Episode) -> Answer<()> {
         if let Some(error) = &episode.error {
-            self.0.history.update(episode.project(), &error.id, |seen| seen.asked());
+            self.0.teacher.history().update(episode.project(), &error.id, |seen| seen.asked());
         }
         episode.state = State::Declined;
         Ok(self.0.archive.put(&episode)?)
-    }
-
-    /// Notes the links that a step used and a risky command, for [`Self::review_tags`].
-    fn remember(&self, step: &Step) {
-        self.0.risky_commands.lock().note(step);
-        let used = links::used_by(step);
-        let mut recent = self.0.links.lock();
-        recent.retain(|link| !used.contains(link));
-        for link in used {
-            recent.push_front(link);
-        }
-        recent.truncate(links::MAX_LINKS);
-    }
-
-    /// The tags that make a lesson wait for approval, if an agent teaches it without an episode. It waits if it has a
-    /// link that no recent step used, or describes a risky command that a recent step ran.
-    pub fn review_tags(&self, text: &str) -> Vec<String> {
-        let mut tags = Vec::new();
-        if links::has_unused(text, self.0.links.lock().iter()) {
-            tags.push(links::UNVERIFIED_TAG.into());
-        }
-        if self.0.risky_commands.lock().are_worded_by(text) {
-            tags.extend(ran::tags());
-        }
-        tags
     }
 
     /// The stored episodes of a conversation.
@@ -317,27 +224,10 @@ impl Episodes {
         Ok(self.0.ingest.values.sync()?)
     }
 
-    /// Writes the counts of errors, requests and uses.
-    pub fn save(&self) -> Answer<()> {
-        self.0.selection.lesson_use.save()?;
-        self.0.ingest.library().templates.save()?;
-        Ok(self.0.history.save()?)
-    }
-
     /// Deletes old episodes.
     pub fn sweep(&self) -> Answer<()> {
         Ok(self.0.archive.sweep()?)
     }
-
-    /// Leaves new lessons to be announced by the next reply that a user reads.
-    pub fn announce_later(&self, lessons: &[LessonId]) -> Answer<()> {
-        Ok(lessons.iter().try_for_each(|id| self.unannounced().insert_unsynced(id))?)
-    }
-}
-
-/// The author of a lesson for `bank`, who is shown all that its project's agents could get.
-fn audience(bank: BankId, projects: &[String]) -> Audience<'static> {
-    Audience { projects: projects.to_vec(), is_explicit: true, ..Audience::new(Some(bank), OtherBanks::None) }
 }
 
 impl<'a> Scene<'a> {

@@ -5,7 +5,8 @@ use folklore_protocol::{BankId, LessonId};
 use folklore_store::run::{Step, elide, one_line, shorten};
 use serde::{Deserialize, Serialize};
 
-use super::{Scene, Watch, links};
+use super::{Scene, Watch};
+use crate::learning::teaching::links;
 
 /// Steps that are kept after the failure: the last ones, which hold the fix.
 const MAX_CHANGES: usize = 8;

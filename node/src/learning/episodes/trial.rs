@@ -147,13 +147,13 @@ impl Episodes {
             return Some(next);
         };
         let project = projects.first().map_or("", String::as_str);
-        let is_bound = self.history().get(project, error).bound == Some(lesson.id());
+        let is_bound = self.0.teacher.history().get(project, error).bound == Some(lesson.id());
         let names_error = call.named_error(lesson).as_ref() == Some(error);
         if *verdict == Verdict::Hurt && !is_bound && !names_error && !lesson.tags.contains(error) {
             return Some(Trial::Waiting);
         }
         if is_prose(lesson) {
-            self.history().update(project, error, |seen| match verdict {
+            self.0.teacher.history().update(project, error, |seen| match verdict {
                 Verdict::Helped => seen.bound = Some(lesson.id()),
                 Verdict::Hurt => seen.bound = seen.bound.filter(|bound| *bound != lesson.id()),
             });

@@ -26,8 +26,8 @@ use super::{
 use crate::{
     api::{Answer, ErrorCode, LessonState, ReportVerdict, SupersedeResponse},
     learning::{
-        episodes::{Episodes, Replaced},
         ingest::{Ingest, OmissionReason, RETIRED, Reflected, Relation},
+        teaching::{Replaced, Teacher, links},
     },
     privacy::personal,
 };
@@ -37,7 +37,7 @@ const MAX_COMPARED: usize = 24;
 
 pub(crate) struct Committer {
     pub(super) ingest: Ingest,
-    pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
     pub(super) queue: Arc<Queue>,
     pub(super) known: Arc<KnownLessons>,
 }
@@ -74,7 +74,7 @@ impl Committer {
                 }
                 Operation::Write(note) => {
                     let stored = self.add(answer, note)?;
-                    is_whole &= stored.is_some_and(|id| self.episodes.is_usable(&id, &source.bank));
+                    is_whole &= stored.is_some_and(|id| self.teacher.is_usable(&id, &source.bank));
                     written.extend(stored);
                 }
             }
@@ -95,7 +95,7 @@ impl Committer {
 
     fn report(&self, source: &Source, mut verdicts: BTreeMap<LessonId, ReportVerdict>) -> Answer<()> {
         verdicts.retain(|id, _| self.known.awaits_report(source, id));
-        self.episodes.report(&source.bank, &verdicts)?;
+        self.teacher.report(&source.bank, &verdicts)?;
         let keys = verdicts.keys().map(|id| ledger::reported(&source.bank, &source.session, id));
         self.record(source, keys.map(|key| (key, 1)).collect())
     }
@@ -103,7 +103,7 @@ impl Committer {
     fn confirm(&self, digest: &Digest, id: &LessonId) -> Answer<()> {
         let source = &digest.source;
         if !self.has_counted(digest, id) {
-            match self.episodes.confirm(&source.bank, id) {
+            match self.teacher.confirm(&source.bank, id) {
                 // It was replaced while the model was answering.
                 Err(error) if error.code == ErrorCode::NotFound => return Ok(()),
                 confirmed => confirmed?,
@@ -166,11 +166,7 @@ impl Committer {
         let source = &digest.source;
         let mut lesson = project_lesson(&self.ingest, digest, note, &answer.author);
         lesson.fields.tags.extend(tags);
-        lesson.fields.tags.extend(self.episodes.link_tag_after(
-            &note.text,
-            &digest.transcript.task,
-            &digest.transcript.steps,
-        ));
+        lesson.fields.tags.extend(links::tag_after(&note.text, &digest.transcript.task, &digest.transcript.steps));
         let old_bank = answer.shown.digest.source.bank;
         lesson.supersedes = note.replaces.iter().map(|id| Replaced { id: *id, bank: old_bank }).collect();
         if digest.job.writes_rules && !note.personal {
@@ -183,10 +179,10 @@ impl Committer {
         if self.hold_if_damaged(digest, &lesson, replaced)? {
             return Ok(None);
         }
-        let similar = self.episodes.closest(&source.bank, &source.projects, &note.text, MAX_COMPARED);
+        let similar = self.teacher.closest(&source.bank, &source.projects, &note.text, MAX_COMPARED);
         lesson.counted =
             similar.iter().map(|known| known.lesson.id()).filter(|id| self.has_counted(digest, id)).collect();
-        let SupersedeResponse { taught, confirmed, .. } = self.episodes.teach_project(lesson)?;
+        let SupersedeResponse { taught, confirmed, .. } = self.teacher.teach_project(lesson)?;
         let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse::<LessonId>() else { return Ok(None) };
         if taught.state == Some(LessonState::Withdrawn) {
             self.leave_out(source, OmissionReason::Removed, &note.text)?;
@@ -205,7 +201,7 @@ impl Committer {
                 self.queue.import_history().note(stamp_ms, &Reflected::Lesson { id, replaced: restorable })?;
             }
             if source.import_stamp_ms.is_none() && !source.is_unattended {
-                self.episodes.unannounced().insert(&id)?;
+                self.teacher.unannounced().insert(&id)?;
             }
         }
         self.record(source, entries)?;

@@ -99,7 +99,7 @@ impl Reflections {
             if let Subject::Episode(id) = &output.subject
                 && let Some(episode) = self.open_episode(id)?
             {
-                self.known.episodes.close(episode, written.first().copied())?;
+                self.episodes.close(episode, written.first().copied())?;
             }
             settings.push(self.queue.induction.spending());
             self.queue.write(output.bank, &settings)
@@ -186,7 +186,7 @@ impl Reflections {
     }
 
     fn open_episode(&self, id: &str) -> Answer<Option<Episode>> {
-        match self.known.episodes.find(id) {
+        match self.episodes.find(id) {
             Err(error) if error.code == ErrorCode::NotFound => Ok(None),
             found => Ok(Some(found?).filter(|episode| episode.state == State::Open)),
         }

@@ -17,7 +17,7 @@ use super::{
 use crate::{
     api::OtherBanks,
     banks::{engine::local_bank, shards::Shards},
-    learning::{episodes::Episodes, ingest::Ingest},
+    learning::{ingest::Ingest, teaching::Teacher},
     privacy::{
         readers::{self, Readers},
         sanitize::is_automatic,
@@ -46,7 +46,7 @@ pub(super) struct FirstTaught {
 
 pub(super) struct KnownLessons {
     pub ingest: Ingest,
-    pub episodes: Episodes,
+    pub teacher: Teacher,
     pub lineage: Arc<Lineage>,
 }
 
@@ -167,7 +167,7 @@ impl KnownLessons {
     fn nearest(&self, digest: &Digest, remote: &RemoteHits) -> Vec<Candidate> {
         let Source { bank, projects, .. } = &digest.source;
         let mut ranked = Vec::new();
-        let selector = self.episodes.selector_among(bank, projects, remote);
+        let selector = self.teacher.selector_among(bank, projects, remote);
         for query in queries(digest) {
             let closest = selector.closest(&query, &Wording::of_text(&query), NEAREST_PER_QUERY);
             ranked.extend(closest.into_iter().enumerate());
@@ -183,7 +183,7 @@ impl KnownLessons {
     fn among(&self, source: &Source, ids: impl Iterator<Item = LessonId>) -> Vec<Candidate> {
         let audience =
             Audience { projects: source.projects.clone(), ..Audience::new(Some(source.bank), OtherBanks::None) };
-        let selection = self.episodes.selector(audience).among(ids);
+        let selection = self.teacher.selector(audience).among(ids);
         [selection.injected, selection.stopped].concat()
     }
 
@@ -219,7 +219,7 @@ impl KnownLessons {
     fn most_confirmed(&self, source: &Source, remote: &RemoteHits) -> Vec<Candidate> {
         let projects = source.projects.clone();
         let audience = Audience { projects, ..Audience::new(Some(source.bank), OtherBanks::None) };
-        let eligibility = self.episodes.eligibility(audience).with_remote(remote.clone());
+        let eligibility = self.teacher.eligibility(audience).with_remote(remote.clone());
         let mut found: Vec<Candidate> =
             [FACT, DECISION, CORRECTION].iter().flat_map(|tag| eligibility.in_project(tag)).collect();
         found.sort_by_key(|candidate| Reverse(support(&candidate.standing)));

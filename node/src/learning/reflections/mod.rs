@@ -73,6 +73,7 @@ use super::{
     induction::{Induction, Plan},
     ingest::{Backend, Ingest, Reflected, SourceId},
     job_plan::Models,
+    teaching::Teacher,
 };
 use crate::{api::Answer, recall::review::Lineage, stats::ended_runs::EndedKind};
 
@@ -84,13 +85,15 @@ pub(crate) struct Reflections {
     pub committer: Arc<Committer>,
     known: Arc<KnownLessons>,
     ingest: Ingest,
+    /// Only for the jobs about episodes that earlier releases have queued.
+    episodes: Episodes,
     models: Arc<Models>,
     /// Jobs share it while they load and commit, and an erasure has it alone.
     erasing: Arc<RwLock<()>>,
 }
 
 impl Reflections {
-    pub fn open(home: &Path, ingest: Ingest, induction: Arc<Induction>, episodes: Episodes) -> Self {
+    pub fn open(home: &Path, ingest: Ingest, induction: Arc<Induction>, teacher: Teacher, episodes: Episodes) -> Self {
         let models = Arc::new(configured_models(&induction));
         let evidence = Evidence::open(home, ingest.clone(), induction.window_setting().unwrap_or(1));
         let queue = Arc::new(Queue::new(home, ingest.clone(), induction));
@@ -104,10 +107,10 @@ impl Reflections {
             author: models.author().cloned(),
         });
         let known =
-            Arc::new(KnownLessons { ingest: ingest.clone(), episodes: episodes.clone(), lineage: Arc::default() });
+            Arc::new(KnownLessons { ingest: ingest.clone(), teacher: teacher.clone(), lineage: Arc::default() });
         let committer =
-            Arc::new(Committer { ingest: ingest.clone(), episodes, queue: queue.clone(), known: known.clone() });
-        Self { intake, queue, committer, known, ingest, models, erasing: Arc::default() }
+            Arc::new(Committer { ingest: ingest.clone(), teacher, queue: queue.clone(), known: known.clone() });
+        Self { intake, queue, committer, known, ingest, episodes, models, erasing: Arc::default() }
     }
 
     /// The daemon's one index of replacements.

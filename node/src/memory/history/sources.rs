@@ -45,7 +45,7 @@ impl History {
         runs.sort_by_key(|run| (Reverse(run.touched), run.id.clone()));
         runs.dedup_by(|a, b| a.id == b.id);
         runs.truncate(api::RUN_PAGE);
-        let episodes = episodes.iter().take(api::RUN_PAGE).map(|it| to_view(&self.episodes, it, &live)).collect();
+        let episodes = episodes.iter().take(api::RUN_PAGE).map(|it| to_view(&self.teacher, it, &live)).collect();
         Ok(api::LessonSources { runs, episodes })
     }
 

@@ -40,7 +40,7 @@ impl Importer {
         if standing.withdrawn {
             return Ok(false);
         }
-        let approvals = self.jobs.episodes.approvals();
+        let approvals = self.jobs.teacher.approvals();
         let projects: Vec<String> = passage.tags.projects().cloned().collect();
         let is_pinned = approvals.pins().of(&projects)?.contains(&id)
             || self.ingest.library().decisions(bank)?.pins.iter().any(|pin| pin.lesson == id);

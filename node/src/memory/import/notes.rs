@@ -267,7 +267,7 @@ impl<'a> Reader<'a> {
             is_changed = true;
             let Some(stored) = self.as_stored(passage, origin, supplied) else { return false };
             // One risky remark must not get a whole document held for approval.
-            if passage.is_aside && importer.jobs.episodes.approvals().describe(&stored).is_some() {
+            if passage.is_aside && importer.jobs.teacher.approvals().describe(&stored).is_some() {
                 return true;
             }
             importer.is_decided(&stored).unwrap_or_else(|error| {

@@ -230,7 +230,7 @@ impl<'a> ImportedConversations<'a> {
                 &digest.transcript.steps,
             )?;
         }
-        self.jobs.episodes.save()?;
+        self.jobs.teacher.save()?;
         self.skip_surplus_passes(notes);
         for graded in self.batch.extract_if(.., |it| it.digest.learns_from_grade()) {
             if graded.digest.grade.correction.is_none() {

@@ -21,7 +21,7 @@ impl Lessons {
             let mut in_bank = verdicts.clone();
             in_bank.retain(|id, _| catalogue.standing(id, Some(&bank.id)).is_some());
             if !in_bank.is_empty() && self.ingest.library().takes_reports(&bank.id) {
-                self.episodes.report(&bank.id, &in_bank)?;
+                self.teacher.report(&bank.id, &in_bank)?;
                 current.extend(in_bank.keys().copied().filter(|id| catalogue.teaches(&bank.id, id)));
                 counted.extend(in_bank.into_keys());
             }

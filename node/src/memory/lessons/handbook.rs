@@ -49,7 +49,7 @@ impl Lessons {
             if !is_wanted || !listed.insert(shards.whole_id()) {
                 continue;
             }
-            let eligibility = self.episodes.eligibility(Audience::new(Some(bank.id), OtherBanks::None));
+            let eligibility = self.teacher.eligibility(Audience::new(Some(bank.id), OtherBanks::None));
             let grades = self.ingest.usage().ended.totals_in(shards.ids(), TimeMs(self.ingest.now_ms()));
             let names = self.past_rules(&shards)?.into_keys().chain(grades.keys().cloned());
             let mut rules: BTreeMap<String, usize> = names.map(|name| (name, 0)).collect();
@@ -84,7 +84,7 @@ impl Lessons {
         let shards = Shards::of(&self.banks.store, &bank.id);
         let projects = if request.project.is_empty() { Vec::new() } else { project::tags(&request.project, &[]) };
         let eligibility =
-            &self.episodes.eligibility(Audience { projects, ..Audience::new(Some(bank.id), OtherBanks::None) });
+            &self.teacher.eligibility(Audience { projects, ..Audience::new(Some(bank.id), OtherBanks::None) });
         let tags = eligibility.projects();
 
         let (surveyed, is_partial) = self.survey(&shards);

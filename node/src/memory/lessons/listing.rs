@@ -66,7 +66,7 @@ impl Lessons {
         if query.answer.is_some() && !query.examples {
             return Err(ApiError::bad_request("only examples have an answer: set `examples` too"));
         }
-        self.episodes.fallbacks().refresh();
+        self.teacher.fallbacks().refresh();
         let banks = self.banks.preferred(query.bank.as_deref())?;
         let options = Wish { kinds: query.kind.into_iter().collect(), domain: query.domain.clone(), ..Wish::default() };
         let Rows { mut rows, total, unsearched } = match query.sort {
@@ -325,7 +325,7 @@ impl Lessons {
 
     /// The correction that the bank's agents get in place of a lesson. A held or withdrawn one replaces nothing.
     pub(super) fn replaced_by(&self, bank: BankId, id: LessonId) -> Option<String> {
-        let latest = self.episodes.eligibility(Audience::new(Some(bank), OtherBanks::None)).latest_version(id);
+        let latest = self.teacher.eligibility(Audience::new(Some(bank), OtherBanks::None)).latest_version(id);
         (latest != id).then(|| latest.to_string())
     }
 

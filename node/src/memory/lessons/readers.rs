@@ -8,7 +8,7 @@ use crate::{
     api::{self, Answer, ApiError, SupersededLesson},
     banks::engine::local_bank,
     conversations::Conversations,
-    learning::episodes::Replaced,
+    learning::teaching::Replaced,
     privacy::{
         personal::{self, PERSONAL_TAG},
         readers::{PRIVATE_TAG, Readers, Source},

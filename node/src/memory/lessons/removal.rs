@@ -19,7 +19,7 @@ use super::{
 use crate::{
     api::{self, Answer, ApiError, RemovalEffect, supersede},
     banks::{engine::local_bank, views::to_author},
-    learning::episodes::{Replaced, Stated, rewording},
+    learning::teaching::{Replaced, Stated, rewording},
     privacy::sanitize::redacted,
 };
 
@@ -83,8 +83,8 @@ impl Lessons {
             // An earlier replacement may have taken this copy with it.
             if is_current() {
                 let old = [Replaced { id: *id, bank: bank.id }];
-                let successor = self.episodes.successor(bank.id, draft, &Stated::rewording(), &old)?;
-                let taught = self.episodes.replace(successor, |draft| self.commit_draft(bank, draft))?;
+                let successor = self.teacher.successor(bank.id, draft, &Stated::rewording(), &old)?;
+                let taught = self.teacher.replace(successor, |draft| self.commit_draft(bank, draft))?;
                 first.get_or_insert((taught, bank.clone()));
             }
             let effect = if is_current() { RemovalEffect::Kept } else { RemovalEffect::Withdrawn };
@@ -270,7 +270,7 @@ impl Lessons {
             }
         }
         for (bank, claims) in claims {
-            self.episodes.keep_fallbacks_of(&bank, &Vec::from_iter(claims.iter().filter_map(Claim::lesson_id)))?;
+            self.teacher.keep_fallbacks_of(&bank, &Vec::from_iter(claims.iter().filter_map(Claim::lesson_id)))?;
             self.ingest.claim(&bank, claims)?;
         }
         let left = if forgotten.is_empty() {

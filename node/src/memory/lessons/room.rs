@@ -15,7 +15,7 @@ impl Lessons {
         let rule = self.banks.catalogue.lesson(&id).ok()?.filter(|lesson| lesson.tags.has(CORRECTION))?;
         let bank = response.bank.as_ref()?.parse().ok()?;
         let projects = rule.tags.projects().cloned().collect();
-        let selector = self.episodes.selector(Audience { projects, ..Audience::new(Some(bank), OtherBanks::None) });
+        let selector = self.teacher.selector(Audience { projects, ..Audience::new(Some(bank), OtherBanks::None) });
         Some(selector.rules_left_out().iter().map(|it| it.lesson.id().to_string()).collect())
     }
 }

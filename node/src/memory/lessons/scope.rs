@@ -8,7 +8,7 @@ use super::{Lessons, readers::visit_behind, teach::is_by_agent};
 use crate::{
     api::{Answer, ApiError, MCP_AGENT, SupersedeRequest},
     conversations::Conversations,
-    learning::episodes::{ProjectSource, Role, Sharing, Stated},
+    learning::teaching::{ProjectSource, Role, Sharing, Stated},
     privacy::personal::{self, PERSONAL_TAG},
     scope::{Reach, Scope, StatedScope},
     workspace::project,

@@ -9,7 +9,10 @@ use crate::{
     api::{self, Answer, ApiError, SupersedeRequest, SupersedeResponse, supersede},
     banks::visibility::short_bank_id,
     conversations::Conversations,
-    learning::episodes::{Authored, MAX_REPLACED, ProjectLesson, Replaced, Stated, add_expiry, title, unknown_episode},
+    learning::{
+        episodes::{Authored, unknown_episode},
+        teaching::{MAX_REPLACED, ProjectLesson, Replaced, Stated, add_expiry, title},
+    },
     privacy::{
         personal::{PERSONAL_TAG, scope_tags},
         readers::PRIVATE_TAG,
@@ -70,7 +73,7 @@ impl Lessons {
             let bank = self.banks.resolve(Some(&lesson.bank.clone().unwrap_or_else(|| first.bank.to_string())))?;
             let mut draft = Draft { fields: lesson.draft(), evidence: Evidence::told(PERSON) };
             triggers::set_phrases(&mut draft.fields, &request.when)?;
-            let inherited = self.episodes.successor(bank.id, draft, &stated, &old)?.draft.fields.tags;
+            let inherited = self.teacher.successor(bank.id, draft, &stated, &old)?.draft.fields.tags;
             is_project_lesson |= is_about_project(&inherited);
             // A person's text does not come from a checkout that it is not for, so that must not keep it from a team.
             if !is_agent && request.project.is_none() {
@@ -113,7 +116,7 @@ impl Lessons {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
         self.ingest.check_may_write(&bank.id)?;
-        self.conclude(self.episodes.teach_same(&bank.id, &known, request.lesson.content.trim())?, bank)
+        self.conclude(self.teacher.teach_same(&bank.id, &known, request.lesson.content.trim())?, bank)
     }
 
     /// Teaches what is neither the answer to an episode nor a [`ProjectLesson`].
@@ -143,8 +146,8 @@ impl Lessons {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
         let draft = Draft { fields, evidence: evidence(PERSON, lesson.evidence) };
-        let successor = self.episodes.successor(bank.id, draft, stated, &supersedes)?;
-        let response = self.episodes.replace(successor, |draft| self.commit_draft(&bank, draft))?;
+        let successor = self.teacher.successor(bank.id, draft, stated, &supersedes)?;
+        let response = self.teacher.replace(successor, |draft| self.commit_draft(&bank, draft))?;
         Ok(destination.explain(self.conclude(SupersedeResponse { ignored_phrases, ..response }, bank)?, named))
     }
 
@@ -180,7 +183,7 @@ impl Lessons {
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
         self.add_review_tags(&mut lesson);
         let author = if is_by_agent(&lesson) { AGENT } else { PERSON };
-        let taught = self.episodes.teach_project(ProjectLesson {
+        let taught = self.teacher.teach_project(ProjectLesson {
             untagged: Vec::new(),
             counted: Vec::new(),
             fields: lesson.draft(),
@@ -219,8 +222,8 @@ impl Lessons {
         let shard = response.stored_id().map_or(bank.id, |id| self.ingest.shard_of(&bank.id, &id));
         let bank = bank.shards().into_iter().find(|it| it.id == shard).unwrap_or(bank);
         if let Some(lesson) = response.stored_id().map(|id| self.banks.catalogue.lesson(&id)).transpose()?.flatten() {
-            self.episodes.enact_taught(&bank.id, &lesson.id())?;
-            self.episodes.nominate(&bank.id, &lesson, &mut response);
+            self.teacher.enact_taught(&bank.id, &lesson.id())?;
+            self.teacher.nominate(&bank.id, &lesson, &mut response);
             response.held = self.held(&lesson);
             response.scope = self.describe_scope(&lesson, &bank);
         }
@@ -273,7 +276,7 @@ impl Lessons {
     fn add_review_tags(&self, lesson: &mut api::TeachRequest) {
         if is_by_agent(lesson) {
             let text = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when].map(String::as_str);
-            lesson.tags.extend(self.episodes.review_tags(&text.join("\n")));
+            lesson.tags.extend(self.teacher.review_tags(&text.join("\n")));
         }
     }
 }

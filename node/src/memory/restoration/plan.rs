@@ -192,12 +192,12 @@ impl Planner<'_> {
     /// Whether a version needed no approval, or got it. [`Approvals`](crate::recall::Approvals) knows that only of
     /// current ones.
     fn is_released(&self, id: &LessonId) -> Answer<bool> {
-        let Services { ingest, episodes, .. } = self.services;
+        let Services { ingest, teacher, .. } = self.services;
         let library = ingest.library();
         if library.is_proposed(&self.bank, id) {
             return Ok(false);
         }
-        if self.catalogue().lesson(id)?.is_none_or(|lesson| episodes.approvals().holds(&lesson).is_none()) {
+        if self.catalogue().lesson(id)?.is_none_or(|lesson| teacher.approvals().holds(&lesson).is_none()) {
             return Ok(true);
         }
         let Some(bank) = library.bank_info(&self.bank) else { return Ok(false) };

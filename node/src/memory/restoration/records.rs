@@ -140,7 +140,7 @@ impl RestoredCopy {
     /// Approvals name a lesson by its id. Gives the copy this node's, and returns the claims for the bank's.
     fn inherit_approvals(&self, services: &Services, bank: &BankId) -> Answer<Vec<Claim>> {
         let library = services.ingest.library();
-        let approvals = services.episodes.approvals();
+        let approvals = services.teacher.approvals();
         let lesson = self.lesson.id();
         let mut claims = Vec::from_iter(library.acceptance(bank, lesson));
         if services.banks.catalogue.policy(bank).endorsed_only {
@@ -175,7 +175,7 @@ pub(super) fn commit(services: &Services, changes: &[Change]) -> Answer<()> {
     for (bank, claims) in batches {
         services.ingest.claim_together(&bank, claims)?;
     }
-    services.episodes.fallbacks().refresh();
+    services.teacher.fallbacks().refresh();
     Ok(())
 }
 

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, AppliedPlan},
-    learning::episodes::Replaced,
+    learning::teaching::Replaced,
 };
 
 /// Begins the reason of a removal. It is stored in signed records, so never edit it.
@@ -68,7 +68,7 @@ fn carry_out(pass: &Pass<'_>, change: &Change) -> Answer<Option<LessonId>> {
         }
         Action::Replace(successor) => {
             let commit = |fields| Ok(pass.ingest.teach(&bank, fields, successor.evidence.clone())?);
-            pass.episodes.replace_exactly(&bank, successor.lesson.fields().clone(), &old, commit).map(Some)
+            pass.teacher.replace_exactly(&bank, successor.lesson.fields().clone(), &old, commit).map(Some)
         }
         Action::Complete(None) => Ok(None),
         Action::Complete(Some(new)) => {
@@ -76,7 +76,7 @@ fn carry_out(pass: &Pass<'_>, change: &Change) -> Answer<Option<LessonId>> {
                 let records = pass.banks.catalogue.claims(&bank, &replaced.id)?;
                 let last = records.iter().rfind(|record| record.author() == pass.banks.me);
                 if last.is_none_or(|record| record.claim().successor().is_none()) {
-                    pass.episodes.retire_all(&bank, &[replaced], *new)?;
+                    pass.teacher.retire_all(&bank, &[replaced], *new)?;
                 }
             }
             Ok(Some(*new))

@@ -30,7 +30,7 @@ use crate::{
     api::{self, Answer, ApiError, OtherBanks, TidyRequest},
     banks::service::Banks,
     conversations::Conversations,
-    learning::{episodes::Episodes, induction::Induction, ingest::Ingest},
+    learning::{induction::Induction, ingest::Ingest, teaching::Teacher},
     recall::{Audience, Candidate, redacted},
     sharing::mailbox::Mailboxes,
     workspace::project::{self, Project},
@@ -47,7 +47,7 @@ pub(super) struct Tidying {
 pub(crate) struct Tidy {
     pub(super) banks: Arc<Banks>,
     pub(super) ingest: Ingest,
-    pub(super) episodes: Episodes,
+    pub(super) teacher: Teacher,
     pub(super) induction: Arc<Induction>,
     pub(super) mailboxes: Arc<Mailboxes>,
     pub(super) briefings: Arc<Briefings>,
@@ -129,7 +129,7 @@ impl Tidy {
         Ok(Pass {
             banks: &self.banks,
             ingest: &self.ingest,
-            episodes: &self.episodes,
+            teacher: &self.teacher,
             journal: journal::Journal::open(self.banks.home.dir(), &projects[0])?,
             audience: Audience { projects, is_explicit: true, ..audience },
             commit: checkout.as_ref().and_then(|project| excerpts::head(&project.root)),

@@ -11,7 +11,7 @@ use super::journal::Journal;
 use crate::{
     api::{Answer, OtherBanks},
     banks::{engine::local_bank, service::Banks},
-    learning::{episodes::Episodes, ingest::Ingest},
+    learning::{ingest::Ingest, teaching::Teacher},
     privacy::personal::is_personal,
     recall::{Audience, Candidate, folds_tag},
     workspace::project::Project,
@@ -25,7 +25,7 @@ const PAGE: usize = 500;
 pub(super) struct Pass<'a> {
     pub banks: &'a Banks,
     pub ingest: &'a Ingest,
-    pub episodes: &'a Episodes,
+    pub teacher: &'a Teacher,
     pub journal: Journal,
     /// The project's agents.
     pub audience: Audience<'static>,
@@ -38,7 +38,7 @@ pub(super) struct Pass<'a> {
 impl Pass<'_> {
     /// The project's tags, with those of its former names.
     pub fn projects(&self) -> Vec<String> {
-        self.episodes.eligibility(self.audience.clone()).projects().to_vec()
+        self.teacher.eligibility(self.audience.clone()).projects().to_vec()
     }
 
     /// The lessons that the pass may show and change, with their states. Each bank's oldest come first.
@@ -60,7 +60,7 @@ impl Pass<'_> {
                     continue;
                 }
                 let Listed { lesson, state, standing } = listed;
-                if self.episodes.approvals().holds(&lesson).is_some() {
+                if self.teacher.approvals().holds(&lesson).is_some() {
                     held += 1;
                 } else if self.is_hidden_by_correction(&bank.id, &lesson.id()) {
                     hidden += 1;

@@ -9,7 +9,7 @@ use folklore_store::learn::Draft;
 use super::{journal::Intent, pass::Pass, survey::Entry};
 use crate::{
     api::{Answer, ApiError, TidyChange, short_id, spelling::spelling_warning},
-    learning::episodes::{Replaced, Stated, rewording},
+    learning::teaching::{Replaced, Stated, rewording},
     privacy::sanitize::redacted_passages,
     recall::{results::TIDY_AUTHOR, triggers},
     scope::StatedScope,
@@ -45,7 +45,7 @@ impl Successor {
         let too_general = triggers::set_phrases(&mut draft.fields, &change.when)?;
         let replaced: Vec<_> = old.iter().map(|entry| Replaced { id: entry.lesson.id(), bank: entry.bank }).collect();
         let stated = Stated { scope, ..Stated::rewording() };
-        let Draft { mut fields, evidence } = pass.episodes.successor(first.bank, draft, &stated, &replaced)?.draft;
+        let Draft { mut fields, evidence } = pass.teacher.successor(first.bank, draft, &stated, &replaced)?.draft;
         if old.len() == 1 && text.is_none() && has_same_condition(&fields, &first.lesson) {
             if too_general.is_empty() {
                 return Ok(None);
@@ -54,7 +54,7 @@ impl Successor {
                 "{too_general:?} is too general: give other phrases, or keep it"
             )));
         }
-        fields.tags.extend(pass.episodes.review_tags(&new_words(&fields, old)));
+        fields.tags.extend(pass.teacher.review_tags(&new_words(&fields, old)));
 
         let lesson = pass.ingest.preview(&first.bank, Draft { fields, evidence: evidence.clone() })?;
         if lesson.tags.len() == MAX_TAGS {
@@ -106,7 +106,7 @@ fn notes(pass: &Pass<'_>, lesson: &Lesson, old: &[&Entry], too_general: &[String
     if !passages.is_empty() {
         notes.push(format!("redacted: {passages:?}"));
     }
-    if let Some(danger) = pass.episodes.approvals().holds(lesson) {
+    if let Some(danger) = pass.teacher.approvals().holds(lesson) {
         notes.push(format!("held, because it {danger}: it replaces nothing until a person runs 'folklore approve'"));
     }
     notes

@@ -8,13 +8,13 @@ use super::{Committer, draft::project_lesson};
 use crate::{
     api::Answer,
     learning::{
-        episodes::ProjectLesson,
         ingest::{Damage, OmissionReason, Placement, SourceId, WaitingLesson},
         reflections::{
             digest::Digest,
             source::Source,
             writer::{MASK, Operation},
         },
+        teaching::ProjectLesson,
     },
     privacy::sanitize::{Strictness, Supplied},
     recall::triggers,
@@ -88,7 +88,7 @@ impl Committer {
     fn damage_of(&self, digest: &Digest, lesson: &ProjectLesson, replaced: &[LessonId]) -> Answer<Option<Damage>> {
         let text = &lesson.fields.content;
         // The bank has these very words already, so the text only confirms that lesson.
-        let closest = self.episodes.closest(&lesson.bank, &lesson.projects, text, 1);
+        let closest = self.teacher.closest(&lesson.bank, &lesson.projects, text, 1);
         let copied = closest.iter().find(|known| known.lesson.content == *text).map(|known| known.lesson.id());
         // With a new phrase it is stored again, which a bank without holes would refuse for a customer's name.
         if replaced.is_empty() && copied.is_some() && !self.removes_only_identifiers(&digest.source) {

@@ -10,7 +10,6 @@ use folklore_protocol::{Evidence, LessonKind};
 
 use crate::{
     learning::{
-        episodes::{ProjectLesson, title},
         ingest::Ingest,
         reflections::{
             digest::Digest,
@@ -18,6 +17,7 @@ use crate::{
             transcript::Transcript,
             writer::{Note, NoteKind},
         },
+        teaching::{ProjectLesson, title},
     },
     privacy::{
         readers::PRIVATE_TAG,

@@ -9,7 +9,6 @@ use crate::{
     api::Answer,
     banks::archive::run_in_bank,
     learning::{
-        episodes::{ProjectLesson, Replaced, Role},
         ingest::{SourceId, WaitingLesson},
         reflections::{
             digest::Digest,
@@ -18,6 +17,7 @@ use crate::{
             source::Inquiry,
             writer::{Answered, Note, Operation},
         },
+        teaching::{ProjectLesson, Replaced, Role},
     },
     recall::rules::{DISAGREEMENT_TAG, MERGED_TAG, RULE_TAG, relearned_tag},
 };
@@ -35,7 +35,7 @@ impl Committer {
         let is_others = |held: &Replaced| {
             library.current(&held.bank, &held.id).is_some_and(|it| !it.standing.authors.contains(&self.ingest.author()))
         };
-        let outdated = self.episodes.outdated_held_versions(&lesson.bank, &note.replaces);
+        let outdated = self.teacher.outdated_held_versions(&lesson.bank, &note.replaces);
         if note.replaces.len() > 1 || outdated.iter().any(is_others) {
             tags.push(MERGED_TAG.into());
         }

@@ -6,13 +6,13 @@ use super::Committer;
 use crate::{
     api::Answer,
     learning::{
-        episodes::ProjectLesson,
         reflections::{
             digest::Digest,
             job_context::TaskWording,
             source::Inquiry,
             writer::{MASK, Note},
         },
+        teaching::ProjectLesson,
     },
     privacy::sanitize::{Strictness, placeholder},
     recall::kind_of_work::agent_tags,

@@ -37,14 +37,14 @@ impl KnownLessons {
         let ids = self.ingest.catalogue().tagged_ids(&[tags, &[RULE_TAG]].concat());
         let rules =
             ids.iter().filter(|id| !outdated.contains(id)).filter_map(|id| self.ingest.library().rule(bank, id));
-        rules.filter(|rule| self.episodes.approvals().holds_for_danger(&rule.lesson).is_none()).collect()
+        rules.filter(|rule| self.teacher.approvals().holds_for_danger(&rule.lesson).is_none()).collect()
     }
 
     /// The proposals on which a writer builds, the latest first, each with the approved versions that it replaces.
     pub(super) fn proposals(&self, bank: &BankId) -> Vec<(Candidate, Vec<LessonId>)> {
-        let proposals = self.episodes.fallbacks().proposals(bank).into_iter().filter(|it| !it.is_removal);
+        let proposals = self.teacher.fallbacks().proposals(bank).into_iter().filter(|it| !it.is_removal);
         let stored = proposals.filter_map(|it| Some((self.ingest.library().current(bank, &it.id)?, it.replaces)));
-        stored.filter(|(it, _)| self.episodes.approvals().holds_for_danger(&it.lesson).is_none()).collect()
+        stored.filter(|(it, _)| self.teacher.approvals().holds_for_danger(&it.lesson).is_none()).collect()
     }
 
     /// The most like the new runs first. A search would leave out a rule that another one covers.

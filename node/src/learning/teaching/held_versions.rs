@@ -3,7 +3,7 @@
 use folklore_fixes::tags::PROPOSES_PREFIX;
 use folklore_protocol::{BankId, Claim, Evidence, History, Lesson, LessonDraft, LessonId, lesson::MAX_TAGS};
 
-use super::{Episodes, Replaced};
+use super::{Replaced, Teacher};
 use crate::{
     api::Answer,
     recall::{
@@ -12,7 +12,7 @@ use crate::{
     },
 };
 
-impl Episodes {
+impl Teacher {
     pub fn fallbacks(&self) -> Fallbacks<'_> {
         Fallbacks::new(self.0.ingest.library(), &self.0.approvals)
     }

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, History, LessonId};
 
-use super::Episodes;
+use super::Teacher;
 use crate::{api::Answer, recall::rules::RULE_TAG};
 
 const REJECTED: &str = "The proposal that built on it was rejected.";
 
-impl Episodes {
+impl Teacher {
     /// Approves a lesson that a person has just read and released, if it is a proposal and this node curates.
     pub fn accept_released(&self, bank: &BankId, id: LessonId) -> Answer<()> {
         let ingest = &self.0.ingest;

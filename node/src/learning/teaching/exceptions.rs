@@ -2,13 +2,13 @@
 
 use folklore_store::{learn::Draft, sameness::Wording};
 
-use super::{Episodes, successor::Successor};
+use super::{Teacher, successor::Successor};
 use crate::{
     api::{Answer, SupersedeResponse, SupersededLesson, TeachResponse},
     scope::{Scope, exception_tag},
 };
 
-impl Episodes {
+impl Teacher {
     /// Has `commit` store a successor, which replaces the old lessons that its scope covers. The others stay current,
     /// and it becomes an exception to those whose scope it meets. Safe to repeat.
     pub fn replace(

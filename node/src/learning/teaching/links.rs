@@ -8,9 +8,9 @@ use regex::{Match, Regex};
 use crate::{privacy::sanitize::words::among, recall::recommended};
 
 /// The links that are remembered of a conversation.
-pub(super) const MAX_LINKS: usize = 256;
+pub(crate) const MAX_LINKS: usize = 256;
 /// Marks a lesson with a link that its author never used. It waits for approval.
-pub(super) const UNVERIFIED_TAG: &str = "unverified-link";
+pub(crate) const UNVERIFIED_TAG: &str = "unverified-link";
 
 /// A URL, an IPv4 address, or a name in a top-level domain that is no usual file extension or method.
 static LINK: LazyLock<Regex> = LazyLock::new(|| {
@@ -76,14 +76,21 @@ fn destinations(clause: &str) -> Vec<String> {
 }
 
 /// The links in the agent's own call, or in the user's turn.
-pub(super) fn used_by(step: &Step) -> Vec<String> {
+pub(crate) fn used_by(step: &Step) -> Vec<String> {
     links(if step.is_call() { &step.action } else { &step.observation }).take(MAX_LINKS).collect()
 }
 
 /// Whether `text` recommends a link that is neither one of `used` nor the start of one.
-pub(super) fn has_unused<'a>(text: &str, used: impl Iterator<Item = &'a String> + Clone) -> bool {
+pub(crate) fn has_unused<'a>(text: &str, used: impl Iterator<Item = &'a String> + Clone) -> bool {
     let starts = |link: &str, other: &str| {
         other.strip_prefix(link).is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', ':', '?', '#']))
     };
     recommended(text).lines().flat_map(destinations).any(|link| !used.clone().any(|other| starts(&link, other)))
+}
+
+/// The tag that holds a lesson about a conversation, if it has a link that neither the user nor the agent used.
+pub(crate) fn tag_after(text: &str, task: &str, steps: &[Step]) -> Option<String> {
+    let task = Step { observation: task.to_owned(), ..Step::default() };
+    let used: Vec<String> = steps.iter().chain([&task]).flat_map(used_by).collect();
+    has_unused(text, used.iter()).then(|| UNVERIFIED_TAG.into())
 }

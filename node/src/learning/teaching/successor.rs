@@ -1,4 +1,4 @@
-//! Decides what a lesson inherits from the lessons that it replaces. Every route asks [`Episodes::successor`].
+//! Decides what a lesson inherits from the lessons that it replaces. Every route asks [`Teacher::successor`].
 //!
 //! Whoever got an old lesson gets its successor, unless the author has said otherwise. Pins and members' reports need no
 //! copy, because recall follows them along the bank's history.
@@ -20,7 +20,7 @@ use folklore_store::{
     sameness::Wording,
 };
 
-use super::{Episodes, title};
+use super::{Teacher, title};
 use crate::{
     api::{Answer, ApiError},
     packages::package_of,
@@ -91,14 +91,14 @@ pub(crate) enum Sharing {
     ChosenBank,
 }
 
-/// A lesson with all that it inherits, ready for [`Episodes::replace`].
+/// A lesson with all that it inherits, ready for [`Teacher::replace`].
 pub(crate) struct Successor {
     pub draft: Draft,
     pub(super) bank: BankId,
     pub(super) old: Vec<Replaced>,
 }
 
-impl Episodes {
+impl Teacher {
     /// Completes `draft`, a lesson for `bank` to which `stated.scope` has been applied, with what it inherits from `old`.
     /// Writes nothing.
     pub fn successor(&self, bank: BankId, mut draft: Draft, stated: &Stated, old: &[Replaced]) -> Answer<Successor> {
@@ -423,7 +423,7 @@ fn inherit_subject(fields: &mut LessonDraft, old: &Lesson) -> Answer<()> {
     Ok(())
 }
 
-/// Whether a tag is one that [`Episodes::replace`] adds.
+/// Whether a tag is one that [`Teacher::replace`] adds.
 pub(super) fn is_history_tag(tag: &str) -> bool {
     [SUPERSEDES_PREFIX, PROPOSES_PREFIX, FOLDS_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
 }

@@ -3,7 +3,7 @@
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
 
-use super::{Episodes, ProjectLesson, Replaced};
+use super::{ProjectLesson, Replaced, Teacher};
 use crate::{
     api::{Answer, ApiError},
     learning::ingest::{Placement, Relation, WaitingLesson},
@@ -11,7 +11,7 @@ use crate::{
     recall::rules::RULE_TAG,
 };
 
-impl Episodes {
+impl Teacher {
     /// Stores a waiting lesson with all its words, and returns its id in the bank. Safe to repeat.
     pub fn release(&self, waiting: &WaitingLesson) -> Answer<LessonId> {
         let ingest = &self.0.ingest;

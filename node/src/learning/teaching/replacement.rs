@@ -10,7 +10,7 @@ use folklore_store::{
 };
 
 use super::{
-    Episodes, audience,
+    Teacher, audience,
     successor::{Replaced, Successor, is_history_tag},
 };
 use crate::{
@@ -40,7 +40,7 @@ struct Related {
     lookalikes: Vec<Lesson>,
 }
 
-impl Episodes {
+impl Teacher {
     /// The part of [`Self::replace`] for the old lessons that the successor covers.
     pub(super) fn replace_wholly(
         &self,

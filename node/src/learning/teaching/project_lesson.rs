@@ -12,8 +12,8 @@ use folklore_store::{
 };
 
 use super::{
-    Episodes, Replaced, Stated, audience,
-    draft::{add_expiry, sounds_temporary, title},
+    Replaced, Stated, Teacher, audience,
+    text::{add_expiry, sounds_temporary, title},
 };
 use crate::{
     api::{Answer, ApiError, ClosestLesson, SupersedeResponse, TeachResponse},
@@ -80,7 +80,7 @@ impl ProjectLesson {
     }
 }
 
-impl Episodes {
+impl Teacher {
     /// Adds a lesson, confirms its copy, or replaces the lessons that it names.
     pub fn teach_project(&self, mut lesson: ProjectLesson) -> Answer<SupersedeResponse> {
         self.0.ingest.check_may_write(&lesson.bank)?;

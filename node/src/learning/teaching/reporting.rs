@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use folklore_protocol::{BankId, LessonId};
 
-use super::Episodes;
+use super::Teacher;
 use crate::{
     api::{Answer, ReportCounts, ReportVerdict},
     recall::reports,
 };
 
-impl Episodes {
+impl Teacher {
     /// The bank must [take reports](crate::recall::Library::takes_reports). If its commit fails, nothing is counted.
     pub fn report(&self, bank: &BankId, verdicts: &BTreeMap<LessonId, ReportVerdict>) -> Answer<()> {
         let mut by_shard: BTreeMap<BankId, BTreeMap<_, _>> = BTreeMap::new();
