@@ -34,7 +34,7 @@ use self::{
 };
 use super::{error::Result, import_history::ImportLog, writer::Ingest};
 use crate::{
-    api::NoExample,
+    api::{Grade, NoExample},
     banks::shards::Shards,
     privacy::sanitize::{Redactions, altered},
     recall::kind_of_work::{agent_tags, work_tags},
@@ -52,6 +52,14 @@ pub(crate) struct GradedRun<'a> {
     pub expected: Option<&'a str>,
     /// Whether the grade has a correction in words. An earlier one stays until the outcome changes to a pass.
     pub is_corrected: bool,
+}
+
+impl<'a> GradedRun<'a> {
+    /// `outcome` is the one that the run has now, which it keeps if `grade` has none.
+    pub fn new(digest: RunDigest, run: &'a Run, outcome: Outcome, grade: &'a Grade) -> Self {
+        let expected = grade.expected.as_deref();
+        Self { digest, earlier: &[], run, outcome, expected, is_corrected: grade.correction.is_some() }
+    }
 }
 
 /// A task and its right answer, as a table has them.

@@ -36,7 +36,7 @@ impl Jobs {
         let has_model = models.author().is_some();
         let is_corrected = grade.correction.is_some();
         let is_new_grade = grade.known_outcome().is_some() || grade.expected.is_some();
-        let Grade { expected, reason, judged_by, reward_milli, score, .. } = grade.clone();
+        let Grade { reason, judged_by, reward_milli, score, .. } = grade.clone();
         let answer = conversations.receipts.last_answer(&event.origin)?.or(answer);
         event.said.extend(answer.clone());
         let mut ended = Ended::default();
@@ -53,7 +53,7 @@ impl Jobs {
         let corrects_examples = is_corrected && self.ingest.library().has_examples(&bank);
         let is_stored = facts.is_graded()
             || corrects_examples
-            || expected.is_some()
+            || grade.expected.is_some()
             || (models.is_requested && facts.has_steps && corrected.is_none());
         if !is_stored && corrected.is_none() {
             return Ok(ended);
@@ -78,8 +78,7 @@ impl Jobs {
             if is_new_grade || corrects_examples {
                 let earlier = if had_outcome { self.ends_with_examples(&bank, &run, previous) } else { Vec::new() };
                 let outcome = run.outcome.status.into();
-                let expected = expected.as_deref();
-                let graded = GradedRun { digest, earlier: &earlier, run: &dialogue, outcome, expected, is_corrected };
+                let graded = GradedRun { earlier: &earlier, ..GradedRun::new(digest, &dialogue, outcome, &grade) };
                 example_warning =
                     self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
             }

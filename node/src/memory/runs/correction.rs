@@ -19,15 +19,13 @@ impl Runs {
     /// Gives a checked grade to the run with this handle or digest.
     pub fn grade(&self, run: String, grade: api::Grade) -> Answer<api::InBank<api::EndResponse>> {
         let has_model = self.reflections.correction_plan().is_some();
-        let is_corrected = grade.correction.is_some();
-        let expected = grade.expected.clone();
-        let is_graded = grade.known_outcome().is_some() || expected.is_some() || is_corrected;
-        let score = grade.score;
+        let expected = &grade.expected;
+        let is_graded = grade.known_outcome().is_some() || expected.is_some() || grade.correction.is_some();
         // Only a model can read the expected answer as a correction.
-        let grade = if has_model { grade } else { api::Grade { expected: None, ..grade } };
-        let mut ended = self.store_grade(run, &grade)?;
+        let for_writer = if has_model { &grade } else { &api::Grade { expected: None, ..grade.clone() } };
+        let mut ended = self.store_grade(run, for_writer)?;
         let response = &mut ended.response;
-        if let Some(score) = score {
+        if let Some(score) = grade.score {
             self.store_score(score, response)?;
         }
         if is_graded
@@ -37,15 +35,8 @@ impl Runs {
             && let Some(row) = self.banks.store.run(&digest)?
         {
             let run = archive::decode(&row)?;
-            response.known &= expected.is_none() || expected == self.ingest.run_examples(&digest).expected;
-            let graded = GradedRun {
-                digest,
-                earlier: &[],
-                run: &run,
-                outcome: response.outcome,
-                expected: expected.as_deref(),
-                is_corrected,
-            };
+            response.known &= expected.is_none() || *expected == self.ingest.run_examples(&digest).expected;
+            let graded = GradedRun::new(digest, &run, response.outcome, &grade);
             let warning = self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
             response.no_lesson.extend(warning.map(|reason| api::NoLesson { run: run.source, reason }));
         }
