@@ -8,6 +8,7 @@ mod fleet;
 mod jobs;
 mod library;
 mod owners;
+mod rules;
 mod schemas;
 mod shards;
 mod stored;
@@ -18,6 +19,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::Command,
+    time::{SystemTime, UNIX_EPOCH},
 };
 
 use folklore_tests::{Node, PATIENCE, command::finish, files, folklore, node::text, program::workspace, until};
@@ -37,8 +39,10 @@ const FLEET_RELEASE: &str = "1c6277c";
 const EXAMPLES_RELEASE: &str = "afba5ee";
 /// The first release that has scores, package scopes and the redaction rule `identifiers`.
 const SCORES_RELEASE: &str = "a364124";
+/// The first release that has rules, verdicts and approvals.
+const RULES_RELEASE: &str = "8ea12d7";
 const FIRST_RELEASE: &str = "7ebee13";
-const RELEASES: [&str; 8] = [
+const RELEASES: [&str; 9] = [
     FIRST_RELEASE,
     HOOKS_RELEASE,
     TEAM_RELEASE,
@@ -47,16 +51,27 @@ const RELEASES: [&str; 8] = [
     FLEET_RELEASE,
     EXAMPLES_RELEASE,
     SCORES_RELEASE,
+    RULES_RELEASE,
 ];
-const RELEASES_WITH_HOOKS: [&str; 7] =
-    [HOOKS_RELEASE, TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE];
-const RELEASES_WITH_TEAMS: [&str; 6] =
-    [TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE];
-const RELEASES_WITH_OWNERS: [&str; 5] =
-    [OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE];
-const RELEASES_WITH_ADVICE: [&str; 4] = [ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE];
-const RELEASES_WITH_FLEETS: [&str; 3] = [FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE];
-const RELEASES_WITH_EXAMPLES: [&str; 2] = [EXAMPLES_RELEASE, SCORES_RELEASE];
+const RELEASES_WITH_HOOKS: [&str; 8] = [
+    HOOKS_RELEASE,
+    TEAM_RELEASE,
+    OWNERS_RELEASE,
+    ADVICE_RELEASE,
+    FLEET_RELEASE,
+    EXAMPLES_RELEASE,
+    SCORES_RELEASE,
+    RULES_RELEASE,
+];
+const RELEASES_WITH_TEAMS: [&str; 7] =
+    [TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE];
+const RELEASES_WITH_OWNERS: [&str; 6] =
+    [OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE];
+const RELEASES_WITH_ADVICE: [&str; 5] =
+    [ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE];
+const RELEASES_WITH_FLEETS: [&str; 4] = [FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE];
+const RELEASES_WITH_EXAMPLES: [&str; 3] = [EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE];
+const RELEASES_WITH_SCORES: [&str; 2] = [SCORES_RELEASE, RULES_RELEASE];
 
 fn fixtures() -> PathBuf {
     workspace().join("tests/fixtures/compat")
@@ -219,6 +234,31 @@ fn unpack(release: &str, archive: &str, folder: &Path) {
     let mut tar = Command::new("tar");
     tar.arg("-xmzf").arg(fixtures().join(release).join(archive)).arg("-C").arg(folder);
     finish(tar, None).ok();
+}
+
+/// Moves the grades in a stopped home forward in time, so that the latest is from now.
+///
+/// The writer's evidence expires by the time inside its files, so a fixture would lose it 7 or 30 days after it was
+/// recorded. The rewritten files lose their checksums, which a test in [`stored`] checks on the originals.
+fn refresh_grades(node: &Node) {
+    const GRADE_TIMES: [&str; 3] = ["/graded_ms", "/run/digest/source/graded_ms", "/source/graded_ms"];
+    let mut records = Vec::new();
+    for folder in ["episodes/attempts", "episodes/digests"] {
+        for (path, bytes) in files::contents(&node.data().join(folder)).unwrap_or_default() {
+            records.push((path, serde_json::from_slice::<Value>(&bytes).unwrap()));
+        }
+    }
+    let Some(latest_ms) = records.iter().filter_map(|(_, record)| record["graded_ms"].as_u64()).max() else { return };
+    let now_ms = u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis()).unwrap();
+    for (path, mut record) in records {
+        for pointer in GRADE_TIMES {
+            // Zero marks a run that is not kept as evidence.
+            if let Some(time) = record.pointer_mut(pointer).filter(|time| **time != 0) {
+                *time = json!(time.as_u64().unwrap() + now_ms - latest_ms);
+            }
+        }
+        fs::write(path, record.to_string()).unwrap();
+    }
 }
 
 fn released_home(release: &str) -> Node {

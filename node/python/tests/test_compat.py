@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+RELEASES = ["e15f5ba", "624cd1d", "054bd1e", "657bd4d", "1c6277c", "afba5ee", "a364124", "8ea12d7"]
 FIXTURES = Path(__file__).resolve().parents[3] / "tests/fixtures/compat"
 MODULES = ["", ".langchain", ".langgraph", ".llama_index", ".mini_swe_agent", ".reasoning_bank", ".reasoning_memory"]
 
@@ -51,7 +52,7 @@ def accepts_old_calls(old: list[str], new: list[str]) -> bool:
     )
 
 
-@pytest.mark.parametrize("release", ["e15f5ba", "624cd1d", "054bd1e", "657bd4d", "1c6277c", "afba5ee", "a364124"])
+@pytest.mark.parametrize("release", RELEASES)
 def test_released_names_and_parameters_remain(release: str) -> None:
     recorded = dict(map(json.loads, (FIXTURES / release / "python.jsonl").read_text().splitlines()))
     current = dict(public_api())

@@ -5,7 +5,7 @@
 use folklore_tests::{Node, PATIENCE, model::Model, node::text, until};
 use serde_json::{Value, json};
 
-use super::{SCORES_RELEASE, fixtures, fleet::start_with_model, recorded, unpack};
+use super::{RELEASES_WITH_SCORES, fixtures, fleet::start_with_model, recorded, refresh_grades, unpack};
 
 /// The lesson that a trial has stopped.
 const HARMFUL: &str = "Put a new order at the end of the list.";
@@ -88,24 +88,26 @@ const JOBS: [QueuedJob; 9] = [
     },
 ];
 
-fn fact(name: &str) -> Value {
-    recorded(SCORES_RELEASE, "jobs.jsonl")[0][name].take()
+fn fact(release: &str, name: &str) -> Value {
+    recorded(release, "jobs.jsonl")[0][name].take()
 }
 
-fn site() -> Node {
+fn site(release: &str) -> Node {
     let node = Node::unmade("site");
-    unpack(SCORES_RELEASE, "jobs.tar.gz", node.scratch());
+    unpack(release, "jobs.tar.gz", node.scratch());
+    refresh_grades(&node);
     node
 }
 
-fn restored_site() -> Node {
+fn restored_site(release: &str) -> Node {
     let node = Node::unmade("restored");
-    node.json(["restore", fixtures().join(SCORES_RELEASE).join("jobs.backup").to_str().unwrap()]);
+    node.json(["restore", fixtures().join(release).join("jobs.backup").to_str().unwrap()]);
+    refresh_grades(&node);
     node
 }
 
 /// The label, such as `L2`, under which a prompt lists an existing lesson.
-fn label_of<'a>(lesson: &str, prompt: &'a str) -> Option<&'a str> {
+pub(super) fn label_of<'a>(lesson: &str, prompt: &'a str) -> Option<&'a str> {
     let (before, _) = prompt.split_once(lesson)?;
     let is_label = |word: &&str| word.strip_prefix('L').is_some_and(|number| number.parse::<u32>().is_ok());
     before.rsplit(|c: char| !c.is_alphanumeric()).find(is_label)
@@ -126,7 +128,7 @@ fn write_lessons(request: &Value) -> String {
     json!({"operations": operations}).to_string()
 }
 
-fn assert_jobs_finish(mut node: Node) {
+fn assert_jobs_finish(release: &str, mut node: Node) {
     let model = Model::scripted(write_lessons);
     start_with_model(&mut node, &model);
     // The held task would still wait on a machine whose clock is behind the recording.
@@ -138,35 +140,41 @@ fn assert_jobs_finish(mut node: Node) {
     let lessons = node.json(["list", "--bank", "fleet"]).to_string();
     for QueuedJob { kind, quote, evidence, lesson, .. } in JOBS {
         let own: Vec<_> = prompts.iter().filter(|prompt| prompt.contains(quote)).collect();
-        assert_eq!(own.len(), 1, "{kind}: expected one model call among {prompts:#?}");
+        assert_eq!(own.len(), 1, "{release}, {kind}: expected one model call among {prompts:#?}");
         for passage in evidence {
-            assert!(own[0].contains(passage), "{kind}: {passage} is not in {}", own[0]);
+            assert!(own[0].contains(passage), "{release}, {kind}: {passage} is not in {}", own[0]);
         }
-        assert!(lessons.contains(lesson), "{kind}: its lesson is not in {lessons}");
+        assert!(lessons.contains(lesson), "{release}, {kind}: its lesson is not in {lessons}");
     }
-    let harmful = text(&fact("harmful"));
+    let harmful = text(&fact(release, "harmful"));
     assert_eq!(node.show(&harmful)["standing"]["state"], "withdrawn");
 }
 
 #[test]
 fn queued_jobs_of_each_kind_finish_and_write_their_lessons() {
-    assert_jobs_finish(site());
+    for release in RELEASES_WITH_SCORES {
+        assert_jobs_finish(release, site(release));
+    }
 }
 
 #[test]
 fn queued_jobs_of_each_kind_finish_from_a_backup() {
-    assert_jobs_finish(restored_site());
+    for release in RELEASES_WITH_SCORES {
+        assert_jobs_finish(release, restored_site(release));
+    }
 }
 
 #[test]
 fn scores_and_queued_jobs_survive_restarts_while_the_model_is_away() {
-    let mut node = site();
-    // The second start reads what this build wrote when it closed the home.
-    for _ in 0..2 {
-        node.up();
-        let (_, recent) = node.http().post("runs/recent", &json!({"finished": true}));
-        assert_eq!(recent["scores"], fact("scores"));
-        node.stop();
+    for release in RELEASES_WITH_SCORES {
+        let mut node = site(release);
+        // The second start reads what this build wrote when it closed the home.
+        for _ in 0..2 {
+            node.up();
+            let (_, recent) = node.http().post("runs/recent", &json!({"finished": true}));
+            assert_eq!(recent["scores"], fact(release, "scores"));
+            node.stop();
+        }
+        assert_jobs_finish(release, node);
     }
-    assert_jobs_finish(node);
 }
