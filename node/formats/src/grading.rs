@@ -11,7 +11,6 @@ use crate::{
     ImportNotes, NoteKind, Outcomes, RunDetails,
     answers::compare,
     details::DetailedRun,
-    outcomes::MAX_CORRECTION_BYTES,
     scores::{Review, Scales},
     value::join,
 };
@@ -64,63 +63,71 @@ impl Grader {
         self.scales.observe(&scores);
         let mut review = Review::of(scores, &self.scales);
         if run.outcome.status == RunStatus::Unknown {
-            let reason = review.outcome.reason.take().or(run.outcome.reason.take());
-            let RunOutcome { status, reward_milli, judged_by, .. } = std::mem::take(&mut review.outcome);
-            let judged_by = judged_by.or(run.outcome.judged_by.take());
-            run.outcome = RunOutcome { status, reward_milli, judged_by, reason, ..std::mem::take(&mut run.outcome) };
+            adopt(std::mem::take(&mut review.outcome), &mut run.outcome);
         }
         let is_labelled = table.is_some_and(|table| table.label_with_output(&mut run, output.as_deref()));
-
-        let table_expected = table.and_then(|table| table.expected(&run));
-        details.expected = table_expected.map(str::to_owned).or(review.expected.take());
-        if run.outcome.status == RunStatus::Unknown
-            && !review.is_unclear
-            && let Some(expected) = &details.expected
-        {
-            match compare(&run, output.as_deref(), expected) {
-                Some(status) => {
-                    run.outcome.status = status;
-                    run.outcome.judged_by = Some(COMPARISON.to_owned());
-                }
-                None if run.steps.is_empty() => {}
-                None => review.problems.push(NOT_COMPARED.to_owned()),
-            }
+        details.expected = table.and_then(|table| table.expected(&run)).map(str::to_owned).or(review.expected.take());
+        if let Some(expected) = &details.expected {
+            grade_by_comparison(&mut run, output.as_deref(), expected, &mut review);
         }
-
-        details.corrections = review.corrections;
-        add_remarks(review.remarks, &mut run, &mut details);
+        details.corrections = take_corrections(&mut review, &mut run.outcome);
         details.corrections.extend_from_slice(table.map_or(&[], |table| table.corrections(&run)));
         if has_scores {
             run.tidy();
         }
 
-        if run.outcome.status == RunStatus::Unknown {
-            review.problems.append(&mut review.unused);
-        }
         for (kind, reason) in format_notes {
             match kind {
                 NoteKind::UnreadGrade => review.problems.push(reason),
                 _ => notes.add(kind, &reason, &run.source),
             }
         }
-        // The label table is the remedy for most problems.
-        if is_labelled {
-            review.problems.retain(|problem| !problem.contains("--outcomes"));
+        if run.outcome.status == RunStatus::Unknown {
+            review.problems.append(&mut review.unused);
         }
-        self.grade_notes.add(review.problems, &run.source, notes);
+        // The label table is the remedy that these problems name.
+        if !is_labelled {
+            self.grade_notes.add(review.problems, &run.source, notes);
+        }
+        self.grade_notes.add(review.too_long, &run.source, notes);
         Graded { run, details, is_labelled }
     }
 }
 
-/// Remarks correct a run that has failed. Without an outcome they may as well be praise, so they only explain.
-fn add_remarks(remarks: Vec<String>, run: &mut Run, details: &mut RunDetails) {
-    for remark in remarks {
-        match run.outcome.status {
-            RunStatus::Success => {}
-            RunStatus::Failure | RunStatus::Partial if remark.len() <= MAX_CORRECTION_BYTES => {
-                details.corrections.push(remark);
-            }
-            _ => join(run.outcome.reason.get_or_insert_default(), &remark),
-        }
+/// Takes over what the scores say, and keeps what only the format knows.
+fn adopt(scored: RunOutcome, outcome: &mut RunOutcome) {
+    if scored.status != RunStatus::Unknown {
+        outcome.status = scored.status;
+        outcome.reward_milli = scored.reward_milli;
+        outcome.judged_by = scored.judged_by;
     }
+    outcome.reason = scored.reason.or(outcome.reason.take());
+}
+
+/// Grades a run that has an answer and no outcome, unless a score that could not be read may say otherwise.
+fn grade_by_comparison(run: &mut Run, output: Option<&str>, expected: &str, review: &mut Review) {
+    if run.outcome.status != RunStatus::Unknown || review.is_unclear || run.steps.is_empty() {
+        return;
+    }
+    match compare(run, output, expected) {
+        Some(status) => {
+            run.outcome.status = status;
+            run.outcome.judged_by = Some(COMPARISON.to_owned());
+        }
+        None => review.problems.push(NOT_COMPARED.to_owned()),
+    }
+}
+
+/// Remarks correct a run that has failed. Without an outcome they may as well be praise, so they only explain it.
+fn take_corrections(review: &mut Review, outcome: &mut RunOutcome) -> Vec<String> {
+    let mut corrections = std::mem::take(&mut review.corrections);
+    match outcome.status {
+        RunStatus::Success => return corrections,
+        RunStatus::Failure | RunStatus::Partial => corrections.append(&mut review.remarks),
+        RunStatus::Unknown => review.comments.append(&mut review.remarks),
+    }
+    for comment in &review.comments {
+        join(outcome.reason.get_or_insert_default(), comment);
+    }
+    corrections
 }

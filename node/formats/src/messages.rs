@@ -1,6 +1,7 @@
 //! Plain chat logs and training sets: rows that each hold a conversation, or a file that is one list of messages.
 
 use super::{
+    NoteKind,
     chat::Role,
     details::{DetailedRun, epoch_ms},
     mini_swe_agent,
@@ -42,6 +43,8 @@ const DATES: [&str; 8] =
     ["timestamp", "created_at", "createdAt", "created", "start_time", "started_at", "datetime", "date"];
 /// Fields that are the right answer if the conversation has no answer of its own, as in training sets for rewards.
 const SOLUTIONS: [&str; 2] = ["answer", "solution"];
+const OTHER_ANSWER: &str = "the field 'answer' or 'solution' is not in the chat's last message, and was not used: if it \
+                            is the right answer, rename it to 'expected'";
 
 fn has_messages(value: &Value) -> bool {
     value.as_array().is_some_and(|list| list.iter().any(|message| Role::of(message).is_some()))
@@ -76,6 +79,9 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
         Err(error) => parts.skip("label", ItemError::BadLabel(error)),
     }
     let mut read = DetailedRun { run, scores, ..DetailedRun::default() };
+    if !has_expected && has_other_answer(&row, &read.run) {
+        read.notes.push((NoteKind::UnreadGrade, OTHER_ANSWER.to_owned()));
+    }
     if read.run.outcome.status != RunStatus::Unknown {
         read.scores.retain(|score| !score.meaning.is_grade());
     }
@@ -86,6 +92,13 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
     let session = id(field(&row, &["session_id", "conversation_id", "id", "trace_id"]));
     parts.detailed(session.map(|id| format!("session {id}")).unwrap_or_default(), read);
     Ok(())
+}
+
+/// Whether the row has an answer that is no copy of the assistant's.
+fn has_other_answer(row: &Value, run: &Run) -> bool {
+    let answer = text_of(field(row, &SOLUTIONS));
+    let last_message = run.steps.iter().rev().find_map(Step::words).unwrap_or_default();
+    !last_message.contains(answer.trim())
 }
 
 /// The grades, the right answer and the corrections in a row and in its metadata.

@@ -10,6 +10,7 @@ use crate::{
     error::TableError,
     grading::GradeNotes,
     scores::{Review, Scales, Score},
+    value::join,
 };
 
 pub(super) struct Loader {
@@ -72,15 +73,18 @@ impl Outcomes {
             let label = Label { status: outcome.status, reward_milli: outcome.reward_milli, reason: outcome.reason };
             self.labels.entry(id.clone()).or_default().entry(agent.clone()).or_insert(label);
         }
-        match self.labels.get(&id).and_then(|labels| labels.get(&agent)).map(|label| label.status) {
-            Some(RunStatus::Success) => {}
-            Some(_) => review.corrections.append(&mut review.remarks),
+        match self.labels.get_mut(&id).and_then(|labels| labels.get_mut(&agent)) {
+            Some(label) if label.status == RunStatus::Success => {}
+            Some(label) => {
+                review.corrections.append(&mut review.remarks);
+                review.comments.iter().for_each(|comment| join(label.reason.get_or_insert_default(), comment));
+            }
             None => review.problems.append(&mut review.unused),
         }
         if let Some(expected) = review.expected {
             self.expected.entry(id.clone()).or_default().insert(agent.clone(), expected);
         }
         self.corrections.entry(id).or_default().insert(agent, review.corrections);
-        review.problems
+        [review.problems, review.too_long].concat()
     }
 }

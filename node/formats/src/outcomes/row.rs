@@ -162,7 +162,7 @@ pub(crate) fn is_verdict_column(name: &str) -> bool {
 
 /// Whether a column has a verdict, another grade, a right answer or a correction.
 pub(super) fn is_label_column(name: &str) -> bool {
-    is_verdict_column(name) || !matches!(Meaning::of_name(name), Meaning::Aspect | Meaning::Remark)
+    is_verdict_column(name) || !matches!(Meaning::of_name(name), Meaning::Aspect | Meaning::Remark | Meaning::Comment)
 }
 
 /// The row's values for those of `names` that it has, in the order of `names`.

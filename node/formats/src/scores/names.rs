@@ -93,7 +93,7 @@ const OPINIONS: [&str; 15] = [
     "score",
 ];
 const RATINGS: [&str; 7] = ["rating", "star rating", "stars", "csat", "satisfaction", "quality", "helpfulness"];
-const REMARKS: [&str; 5] = ["comment", "comments", "note", "critique", "review comment"];
+const COMMENTS: [&str; 4] = ["comment", "comments", "note", "review comment"];
 
 /// What a score is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -112,6 +112,8 @@ pub(crate) enum Meaning {
     Correction,
     /// Words that are a correction only if the run has failed.
     Remark,
+    /// Words that explain an outcome.
+    Comment,
     /// Anything else, such as `toxicity` or `latency`.
     Aspect,
 }
@@ -142,7 +144,8 @@ impl Meaning {
             subject if OPINIONS.contains(&subject) => Self::Opinion,
             subject if RATINGS.contains(&subject) => Self::Rating,
             subject if CORRECTIONS.contains(&subject) => Self::Correction,
-            subject if REMARKS.contains(&subject) => Self::Remark,
+            "critique" => Self::Remark,
+            subject if COMMENTS.contains(&subject) => Self::Comment,
             _ => Self::Aspect,
         }
     }

@@ -28,7 +28,7 @@ pub(crate) fn langfuse_score(record: &Value) -> Score {
     let mut score = Score::new("langfuse score", &text(record, &["name"]), value);
     match data_type.as_str() {
         "CORRECTION" => score.meaning = Meaning::Expected,
-        "TEXT" if score.meaning == Meaning::Aspect => score.meaning = Meaning::Remark,
+        "TEXT" if score.meaning == Meaning::Aspect => score.meaning = Meaning::Comment,
         _ => {}
     }
     score.judge = match text(record, &["source"]).as_str() {

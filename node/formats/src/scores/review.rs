@@ -21,10 +21,14 @@ pub(crate) struct Review {
     pub corrections: Vec<String>,
     /// Words that are corrections if the run has failed.
     pub remarks: Vec<String>,
+    /// Words that explain an outcome, other than those of the deciding scores.
+    pub comments: Vec<String>,
     /// Whether a score should have decided, but could not be read or was contradicted.
     pub is_unclear: bool,
-    /// What could not be used, with the remedy.
+    /// Grades that could not be used, with the remedy.
     pub problems: Vec<String>,
+    /// Texts that were left out, with the remedy.
+    pub too_long: Vec<String>,
     /// Scores that judge something else, with the remedy. They matter only if the run gets no outcome.
     pub unused: Vec<String>,
 }
@@ -37,7 +41,8 @@ impl Review {
         let mut grades = Vec::new();
         for score in &scores {
             match score.meaning {
-                _ if is_blank(&score.value) => review.remarks.extend(comment(score)),
+                _ if is_blank(&score.value) => review.comments.extend(comment(score)),
+                Meaning::Comment => review.comments.push(score.text()),
                 Meaning::Expected | Meaning::Correction | Meaning::Remark => review.add_words(score),
                 Meaning::Aspect => {
                     review.unused.push(format!("{} does not say whether a run was right: {REMEDY}", named(score)));
@@ -51,7 +56,7 @@ impl Review {
         // A user's complaint still explains a failure that a check has found.
         for score in outranked.into_iter().filter(|score| score.judge != Judge::Model) {
             if !scales.read(score).is_ok_and(|label| label.status == RunStatus::Success) {
-                review.remarks.extend(comment(score));
+                review.comments.extend(comment(score));
             }
         }
         review
@@ -61,7 +66,7 @@ impl Review {
         let text = score.text();
         if text.len() > MAX_CORRECTION_BYTES {
             let limit = MAX_CORRECTION_BYTES / 1024;
-            self.problems.push(format!("{} has more than {limit} KiB, and was left out: shorten it", named(score)));
+            self.too_long.push(format!("{} has more than {limit} KiB, and was left out: shorten it", named(score)));
             return;
         }
         match score.meaning {
@@ -73,7 +78,7 @@ impl Review {
             Meaning::Correction => self.corrections.push(text),
             _ => self.remarks.push(text),
         }
-        self.remarks.extend(comment(score));
+        self.comments.extend(comment(score));
     }
 
     /// Sets the outcome from scores of one rank, if those that can be read agree.
@@ -82,6 +87,11 @@ impl Review {
         for &score in scores {
             match scales.read(score) {
                 Ok(label) => verdicts.push((score, label)),
+                Err(Unclear::WideScale) => self.problems.push(format!(
+                    "{} has an unknown scale, and its 1 may have counted as a pass in another file or far earlier in \
+                     this one: {REMEDY}",
+                    named(score)
+                )),
                 Err(Unclear::Scale) => {
                     self.problems.push(format!("{} has an unknown scale or pass mark: {REMEDY}", named(score)));
                 }

@@ -29,6 +29,8 @@ enum Scale {
 /// Why a value is no verdict.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Unclear {
+    /// The name has numbers above 1, so a 1 that was read without knowing that may be no pass.
+    WideScale,
     Scale,
     Word,
 }
@@ -62,6 +64,7 @@ impl Scales {
             (Meaning::Objection, Scale::ZeroToOne) if is_one || number == 0.0 => Ok(label(!is_one)),
             (Meaning::Opinion, Scale::ZeroToOne) if is_one || number == 0.0 => Ok(label(is_one)),
             (Meaning::Opinion | Meaning::Rating, Scale::Signed) if is_one || number == -1.0 => Ok(label(is_one)),
+            (Meaning::Verdict | Meaning::Opinion, Scale::Unknown) => Err(Unclear::WideScale),
             _ => Err(Unclear::Scale),
         }
     }

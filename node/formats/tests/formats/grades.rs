@@ -125,6 +125,19 @@ fn a_chat_without_an_answer_is_kept_for_its_right_answer() {
 }
 
 #[test]
+fn an_answer_beside_a_chats_own_is_not_taken_for_the_right_one() {
+    let read = import(&[chat("a", "replace", json!({"answer": "voucher"}))], "");
+    assert!(read.expected() == [None] && read.notes.contains("rename it to 'expected'"), "{}", read.notes);
+}
+
+#[test]
+fn a_tables_comment_explains_a_failure_and_its_feedback_corrects_it() {
+    let read = import(&[chat("a", "x", json!({}))], "id,passed,comment,feedback\na,no,Seen twice.,Look at its age.\n");
+    assert_eq!(read.runs[0].outcome.reason.as_deref(), Some("Seen twice."));
+    assert_eq!(read.details[0].corrections, ["Look at its age."]);
+}
+
+#[test]
 fn a_right_answer_that_is_too_long_is_reported() {
     let read = import(&[chat("a", "replace", json!({"success": false, "gold": "x".repeat(20_000)}))], "");
     assert!(read.expected() == [None] && read.notes.contains("'gold' has more than 16 KiB"), "{}", read.notes);
