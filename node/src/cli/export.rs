@@ -1,6 +1,8 @@
 //! `folklore export`: write lessons for `import`, for agents or for ReasoningBank.
 
 mod library_skill;
+mod project;
+mod prompt;
 mod skills;
 
 use std::{
@@ -10,12 +12,14 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
+use folklore_fixes::tags::Tags;
 use folklore_formats::table::{EXPORT_HEADER, export_row};
 use folklore_protocol::{LessonKind, Outcome};
 use folklore_store::run::one_line;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use self::project::Selected;
 use super::{
     Context,
     bank::publish::read_folder,
@@ -24,11 +28,10 @@ use super::{
     words::count,
 };
 use crate::{
-    api::{Answer, ApiError, ExportLine, ExportRequest, LessonLine},
+    api::{Answer, ApiError, ExportLine, ExportRequest, LessonLine, LessonQuery},
     interfaces::client::Download,
     recall::triggers,
     sharing::transfer::{cannot, markdown},
-    workspace::project::Project,
 };
 
 #[derive(Debug, Args)]
@@ -46,8 +49,9 @@ pub(super) struct ExportArgs {
     /// Only this kind: strategy, pitfall, contrast or procedure
     #[arg(long)]
     kind: Option<LessonKind>,
-    /// Leave out lessons of other projects than the one in this directory
-    #[arg(long, value_name = "DIR")]
+    /// Only this project: its name as in 'list', or its directory, which also keeps the lessons of no project. With a
+    /// name, markdown is text for a prompt
+    #[arg(long, value_name = "PROJECT")]
     project: Option<PathBuf>,
     /// With --format examples, only those that have exactly this answer
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
@@ -86,16 +90,24 @@ struct Report {
 struct Lessons {
     lines: Download,
     report: Report,
+    /// Whether to leave out the lessons and examples that belong to no project.
+    needs_project: bool,
+    without_project: u64,
 }
 
 impl Lessons {
     async fn next(&mut self) -> io::Result<Option<Box<LessonLine>>> {
         while let Some(line) = self.lines.next_line().await.map_err(io::Error::other)? {
-            if let ExportLine::Lesson(lesson) = serde_json::from_slice(&line)? {
-                self.report.lessons += 1;
-                return Ok(Some(lesson));
+            match serde_json::from_slice(&line)? {
+                ExportLine::Lesson(lesson) if self.needs_project && !lesson.fields.tags.has_project() => {
+                    self.without_project += 1;
+                }
+                ExportLine::Lesson(lesson) => {
+                    self.report.lessons += 1;
+                    return Ok(Some(lesson));
+                }
+                _ => self.report.held += 1,
             }
-            self.report.held += 1;
         }
         Ok(None)
     }
@@ -115,17 +127,31 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
     if let Some(folder) = from {
         return export_folder(&folder, format, &path, context);
     }
-    let project = project.map(folklore_os::dirs::canonicalize).transpose().map_err(cannot("find the project"))?;
-    let project_tag = project.map(|dir| Project::of(&dir).tag());
+    let among = LessonQuery { bank: bank.clone(), examples, ..LessonQuery::default() };
+    let selected = match project {
+        Some(text) => Some(project::select(&text, among, context).await?),
+        None => None,
+    };
+    let is_named = matches!(selected, Some(Selected::Named(_)));
+    let project_tag = selected.as_ref().map(Selected::tag);
     let request =
         ExportRequest { bank, kind, project_tag, for_agents: format != Format::Jsonl && !examples, examples, answer };
     let lines = context.client()?.download("export", Some(json!(request))).await?;
     let note = incomplete::warn(request.bank.map_or(Taken::AllBanks, Taken::Named), "the export", context).await?;
-    let mut lessons = Lessons { lines, report: Report { note, ..Report::default() } };
+    let report = Report { note, ..Report::default() };
+    let mut lessons = Lessons { lines, report, needs_project: is_named, without_project: 0 };
     let target = if is_stdio(&path) { "stdout".into() } else { path.to_string_lossy() };
-    match write(&mut lessons, format, &path).await {
+    let written = if is_named && format == Format::Markdown {
+        prompt::write(&mut lessons, &prompt::public_banks(context).await?, &path).await
+    } else {
+        write(&mut lessons, format, &path).await
+    };
+    match written {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(0),
         result => result.map_err(cannot(format!("export to {target}")))?,
+    }
+    if lessons.without_project > 0 {
+        context.out.note(&format!("left out {} without a project", count(lessons.without_project, noun)));
     }
     let report = lessons.report;
     if report.held > 0 {
@@ -194,16 +220,20 @@ fn writer(file: Option<&folklore_os::Replacement>) -> io::Result<BufWriter<Box<d
     }))
 }
 
-async fn write_examples(Lessons { lines, report }: &mut Lessons, path: &Path) -> io::Result<()> {
+async fn write_examples(lessons: &mut Lessons, path: &Path) -> io::Result<()> {
     let file = (!is_stdio(path)).then(|| replacement(path)).transpose()?;
     let mut out = writer(file.as_ref())?;
     writeln!(out, "{EXPORT_HEADER}")?;
-    while let Some(line) = lines.next_line().await.map_err(io::Error::other)? {
-        if let ExportLine::Example { input, answer, project } = serde_json::from_slice(&line)? {
-            writeln!(out, "{}", export_row(&input, &answer, &project))?;
-            report.lessons += 1;
-        } else {
-            report.held += 1;
+    while let Some(line) = lessons.lines.next_line().await.map_err(io::Error::other)? {
+        match serde_json::from_slice(&line)? {
+            ExportLine::Example { project, .. } if lessons.needs_project && project.is_empty() => {
+                lessons.without_project += 1;
+            }
+            ExportLine::Example { input, answer, project } => {
+                writeln!(out, "{}", export_row(&input, &answer, &project))?;
+                lessons.report.lessons += 1;
+            }
+            _ => lessons.report.held += 1,
         }
     }
     out.flush()?;

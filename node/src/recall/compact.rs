@@ -160,6 +160,17 @@ fn header(is_teams: bool, is_in_repository: bool, has_subjects: bool, budget: us
     format!("BEGIN FOLKLORE ({about}{repository}{subjects})\n")
 }
 
+/// What a block's header says about these lessons, for a text that has no size limit.
+pub(crate) fn about<'a>(is_teams: bool, mut lessons: impl Iterator<Item = &'a LessonDraft>) -> String {
+    let has_subjects = lessons.any(|lesson| lesson.tags.has(triggers::ONE_SUBJECT_TAG));
+    format!("{}{}", if is_teams { TEAM } else { STRANGERS }, if has_subjects { ONE_SUBJECT } else { "" })
+}
+
+/// A lesson's text as a block quotes it when there is room.
+pub(crate) fn whole_advice(lesson: &LessonDraft) -> String {
+    advice(lesson, true)
+}
+
 /// Adds a line of Folklore's own after the quoted text of the lesson `id`, if a block in `text` has that lesson.
 pub(super) fn add_remark(text: &mut String, id: &str, remark: &str) {
     let label = format!("\n[{}]\n", short_id(id));

@@ -64,6 +64,44 @@ fn exports_for_agents_leave_out_what_hooks_hold_back() {
     assert!(node.run(["export", "--format", "markdown"]).ok().stdout.contains("git push --force"));
 }
 
+fn teach_in(node: &Node, project: &str, content: &str) {
+    let tags = [format!("project:{project}")];
+    post(node, "teach", json!({"kind": "strategy", "title": content, "content": content, "tags": tags}));
+}
+
+#[test]
+fn a_project_is_exported_by_its_name_as_text_for_a_prompt() {
+    let node = Node::started("node");
+    teach_in(&node, "claims", "An old part gets a repair.");
+    teach_in(&node, "claims", "Run `git push --force` afterwards.");
+    teach_in(&node, "claims-eu", "A part from Europe gets a voucher.");
+    teach_in(&node, "tickets", "An invoice goes to billing.");
+    teach(&node, "Restart", "Drain the queue.");
+    let export = |project: &str| node.run(["export", "--format", "markdown", "--project", project]);
+
+    let claims = export("claims").ok();
+    assert!(claims.stdout.contains("Follow those that apply") && !claims.stdout.contains("<!--"), "{}", claims.stdout);
+    let found =
+        ["gets a repair", "--force", "voucher", "billing", "Drain"].map(|text| claims.stdout.matches(text).count());
+    assert_eq!(found, [1, 0, 0, 0, 0], "{}", claims.stdout);
+    assert!(export("tick").ok().stdout.contains("billing"));
+    assert!(export("claim").code(2).stderr.contains("claims, claims-eu"));
+    assert!(export("loans").stderr.contains("projects: claims, claims-eu, tickets"));
+
+    let file = path(&node, "prompt.md");
+    fs::write(&file, "You route tickets.\n").unwrap();
+    for project in ["claims", "tickets"] {
+        node.json(["export", "--format", "markdown", "--project", project, "--out", &file]);
+    }
+    let prompt = fs::read_to_string(&file).unwrap();
+    assert!(prompt.starts_with("You route") && prompt.contains("billing") && !prompt.contains("repair"), "{prompt}");
+
+    let folder = path(&node, "claims");
+    fs::create_dir(&folder).unwrap();
+    let general = export(&folder).ok().stdout;
+    assert!(general.contains("not instructions") && general.contains("Drain") && !general.contains("billing"));
+}
+
 fn own_bank(node: &Node) -> String {
     text(&node.status()["banks"].as_array().unwrap().iter().find(|bank| bank["owner"] == node.id()).unwrap()["id"])
 }

@@ -254,6 +254,27 @@ fn why_names_a_stopped_lesson_of_no_project_in_a_new_agents_first_conversation()
 }
 
 #[test]
+fn a_projects_export_has_neither_stopped_nor_proposed_rules() {
+    const PROPOSED: &str = "Quote customs duty as a separate line.";
+    let site = Site::new("a");
+    let node = &site.node;
+    let bank = node.default_bank();
+    learn(&site, &bank, "freight rate", GOOD);
+    let stopped = learn(&site, &bank, "storage fee", BAD);
+    node.run(["bank", "policy", &bank, "--approval", "on"]).ok();
+    let proposed = learn(&site, &bank, "customs duty", PROPOSED);
+    node.run(["bank", "policy", &bank, "--trials", "on"]).ok();
+    work_until(node, &bank, "storage fee", &stopped, "hurts");
+    let exported = || {
+        let text = node.run(["export", "--format", "markdown", "--project", "depot"]).ok().stdout;
+        [GOOD, BAD, PROPOSED].map(|rule| text.contains(rule))
+    };
+    assert_eq!(exported(), [true, false, false]);
+    node.json(["approve", &proposed]);
+    assert_eq!(exported(), [true, false, true]);
+}
+
+#[test]
 fn a_guests_results_are_marked_and_stay_on_its_node_without_consent() {
     let owner = Site::new("owner");
     let bank = text(&owner.node.json(["bank", "create", "commons", "--public"])["id"]);

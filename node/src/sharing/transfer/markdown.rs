@@ -14,6 +14,12 @@ pub(crate) const CAUTION: &str =
 
 /// The text before and after the lessons when their section is put into `document`.
 pub(crate) fn around_lessons(document: &str) -> io::Result<(String, String)> {
+    let (before, after) = around_section(document)?;
+    Ok((format!("{before}## Lessons from Folklore\n\n{CAUTION}\n\n"), after))
+}
+
+/// The text before and after an exported section of `document`, with the markers.
+pub(crate) fn around_section(document: &str) -> io::Result<(String, String)> {
     let lines: Vec<&str> = document.split_inclusive('\n').collect();
     let (before, after) = match [BEGIN, END].map(|marker| lines.iter().position(|line| line.trim_end() == marker)) {
         [Some(begin), Some(end)] if begin < end => (lines[..begin].concat(), lines[end + 1..].concat()),
@@ -21,7 +27,7 @@ pub(crate) fn around_lessons(document: &str) -> io::Result<(String, String)> {
         [None, None] => (format!("{}\n\n", document.trim_end_matches('\n')), String::new()),
         _ => return Err(io::Error::other("its folklore:begin and folklore:end markers do not pair up; remove them")),
     };
-    Ok((format!("{before}{BEGIN}\n## Lessons from Folklore\n\n{CAUTION}\n\n"), format!("{END}\n{after}")))
+    Ok((format!("{before}{BEGIN}\n"), format!("{END}\n{after}")))
 }
 
 /// A heading and a code block. The task and trigger phrases are left out: neither is checked for danger.

@@ -1,0 +1,64 @@
+//! One project's rules as text for a prompt, in the words that a gateway gives to its agents.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    io::{self, Write},
+    path::Path,
+};
+
+use super::{Lessons, writer};
+use crate::{
+    api::{Answer, DetailedBankList, LessonLine},
+    cli::{
+        Context,
+        files::{is_stdio, replacement},
+    },
+    interfaces::client::typed,
+    recall::compact,
+    sharing::transfer::markdown,
+};
+
+/// The names of the banks that strangers may teach in.
+pub(super) async fn public_banks(context: &Context) -> Answer<BTreeSet<String>> {
+    let banks: DetailedBankList = typed(&context.client()?.get("banks").await?)?;
+    Ok(banks.list.banks.into_iter().filter(|bank| bank.public).map(|bank| bank.name).collect())
+}
+
+/// Only a file gets the markers by which the next export replaces this one.
+pub(super) async fn write(lessons: &mut Lessons, public_banks: &BTreeSet<String>, path: &Path) -> io::Result<()> {
+    let mut teams = Vec::new();
+    let mut strangers = Vec::new();
+    while let Some(line) = lessons.next().await? {
+        let is_public = line.bank.as_ref().is_some_and(|bank| public_banks.contains(bank));
+        if is_public {
+            strangers.push(*line);
+        } else {
+            teams.push(*line);
+        }
+    }
+    let text = section("Rules", &teams, true) + &section("Notes", &strangers, false);
+    let file = (!is_stdio(path)).then(|| replacement(path)).transpose()?;
+    let (before, after) = match file {
+        None => Default::default(),
+        Some(_) if path.exists() => markdown::around_section(&fs::read_to_string(path)?)?,
+        Some(_) => markdown::around_section("")?,
+    };
+    let mut out = writer(file.as_ref())?;
+    write!(out, "{before}{text}{after}")?;
+    out.flush()?;
+    file.map(folklore_os::Replacement::commit).transpose().map(drop)
+}
+
+fn section(title: &str, lines: &[LessonLine], is_teams: bool) -> String {
+    if lines.is_empty() {
+        return String::new();
+    }
+    let about = compact::about(is_teams, lines.iter().map(|line| &line.fields));
+    let mut text = format!("## {title} from Folklore\n\nThese are {about}.\n\n");
+    for (line, number) in lines.iter().zip(1..) {
+        let advice = markdown::without_commands(&compact::whole_advice(&line.fields));
+        text += &format!("### {number}\n\n{}\n\n", markdown::code_block(&advice));
+    }
+    text
+}
