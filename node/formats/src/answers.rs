@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use crate::{
     chat::{Role, body},
+    table::{is_comparable_answer, is_same_answer},
     value::{list, text_of, unwrapped},
 };
 
@@ -51,15 +52,6 @@ pub(crate) fn compare(run: &Run, output: Option<&str>, expected: &str) -> Option
     }
     let answer = answers().find(|answer| is_structured(answer) == is_structured(expected))?;
     is_comparable_answer(answer).then_some(RunStatus::Failure)
-}
-
-fn is_comparable_answer(text: &str) -> bool {
-    serde_json::from_str::<Value>(text).is_ok() || text.split_whitespace().count() <= 3
-}
-
-fn is_same_answer(answer: &str, expected: &str) -> bool {
-    let json = |text: &str| serde_json::from_str::<Value>(text).ok();
-    answer.eq_ignore_ascii_case(expected) || json(answer).is_some_and(|answer| Some(answer) == json(expected))
 }
 
 fn is_structured(text: &str) -> bool {
