@@ -44,6 +44,18 @@ pub enum NoteKind {
     /// Runs whose date was not understood. It is sent only as `exact_kind`.
     #[schemars(skip)]
     UnreadDate,
+    /// Tables whose rows became graded cases. The reason names the columns. It is sent only as `exact_kind`.
+    #[schemars(skip)]
+    Cases,
+    /// Cases that took the place of their earlier versions. It is sent only as `exact_kind`.
+    #[schemars(skip)]
+    ReplacedCase,
+    /// Tables that may not mean what they were read as. It is sent only as `exact_kind`.
+    #[schemars(skip)]
+    Doubt,
+    /// The reason is a sentence about the whole import. It is sent only as `exact_kind`.
+    #[schemars(skip)]
+    Remark,
 }
 
 /// Occurrences with the same kind and reason.

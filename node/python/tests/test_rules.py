@@ -276,7 +276,7 @@ def test_imported_runs_are_read_together_and_an_undo_takes_them_out(fleet: Fleet
         grades = [f"{part},{'failure' if answer else 'success'},{answer}\n" for part, answer in answers.items()]
         outcomes.write_text("".join(["id,outcome,expected\n", *grades]))
         fleet.may_answer.clear()
-        site.daemon.cli("import", str(runs), "--outcomes", str(outcomes), "--induce", "openai")
+        site.daemon.cli("import", str(runs), "--outcomes", str(outcomes), "--induce", "openai", "--project", "desk")
         fleet.may_answer.set()
         site.settle()
 
@@ -331,7 +331,7 @@ def test_only_the_latest_draft_of_a_rule_waits_for_a_person(fleet: Fleet) -> Non
     assert answers_in(json.dumps(review)) == {"kettle": "repair", "toaster": "refund"}
 
 
-def test_an_import_keeps_a_late_failure_but_not_every_pass(fleet: Fleet, tmp_path: Path) -> None:
+def test_an_import_reads_a_late_failure_and_many_passes_in_few_calls(fleet: Fleet, tmp_path: Path) -> None:
     site = fleet.add_site()
     runs = tmp_path / "runs.jsonl"
     outcomes = tmp_path / "outcomes.csv"
@@ -342,7 +342,8 @@ def test_an_import_keeps_a_late_failure_but_not_every_pass(fleet: Fleet, tmp_pat
             print(json.dumps({"id": part, "messages": [task, {"role": "assistant", "content": "replace"}]}), file=file)
     rows = ["id,outcome,expected", *(f"{part},success," for part in passes), "kettle,failure,repair"]
     outcomes.write_text("\n".join(rows))
-    report = site.daemon.cli("import", str(runs), "--outcomes", str(outcomes), "--induce", "openai", "--yes")
-    assert "first 500 passes" in json.dumps(report)
-    assert len(list((site.daemon.home / "episodes/attempts").iterdir())) == 501
+    report = site.daemon.cli(
+        "import", str(runs), "--outcomes", str(outcomes), "--induce", "openai", "--project", "desk"
+    )
+    assert (report["runs"], report["queued"]) == (521, 2)
     fleet.agree_on({"kettle": "repair"})

@@ -7,7 +7,7 @@ use folklore_store::bank::BankInfo;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankCreateRequest, ImportRequest};
+use super::{BankCreateRequest, CaseOptions, ImportRequest};
 
 /// A node's handshake names at most 256 banks, so no member could query many more shards.
 const MAX_SHARDS: u64 = 200;
@@ -138,7 +138,10 @@ pub(crate) struct ShardedImportRequest {
     /// Otherwise they go to the node's local bank.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,
-    /// Read the files as tables of tasks and answers, whose examples only this project gets.
+    /// The project that gets the files' cases and examples. Without `format` or `outcomes`, they are read as tables.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
+    /// The columns of tables of past cases, and their agent's system prompt.
+    #[serde(default, skip_serializing_if = "CaseOptions::is_default")]
+    pub cases: CaseOptions,
 }

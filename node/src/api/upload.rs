@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{DEFAULT_INDUCE, Shard};
+use super::{CaseOptions, DEFAULT_INDUCE, Shard};
 
 /// Maximum size of an upload, with its manifest.
 pub(crate) const MAX_UPLOAD_BYTES: usize = 1024 * 1024 * 1024;
@@ -37,9 +37,12 @@ pub(crate) struct UploadManifest {
     /// Import personal notes too. Otherwise they are left out.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,
-    /// Read the files as tables of tasks and answers, whose examples only this project gets.
+    /// The project that gets the files' cases and examples. Without `format` or `outcomes`, they are read as tables.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
+    /// The columns of tables of past cases, and their agent's system prompt.
+    #[serde(skip_serializing_if = "CaseOptions::is_default")]
+    pub cases: CaseOptions,
 }
 
 impl Default for UploadManifest {
@@ -56,6 +59,7 @@ impl Default for UploadManifest {
             shard: None,
             personal: false,
             project: None,
+            cases: CaseOptions::default(),
         }
     }
 }

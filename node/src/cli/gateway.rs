@@ -15,7 +15,7 @@ use super::{
     words::{bank_label, short_hash},
 };
 use crate::{
-    api::{Answer, ApiError, ErrorCode, ResolvedBank},
+    api::{Answer, ApiError, DEFAULT_PROJECT, ErrorCode, ResolvedBank},
     banks::engine::local_bank,
     config::{
         TokenFile,
@@ -31,7 +31,6 @@ use crate::{
     timing,
 };
 
-pub(super) const DEFAULT_PROJECT: &str = "gateway";
 /// A remote daemon that hangs must not keep a new replica from serving.
 const REMOTE_WAIT: Duration = Duration::from_secs(2);
 const NO_UPSTREAM: &str = "name the model server with --upstream URL, or save it with 'folklore fleet init'";

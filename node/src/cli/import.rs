@@ -19,7 +19,9 @@ use super::{
     Context, EXIT_SKIPPED, incomplete,
     induce::{ModelArgs, prompt as prompt_text},
     output::clean,
-    prompt, upload,
+    prompt,
+    table_args::TableArgs,
+    upload,
     words::{bank_label, count, in_bank, len, replaced, whole_bank},
 };
 use crate::{
@@ -37,7 +39,7 @@ const EXAMPLES_HINT: &str = "\n  the lessons from a table are examples: 'folklor
 
 #[derive(Debug, Args)]
 pub(super) struct ImportArgs {
-    /// Runs, transcripts, notes (CLAUDE.md, AGENTS.md, rules, skills, memory) or tables of tasks and answers: files or
+    /// Runs, transcripts, notes (CLAUDE.md, AGENTS.md, rules, skills, memory) or tables of past cases: files or
     /// directories, plain or as gzip, zstd or zip; '-' reads standard input
     #[arg(required_unless_present_any = ["undo", "list"], value_name = "PATH")]
     paths: Vec<PathBuf>,
@@ -67,8 +69,10 @@ pub(super) struct ImportArgs {
     /// checkout are offered to the team]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
-    /// Read the files as tables of tasks and answers, whose examples only this project gets [default: a table's
-    /// examples are for every project]
+    #[command(flatten)]
+    table: TableArgs,
+    /// The project that gets the cases and examples. Without --format or --outcomes, the files are read as tables
+    /// [default: cases join the gateway's default project, and examples are for every project]
     #[arg(long, value_name = "NAME", conflicts_with_all = ["undo", "list"])]
     project: Option<String>,
     /// Import only part I of N (1/4 to 4/4), to split a corpus over several banks. Parts are assigned by content
@@ -105,6 +109,7 @@ impl ImportArgs {
             max_tokens: None,
             dry_run: false,
             bank: Some(bank),
+            table: TableArgs::default(),
             project: None,
             shard: Some(shard),
             events: false,
@@ -127,6 +132,7 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
     let _spool = spool_stdin(&mut args, context)?;
     let mut notes = ImportNotes::default();
     let project = args.project.take();
+    let cases = args.table.options()?;
     let (request, mut unsent) = request(args)?;
     if request.paths.is_empty() {
         return Err(ApiError::bad_request("none of the paths is UTF-8 text: rename the files"));
@@ -135,7 +141,7 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
     let mut target = resolve_target(&client, request.bank.clone(), shard).await;
     let is_other = |team: &ResolvedBank| target.as_ref().is_some_and(|it| it.bank.bank != team.bank.bank);
     let mut team = team::of_paths(&client, &request, context).await.filter(is_other);
-    let mut request = ShardedImportRequest { request, shard, personal, project };
+    let mut request = ShardedImportRequest { request, shard, personal, project, cases };
     // Any other caller gets the line once the request is accepted, so that a refusal stays its only output.
     let is_watched = prompt::is_interactive(context);
     let mut has_agreed = yes;
@@ -200,7 +206,8 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
         context.show_own(
             &InBank { response: report, bank: target.map(|it| it.bank) },
             |InBank { response, bank }| {
-                let has_added = !dry_run && response.totals.lessons + response.totals.runs > 0;
+                let ImportResponse { lessons, runs, queued, .. } = response.totals;
+                let has_added = !dry_run && lessons + runs + queued > 0;
                 let undo =
                     bank.iter().filter(|_| has_added).map(|_| "; 'folklore import --undo' takes it back".to_owned());
                 let notes = done.notes.iter().map(|note| format!("\n  {}", note_line(note)));
@@ -298,12 +305,16 @@ fn note_line(note: &ImportNote) -> String {
         NoteKind::Respelled => ("changed", "item"),
         NoteKind::UnusedTrigger => ("left out", "trigger"),
         NoteKind::Table => ("read examples from", "table"),
+        NoteKind::Cases => ("read cases from", "table"),
+        NoteKind::ReplacedCase => ("replaced", "case"),
+        NoteKind::Doubt => ("warning about", "table"),
+        NoteKind::Remark => return note.reason.clone(),
         NoteKind::UnusedRow => ("left out", "row"),
         _ => ("noted", "item"),
     };
     // A file may have several lessons.
     let is_complete = note.count <= len(&note.examples)
-        || (["lesson", "item"].iter().any(|it| noun.ends_with(it)) && note.examples.len() < 3);
+        || (["lesson", "item", "case"].iter().any(|it| noun.ends_with(it)) && note.examples.len() < 3);
     let more = if is_complete { "" } else { ", …" };
     format!("{what} {} ({}{more}): {}", count(note.count, noun), note.examples.join(", "), note.reason)
 }

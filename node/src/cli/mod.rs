@@ -66,6 +66,7 @@ mod stats;
 mod status;
 mod step;
 mod sync;
+mod table_args;
 mod teach;
 mod team;
 #[cfg(test)]

@@ -1,10 +1,19 @@
 //! The flags that say how a table of past cases is read.
 
-use std::path::PathBuf;
+use std::{
+    fs::File,
+    io::Read,
+    path::{Path, PathBuf},
+};
 
 use clap::Args;
 
-use crate::formats::table::Mapping;
+use crate::{
+    api::{Answer, ApiError, CaseOptions},
+    formats::table::Mapping,
+};
+
+const MAX_PROMPT_BYTES: u64 = 256 * 1024;
 
 #[derive(Debug, Default, Args)]
 pub(super) struct TableArgs {
@@ -28,4 +37,38 @@ impl TableArgs {
     pub fn mapping(&self) -> Mapping {
         Mapping::new(self.input.clone(), self.expected.clone(), self.date.clone())
     }
+
+    /// The flags as an import request has them.
+    pub fn options(&self) -> Answer<CaseOptions> {
+        Ok(CaseOptions {
+            input: self.input.clone(),
+            expected: self.expected.clone(),
+            date: self.date.clone(),
+            system_prompt: self.system_prompt()?,
+        })
+    }
+
+    /// The text of the file that `--system` names.
+    pub fn system_prompt(&self) -> Answer<Option<String>> {
+        let Some(path) = &self.system else { return Ok(None) };
+        let refuse = |problem| ApiError::bad_request(format!("cannot use {} for --system: {problem}", path.display()));
+        read_prompt(path).map(Some).map_err(refuse)
+    }
+}
+
+fn read_prompt(path: &Path) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(MAX_PROMPT_BYTES + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| error.to_string())? as u64 > MAX_PROMPT_BYTES {
+        return Err(format!("it is longer than {} KiB", MAX_PROMPT_BYTES >> 10));
+    }
+    // A byte order mark overrides the encoding, as in a file that Notepad has saved.
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
+    if is_malformed || text.contains('\0') {
+        return Err("it is not text in UTF-8; save it as that".into());
+    }
+    if text.trim().is_empty() {
+        return Err("it is empty".into());
+    }
+    Ok(text.trim().replace("\r\n", "\n"))
 }

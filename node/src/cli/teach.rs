@@ -8,15 +8,15 @@ use folklore_store::run::{clean, one_line, shorten};
 use serde_json::{Map, Value, json};
 
 use super::{
-    Context, gateway,
+    Context,
     input::{project, read_text, unfenced},
     installed, prompt,
     words::{in_bank, len, removed, replaced, short_id, with_lines},
 };
 use crate::{
     api::{
-        Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SHELL_AGENT, SupersedeEffect,
-        SupersedeResponse, WhyRequest, WhyResponse, json,
+        Answer, ApiError, BankLabel, DEFAULT_PROJECT, LessonPage, LessonQuery, LessonState, SHELL_AGENT,
+        SupersedeEffect, SupersedeResponse, WhyRequest, WhyResponse, json,
         spelling::{dropped_code_points, spelling_warning},
     },
     banks::engine::local_bank,
@@ -326,7 +326,7 @@ async fn known_project(text: &str, context: &Context) -> Answer<Project> {
     names.retain(|name| format!("/{name}").ends_with(&format!("/{}", text.to_lowercase())));
     match &names[..] {
         [name] => Ok(Project { name: name.clone(), ..named }),
-        [] if text == gateway::DEFAULT_PROJECT || has_conversation(text, context).await => Ok(named),
+        [] if text == DEFAULT_PROJECT || has_conversation(text, context).await => Ok(named),
         _ => Err(ApiError::not_found(format!(
             "'{text}' does not name one known project: give its folder, such as ./{text}, or its git remote"
         ))),

@@ -41,7 +41,7 @@ impl Source {
 
 /// A body that streams the request's files from disk. Files that cannot be read are added to `skipped`.
 pub(super) fn body(
-    ShardedImportRequest { request, shard, personal, project }: ShardedImportRequest,
+    ShardedImportRequest { request, shard, personal, project, cases }: ShardedImportRequest,
     skipped: &mut Vec<Skipped>,
     notes: &mut ImportNotes,
 ) -> Answer<reqwest::Body> {
@@ -77,6 +77,7 @@ pub(super) fn body(
         shard,
         personal,
         project,
+        cases,
     };
     let head = format!("{}\n{table}", serde_json::json!(manifest));
 

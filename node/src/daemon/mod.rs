@@ -186,7 +186,11 @@ impl Node {
     /// Starts the background tasks. Each comes with the warning to log if it fails.
     fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 20] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
-        let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
+        let retention = Retention {
+            ingest: memory.ingest().clone(),
+            conversations: conversations.clone(),
+            reflections: memory.services().reflections.clone(),
+        };
         let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
         let screening = Screening {

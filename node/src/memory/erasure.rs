@@ -19,6 +19,7 @@ use crate::{
     api::{Answer, ApiError, ErasureReport, ErasureRequest, TextHolder},
     banks::archive,
     conversations::Conversations,
+    learning::ingest::Relation,
     privacy::sanitize::{brief, redacted},
     recall::rules::Loss,
 };
@@ -43,6 +44,10 @@ pub(crate) fn erase(
     let mut found = select(services, conversations, request, phrase.as_ref())?;
     let _paused = services.reflections.pause();
     let mut learned = services.history.lessons_from(&found.runs)?;
+    for (case, _) in &found.cases {
+        let linked = services.ingest.sources().lessons_of(case).into_iter();
+        learned.extend(linked.filter(|it| it.relation == Relation::Wrote).map(|it| it.lesson));
+    }
     learned.extend(lost_rules::later_versions(&services.ingest, &learned)?);
     learned.retain(|id| services.banks.store.has_lesson(id));
     if request.lessons {
@@ -131,6 +136,9 @@ fn describe(services: &Services, found: &Found) -> Answer<Vec<TextHolder>> {
     }
     for (id, (summary, ..)) in &found.runs.conversations {
         holders.push(holder("conversation", id.clone(), &summary.task));
+    }
+    for (id, task) in &found.cases {
+        holders.push(holder("case", id.to_string(), task));
     }
     let lessons: BTreeSet<LessonId> = &found.lessons | &services.history.examples_from(&found.runs);
     for id in lessons {

@@ -1,5 +1,6 @@
 //! The import service: finds and parses files, feeds their runs and lessons to ingest, and reports progress.
 
+mod cases;
 mod decided;
 mod notes;
 mod reflections;
@@ -22,8 +23,9 @@ use folklore_store::run::{Run, one_line};
 use tokio::sync::mpsc;
 
 use self::{
+    cases::ImportedCases,
     notes::{NoteFile, Notes},
-    reflections::ImportedConversations,
+    reflections::{ImportedConversations, has_missed_answer, is_graded_case, is_one_answer},
     screen::LazyWorkplace,
     tables::TableTarget,
 };
@@ -32,7 +34,7 @@ use crate::{
     api::{self, Answer, ApiError, ImportEvent, ImportNotes, ImportedFile, NoteOrigin},
     banks::visibility::short_bank_id,
     config::induction::MIN_TOKENS,
-    formats::{self, FileError, Item, Outcomes, ReadOptions},
+    formats::{self, FileError, Item, Outcomes, ReadOptions, RunDetails},
     learning::{
         induce::check_client,
         induction::{Induction, Plan, budget::Amount, worker::OpenImport},
@@ -56,6 +58,10 @@ const MAX_INPUT_BYTES: usize = 80;
 const NAMED_LABELS: usize = 3;
 const RULES_KEPT_LOCAL: &str = "they are rules from prompts, and are in bank hooks-local, which is never shared; \
                                 'folklore teach' shares one that is the project's";
+const UNREAD_GRADES: &str = "no rules were worked out from the grades: import the same with --induce and your model's \
+                             provider, such as --induce openai";
+const UNGRADED_ANSWERS: &str = "some chats have no grade; if their answers are the right ones, --format examples reads \
+                                them as past cases";
 
 /// Options that apply to every run of an import.
 #[derive(Debug, Clone, Default)]
@@ -67,8 +73,9 @@ pub(crate) struct ImportOptions {
     pub shard: Option<api::Shard>,
     /// Sends everything to the import's bank, even what would otherwise be withheld from its readers.
     pub personal: bool,
-    /// The name of the project that gets the examples. With one, every file is read as a table.
+    /// The name of the project that gets the cases and the examples.
     pub project: Option<String>,
+    pub cases: api::CaseOptions,
     /// For an upload, where its notes came from, by staged path.
     pub uploaded: Option<BTreeMap<PathBuf, NoteOrigin>>,
 }
@@ -116,7 +123,7 @@ impl Importer {
         check_client(&backend, &self.induction, self.jobs.banks.view, request.dry_run)?;
         check_paths(request)?;
         self.ingest.check_may_write(&bank)?;
-        let only_tables = is_only_tables(request, options)?;
+        let only_tables = is_only_tables(request, options, self.jobs.reflections.writes_rules())?;
         let format = if only_tables { None } else { request.format.as_deref() };
         let format = format.map(formats::by_name).transpose();
         let format = format.map_err(|error| ApiError::bad_request(error.to_string()))?;
@@ -130,6 +137,11 @@ impl Importer {
         let log = self.import_history().begin(bank, input_names(request, options), options.private);
         // The local bank of a daemon that takes uploads is not the caller's.
         let ingest = if options.uploaded.is_some() { self.ingest.without_personal() } else { self.ingest.clone() };
+        let cases = self
+            .jobs
+            .reflections
+            .writes_rules()
+            .then(|| ImportedCases::new(&self.jobs, &ingest, &log, bank, plan.clone(), request.dry_run, options));
         let conversations =
             plan.map(|plan| ImportedConversations::new(&self.jobs, &ingest, &log, bank, plan, request.dry_run));
         if conversations.is_some() && !request.dry_run {
@@ -142,6 +154,7 @@ impl Importer {
             options,
             events,
             conversations,
+            cases,
             notes,
             note_files: Notes::new(self, &log, bank, request.dry_run),
             tables: TableTarget {
@@ -154,6 +167,8 @@ impl Importer {
             public_writer: self.ingest.public_writer(&bank),
             withheld: None,
             unused_labels: outcomes.iter().flat_map(Outcomes::task_keys).map(String::from).collect(),
+            has_unread_grades: false,
+            has_ungraded_answers: false,
             total_bytes: 0,
             done_bytes: 0,
             response: api::ImportResponse { bound, ..Default::default() },
@@ -168,6 +183,11 @@ impl Importer {
         reader.add_report(report, &mut together);
         if let Some(conversations) = reader.conversations.take() {
             conversations.finish(&mut reader.response);
+        }
+        reader.note_unlearned();
+        // An import that was interrupted must not start to spend.
+        if let Some(cases) = reader.cases.take().filter(|_| !events.is_some_and(mpsc::Sender::is_closed)) {
+            cases.finish(&mut reader.response, &mut reader.notes)?;
         }
         if !together.lessons.is_empty() || !together.no_lesson.is_empty() || together.queued > 0 {
             reader.publish(together);
@@ -240,16 +260,26 @@ fn input_names(request: &api::ImportRequest, options: &ImportOptions) -> String 
     shorten(&redacted(&one_line(&names.join(", "))), MAX_INPUT_BYTES)
 }
 
-/// Whether every file is to be read as a table of examples. Nothing else takes its project from the request.
-fn is_only_tables(request: &api::ImportRequest, options: &ImportOptions) -> Answer<bool> {
-    match (request.format.as_deref(), options.project.as_deref()) {
-        (_, Some(name)) if name.trim().is_empty() => Err(ApiError::bad_request("the project's name is empty")),
-        (Some(formats::table::NAME), _) | (None, Some(_)) => Ok(true),
-        (Some(_), Some(_)) => {
-            Err(ApiError::bad_request("--project is only for tables of examples: omit it or --format"))
-        }
-        (_, None) => Ok(false),
+/// Whether every file is to be read as a table.
+fn is_only_tables(request: &api::ImportRequest, options: &ImportOptions, keeps_cases: bool) -> Answer<bool> {
+    let names_columns = !options.cases.mapping().is_empty();
+    let format = request.format.as_deref();
+    let has_runs = format.map_or(request.outcomes.is_some(), |name| name != formats::table::NAME);
+    if options.project.as_deref().is_some_and(|name| name.trim().is_empty()) {
+        return Err(ApiError::bad_request("the project's name is empty"));
     }
+    if names_columns && has_runs {
+        return Err(ApiError::bad_request(
+            "--input, --expected and --date are only for tables: omit them, or --format and --outcomes",
+        ));
+    }
+    if options.project.is_some() && has_runs && !keeps_cases {
+        return match format {
+            Some(_) => Err(ApiError::bad_request("--project is only for tables of examples: omit it or --format")),
+            None => Ok(true),
+        };
+    }
+    Ok(!has_runs && (names_columns || format.is_some() || options.project.is_some()))
 }
 
 fn check_paths(request: &api::ImportRequest) -> Answer<()> {
@@ -275,6 +305,12 @@ struct Reader<'a> {
     events: Option<&'a mpsc::Sender<ImportEvent>>,
     /// Present if a model is asked.
     conversations: Option<ImportedConversations<'a>>,
+    /// Present at a site that works out rules.
+    cases: Option<ImportedCases<'a>>,
+    /// Some runs would have been cases if a model were asked.
+    has_unread_grades: bool,
+    /// Some runs are one question and one answer, without a grade.
+    has_ungraded_answers: bool,
     total_bytes: u64,
     /// Size of the files that are finished.
     done_bytes: u64,
@@ -371,12 +407,12 @@ impl Reader<'_> {
         }
         let mut notes = ImportNotes::default();
         let workplace = LazyWorkplace::new(path, self.options);
-        let parsed = formats::read_with_notes(path, &read, &mut notes, &mut |mut item| {
+        let parsed = formats::read_with_details(path, &read, &mut notes, &mut |mut item, details| {
             if !self.options.includes(&item) {
                 return ControlFlow::Continue(());
             }
             let added = match self.screen(&mut item, &workplace) {
-                Ok(()) => self.add_item(item, bulk),
+                Ok(()) => self.add_item(item, details, bulk),
                 Err(reason) => self.withhold(item, reason, path),
             };
             if let Err(rejected) = added {
@@ -402,7 +438,7 @@ impl Reader<'_> {
         Ok(parsed.err())
     }
 
-    fn add_item(&mut self, item: Item, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
+    fn add_item(&mut self, item: Item, details: RunDetails, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
         match item {
             Item::Skipped { item, reason } => Err(Rejected { source: item, reason }),
             Item::Lesson(mut lesson) => {
@@ -413,17 +449,15 @@ impl Reader<'_> {
                 bulk.add_lesson(lesson.source, lesson.fields, lesson.evidence);
                 Ok(())
             }
-            Item::Run(run) => self.add_run(*run, bulk),
+            Item::Run(run) => self.add_run(*run, details, bulk),
         }
     }
 
-    fn add_run(&mut self, mut run: Run, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
+    fn add_run(&mut self, mut run: Run, details: RunDetails, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
         if let Some(conversations) = &self.conversations {
             conversations.check_evaluations(&mut run, &mut self.notes);
         }
         let from_table = self.count_label(&run);
-        let corrections = self.read.outcomes.map(|table| table.corrections(&run)).filter(|all| !all.is_empty());
-        let expected = self.read.outcomes.and_then(|table| table.expected(&run));
         if self.options.private {
             run.source = Run::recorded(&run.source, false);
         }
@@ -433,27 +467,42 @@ impl Reader<'_> {
             run.tags.splice(0..0, missing);
             run.tidy();
         }
-        match (&mut self.conversations, corrections) {
-            (Some(conversations), _) if conversations.is_evidence(&run) => {
-                bulk.note_reflected(&conversations.add_graded(&run, corrections.unwrap_or_default(), expected));
+        let is_corrected = !details.corrections.is_empty();
+        let is_case = self.cases.is_some() && is_graded_case(&run, &details);
+        match (&mut self.conversations, &mut self.cases) {
+            (Some(conversations), Some(cases)) if is_case => {
+                bulk.note_reflected(&conversations.add_case(&run, &details, cases));
             }
-            (Some(conversations), Some(corrections)) => {
-                bulk.note_reflected(&conversations.add_graded(&run, corrections, None))
+            (Some(conversations), _) if is_corrected || has_missed_answer(&run, &details) => {
+                bulk.note_reflected(&conversations.add_corrected(&run, &details));
             }
-            (Some(conversations), None) => conversations.add(&run),
-            (None, Some(_)) => {
+            (Some(conversations), _) => conversations.add(&run),
+            (None, _) if is_corrected => {
                 let reason = "only a model can read a correction: import again with --induce";
                 self.notes.add(api::NoteKind::PassedOver, reason, &brief(&redacted(&run.task_key)));
             }
-            (None, None) => {}
+            (None, _) => {}
         }
-        if corrections.is_some() {
+        self.has_unread_grades |= is_case && self.conversations.is_none();
+        self.has_ungraded_answers |= self.cases.is_some() && !is_case && is_one_answer(&run);
+        if is_corrected {
             bulk.note_correction();
         }
-        if let Some(expected) = expected {
-            bulk.expect(expected.to_owned());
+        if let Some(expected) = details.expected {
+            bulk.expect(expected);
         }
         bulk.add_run(run, from_table)
+    }
+
+    /// Names the flags with which rules could have been worked out from the runs.
+    fn note_unlearned(&mut self) {
+        for (applies, remark) in
+            [(self.has_unread_grades, UNREAD_GRADES), (self.has_ungraded_answers, UNGRADED_ANSWERS)]
+        {
+            if applies {
+                self.notes.add(api::NoteKind::Remark, remark, "");
+            }
+        }
     }
 
     /// Counts and returns whether the request's label table labelled a run.
@@ -511,7 +560,7 @@ impl Reader<'_> {
             other => other.into(),
         })?;
         if let Some(conversations) = &mut self.conversations {
-            conversations.flush(&mut self.notes).map_err(|error| {
+            conversations.flush(self.cases.as_mut(), &mut self.notes).map_err(|error| {
                 let remedy = format!("The import stopped in {}: import the same again later to continue", file.path);
                 ApiError::new(error.code, format!("{error}. {remedy}"))
             })?;

@@ -1,6 +1,7 @@
-//! Erases finished runs and ended hook conversations by age and total size. Off until a limit is set.
+//! Erases finished runs, ended hook conversations and imported rows by age and total size. Off until a limit is set.
 
 use std::{
+    path::Path,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -16,7 +17,7 @@ use crate::{
     api::{Answer, ApiError, RetentionPolicy, RetentionReport, RetentionRequest},
     banks::archive,
     conversations::Conversations,
-    learning::ingest::Ingest,
+    learning::{ingest::Ingest, reflections::Reflections},
 };
 
 /// Names of store settings.
@@ -59,6 +60,8 @@ impl Timeline {
 enum Location {
     Store(RunDigest),
     Journal(String),
+    /// A file with so many rows of a table.
+    Rows(Arc<Path>, u64),
 }
 
 struct Candidate {
@@ -71,6 +74,7 @@ struct Candidate {
 pub(crate) struct Retention {
     pub ingest: Ingest,
     pub conversations: Arc<Conversations>,
+    pub reflections: Reflections,
 }
 
 impl Retention {
@@ -143,6 +147,7 @@ impl Retention {
             match location {
                 Location::Store(digest) => digests.push(digest),
                 Location::Journal(id) => self.conversations.learner.delete_run(&id)?,
+                Location::Rows(path, _) => self.reflections.expire_rows(&path)?,
             }
         }
         if !digests.is_empty() {
@@ -156,13 +161,14 @@ impl Retention {
     fn select(&self, policy: RetentionPolicy) -> Answer<(RetentionReport, Vec<Location>)> {
         let (mut report, mut expired) = (RetentionReport { policy, ..Default::default() }, Vec::new());
         for Candidate { location, age, bytes } in self.newest_first()? {
+            let runs = if let Location::Rows(_, rows) = location { rows } else { 1 };
             let total = report.kept_bytes + bytes;
             let is_old = policy.keep_seconds.is_some_and(|keep| age.as_secs() >= keep.get());
             if is_old || policy.max_bytes.is_some_and(|max| total > max.get()) {
-                report.expired += 1;
+                report.expired += runs;
                 expired.push(location);
             } else {
-                (report.kept, report.kept_bytes) = (report.kept + 1, total);
+                (report.kept, report.kept_bytes) = (report.kept + runs, total);
             }
         }
         Ok((report, expired))
@@ -180,6 +186,11 @@ impl Retention {
         }
         for file in self.conversations.listing.ended_runs()? {
             runs.push(Candidate { location: Location::Journal(file.id), age: file.idle, bytes: file.bytes });
+        }
+        // Of one table, the files with the later rows come first.
+        for file in self.reflections.row_files().into_iter().rev() {
+            let age = Duration::from_millis(now_ms.saturating_sub(file.arrived_ms));
+            runs.push(Candidate { location: Location::Rows(file.path, file.rows), age, bytes: file.bytes });
         }
         runs.sort_by_key(|run| run.age);
         Ok(runs)

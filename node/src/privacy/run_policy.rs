@@ -117,6 +117,11 @@ impl RunPolicy {
         }
     }
 
+    /// Whether the run is one of many of a program, which may be read together.
+    pub fn is_comparable(&self) -> bool {
+        self.is_unattended && self.may_serve_callers && !self.is_private
+    }
+
     /// Makes the run of an unattended conversation keep that conversation's policy.
     pub fn mark_unattended(run: &mut Run) {
         run.tags.push(SUBAGENT_TAG.into());

@@ -35,6 +35,9 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
         // It matters only with a model, and a new model restarts the daemon anyway.
         changes.push(Change::Set("hooks.evaluations", true.into()));
     }
+    if is_new && !config.sources.is_set("gateway.imported_runs") {
+        changes.push(Change::Set("gateway.imported_runs", true.into()));
+    }
     let names_model = args.model_options(&config)?.is_some();
     if widens_window(&config, is_new, names_model) {
         changes.push(Change::Set("induction.window", FLEET_WINDOW.into()));

@@ -331,6 +331,14 @@ pub(crate) const FILES: &[HomeFile] = &[
     .erased_by("`runs drop`, `import --undo`")
     .expires("with their run, when full, or after 30 days (7 with `induction.window = 1`)"),
     copied(
+        &["episodes/cases"],
+        Log,
+        ErasedBy(Eraser::Reflections),
+        "imported cases that the model compares, with their system prompt",
+    )
+    .erased_by("`runs drop`, `import --undo`")
+    .expires("30 days after their import, by `runs retention`, or the oldest, when full"),
+    copied(
         &["episodes/waiting"],
         Document,
         ErasedBy(Eraser::WaitingLessons),

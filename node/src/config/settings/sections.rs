@@ -162,6 +162,10 @@ section! {
         /// The loopback address at which it listens. For other machines, use its flags.
         #[setting(kind = Kind::Loopback, shown_default = DEFAULT_GATEWAY_ADDRESS)]
         listen: Option<SocketAddr>,
+        /// Imported chats and traces [join its default project](../concepts/rules.md#past-cases) with their system
+        /// prompts, so that live grades can change their rules. The `fleet` commands set it for a new site.
+        #[setting(shown_default = false)]
+        pub imported_runs: Option<bool>,
     }
 }
 

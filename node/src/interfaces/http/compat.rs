@@ -41,9 +41,9 @@ async fn handle<M: MemoryApi>(route: &'static Route, mut request: Request, calls
     match route.operation.path {
         "/metrics" => routes::metrics(call, async move { memory.metrics().await }).await,
         "/v1/import" => {
-            let ShardedImportRequest { request, shard, personal, project } =
+            let ShardedImportRequest { request, shard, personal, project, cases } =
                 import::parse(&call.body.read_all().await?)?;
-            offered(shard.is_none() && !personal && project.is_none())?;
+            offered(shard.is_none() && !personal && project.is_none() && cases.is_default())?;
             import::start(
                 call.calls,
                 &call.headers,

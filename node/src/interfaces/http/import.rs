@@ -105,8 +105,8 @@ async fn import(
     uploaded: Option<BTreeMap<PathBuf, NoteOrigin>>,
     events: Events,
 ) -> Answer<ImportReport> {
-    let ShardedImportRequest { request, shard, personal, project } = request;
-    let options = ImportOptions { shard, personal, project, uploaded, ..Default::default() };
+    let ShardedImportRequest { request, shard, personal, project, cases } = request;
+    let options = ImportOptions { shard, personal, project, cases, uploaded, ..Default::default() };
     s.blocking(move |s| s.importer.import(&request, &options, Some(&events))).await
 }
 

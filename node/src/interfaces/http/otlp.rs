@@ -14,7 +14,7 @@ use super::{
     operation::{Call, Content, Route, streamed},
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{Answer, ApiError, DEFAULT_PROJECT},
     banks::visibility::short_bank_id,
     config::settings::HookSettings,
     conversations::Origin,
@@ -33,8 +33,6 @@ const JSON: &str = "application/json";
 /// The most that a request takes of the [`budget`]. That leaves room for other routes, but not for a second such request.
 const MAX_RESERVED_BYTES: usize = 32 * 1024 * 1024;
 const PROJECT_HEADER: &str = "Folklore-Project";
-/// The gateway's default, so that its agents get these lessons.
-const DEFAULT_PROJECT: &str = "gateway";
 const MAX_PROJECT_BYTES: usize = 200;
 const PASS_MARK_HEADER: &str = "Folklore-Pass-Mark";
 

@@ -122,7 +122,12 @@ fn runs() -> Vec<Route> {
             crate::memory::erasure::erase(s, &s.conversations, &q, s.require(ManageNode))
         }),
         post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| {
-            Retention { ingest: s.ingest.clone(), conversations: s.conversations.clone() }.configure(&q)
+            Retention {
+                ingest: s.ingest.clone(),
+                conversations: s.conversations.clone(),
+                reflections: s.reflections.clone(),
+            }
+            .configure(&q)
         }),
         post("/v1/state/read", ReadSteps, "Read an agent's saved state", |s, q| s.states.read(&q)).large_response(),
         post("/v1/state/write", RecordRuns, "Add to an agent's saved state", |s, q| s.states.write(q))

@@ -377,7 +377,9 @@ impl<'a> Bulk<'a> {
             let Some(outcome) = self.ingest.store.run_outcome(&digest) else { continue };
             let graded =
                 GradedRun { digest, earlier: &[], run: &run, outcome, expected: expected.as_deref(), is_corrected };
-            if let Some(reason) = self.ingest.grade_examples(&self.bank, &graded, self.pipeline.log)? {
+            let problem = self.ingest.grade_examples(&self.bank, &graded, self.pipeline.log)?;
+            let is_read = |reason: &api::NoExample| *reason == api::NoExample::Off && self.reflected.contains(&digest);
+            if let Some(reason) = problem.filter(|reason| !is_read(reason)) {
                 report.explain(&run.source, reason.as_str());
             }
         }

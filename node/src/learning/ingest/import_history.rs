@@ -136,11 +136,16 @@ impl<'a> ImportHistory<'a> {
 
     /// Durably adds to [`Self::reflected`], unless the import is too old for an undo.
     pub fn note(&self, stamp_ms: u64, done: &Reflected) -> Result<()> {
+        self.note_all(stamp_ms, std::slice::from_ref(done))
+    }
+
+    /// Like [`Self::note`], with one sync for all.
+    pub fn note_all(&self, stamp_ms: u64, done: &[Reflected]) -> Result<()> {
         let _updating = self.ingest.imports.updating.lock();
-        if !self.entries().iter().any(|entry| entry.stamp_ms == stamp_ms && !entry.is_undone) {
+        if done.is_empty() || !self.entries().iter().any(|entry| entry.stamp_ms == stamp_ms && !entry.is_undone) {
             return Ok(());
         }
-        Ok(append(&self.reflected_file(stamp_ms), &[done])?)
+        Ok(append(&self.reflected_file(stamp_ms), done)?)
     }
 
     /// Lets the undo of the import with this timestamp reach a further bank.

@@ -96,6 +96,7 @@ impl Upload {
             shard,
             personal,
             project,
+            cases,
         } = self.manifest.clone();
         let [outcomes_dir, files_dir] = self.directories();
         let mut seen = BTreeSet::new();
@@ -113,7 +114,7 @@ impl Upload {
             max_tokens,
             dry_run,
         };
-        ShardedImportRequest { request, shard, personal, project }
+        ShardedImportRequest { request, shard, personal, project, cases }
     }
 
     /// Where the staged notes came from.

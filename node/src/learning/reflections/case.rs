@@ -17,7 +17,7 @@ use crate::{
     learning::ingest::Ingest,
     privacy::{
         run_policy::{BankUse, RunPolicy},
-        sanitize::{Strictness, mask_message, mask_step, redacted},
+        sanitize::{GATEWAY_AGENT, Strictness, mask_message, mask_step, redacted},
     },
     recall::kind_of_work::work_tags,
 };
@@ -31,7 +31,7 @@ use crate::{
 /// | answer | the last of those steps |
 /// | grade | `grade` |
 /// | expected answer | `grade.expected` |
-/// | time | `source.began_ms` and `source.ended_ms` for the work, and `grade.graded_ms` for the grade's arrival |
+/// | time | `source.began_ms` and `source.ended_ms` for the work, `source.dated_ms` for an imported date, and `grade.graded_ms` for the grade's arrival |
 ///
 /// A user's conversation, as far as it has got, is a case without a grade.
 #[derive(Clone, Serialize, Deserialize)]
@@ -76,6 +76,15 @@ impl GradedCase {
             Some(run.task_key.clone()).filter(|key| !key.is_empty() && *key != Run::key_from_task(&run.task));
         let grade = Outcome::from(run.outcome.status).into();
         Self { identity, task_key, steps: run.steps.len(), digest: Digest::new(source, grade, transcript_of(run)) }
+    }
+
+    /// A table's row, which is stored only as a case. `row` has its task, and the agent's answer if there is one.
+    pub fn of_row(name: String, bank: BankId, projects: Vec<String>, row: &Run, now_ms: u64) -> Self {
+        // A row may be about a customer, like a gateway's request.
+        let policy = RunPolicy::of_conversation(projects, false, true);
+        let source = Source::new(name.clone(), GATEWAY_AGENT.into(), bank, policy, now_ms);
+        let digest = Digest::new(source, Outcome::from(row.outcome.status).into(), transcript_of(row));
+        Self { identity: name, task_key: None, steps: row.steps.len(), digest }
     }
 
     /// The masked case of a run that was graded through `caller`. Only an imported run has no `name`.

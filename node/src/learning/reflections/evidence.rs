@@ -1,10 +1,13 @@
 //! The graded runs that a site keeps for its writer to compare.
 //!
-//! Each is a private file outside the store, where no peer can reach. The ledger has the state of those that are not
-//! read yet, so a restart loses none. With `induction.window = 1`, only scored attempts are kept.
+//! They are in private files outside the store, where no peer can reach: a live run in its own, and imported ones many
+//! to a file. The ledger has the state of those that are not read yet, so a restart loses none.
+//! With `induction.window = 1`, only scored attempts are kept.
 
 mod agent;
+mod case_log;
 mod entry;
+mod imported;
 mod pace;
 mod retries;
 mod system_prompts;
@@ -15,15 +18,18 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use folklore_protocol::Outcome;
 
-use self::agent::Agent;
+use self::{agent::Agent, imported::Imported};
+pub(crate) use self::{case_log::DIR as CASES_DIR, imported::MAX_IMPORTED_CASES};
 pub(super) use self::{
     entry::{Entry, State},
-    system_prompts::SystemPrompts,
+    imported::{CaseFile, ImportedEntry, NewCase, agent_key},
+    system_prompts::{FixedText, SystemPrompts},
 };
 use super::{
     case::GradedCase,
@@ -40,8 +46,8 @@ use crate::{
 
 /// The directory in a home.
 pub(crate) const DIR: &str = "episodes/attempts";
-/// The settled failures that are kept of one agent, and as many passes.
-pub(crate) const MAX_RUNS_OF_AGENT: usize = 500;
+/// The settled live failures that are kept of one agent, and as many passes.
+const MAX_RUNS_OF_AGENT: usize = 500;
 const MAX_RUNS: usize = 4_096;
 const MAX_BYTES: u64 = 256 * 1024 * 1024;
 const DAY_MS: u64 = 24 * 3600 * 1000;
@@ -60,6 +66,7 @@ pub(super) struct Evidence {
     ingest: Ingest,
     window: usize,
     agents: Vec<Agent>,
+    pub imported: Imported,
     /// The runs that were lately erased or graded again, and when. An answer that rests on one is discarded.
     revoked: Vec<(SourceId, Instant)>,
     last_graded_ms: u64,
@@ -67,8 +74,15 @@ pub(super) struct Evidence {
 
 impl Evidence {
     pub fn open(home: &Path, ingest: Ingest, window: usize) -> Self {
-        let mut evidence =
-            Self { dir: home.join(DIR), ingest, window, agents: Vec::new(), revoked: Vec::new(), last_graded_ms: 0 };
+        let mut evidence = Self {
+            dir: home.join(DIR),
+            ingest,
+            window,
+            agents: Vec::new(),
+            imported: Imported::open(home),
+            revoked: Vec::new(),
+            last_graded_ms: 0,
+        };
         let names =
             files::list(&evidence.dir).inspect_err(|error| tracing::warn!(%error, "cannot list the graded runs"));
         for name in names.unwrap_or_default() {
@@ -77,16 +91,27 @@ impl Evidence {
             }
         }
         evidence.agents.iter_mut().for_each(|agent| agent.runs.sort_by_key(|run| run.graded_ms));
+        evidence.last_graded_ms = evidence.entries().map(|it| it.graded_ms).max().unwrap_or(0);
+        if let Err(error) = evidence.remove_replaced_imports() {
+            tracing::warn!(%error, "cannot delete the earlier versions of imported cases");
+        }
         evidence
+    }
+
+    /// A crash may leave a case in two places, because its new version is written first.
+    fn remove_replaced_imports(&mut self) -> Answer<()> {
+        let mut versions = Vec::from_iter(self.entries().map(|it| (it.id, it.graded_ms)));
+        versions.sort_unstable();
+        let replaced = BTreeSet::from_iter(versions.windows(2).filter(|it| it[0].0 == it[1].0).map(|it| it[0]));
+        self.expire(|it| replaced.contains(&(it.id, it.graded_ms)))
     }
 
     fn load(&mut self, name: &str) -> Answer<()> {
         let path = self.dir.join(name);
         let Some(run) = entry::read(&path)? else { return Ok(()) };
-        let mut entry = Entry::new(path, &run);
+        let mut entry = Entry::of_file(&path, &run);
         let state = Ledger::new(self.ingest.store()).get(&entry.key());
         entry.state = State::decode(state, self.ingest.now_ms() + retries::MAX_HOLD_MS);
-        self.last_graded_ms = self.last_graded_ms.max(entry.graded_ms);
         self.agent_mut(&run.digest.source).runs.push(entry);
         Ok(())
     }
@@ -97,6 +122,11 @@ impl Evidence {
     }
 
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.live_entries().chain(self.imported.entries())
+    }
+
+    /// The runs that have come one by one. Only they can be held.
+    pub fn live_entries(&self) -> impl Iterator<Item = &Entry> {
         self.agents.iter().flat_map(|agent| &agent.runs)
     }
 
@@ -104,14 +134,24 @@ impl Evidence {
     pub fn attempts_beside(&self, run: &GradedCase) -> Vec<&Entry> {
         let digest = &run.digest;
         let task = entry::task_of(run);
-        let others = self.entries().filter(|it| it.task == task && it.id != digest.source.id() && !it.is_corrected);
+        let others =
+            self.live_entries().filter(|it| it.task == task && it.id != digest.source.id() && !it.is_corrected);
         others.filter(|it| it.rank.score.or(digest.grade.score).is_some()).collect()
     }
 
     /// Each agent that the configured model has any of these runs of.
     pub fn agents_with(&self, runs: &[SourceId]) -> Vec<Source> {
-        let agents = self.agents.iter().filter(|agent| agent.runs.iter().any(|it| runs.contains(&it.id)));
-        agents.map(|agent| agent.source.clone()).filter(|source| source.model.is_none()).collect()
+        let runs = BTreeSet::from_iter(runs);
+        let live = self.agents.iter().filter(|agent| agent.runs.iter().any(|it| runs.contains(&it.id)));
+        let mut agents = Vec::from_iter(live.map(|agent| agent.source.clone()));
+        for file in self.imported.files.iter().filter(|file| file.entries().any(|it| runs.contains(&it.id))) {
+            // A live agent's window has the imported cases too.
+            if agents.iter().all(|other| !agent::shares_lessons(other, &file.agent)) {
+                agents.push(file.agent.clone());
+            }
+        }
+        agents.retain(|source| source.model.is_none());
+        agents
     }
 
     /// Durably keeps a run in place of its earlier grade. The caller writes `ledger`, and queues the run if its state
@@ -126,7 +166,7 @@ impl Evidence {
         let now_ms = self.ingest.now_ms();
         let source = &mut run.digest.source;
         let is_paced = self.writes_rules(source);
-        self.last_graded_ms = now_ms.max(self.last_graded_ms + 1);
+        self.last_graded_ms = self.next_graded_ms();
         run.digest.grade.graded_ms = self.last_graded_ms;
         if let Some(prompt) = prompt.filter(|_| is_paced) {
             source.instructions = self.agent_mut(source).fixed_text.of(&source.conversation, &prompt);
@@ -139,6 +179,8 @@ impl Evidence {
                 files::remove(&old.path)?;
             }
         }
+        let imported = self.imported.remove(|it| it.id == entry.id)?;
+        self.revoke(imported);
         let key = entry.key();
         let agent = self.agent_mut(&run.digest.source);
         if earlier.is_empty() {
@@ -161,6 +203,28 @@ impl Evidence {
         Ok(state)
     }
 
+    /// Durably keeps imported cases in place of their earlier versions, and returns their files.
+    pub fn add_imported(&mut self, cases: Vec<NewCase>, replaced: &BTreeSet<SourceId>) -> Answer<Vec<Arc<Path>>> {
+        let first_ms = self.next_graded_ms();
+        self.last_graded_ms = first_ms + cases.len() as u64;
+        let files = self.imported.add(cases, first_ms)?;
+        if !replaced.is_empty() {
+            let removed = self.imported.remove(|it| it.graded_ms < first_ms && replaced.contains(&it.id))?;
+            self.revoke(removed);
+        }
+        Ok(files)
+    }
+
+    /// The time of the next grade. No two have the same.
+    pub fn next_graded_ms(&self) -> u64 {
+        self.ingest.now_ms().max(self.last_graded_ms + 1)
+    }
+
+    fn revoke(&mut self, ids: impl IntoIterator<Item = SourceId>) {
+        let now = Instant::now();
+        self.revoked.extend(ids.into_iter().map(|id| (id, now)));
+    }
+
     /// Has `queue` durably queue each held run that `is_due`, and those that will share its call. `queue` also gets
     /// the run's key in the ledger.
     pub fn release(
@@ -178,7 +242,7 @@ impl Evidence {
                 Vec::from_iter(agent.runs.iter_mut().filter(|it| it.state.held_until().is_some() && shares_call(it)));
             held.iter_mut().for_each(|it| it.state = State::Held { until_ms: now_ms + RETRY_MS });
             for kept in held.into_iter().rev() {
-                if let Some(run) = entry::read(&kept.path)? {
+                if let Some(run) = kept.read()? {
                     queue(run, kept.key())?;
                 }
                 kept.state = State::Queued;
@@ -227,35 +291,47 @@ impl Evidence {
     pub fn erase(&mut self, ids: &[SourceId]) -> Answer<()> {
         let endings = BTreeSet::from_iter(ids.iter().map(|id| format!("{id}.json")));
         let is_erased = |name: &str| name.split_once('-').is_some_and(|(_, ending)| endings.contains(ending));
-        self.revoked.extend(ids.iter().map(|id| (*id, Instant::now())));
+        self.revoke(ids.iter().copied());
+        let ids = BTreeSet::from_iter(ids);
         self.take(|it| ids.contains(&it.id));
+        self.imported.remove(|it| ids.contains(&it.id))?;
         for name in files::list(&self.dir)?.iter().filter(|name| is_erased(name)) {
             files::remove(&self.dir.join(name))?;
         }
         Ok(())
     }
 
+    /// Erases the lines of a file of imported cases for which `has_words` holds, and returns the ids of their cases.
+    pub fn erase_lines(&mut self, path: &Path, has_words: impl Fn(&str) -> bool) -> Answer<Vec<SourceId>> {
+        let found = self.imported.lines_with(path, has_words)?;
+        let ids = Vec::from_iter(found.iter().filter_map(|(_, entry)| Some(entry.as_ref()?.id)));
+        let others = Vec::from_iter(found.into_iter().filter(|(_, entry)| entry.is_none()).map(|(line, _)| line));
+        case_log::erase(path, &others)?;
+        self.erase(&ids).map(|()| ids)
+    }
+
     /// Deletes runs that have expired. An answer that rests on one still counts.
     pub fn expire(&mut self, is_expired: impl Fn(&Entry) -> bool) -> Answer<()> {
-        for run in self.entries().filter(|it| is_expired(it)) {
+        for run in self.live_entries().filter(|it| is_expired(it)) {
             files::remove(&run.path)?;
         }
-        self.take(is_expired);
-        Ok(())
+        self.take(&is_expired);
+        self.imported.remove(is_expired).map(drop)
     }
 
     /// Deletes the runs beyond the limits, and those whose bank or recorded run is gone. Unread ones expire only by age.
     pub fn sweep(&mut self) -> Answer<()> {
         let now_ms = self.ingest.now_ms();
         let max_age_ms = if self.window > 1 { 30 * DAY_MS } else { 7 * DAY_MS };
+        let is_old = |at_ms: u64| now_ms.saturating_sub(at_ms) > max_age_ms;
         let mut expired = BTreeSet::new();
         let mut settled = Vec::new();
         for agent in &self.agents {
             let has_bank = self.ingest.library().bank_info(&agent.source.bank).is_some();
             let mut counts = BTreeMap::<bool, usize>::new();
             for run in agent.runs.iter().rev() {
-                if !has_bank || !self.is_stored(run) || now_ms.saturating_sub(run.graded_ms) > max_age_ms {
-                    expired.insert(run.path.clone());
+                if !has_bank || !self.is_stored(run) || is_old(run.graded_ms) {
+                    expired.insert(run.id);
                 } else if run.state == State::Settled {
                     let newer = counts.entry(run.rank.outcome == Outcome::Success).or_default();
                     settled.push((*newer, run));
@@ -263,18 +339,24 @@ impl Evidence {
                 }
             }
         }
+        for file in &self.imported.files {
+            let has_bank = self.ingest.library().bank_info(&file.agent.bank).is_some();
+            let is_expired = |it: &&Entry| !has_bank || !self.is_stored(it) || is_old(it.graded_ms);
+            expired.extend(file.entries().filter(is_expired).map(|it| it.id));
+        }
         // A busy agent's old runs go before a quiet one's.
         settled.sort_by_key(|(newer, run)| (*newer, Reverse(run.graded_ms)));
         let mut bytes = 0;
         for (position, (newer, run)) in settled.into_iter().enumerate() {
             bytes += run.bytes;
             if position >= MAX_RUNS || bytes > MAX_BYTES || (self.window > 1 && newer >= MAX_RUNS_OF_AGENT) {
-                expired.insert(run.path.clone());
+                expired.insert(run.id);
             }
         }
         self.revoked.retain(|(_, at)| at.elapsed() < Duration::from_millis(DAY_MS));
         self.agents.retain(|agent| !agent.runs.is_empty());
-        self.expire(|it| expired.contains(&it.path))
+        self.expire(|it| expired.contains(&it.id))?;
+        self.imported.remove_damaged(is_old)
     }
 
     fn is_stored(&self, run: &Entry) -> bool {

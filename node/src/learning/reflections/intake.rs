@@ -2,6 +2,7 @@
 
 mod corrections;
 mod grades;
+mod imports;
 mod inquiries;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -9,6 +10,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use folklore_protocol::BankId;
 use parking_lot::Mutex;
 
+pub(crate) use self::imports::{Added, CaseImport, ImportedCase, Reading};
 use super::{
     case::{GradedCase, without_secrets},
     digest::Digest,
@@ -116,9 +118,7 @@ impl Intake {
         ledger: &mut Ledger<'_>,
     ) -> Answer<State> {
         let source = &mut run.digest.source;
-        if self.author.as_ref().is_none_or(|author| author.target != plan.target) {
-            source.model = Some(format!("{} {}", plan.target.url, plan.target.name()));
-        }
+        source.model = self.other_model(plan);
         if urgency == Urgency::Paced && (source.model.is_some() || source.import_stamp_ms.is_some()) {
             urgency = Urgency::Now;
         }
@@ -127,11 +127,17 @@ impl Intake {
         evidence.add(run, prompt, urgency, ledger)
     }
 
+    /// The name of a plan's model, unless it is the configured one.
+    fn other_model(&self, plan: &Plan) -> Option<String> {
+        let is_configured = self.author.as_ref().is_some_and(|author| author.target == plan.target);
+        (!is_configured).then(|| format!("{} {}", plan.target.url, plan.target.name()))
+    }
+
     /// The number of tasks whose runs are held.
     pub fn held_tasks(&self) -> u64 {
         let evidence = self.evidence.lock();
-        BTreeSet::from_iter(evidence.entries().filter(|it| it.state.held_until().is_some()).map(|it| &it.task)).len()
-            as u64
+        BTreeSet::from_iter(evidence.live_entries().filter(|it| it.state.held_until().is_some()).map(|it| &it.task))
+            .len() as u64
     }
 
     pub fn has_evidence(&self) -> bool {
@@ -139,14 +145,14 @@ impl Intake {
     }
 
     pub fn is_held(&self, ids: &[SourceId]) -> bool {
-        self.evidence.lock().entries().any(|it| it.state.held_until().is_some() && ids.contains(&it.id))
+        self.evidence.lock().live_entries().any(|it| it.state.held_until().is_some() && ids.contains(&it.id))
     }
 
     /// The time until [`Self::release_due`] may have work. Never blocks.
     pub fn next_release(&self) -> Option<Duration> {
         self.author.as_ref()?;
         let Some(evidence) = self.evidence.try_lock() else { return Some(Duration::ZERO) };
-        let due_ms = evidence.entries().filter_map(|it| it.state.held_until()).min()?;
+        let due_ms = evidence.live_entries().filter_map(|it| it.state.held_until()).min()?;
         Some(Duration::from_millis(due_ms.saturating_sub(self.ingest.now_ms())))
     }
 

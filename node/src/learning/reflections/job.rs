@@ -9,6 +9,7 @@ use super::{
     Reflections,
     digest::Digest,
     grade::CaseGrade,
+    job_context::ShownRun,
     source::{Inquiry, Source},
     support,
     transcript::Transcript,
@@ -68,8 +69,11 @@ impl Reflections {
             digest.source.unreported.clear();
         }
         let source = &digest.source;
-        let has_subject =
-            if source.is_merge() { self.known.has_open_pair(source) } else { !digest.job.others.is_empty() };
+        let has_subject = match source.inquiry {
+            Some(Inquiry::Merge { .. }) => self.known.has_open_pair(source),
+            Some(Inquiry::History { .. }) => digest.job.others.iter().any(|run| !run.place.is_earlier),
+            _ => !digest.job.others.is_empty(),
+        };
         if !digest.has_run() && (!digest.job.writes_rules || !has_subject) {
             return Ok(None);
         }
@@ -78,6 +82,7 @@ impl Reflections {
 
     /// The reflection on one digest by itself, for a dry run.
     pub fn preview(&self, mut digest: Digest) -> Reflection {
+        digest.job.judges_words = self.committer.removes_only_identifiers(&digest.source);
         digest.job.task_wording = self.committer.task_wording(&digest);
         Reflection { known: self.known.stored(&digest), digest, loaded_at: Instant::now() }
     }
@@ -104,19 +109,43 @@ impl Reflections {
             settings.push(self.queue.induction.spending());
             self.queue.write(output.bank, &settings)
         };
-        let committed = match self.queue.induction.jobs.done(job, commit) {
+        let rest = self.rest_of_history(output);
+        let committed = match &rest {
+            Some(_) => commit(Settings::new()).map(Some),
+            None => self.queue.induction.jobs.done(job, commit),
+        };
+        let committed = match committed {
             Err(error) if matches!(error.code, ErrorCode::BadRequest | ErrorCode::Refused) => {
                 return Ok(Completion::Fail(error.message));
             }
             committed => committed?,
         };
         if let Subject::Digest(id) = &output.subject {
+            if let Some(rest) = rest {
+                files::replace_json(&self.queue.path(id), &rest)?;
+                return Ok(Completion::Requeue);
+            }
             files::remove(&self.queue.path(id))?;
         }
         if let (Some(()), Some(answer)) = (committed, &output.answer) {
             self.queue.drop_shared(&answer.shown.digest)?;
         }
         Ok(Completion::Done)
+    }
+
+    /// The digest of the imported cases that the model's context had no room for. `None` if there are none, or if the
+    /// job was dropped.
+    fn rest_of_history(&self, output: &ReflectionOutput<Answered>) -> Option<Digest> {
+        let (Subject::Digest(id), Some(Answered { shown, .. })) = (&output.subject, &output.answer) else {
+            return None;
+        };
+        if !shown.digest.source.is_history() {
+            return None;
+        }
+        let mut rest = self.queue.read(id).ok()?;
+        let Some(Inquiry::History { runs, .. }) = &mut rest.source.inquiry else { return None };
+        runs.retain(|id| shown.digest.job.others.iter().all(|run| run.id != *id));
+        if runs.is_empty() { None } else { Some(rest) }
     }
 
     /// Lets a job that fails stand for all runs of its call, whose own jobs would repeat that call. They stay unread.
@@ -140,8 +169,12 @@ impl Reflections {
     fn has_undone_grade(&self, digest: &Digest) -> Answer<bool> {
         self.follow_restorations()?;
         let evidence = self.intake.evidence.lock();
+        let is_set_aside = |run: &ShownRun| {
+            evidence.is_set_aside(&run.id, run.grade.graded_ms)
+                || evidence.is_import_set_aside(run.import_stamp_ms, &digest.source)
+        };
         Ok(evidence.is_set_aside(&digest.source.id(), digest.grade.graded_ms)
-            || digest.job.others.iter().any(|run| evidence.is_set_aside(&run.id, run.grade.graded_ms)))
+            || digest.job.others.iter().any(is_set_aside))
     }
 
     fn is_outdated(&self, Answered { shown, operations, .. }: &Answered) -> bool {

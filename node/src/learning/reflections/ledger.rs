@@ -3,7 +3,7 @@
 //! It maps hashes to numbers, and is spread over settings of the store. An entry can therefore be written atomically
 //! with a job, is part of a backup, and holds no text.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 
 use folklore_protocol::{BankId, LessonId};
 use folklore_store::{bank::Store, jobs::Settings};
@@ -79,6 +79,11 @@ pub(super) fn held(file: &str) -> Key {
     key(&format!("held {file}"))
 }
 
+/// Set once the imported cases in a file have been offered to the writer.
+pub(super) fn offered(file: &Path) -> Key {
+    key(&format!("offered {}", file.file_name().unwrap_or_default().display()))
+}
+
 /// Set once a lesson is queued for its revision.
 pub(super) fn revised(bank: &BankId, lesson: &LessonId) -> Key {
     key(&format!("revised {bank} {lesson}"))
@@ -107,6 +112,11 @@ pub(super) fn relearned(lesson: &LessonId) -> Key {
 /// Set if a person has undone what this grade of a run may have taught.
 pub(super) fn set_aside(run: &SourceId, graded_ms: u64) -> Key {
     key(&format!("set aside {run} {graded_ms}"))
+}
+
+/// Set if a person has undone what an import's cases may have taught a project.
+pub(super) fn import_set_aside(stamp_ms: u64, project: Option<&String>) -> Key {
+    key(&format!("import set aside {stamp_ms} {}", project.map_or("", String::as_str)))
 }
 
 /// Set once the grades behind so many `undone` versions of a restored lesson are set aside.

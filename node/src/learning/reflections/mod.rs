@@ -20,6 +20,7 @@ mod commit;
 mod digest;
 mod evidence;
 mod grade;
+mod imported_cases;
 mod intake;
 mod interest;
 mod job;
@@ -29,6 +30,7 @@ mod known;
 mod ledger;
 mod merges;
 mod queue;
+mod reading_plan;
 mod sample;
 mod source;
 mod support;
@@ -49,15 +51,17 @@ use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 pub(crate) use self::{
     case::{GradedCase, imported_conversation, transcript_of},
     digest::Digest,
-    evidence::{DIR as ATTEMPTS_DIR, MAX_RUNS_OF_AGENT},
+    evidence::{CASES_DIR, DIR as ATTEMPTS_DIR, MAX_IMPORTED_CASES},
+    intake::{Added, CaseImport, ImportedCase, Reading},
     kept_corrections::DIR as CORRECTIONS_DIR,
     merges::Merges,
     queue::DIR as DIGESTS_DIR,
+    reading_plan::MAX_SAMPLE_CALLS,
     sample::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
     source::Source,
     support::was_removed,
     transcript::Transcript,
-    writer::{Answered, Operation, Reflection},
+    writer::{Answered, Operation, Reflection, prompt_view},
 };
 use self::{
     commit::Committer,
@@ -161,6 +165,7 @@ impl Reflections {
             |id: &str| self.queue.read(id).is_ok_and(|digest| digest.source.import_stamp_ms == Some(stamp_ms));
         let dropped = self.queue.drop_digests(is_of_import)?;
         self.erase_evidence(|run| run.import_stamp_ms == Some(stamp_ms))?;
+        self.intake.evidence.lock().imported.remove_damaged(|of_file| of_file == stamp_ms)?;
         let updating = self.queue.updating.lock();
         self.intake.corrections.forget_import(stamp_ms)?;
         drop(updating);
@@ -196,7 +201,7 @@ impl Reflections {
 
     /// Drops the jobs and the evidence that are in the files at `paths`.
     pub fn erase_files(&self, paths: &[PathBuf]) -> Answer<()> {
-        self.erase_evidence(|run| paths.contains(&run.path))?;
+        self.erase_evidence(|run| paths.iter().any(|path| **path == *run.path))?;
         self.queue.drop_digests(|id| paths.contains(&self.queue.path(id))).map(drop)
     }
 

@@ -91,9 +91,8 @@ impl Queue {
     /// The settings of a changed ledger. For an import, their earlier values are saved, so that an undo can restore them.
     pub(super) fn undoable(&self, import_stamp_ms: Option<u64>, ledger: Ledger<'_>) -> Answer<Settings> {
         if let Some(stamp_ms) = import_stamp_ms {
-            for &(key, before) in &ledger.before {
-                self.import_history().note(stamp_ms, &Reflected::Ledger { key, before })?;
-            }
+            let changes = Vec::from_iter(ledger.before.iter().map(|&(key, before)| Reflected::Ledger { key, before }));
+            self.import_history().note_all(stamp_ms, &changes)?;
         }
         Ok(ledger.into_settings())
     }

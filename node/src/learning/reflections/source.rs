@@ -30,6 +30,9 @@ pub(crate) struct Source {
     /// What this node has taught since then may come from the conversation itself.
     pub began_ms: u64,
     pub ended_ms: u64,
+    /// When an imported case took place, if its file says so.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dated_ms: Option<u64>,
     /// The project's instruction files, or the fixed text of the agent's system prompt.
     pub instructions: String,
     /// The timestamp of the import that it belongs to.
@@ -72,6 +75,7 @@ impl Source {
             drops_personal: false,
             began_ms: at_ms,
             ended_ms: at_ms,
+            dated_ms: None,
             instructions: String::new(),
             import_stamp_ms: None,
             unreported: Vec::new(),
@@ -93,6 +97,10 @@ impl Source {
         self.is_unattended && self.serves_callers && !self.is_private
     }
 
+    pub fn is_history(&self) -> bool {
+        matches!(self.inquiry, Some(Inquiry::History { .. }))
+    }
+
     pub fn is_merge(&self) -> bool {
         matches!(self.inquiry, Some(Inquiry::Merge { .. }))
     }
@@ -112,6 +120,8 @@ pub(crate) enum Inquiry {
     Verification { lessons: Vec<LessonId> },
     /// What these runs show, now that their rules have gone with another run.
     Relearning { runs: Vec<SourceId> },
+    /// What these imported cases show. They are some of `total`.
+    History { runs: Vec<SourceId>, total: usize, is_dated: bool },
 }
 
 impl Inquiry {
@@ -119,7 +129,7 @@ impl Inquiry {
     pub fn lessons(&self) -> &[LessonId] {
         match self {
             Self::Guess { given: lessons } | Self::Merge { lessons } | Self::Verification { lessons } => lessons,
-            Self::Relearning { .. } => &[],
+            Self::Relearning { .. } | Self::History { .. } => &[],
             Self::Revision { lesson } => std::slice::from_ref(lesson),
         }
     }

@@ -40,6 +40,23 @@ impl Frequencies {
         Self(counts)
     }
 
+    /// Like [`Self::of`], for only the terms of `wanted`.
+    pub fn of_wanted<'t>(wanted: &[&Terms], texts: impl IntoIterator<Item = &'t Terms>) -> Self {
+        let mut counts = BTreeMap::from_iter(wanted.iter().flat_map(|terms| &terms.0).map(|term| (*term, 0)));
+        for term in texts.into_iter().flat_map(|terms| &terms.0) {
+            if let Some(count) = counts.get_mut(term) {
+                *count += 1;
+            }
+        }
+        Self(counts)
+    }
+
+    /// The weight in millionths of those of `terms` that are counted, in which rare ones weigh more.
+    pub fn weight_of_known(&self, terms: &Terms) -> u32 {
+        let counts = terms.0.iter().filter_map(|term| self.0.get(term));
+        counts.map(|count| (1e6 / f64::from((*count).max(1)).sqrt()) as u32).sum()
+    }
+
     /// A Jaccard similarity in thousandths, in which rare terms weigh more.
     pub fn similarity(&self, one: &Terms, other: &Terms) -> u32 {
         let weight = |term: &u32| 1.0 / f64::from(self.0.get(term).copied().unwrap_or(1)).sqrt();

@@ -10,7 +10,7 @@ use crate::{
     learning::{
         episodes,
         ingest::{IMPORTS_DIR, WAITING_DIR},
-        reflections::{ATTEMPTS_DIR, CORRECTIONS_DIR, DIGESTS_DIR},
+        reflections::{ATTEMPTS_DIR, CASES_DIR, CORRECTIONS_DIR, DIGESTS_DIR},
     },
     memory::{Services, grades::EVALUATIONS_DIR},
     stats::usage,
@@ -53,14 +53,16 @@ pub(super) fn kind(path: &Path) -> &'static str {
     kinds.find(|(dir, _)| path.starts_with(dir)).map_or("file", |(_, kind)| kind)
 }
 
-/// Deletes the jobs, attempts, corrections, evaluations and waiting lessons that have the phrase although no run led
-/// to them. Returns a warning for each other file that still has it.
+/// Deletes the jobs, attempts, imported cases, corrections, evaluations and waiting lessons that have the phrase although
+/// no run led to them. Returns a warning for each other file that still has it.
 pub(super) fn erase(services: &Services, phrase: &Phrase) -> Answer<Vec<String>> {
     let home = services.banks.home.dir();
     let mut doomed = Vec::new();
     let mut left = Vec::new();
     for path in holding(home, phrase)? {
-        if DELETED.iter().any(|(dir, _)| path.starts_with(dir)) {
+        if path.starts_with(CASES_DIR) {
+            services.reflections.erase_imported_with(&home.join(path), |line| phrase.is_in_line(line))?;
+        } else if DELETED.iter().any(|(dir, _)| path.starts_with(dir)) {
             doomed.push(home.join(path));
         } else {
             left.push(format!(

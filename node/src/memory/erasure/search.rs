@@ -17,6 +17,7 @@ use crate::{
         service::Banks,
     },
     conversations::Conversations,
+    learning::{ingest::SourceId, reflections::CASES_DIR},
     memory::{Services, history::Selection},
 };
 
@@ -25,6 +26,8 @@ pub(super) struct Found {
     pub runs: Selection,
     /// Lessons and examples, whether current or not.
     pub lessons: BTreeSet<LessonId>,
+    /// Imported cases, each with its task.
+    pub cases: Vec<(SourceId, String)>,
     /// Paths within the home.
     pub files: Vec<PathBuf>,
     /// What cannot be searched or erased, and why.
@@ -34,9 +37,9 @@ pub(super) struct Found {
 }
 
 impl Found {
-    /// The number of runs, conversations, examples and lessons.
+    /// The number of runs, conversations, cases, examples and lessons.
     pub fn count(&self) -> usize {
-        self.runs.finished.len() + self.runs.conversations.len() + self.lessons.len()
+        self.cases.len() + self.runs.finished.len() + self.runs.conversations.len() + self.lessons.len()
     }
 }
 
@@ -50,6 +53,7 @@ pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &
         services.history.select_conversation(conversations, id, &mut found.runs)?;
     }
     add_finished_runs(services, phrase, &mut found)?;
+    add_imported_cases(services, phrase, &mut found)?;
     for run in banks.store.runs_here().iter().filter(|run| run.ended.is_none() && !run.is_state()) {
         if is_in_open_run(banks, run, phrase)? {
             let place = if run.copy_of.is_some() { "at another node" } else { "here" };
@@ -101,6 +105,20 @@ fn add_finished_runs(services: &Services, phrase: &Phrase, found: &mut Found) ->
         } else {
             found.left.push(format!("run {} has the words, in a bank that this node has left", digest_hex(&key)));
         }
+    }
+    Ok(())
+}
+
+/// A file of imported cases is listed itself only if its words are in no case.
+fn add_imported_cases(services: &Services, phrase: &Phrase, found: &mut Found) -> Answer<()> {
+    for path in Vec::from_iter(found.files.extract_if(.., |path| path.starts_with(CASES_DIR))) {
+        let file = services.banks.home.dir().join(&path);
+        let mut cases = services.reflections.imported_cases_with(&file, |line| phrase.is_in_line(line))?;
+        if cases.is_empty() {
+            found.files.push(path);
+        }
+        cases.retain(|(id, _)| !matches!(id, SourceId::Run(key) if found.runs.finished.contains_key(key)));
+        found.cases.extend(cases);
     }
     Ok(())
 }

@@ -1,24 +1,26 @@
 //! Queues a reflection on each of an import's conversations.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::Path,
-};
+use std::{collections::BTreeSet, mem::take, path::Path};
 
-use folklore_protocol::{BankId, Outcome, RunDigest};
-use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome};
+use folklore_protocol::{BankId, RunDigest};
+use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome, RunStatus};
 
+use super::cases::{ImportedCases, grade_of};
 use crate::{
     api::{self, Answer},
     config::private_files,
+    formats::{RunDetails, file_name},
     learning::{
-        induction::{Ask, Plan},
+        induction::Plan,
         ingest::{ImportLog, Ingest, upload},
-        job_plan::{Models, RunFacts, plan_jobs},
-        reflections::{GradedCase, MAX_RUNS_OF_AGENT},
+        job_plan::{JobPlan, Models, ReflectionKind, RunFacts, plan_jobs},
+        reflections::{GradedCase, ImportedCase, prompt_view},
     },
     memory::jobs::Jobs,
-    privacy::sanitize::{Redactions, Strictness, brief, redacted},
+    privacy::{
+        run_policy::{BankUse, RunPolicy},
+        sanitize::{Redactions, Strictness, brief, redacted},
+    },
     workspace::{coding_agents::Survey, notes, project::Project},
 };
 
@@ -30,6 +32,7 @@ const EVALUATIONS_OFF: &str =
 /// What is known about the conversations of one file.
 #[derive(Default)]
 struct FileContext {
+    name: String,
     project: Option<String>,
     /// Whether that project has turned Folklore off.
     opted_out: bool,
@@ -48,9 +51,9 @@ pub(super) struct ImportedConversations<'a> {
     file: FileContext,
     /// The conversations that the next flush queues.
     batch: Vec<GradedCase>,
+    /// The graded cases that it keeps for the writer to read together.
+    cases: Vec<ImportedCase>,
     queued: u64,
-    /// The number of passes by project and agent.
-    passes: BTreeMap<(Option<String>, String), usize>,
     /// The conversations that a dry run has counted.
     estimated: BTreeSet<String>,
     /// The estimated tokens of their prompts.
@@ -76,8 +79,8 @@ impl<'a> ImportedConversations<'a> {
             keeps_personal: ingest.keeps_personal(),
             file: FileContext::default(),
             batch: Vec::new(),
+            cases: Vec::new(),
             queued: 0,
-            passes: BTreeMap::new(),
             estimated: BTreeSet::new(),
             tokens: 0,
             first_prompt: None,
@@ -87,7 +90,8 @@ impl<'a> ImportedConversations<'a> {
     /// Finds the project of a client's transcript, so that its lessons are briefed there and nowhere else.
     pub fn begin_file(&mut self, path: &Path) {
         let age_ms = path.metadata().map_or(0, |metadata| private_files::age(&metadata).as_millis() as u64);
-        self.file = FileContext { modified_ms: self.jobs.ingest.now_ms().saturating_sub(age_ms), ..Default::default() };
+        let modified_ms = self.jobs.ingest.now_ms().saturating_sub(age_ms);
+        self.file = FileContext { name: file_name(path), modified_ms, ..Default::default() };
         let is_below = |name: &str| path.ancestors().any(|dir| dir.ends_with(name));
         let is_gemini = is_below("chats");
         let may_be_transcript = is_gemini || path.extension().is_some_and(|extension| extension == "jsonl");
@@ -131,42 +135,42 @@ impl<'a> ImportedConversations<'a> {
         }
     }
 
-    /// Whether the writer reads a run beside its agent's other graded runs, in place of an induction.
-    pub fn is_evidence(&self, run: &Run) -> bool {
-        let facts = RunFacts::of(run);
-        self.jobs.reflections.writes_rules()
-            && facts.is_graded()
-            && !facts.is_reasoning_trace
-            && GradedCase::of_any_run(self.bank, run, 0).digest.source.is_comparable()
-    }
-
-    /// For a run that has corrections or [is evidence](Self::is_evidence). Returns its digest as it is stored.
-    pub fn add_graded(&mut self, run: &Run, corrections: &[String], expected: Option<&str>) -> RunDigest {
-        let mut run = run.clone();
-        Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
-        let digest = run.digest();
+    /// For a run that [is a graded case](is_graded_case). Returns its digest as it is stored.
+    pub fn add_case(&mut self, run: &Run, details: &RunDetails, cases: &mut ImportedCases<'_>) -> RunDigest {
+        let (digest, mut case) = self.graded(run, details);
         if !self.file.opted_out {
-            let mut conversation = GradedCase::of_any_run(self.bank, &run, self.file.modified_ms);
-            let earlier = &corrections[..corrections.len().saturating_sub(1)];
-            let grade = api::Grade {
-                reason: run.outcome.reason.clone(),
-                correction: corrections.last().cloned(),
-                expected: expected.map(String::from),
-                ..Outcome::from(run.outcome.status).into()
-            };
-            conversation.attach_grade(&grade, vec![digest], self.strictness());
-            conversation.attach_earlier_corrections(earlier, self.strictness());
-            conversation.digest.source.replaces_induction = !grade.corrects();
-            self.push(conversation);
+            self.add_context(&mut case);
+            case.mask(self.strictness());
+            self.cases.push(cases.of_run(case, details.system_prompt.as_deref(), &details.tools));
         }
         digest
     }
 
+    /// For any other run that a grade corrects. Returns its digest as it is stored.
+    pub fn add_corrected(&mut self, run: &Run, details: &RunDetails) -> RunDigest {
+        let (digest, case) = self.graded(run, details);
+        if !self.file.opted_out {
+            self.push(case);
+        }
+        digest
+    }
+
+    fn graded(&self, run: &Run, details: &RunDetails) -> (RunDigest, GradedCase) {
+        let mut run = run.clone();
+        Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
+        let digest = run.digest();
+        let mut case = GradedCase::of_any_run(self.bank, &run, self.file.modified_ms);
+        let grade = grade_of(&run, details.corrections.last().cloned(), details.expected.clone());
+        case.attach_grade(&grade, vec![digest], self.strictness());
+        let earlier = &details.corrections[..details.corrections.len().saturating_sub(1)];
+        case.attach_earlier_corrections(earlier, self.strictness());
+        case.digest.source.dated_ms = details.at_ms;
+        (digest, case)
+    }
+
     fn push(&mut self, mut conversation: GradedCase) {
         self.add_context(&mut conversation);
-        // A run that was read before may have a new grade.
-        let is_graded = conversation.digest.source.replaces_induction;
-        if !is_graded && self.jobs.reflections.intake.pending(&self.plan, &conversation).is_empty() {
+        if self.jobs.reflections.intake.pending(&self.plan, &conversation).is_empty() {
             return;
         }
         conversation.mask(self.strictness());
@@ -203,69 +207,52 @@ impl<'a> ImportedConversations<'a> {
                 continue;
             }
             let prompt = self.jobs.reflections.preview(digest).fit(self.plan.prompt_bytes, u64::MAX);
-            self.first_prompt = prompt.map(|(prompt, _)| prompt.outgoing()).map(|prompt| api::PromptView {
-                ask: Ask::Lessons,
-                runs: Vec::new(),
-                estimated_tokens: prompt.tokens(),
-                system: prompt.system,
-                user: prompt.user,
-                service: Some(self.plan.target.describe()),
-            });
+            self.first_prompt = prompt.map(|(prompt, _)| prompt_view(&prompt, &self.plan));
         }
     }
 
-    /// Queues the jobs of a committed batch. By then the bank has the lessons that the rules found in it.
-    pub fn flush(&mut self, notes: &mut api::ImportNotes) -> Answer<()> {
-        if self.batch.is_empty() {
+    /// Takes in the cases of a committed batch. By then the bank has the lessons that the rules found in it.
+    pub fn flush(&mut self, cases: Option<&mut ImportedCases<'_>>, notes: &mut api::ImportNotes) -> Answer<()> {
+        if self.batch.is_empty() && self.cases.is_empty() {
             return Ok(());
         }
-        // The runs may all be stored already, and the import must still be listed for an undo.
-        self.log.prepare(self.bank, Vec::new())?;
-        for GradedCase { digest, .. } in &self.batch {
-            let source = &digest.source;
-            self.jobs.episodes.count_errors(
-                self.bank,
-                &source.conversation,
-                &source.projects,
-                &digest.transcript.steps,
-            )?;
+        if !self.dry_run {
+            // The runs may all be stored already, and the import must still be listed for an undo.
+            self.log.prepare(self.bank, Vec::new())?;
+            self.count_errors()?;
         }
-        self.jobs.teacher.save()?;
-        self.skip_surplus_passes(notes);
-        for graded in self.batch.extract_if(.., |it| it.digest.learns_from_grade()) {
-            if graded.digest.grade.correction.is_none() {
-                self.queued += self.jobs.reflections.intake.queue_graded(&self.plan, graded, None, true)?;
-                continue;
-            }
-            let task = brief(&graded.digest.transcript.task);
-            let queued = self.jobs.reflections.intake.queue_corrected(&self.plan, graded)?;
-            self.queued += queued.jobs;
-            if let Some(warning) = queued.warning {
+        let mut graded = Vec::from_iter(self.batch.extract_if(.., |it| it.digest.learns_from_grade()));
+        if let Some(cases) = cases {
+            graded.extend(cases.add(take(&mut self.cases), &self.file.name, notes)?.seen_runs);
+        }
+        if self.dry_run {
+            graded.iter().for_each(|case| self.estimate(case));
+            return Ok(());
+        }
+        let intake = &self.jobs.reflections.intake;
+        for case in graded {
+            let task = brief(&case.digest.transcript.task);
+            let is_corrected = case.digest.grade.correction.is_some();
+            let kind = if is_corrected { ReflectionKind::Correction } else { ReflectionKind::Selective };
+            let plan =
+                JobPlan { reflection: Some((kind, self.plan.clone())), keeps_evidence: true, ..JobPlan::default() };
+            let taken = intake.take(&plan, case, None)?;
+            self.queued += taken.jobs;
+            if let Some(warning) = taken.warning {
                 notes.add(api::NoteKind::PassedOver, &warning, &task);
             }
         }
-        self.queued +=
-            self.jobs.reflections.intake.queue_routine(&self.plan, self.bank, std::mem::take(&mut self.batch))?;
+        self.queued += intake.queue_routine(&self.plan, self.bank, take(&mut self.batch))?;
         Ok(())
     }
 
-    /// The evidence would write each of them to disk, only to delete it for its limit.
-    fn skip_surplus_passes(&mut self, notes: &mut api::ImportNotes) {
-        let note = format!("after an agent's first {MAX_RUNS_OF_AGENT} passes, the model gets no routine ones");
-        self.batch.retain(|run| {
-            let digest = &run.digest;
+    fn count_errors(&self) -> Answer<()> {
+        let episodes = &self.jobs.episodes;
+        for GradedCase { digest, .. } in self.batch.iter().chain(self.cases.iter().map(|it| &it.case)) {
             let source = &digest.source;
-            if !source.replaces_induction || digest.grade.outcome != Outcome::Success {
-                return true;
-            }
-            let count = self.passes.entry((source.projects.first().cloned(), source.agent.clone())).or_default();
-            *count += 1;
-            let is_surplus = *count > MAX_RUNS_OF_AGENT && self.jobs.reflections.intake.is_new_and_routine(run);
-            if is_surplus {
-                notes.add(api::NoteKind::PassedOver, &note, &brief(&run.digest.transcript.task));
-            }
-            !is_surplus
-        });
+            episodes.count_errors(self.bank, &source.conversation, &source.projects, &digest.transcript.steps)?;
+        }
+        self.jobs.teacher.save()
     }
 
     /// Adds the jobs to `response`.
@@ -276,4 +263,22 @@ impl<'a> ImportedConversations<'a> {
             estimate.prompt = estimate.prompt.take().or(self.first_prompt);
         }
     }
+}
+
+/// Whether a site that works out rules reads a run beside its agent's other graded runs, in place of an induction.
+pub(super) fn is_graded_case(run: &Run, details: &RunDetails) -> bool {
+    let facts = RunFacts::of(run);
+    let is_graded = facts.is_graded() || details.expected.is_some() || !details.corrections.is_empty();
+    is_graded && !facts.is_reasoning_trace && RunPolicy::of(run, BankUse::Fleet).is_comparable()
+}
+
+/// Whether a run has a right answer that it is not known to have given.
+pub(super) fn has_missed_answer(run: &Run, details: &RunDetails) -> bool {
+    details.expected.is_some() && run.outcome.status != RunStatus::Success
+}
+
+/// Whether a run is one question and one answer without a grade, as in a file for fine-tuning.
+pub(super) fn is_one_answer(run: &Run) -> bool {
+    let facts = RunFacts::of(run);
+    !facts.is_graded() && !facts.is_reasoning_trace && matches!(&run.steps[..], [only] if only.is_message())
 }

@@ -92,7 +92,7 @@ impl Importer {
             withdrawn: 0,
             kept: 0,
             restored: 0,
-            runs: runs.len() as u64,
+            runs: runs.len() as u64 + self.jobs.reflections.rows_of_import(entry.stamp_ms),
             jobs: 0,
             shared: false,
             warnings: Vec::new(),

@@ -26,14 +26,8 @@ pub(in crate::learning::reflections) struct Agent {
 
 impl Agent {
     pub fn new(of: &Source) -> Self {
-        let policy = RunPolicy::of_conversation(of.projects.clone(), false, true);
-        let source = Source {
-            work: Vec::from_iter(of.work.first().cloned()),
-            model: of.model.clone(),
-            ..Source::new(String::new(), of.agent.clone(), of.bank, policy, 0)
-        };
         Self {
-            source,
+            source: source_of(of),
             runs: Vec::new(),
             pace: Pace::default(),
             fixed_text: FixedText::default(),
@@ -43,9 +37,7 @@ impl Agent {
 
     /// Whether the lessons of `source` are for this agent.
     pub fn gets_lessons_of(&self, source: &Source) -> bool {
-        let own = &self.source;
-        let is_same_project = own.bank == source.bank && own.projects.first() == source.projects.first();
-        is_same_project && own.model == source.model && may_be_same(&own.work, &source.work)
+        shares_lessons(&self.source, source)
     }
 
     /// Whether `source` is a run of this agent. Behind a gateway, an agent has no name of its own.
@@ -81,4 +73,20 @@ impl Agent {
             self.retries.note(&run.task, previous.map(|it| run.graded_ms.saturating_sub(it.graded_ms)));
         }
     }
+}
+
+/// The bank, the project and the agent of a run, without anything else of it.
+pub(super) fn source_of(run: &Source) -> Source {
+    let policy = RunPolicy::of_conversation(run.projects.clone(), false, true);
+    Source {
+        work: Vec::from_iter(run.work.first().cloned()),
+        model: run.model.clone(),
+        ..Source::new(String::new(), run.agent.clone(), run.bank, policy, 0)
+    }
+}
+
+/// Whether the lessons of one run's agent are for that of the other, and one model may read both.
+pub(super) fn shares_lessons(one: &Source, other: &Source) -> bool {
+    let is_same_project = one.bank == other.bank && one.projects.first() == other.projects.first();
+    is_same_project && one.model == other.model && may_be_same(&one.work, &other.work)
 }

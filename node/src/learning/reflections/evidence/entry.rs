@@ -1,13 +1,11 @@
 //! One kept run: its private file, and what is known of it without reading that.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::Path, sync::Arc};
 
 use folklore_protocol::{LessonId, Outcome};
 use serde::{Deserialize, Serialize};
 
+use super::case_log::{self, Line};
 use crate::{
     api::is_same_score,
     config::private_files::{self as files, FileError},
@@ -26,14 +24,40 @@ use crate::{
     },
 };
 
-/// The contents of a file, which is named `TASK-SOURCE.json`.
+/// The contents of a file that is named `TASK-SOURCE.json`, or of a line among imported cases.
 #[derive(Serialize, Deserialize)]
-struct KeptRun {
+pub(super) struct KeptRun {
     run: GradedCase,
     graded_ms: u64,
     /// Release 0.1.4 kept a guess's lessons here.
     #[serde(default, skip_serializing)]
     guess: Option<Vec<LessonId>>,
+}
+
+impl KeptRun {
+    pub fn of(run: GradedCase) -> Self {
+        Self { graded_ms: run.digest.grade.graded_ms, run, guess: None }
+    }
+
+    pub fn into_case(self) -> GradedCase {
+        let Self { mut run, graded_ms, guess } = self;
+        run.digest.grade.graded_ms = graded_ms;
+        let source = &mut run.digest.source;
+        source.replaces_induction = true;
+        if let Some(given) = guess {
+            source.inquiry = Some(Inquiry::Guess { given });
+        }
+        run
+    }
+}
+
+/// Where a case is within its file.
+pub(super) enum Location {
+    /// It has the file to itself.
+    File,
+    Line(Line),
+    /// A dry run has it here, with its system prompt, and writes no file.
+    Memory(Box<GradedCase>, Arc<str>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,12 +96,14 @@ impl State {
 
 pub(in crate::learning::reflections) struct Entry {
     pub id: SourceId,
-    pub path: PathBuf,
+    pub path: Arc<Path>,
+    pub(super) location: Location,
     pub bytes: u64,
     /// See [`task_of`].
     pub task: String,
     pub rank: Rank,
     pub graded_ms: u64,
+    dated_ms: Option<u64>,
     pub import_stamp_ms: Option<u64>,
     pub is_corrected: bool,
     /// It has failed, was corrected, or met an obstacle.
@@ -87,7 +113,7 @@ pub(in crate::learning::reflections) struct Entry {
 }
 
 impl Entry {
-    pub fn new(path: PathBuf, run: &GradedCase) -> Self {
+    pub(super) fn new(path: Arc<Path>, location: Location, run: &GradedCase) -> Self {
         let Digest { source, grade, transcript, .. } = &run.digest;
         let queries = transcript.queries();
         let corrections = run.digest.corrections().flat_map(|it| it.texts());
@@ -95,11 +121,13 @@ impl Entry {
         let is_corrected = grade.correction.is_some();
         Self {
             id: source.id(),
-            bytes: fs::metadata(&path).map_or(0, |file| file.len()),
+            bytes: if let Location::Line(line) = &location { line.end - line.start } else { 0 },
             path,
+            location,
             task: task_of(run),
             rank: grade.rank(),
             graded_ms: grade.graded_ms,
+            dated_ms: source.dated_ms,
             import_stamp_ms: source.import_stamp_ms,
             is_corrected,
             is_failure: is_corrected || grade.outcome != Outcome::Success || has_obstacle(&transcript.steps),
@@ -108,12 +136,40 @@ impl Entry {
         }
     }
 
+    /// The entry of a run that has the file at `path` to itself.
+    pub fn of_file(path: &Path, run: &GradedCase) -> Self {
+        Self { bytes: fs::metadata(path).map_or(0, |file| file.len()), ..Self::new(path.into(), Location::File, run) }
+    }
+
     /// Durably writes a run's file into `dir`.
     pub fn create(dir: &Path, run: &GradedCase) -> Result<Self, FileError> {
-        let digest = &run.digest;
-        let path = dir.join(format!("{}-{}.json", task_of(run), digest.source.id()));
-        files::replace_json(&path, &KeptRun { run: run.clone(), graded_ms: digest.grade.graded_ms, guess: None })?;
-        Ok(Self::new(path, run))
+        let path = dir.join(format!("{}-{}.json", task_of(run), run.digest.source.id()));
+        files::replace_json(&path, &KeptRun::of(run.clone()))?;
+        Ok(Self::of_file(&path, run))
+    }
+
+    /// `None` if it is gone or damaged.
+    pub fn read(&self) -> Result<Option<GradedCase>, FileError> {
+        let with_instructions = |mut case: GradedCase, instructions: String| {
+            case.digest.source.instructions = instructions;
+            case
+        };
+        Ok(match &self.location {
+            Location::File => read(&self.path)?,
+            Location::Line(line) => case_log::read::<KeptRun>(&self.path, line)?
+                .map(|(kept, instructions)| with_instructions(kept.into_case(), instructions)),
+            Location::Memory(case, instructions) => Some(with_instructions((**case).clone(), instructions.to_string())),
+        })
+    }
+
+    /// Its line, if it shares a file with other imported cases.
+    pub(super) fn line(&self) -> Option<Line> {
+        if let Location::Line(line) = &self.location { Some(line.clone()) } else { None }
+    }
+
+    /// Sorts cases by their dates, or else by their arrival. A date in the future counts as the arrival.
+    pub fn order(&self) -> (u64, u64) {
+        (self.dated_ms.map_or(self.graded_ms, |dated_ms| dated_ms.min(self.graded_ms)), self.graded_ms)
     }
 
     /// Where the ledger has its state.
@@ -135,20 +191,9 @@ impl Entry {
 /// `None` for a file that is gone or damaged. `doctor` reports the damage.
 pub(super) fn read(path: &Path) -> Result<Option<GradedCase>, FileError> {
     let Some(bytes) = files::read(path)? else { return Ok(None) };
-    let KeptRun { mut run, graded_ms, guess } = match integrity::decode(path, &bytes) {
-        Ok(kept) => kept,
-        Err(error) => {
-            tracing::warn!(path = %path.display(), %error, "leaving out a damaged run");
-            return Ok(None);
-        }
-    };
-    run.digest.grade.graded_ms = graded_ms;
-    let source = &mut run.digest.source;
-    source.replaces_induction = true;
-    if let Some(given) = guess {
-        source.inquiry = Some(Inquiry::Guess { given });
-    }
-    Ok(Some(run))
+    let kept = integrity::decode(path, &bytes)
+        .inspect_err(|error| tracing::warn!(path = %path.display(), %error, "leaving out a damaged run"));
+    Ok(kept.ok().map(KeptRun::into_case))
 }
 
 /// A hash that the attempts at one task share.

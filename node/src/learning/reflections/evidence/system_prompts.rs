@@ -35,9 +35,24 @@ impl SystemPrompts {
 
 /// The hashes of the sentences in an agent's latest system prompts, by the names of their runs.
 #[derive(Default)]
-pub(super) struct FixedText(VecDeque<(String, BTreeSet<[u8; 32]>)>);
+pub(in crate::learning::reflections) struct FixedText(VecDeque<(String, BTreeSet<[u8; 32]>)>);
 
 impl FixedText {
+    /// The sentences that some runs' prompts share. All of a prompt `is_fixed` if the operator has given it.
+    pub fn among(prompts: &[&str], is_fixed: bool) -> String {
+        let mut latest = Self::default();
+        let mut fixed = String::new();
+        // Neighbours in a file are often one caller's.
+        for (number, prompt) in prompts.iter().step_by(prompts.len().div_ceil(COMPARED_RUNS).max(1)).enumerate() {
+            let prompt = shortened(prompt, MAX_PROMPT_BYTES);
+            if is_fixed {
+                return prompt;
+            }
+            fixed = latest.of(&number.to_string(), &prompt);
+        }
+        fixed
+    }
+
     /// Notes a run's prompt, and returns its fixed sentences. A first prompt has none.
     pub fn of(&mut self, run: &str, prompt: &str) -> String {
         let hash = |sentence: &str| *blake3::hash(sentence.trim().as_bytes()).as_bytes();

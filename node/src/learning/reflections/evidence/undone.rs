@@ -8,12 +8,18 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{Lesson, LessonId};
 use folklore_store::example::agent::may_be_same;
 
-use super::{Evidence, entry::State};
+use super::{
+    Evidence,
+    entry::{Entry, State},
+};
 use crate::{
     api::Answer,
     learning::{
         ingest::SourceId,
-        reflections::ledger::{self, Ledger},
+        reflections::{
+            ledger::{self, Ledger},
+            source::Source,
+        },
     },
     recall::{review::Restoration, rules::written_ms},
 };
@@ -21,6 +27,12 @@ use crate::{
 impl Evidence {
     pub fn is_set_aside(&self, run: &SourceId, graded_ms: u64) -> bool {
         Ledger::new(self.ingest.store()).get(&ledger::set_aside(run, graded_ms)) != 0
+    }
+
+    /// Whether all cases that an import has brought for the project of `job` are set aside.
+    pub fn is_import_set_aside(&self, stamp_ms: Option<u64>, job: &Source) -> bool {
+        let key = stamp_ms.map(|stamp_ms| ledger::import_set_aside(stamp_ms, job.projects.first()));
+        key.is_some_and(|key| Ledger::new(self.ingest.store()).get(&key) != 0)
     }
 
     /// Returns the entries that the caller must write to the ledger. Safe to repeat.
@@ -41,26 +53,35 @@ impl Evidence {
         times.sort_unstable();
         let period = times[0]..=times[times.len() - 1];
         let mut entries = vec![(done, 1)];
-        for agent in &mut self.agents {
-            let source = &agent.source;
-            let gets_rule = self.ingest.is_same_bank(&source.bank, bank)
+        let ingest = &self.ingest;
+        let gets_rule = |source: &Source| {
+            ingest.is_same_bank(&source.bank, bank)
                 && source.projects.first().map_or(!rule.tags.has_project(), |project| rule.tags.has(project))
-                && may_be_same(&source.work, &rule.tags);
-            if !gets_rule {
-                continue;
+                && may_be_same(&source.work, &rule.tags)
+        };
+        let is_suspect = |run: &Entry| {
+            let supported = ingest.sources().supported_by(&run.id);
+            let is_for_undone = supported.iter().any(|id| undone.contains(id));
+            let is_for_kept = supported.iter().any(|id| !undone.contains(id));
+            if period.contains(&run.graded_ms) {
+                is_for_undone || !is_for_kept
+            } else {
+                is_for_undone && !is_for_kept && run.state == State::Settled
             }
-            for run in &mut agent.runs {
-                let supported = self.ingest.sources().supported_by(&run.id);
-                let is_for_undone = supported.iter().any(|id| undone.contains(id));
-                let is_for_kept = supported.iter().any(|id| !undone.contains(id));
-                let is_suspect = if period.contains(&run.graded_ms) {
-                    is_for_undone || !is_for_kept
-                } else {
-                    is_for_undone && !is_for_kept && run.state == State::Settled
-                };
-                if is_suspect {
-                    run.state = State::Settled;
-                    entries.extend([(ledger::set_aside(&run.id, run.graded_ms), 1), (run.key(), 0)]);
+        };
+        for agent in self.agents.iter_mut().filter(|agent| gets_rule(&agent.source)) {
+            for run in agent.runs.iter_mut().filter(|run| is_suspect(run)) {
+                run.state = State::Settled;
+                entries.extend([(ledger::set_aside(&run.id, run.graded_ms), 1), (run.key(), 0)]);
+            }
+        }
+        for file in self.imported.files.iter().filter(|file| gets_rule(&file.agent)) {
+            // The ledger has no room for each row of a large table.
+            match file.entries().find_map(|it| it.import_stamp_ms).filter(|stamp_ms| period.contains(stamp_ms)) {
+                Some(stamp_ms) => entries.push((ledger::import_set_aside(stamp_ms, file.agent.projects.first()), 1)),
+                None => {
+                    let supporters = file.entries().filter(|it| !period.contains(&it.graded_ms) && is_suspect(it));
+                    entries.extend(supporters.map(|it| (ledger::set_aside(&it.id, it.graded_ms), 1)));
                 }
             }
         }

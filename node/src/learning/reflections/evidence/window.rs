@@ -1,15 +1,19 @@
 //! Chooses the kept runs that a job reads beside its own.
 
-use std::cmp::Reverse;
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use folklore_protocol::Outcome;
 
 use super::{
     Evidence, MAX_ATTEMPTS,
-    entry::{self, Entry, State},
+    entry::{Entry, State},
 };
 use crate::{
     api::Answer,
+    learning::ingest::SourceId,
     learning::reflections::{
         digest::Digest,
         job_context::Place,
@@ -22,6 +26,8 @@ use crate::{
 /// with, and by the size of the files that are read.
 const MAX_COMPARED: usize = 16;
 const MAX_READ_BYTES: u64 = 8 * 1024 * 1024;
+/// Of an agent's imported cases, so many that share rare words with the new runs are compared with them in full.
+const MAX_SHORTLIST: usize = 500;
 
 impl Evidence {
     /// Adds the other runs to a digest, the most important first.
@@ -30,23 +36,32 @@ impl Evidence {
         let Digest { source, grade, job, .. } = &mut *digest;
         job.writes_rules = self.writes_rules(source) && (grade.graded_ms != 0 || !has_run);
         job.place = Place { number: 1, ..Place::default() };
-        let mut agent = self.agent_of(source);
-        if !has_run {
-            agent = agent.or_else(|| self.agents.iter().find(|it| it.gets_lessons_of(source)));
+        if let Some(Inquiry::History { runs, .. }) = &source.inquiry {
+            let ids = BTreeSet::from_iter(runs);
+            let mut kept = BTreeMap::from_iter(self.entries().filter(|it| ids.contains(&it.id)).map(|it| (it.id, it)));
+            let cases = Vec::from_iter(runs.iter().filter_map(|id| kept.remove(id)));
+            return self.fill_history(digest, cases);
         }
-        let Some(agent) = agent.filter(|_| job.writes_rules || grade.graded_ms != 0) else { return Ok(()) };
-        let own = agent.runs.iter().find(|it| it.id == source.id());
-        let mut others = Vec::from_iter(agent.runs.iter().filter(|it| it.id != source.id() && self.may_share_call(it)));
+        if !job.writes_rules && grade.graded_ms == 0 {
+            return Ok(());
+        }
+        let runs = self.live_runs_for(source, has_run);
+        let own = runs.iter().find(|it| it.id == source.id());
+        let mut others =
+            Vec::from_iter(runs.iter().filter(|it| it.id != source.id() && self.may_share_call(it, source)));
         let mut chosen = own.map(|own| take_attempts(own, &mut others)).unwrap_or_default();
         if job.writes_rules {
-            let (unread, settled): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.state != State::Settled);
+            let (unread, mut settled): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.state != State::Settled);
+            let imported = self.imported.of_agent(source);
             let attempts = chosen.len();
             if has_run {
-                chosen.extend(unread.into_iter().take(self.window - 1 - settled.len().min(self.window / 2)));
+                let earlier = settled.len() + imported.len();
+                chosen.extend(unread.into_iter().take(self.window - 1 - earlier.min(self.window / 2)));
             }
             let lessons = self.terms_of_lessons(source)?;
             let wanted =
                 Vec::from_iter(own.iter().chain(&chosen).map(|it| &it.terms).chain(&lessons).take(MAX_COMPARED));
+            settled.extend(self.shortlist(imported, &wanted, source));
             chosen.extend(by_relevance(settled, &wanted));
             if let Some(Inquiry::Relearning { runs }) = &source.inquiry {
                 chosen.sort_by_key(|it| !runs.contains(&it.id));
@@ -60,14 +75,66 @@ impl Evidence {
         } else if own.is_some_and(|own| is_ordinary_pass(own, &chosen)) {
             chosen.clear();
         }
-        attach(digest, own, &chosen)
+        attach(digest, own, &chosen, &BTreeSet::new())
+    }
+
+    /// Adds some imported cases to a digest as its new runs. If they are few, the agent's earlier runs follow.
+    pub fn fill_history<'e>(&'e self, digest: &mut Digest, mut cases: Vec<&'e Entry>) -> Answer<()> {
+        digest.job.writes_rules = true;
+        let source = &digest.source;
+        cases.retain(|it| self.may_share_call(it, source));
+        let new = BTreeSet::from_iter(cases.iter().map(|it| it.id));
+        if !cases.is_empty() && cases.len() < self.window {
+            let wanted = Vec::from_iter(cases.iter().map(|it| &it.terms).take(MAX_COMPARED));
+            let mut imported = self.imported.of_agent(source);
+            imported.retain(|it| !new.contains(&it.id));
+            let mut earlier = self.shortlist(imported, &wanted, source);
+            let live = self.live_runs_for(source, false).iter();
+            earlier.extend(live.filter(|it| it.state == State::Settled && self.may_share_call(it, source)));
+            let mut bytes = 0;
+            let readable =
+                by_relevance(earlier, &wanted).into_iter().take(self.window - cases.len()).take_while(|run| {
+                    bytes += run.bytes;
+                    bytes <= MAX_READ_BYTES
+                });
+            cases.extend(readable);
+        }
+        attach(digest, None, &cases, &new)
+    }
+
+    /// The live runs of a job's agent. A job without a run of its own may take those of any agent that it is for.
+    fn live_runs_for(&self, source: &Source, has_run: bool) -> &[Entry] {
+        let mut agent = self.agent_of(source);
+        if !has_run {
+            agent = agent.or_else(|| self.agents.iter().find(|it| it.gets_lessons_of(source)));
+        }
+        agent.map_or(&[], |agent| &agent.runs)
+    }
+
+    /// The imported cases that may enter a window: the latest ones, those that share the rarest words with `wanted`,
+    /// and those that a relearning is about.
+    fn shortlist<'e>(&self, mut cases: Vec<&'e Entry>, wanted: &[&Terms], source: &Source) -> Vec<&'e Entry> {
+        cases.sort_unstable_by_key(|it| Reverse(it.order()));
+        if cases.len() > self.window + MAX_SHORTLIST {
+            let mut older = cases.split_off(self.window);
+            let named = match &source.inquiry {
+                Some(Inquiry::Relearning { runs }) => BTreeSet::from_iter(runs),
+                _ => BTreeSet::new(),
+            };
+            let frequencies = Frequencies::of_wanted(wanted, older.iter().map(|it| &it.terms));
+            older.sort_by_cached_key(|it| (!named.contains(&it.id), Reverse(frequencies.weight_of_known(&it.terms))));
+            cases.extend(older.into_iter().take(MAX_SHORTLIST));
+        }
+        cases.retain(|it| self.may_share_call(it, source));
+        cases
     }
 
     /// The correction of a run that has taught something needs its own call, which may take that back.
-    fn may_share_call(&self, run: &Entry) -> bool {
+    fn may_share_call(&self, run: &Entry, job: &Source) -> bool {
         let is_new_correction = run.is_corrected && run.state != State::Settled;
         self.is_stored(run)
             && !self.is_set_aside(&run.id, run.graded_ms)
+            && !self.is_import_set_aside(run.import_stamp_ms, job)
             && (!is_new_correction || self.ingest.sources().lessons_of(&run.id).is_empty())
     }
 
@@ -108,38 +175,43 @@ fn take_attempts<'e>(own: &Entry, others: &mut Vec<&'e Entry>) -> Vec<&'e Entry>
 /// passes, and a change of policy only in the latest runs.
 fn by_relevance<'e>(mut runs: Vec<&'e Entry>, wanted: &[&Terms]) -> Vec<&'e Entry> {
     let frequencies = Frequencies::of(runs.iter().map(|it| &it.terms));
-    runs.reverse();
+    runs.sort_by_key(|it| Reverse(it.order()));
     let latest = runs.clone();
     runs.sort_by_cached_key(|run| Reverse(wanted.iter().map(|it| frequencies.similarity(it, &run.terms)).max()));
     let (failures, passes): (Vec<_>, Vec<_>) = runs.into_iter().partition(|it| it.is_failure);
-    let mut ordered: Vec<&Entry> = Vec::new();
+    let mut ordered = Vec::new();
+    let mut seen = BTreeSet::new();
     for rank in 0..latest.len() {
         for run in [&failures, &passes, &latest].into_iter().filter_map(|list| list.get(rank)) {
-            if ordered.iter().all(|other| other.graded_ms != run.graded_ms) {
-                ordered.push(run);
+            if seen.insert(run.id) {
+                ordered.push(*run);
             }
         }
     }
     ordered
 }
 
-/// Reads the chosen runs into `digest`, which then has the strictest privacy of any of them.
-fn attach(digest: &mut Digest, own: Option<&Entry>, chosen: &[&Entry]) -> Answer<()> {
+/// Reads the chosen runs into `digest`, which then has the strictest privacy of any of them. The `new` ones count as
+/// unread, whatever their state.
+fn attach(digest: &mut Digest, own: Option<&Entry>, chosen: &[&Entry], new: &BTreeSet<SourceId>) -> Answer<()> {
     let Digest { source, grade, job, .. } = digest;
-    let mut grades = Vec::from_iter(chosen.iter().map(|it| it.graded_ms).chain([grade.graded_ms]));
-    grades.retain(|graded_ms| *graded_ms != 0);
-    let number = |graded_ms: u64| grades.iter().filter(|other| **other <= graded_ms).count();
+    let own_order = own.map_or((grade.graded_ms, grade.graded_ms), Entry::order);
+    let mut orders = Vec::from_iter(chosen.iter().map(|it| it.order()));
+    if grade.graded_ms != 0 {
+        orders.push(own_order);
+    }
+    let number = |order: (u64, u64)| orders.iter().filter(|other| **other <= order).count();
     let task = |run: &Entry| {
         let attempts = chosen.iter().chain(&own).filter(|it| it.id != run.id && are_attempts(run, it));
-        attempts.map(|it| number(it.graded_ms.min(run.graded_ms))).min()
+        attempts.map(|it| number(it.order().min(run.order()))).min()
     };
-    job.place.number = number(grade.graded_ms);
+    job.place.number = number(own_order);
     job.place.task = own.and_then(task);
     let mut instructions_ms = if source.instructions.is_empty() { 0 } else { grade.graded_ms };
     for kept in chosen {
-        let Some(mut other) = entry::read(&kept.path)?.map(|run| run.digest) else { continue };
-        let is_earlier = kept.state == State::Settled;
-        other.job.place = Place { number: number(kept.graded_ms), task: task(kept), is_earlier };
+        let Some(mut other) = kept.read()?.map(|run| run.digest) else { continue };
+        let is_earlier = kept.state == State::Settled && !new.contains(&kept.id);
+        other.job.place = Place { number: number(kept.order()), task: task(kept), is_earlier };
         let theirs = &other.source;
         source.began_ms = source.began_ms.min(theirs.began_ms);
         source.serves_callers |= theirs.serves_callers;

@@ -46,7 +46,7 @@ impl Intake {
     }
 
     /// Durably queues a corrected conversation with all of its corrections, unless the request repeats the latest one.
-    pub fn queue_corrected(&self, plan: &Plan, mut conversation: GradedCase) -> Answer<Taken> {
+    pub(super) fn queue_corrected(&self, plan: &Plan, mut conversation: GradedCase) -> Answer<Taken> {
         // A correction is news, however old its run is.
         conversation.digest.source.ended_ms = self.ingest.now_ms();
         let Some(mut correction) = conversation.digest.grade.correction.take() else {

@@ -75,7 +75,7 @@ impl Intake {
     /// failure whose cause the writer may guess.
     ///
     /// A routine run that is not drawn counts as covered too, so a repeated end does not draw again.
-    pub fn queue_graded(
+    pub(super) fn queue_graded(
         &self,
         plan: &Plan,
         mut run: GradedCase,
@@ -146,17 +146,6 @@ impl Intake {
         self.release(&mut evidence, |it| it.graded_ms == run.digest.grade.graded_ms).map(|()| jobs)
     }
 
-    /// Whether a run has had no grade before, and has nothing that the writer must read.
-    pub fn is_new_and_routine(&self, GradedCase { identity, digest, .. }: &GradedCase) -> bool {
-        let ledger = Ledger::new(self.ingest.store());
-        let is_new =
-            [ledger::graded, ledger::corrected].iter().all(|key| ledger.get(&key(&digest.source.bank, identity)) == 0);
-        is_new
-            && digest.grade.correction.is_none()
-            && digest.grade.score.is_none()
-            && interest(digest, &digest.transcript) == Interest::Routine
-    }
-
     /// Counts a routine run, and returns whether it falls into the sample.
     fn draw(&self, digest: &mut Digest) -> bool {
         let kinds = kinds_of(digest);
@@ -205,7 +194,7 @@ fn prepare(digest: &mut Digest, trial: Option<&TrialRun<'_>>, covered: usize) {
     }
 }
 
-fn grade_of(grade: &CaseGrade) -> u64 {
+pub(super) fn grade_of(grade: &CaseGrade) -> u64 {
     match grade.outcome {
         Outcome::Unknown => UNGRADED,
         Outcome::Success => PASSED,

@@ -93,7 +93,7 @@ impl Intake {
     }
 
     /// A job about the project and the agent of `like`.
-    fn without_run(&self, like: &Source, inquiry: Inquiry) -> GradedCase {
+    pub(super) fn without_run(&self, like: &Source, inquiry: Inquiry) -> GradedCase {
         let now_ms = self.ingest.now_ms();
         let identity = format!("inquiry at {now_ms} about {} {:?}", like.agent, like.work);
         let policy = RunPolicy::of_conversation(like.projects.clone(), false, true);

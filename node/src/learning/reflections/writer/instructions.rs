@@ -84,12 +84,16 @@ impl Reflection {
             Some(Inquiry::Merge { .. }) => Some(prompt!("merge")),
             Some(Inquiry::Verification { .. }) => Some(prompt!("verification")),
             Some(Inquiry::Relearning { .. }) => Some(prompt!("relearning")),
+            Some(Inquiry::History { .. }) => Some(prompt!("history")),
             None if digest.grade.correction.is_some() => None,
             None if digest.grade.outcome != Outcome::Success => Some(prompt!("verdicts")),
             None if has_obstacle(&digest.transcript.steps) => Some(prompt!("recovered")),
             None if digest.is_sample() => Some(prompt!("passed")),
             None => None,
         });
+        if matches!(digest.source.inquiry, Some(Inquiry::History { is_dated: false, .. })) {
+            parts.push(prompt!("undated"));
+        }
         if digest.job.others.iter().any(|other| other.grade.score.is_some()) {
             parts.push(prompt!("scores"));
         }

@@ -13,6 +13,8 @@ use std::{collections::BTreeMap, time::Instant};
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
+pub(crate) use self::prompt::prompt_view;
+pub(super) use self::runs::render_case;
 use super::{
     digest::Digest,
     job_context::ShownRun,

@@ -7,8 +7,12 @@ use folklore_protocol::Outcome;
 
 use super::{KnownLesson, Reflection, Replaceable, instructions, runs};
 use crate::{
+    api::PromptView,
     learning::{
-        induction::render::{WHOLE, quoted},
+        induction::{
+            Ask, Plan,
+            render::{WHOLE, quoted},
+        },
         reflections::{
             job_context::{MAX_ATTEMPTS, ShownRun},
             source::Inquiry,
@@ -42,7 +46,12 @@ impl Reflection {
             bytes.saturating_add(digest.grade.correction.as_ref().map_or(0, |it| runs::render_correction(it).len()));
         let mut shown = self.clone();
         let attempts = digest.job.others.iter().take(MAX_ATTEMPTS - 1).take_while(|run| digest.is_attempt(run)).count();
-        let optional = shown.digest.job.others.split_off(attempts);
+        // The first imported case stands in for a run of the job's own, so that each call makes progress.
+        let is_history = digest.source.is_history();
+        let optional =
+            shown.digest.job.others.split_off(if is_history { digest.job.others.len().min(1) } else { attempts });
+        // Its plan has given all of `bytes` to the cases.
+        let max_bare_bytes = if is_history { bytes.saturating_add(LESSONS_BYTES + INSTRUCTIONS_BYTES) } else { bytes };
         for (level, detail) in self.details() {
             // The context is shortened only once the conversation has lost its outputs.
             let divisor = 1 << level.saturating_sub(2);
@@ -50,7 +59,7 @@ impl Reflection {
             let layout = Layout { new: detail, earlier: detail, instructions_bytes: INSTRUCTIONS_BYTES / divisor };
             let prompt = shown.render(&layout);
             let is_shortest = level + 1 == DETAILS.len();
-            if prompt.tokens() <= tokens && (is_shortest || prompt.user.len() <= bytes) {
+            if prompt.tokens() <= tokens && (is_shortest || prompt.user.len() <= max_bare_bytes) {
                 return Some(shown.filled(optional, layout, prompt, bytes, tokens));
             }
         }
@@ -96,15 +105,20 @@ impl Reflection {
         tokens: u64,
     ) -> (Prompt, Self) {
         let mut room = bytes.saturating_sub(bare.user.len());
+        let is_history = self.digest.source.is_history();
+        if is_history {
+            let new = optional.iter().filter(|run| !run.place.is_earlier);
+            room = room.max(new.map(|run| runs::size(run, &layout.new)).sum());
+        }
         loop {
-            let chosen = choose(&optional, room, &mut layout);
+            let chosen = choose(&optional, room, if is_history { 0 } else { room / 3 }, &mut layout);
             if chosen.is_empty() {
                 return (bare, self);
             }
             let mut filled = self.clone();
             filled.digest.job.others.extend(chosen);
             let prompt = filled.render(&layout);
-            if prompt.tokens() <= tokens && prompt.user.len() <= bytes {
+            if prompt.tokens() <= tokens && (is_history || prompt.user.len() <= bytes) {
                 return (prompt, filled);
             }
             room = room.min(prompt.user.len()) / 8 * 7;
@@ -152,6 +166,9 @@ impl Reflection {
                     );
                 }
                 if !new.is_empty() {
+                    if let Some(Inquiry::History { total, .. }) = digest.source.inquiry {
+                        text += &format!("This call has {} of the {total} imported cases. ", new.len());
+                    }
                     text += &format!("The new runs:\n{}", runs::render_several(&new, detail));
                 }
                 text
@@ -197,11 +214,11 @@ impl Reflection {
     }
 }
 
-/// The runs that fit `room`. Sets the detail of the earlier ones.
-fn choose(runs: &[ShownRun], room: usize, layout: &mut Layout) -> Vec<ShownRun> {
+/// The runs that fit `room`, of which new ones leave up to `max_reserved` to the earlier ones. Sets the detail of those.
+fn choose(runs: &[ShownRun], room: usize, max_reserved: usize, layout: &mut Layout) -> Vec<ShownRun> {
     let (earlier, new): (Vec<_>, Vec<_>) = runs.iter().partition(|run| run.place.is_earlier);
     let whole = corrected_details()[0];
-    let reserved = earlier.iter().map(|run| runs::size(run, &whole)).sum::<usize>().min(room / 3);
+    let reserved = earlier.iter().map(|run| runs::size(run, &whole)).sum::<usize>().min(max_reserved);
     let new: Vec<_> = new.into_iter().filter(|run| runs::size(run, &layout.new) == runs::size(run, &whole)).collect();
     let (new, used) = fitting(&new, &whole, room - reserved);
     let mut chosen = Vec::new();
@@ -234,6 +251,19 @@ fn fitting<'r>(runs: &[&'r ShownRun], detail: &Detail, room: usize) -> (Vec<&'r 
         }
     }
     (chosen, used)
+}
+
+/// A prompt as a dry run shows it.
+pub(crate) fn prompt_view(prompt: &Prompt, plan: &Plan) -> PromptView {
+    let prompt = prompt.outgoing();
+    PromptView {
+        ask: Ask::Lessons,
+        runs: Vec::new(),
+        estimated_tokens: prompt.tokens(),
+        system: prompt.system,
+        user: prompt.user,
+        service: Some(plan.target.describe()),
+    }
 }
 
 impl Transcript {

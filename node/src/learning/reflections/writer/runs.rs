@@ -7,9 +7,10 @@ use folklore_protocol::Outcome;
 use crate::learning::{
     induction::render::{WHOLE, quoted},
     reflections::{
+        digest::Digest,
         grade::Correction,
         job_context::ShownRun,
-        transcript::{Detail, Voice, shortened},
+        transcript::{Detail, Voice, corrected_details, shortened},
     },
 };
 
@@ -42,6 +43,13 @@ pub(super) fn render_several(runs: &[ShownRun], detail: &Detail) -> String {
         rendered += &format!("RUN {number}{task}: {}", texts.render(run, &format!("R{number}")));
     }
     rendered
+}
+
+/// A case as a prompt has it whole, among hundreds of others.
+pub(in crate::learning::reflections) fn render_case(digest: &Digest) -> String {
+    let mut run = digest.clone().into_shown_run();
+    run.place.number = 100;
+    render_several(&[run], &corrected_details()[0])
 }
 
 /// The attempts at one task, best first. `has_numbers` says whether an answer names runs by their numbers.
@@ -133,6 +141,7 @@ pub(super) fn render_correction(correction: &Correction) -> String {
 fn describe_grade(run: &ShownRun) -> String {
     match run.grade.score {
         Some(score) => format!("{}, with score {score}", run.grade.outcome.as_str()),
+        None if run.transcript.steps.is_empty() && run.grade.outcome == Outcome::Unknown => "a past case".to_owned(),
         None => run.grade.outcome.as_str().to_owned(),
     }
 }

@@ -1,0 +1,304 @@
+//! Takes in the cases of an import in bulk, and has the writer read them in a few calls once all have arrived.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    sync::Arc,
+};
+
+use super::{Intake, corrections, grades::grade_of};
+use crate::{
+    api::{Answer, PromptView},
+    learning::{
+        induction::Plan,
+        ingest::SourceId,
+        reflections::{
+            Reflections,
+            case::GradedCase,
+            case::without_secrets,
+            digest::Digest,
+            evidence::{CaseFile, Evidence, FixedText, ImportedEntry, NewCase, agent_key},
+            kept_corrections::RunCorrections,
+            ledger::{self, Ledger},
+            queue::digest_id,
+            reading_plan,
+            source::{Inquiry, Source},
+            support,
+            writer::prompt_view,
+        },
+    },
+};
+
+/// What an estimate adds to each call but the first, for the rules that the earlier ones have written.
+const RULES_TOKENS: u64 = 2_000;
+/// The prompts of an agent that an estimate renders. Further ones count as their mean.
+const MAX_MEASURED_CALLS: usize = 8;
+
+/// A case as an import has found it.
+pub(crate) struct ImportedCase {
+    pub case: GradedCase,
+    pub system_prompt: Option<Arc<str>>,
+    /// The operator has given the prompt. One from a file may be about a caller, so only its fixed text is kept.
+    pub is_prompt_fixed: bool,
+}
+
+/// What became of some imported cases.
+#[derive(Default)]
+pub(crate) struct Added {
+    pub new: u64,
+    /// They were kept already, with other contents.
+    pub replaced: u64,
+    /// They were kept already.
+    pub known: u64,
+    /// The runs that have been taken in before. A new grade of one may undo what it has taught, so each goes the way of
+    /// a live grade.
+    pub seen_runs: Vec<GradedCase>,
+}
+
+/// What the writer gets of an import.
+#[derive(Default)]
+pub(crate) struct Reading {
+    /// The cases that no earlier import has offered to the writer.
+    pub unread: usize,
+    /// Those of them that it reads.
+    pub chosen: usize,
+    pub calls: u64,
+    /// An estimate for the prompts of all calls.
+    pub tokens: u64,
+    /// Only in a dry run.
+    pub first_prompt: Option<PromptView>,
+    /// The cases that were deleted for the limit of the evidence.
+    pub dropped: usize,
+}
+
+/// One import in progress.
+pub(crate) struct CaseImport<'a> {
+    reflections: &'a Reflections,
+    plan: Option<Plan>,
+    stamp_ms: u64,
+    /// In a dry run, the files that would have been written.
+    previewed: Option<Vec<CaseFile>>,
+    /// The files of the evidence that have any of the import's cases.
+    files: BTreeSet<Arc<Path>>,
+}
+
+impl<'a> CaseImport<'a> {
+    /// Without a `plan`, the cases are only kept.
+    pub fn new(reflections: &'a Reflections, plan: Option<Plan>, stamp_ms: u64, dry_run: bool) -> Self {
+        Self { reflections, plan, stamp_ms, previewed: dry_run.then(Vec::new), files: BTreeSet::new() }
+    }
+
+    pub fn has_model(&self) -> bool {
+        self.plan.is_some()
+    }
+
+    /// Durably keeps the cases that are new or changed. `before_writing` must list the import for an undo.
+    pub fn add(&mut self, cases: Vec<ImportedCase>, before_writing: impl FnOnce() -> Answer<()>) -> Answer<Added> {
+        let intake = &*self.reflections.intake;
+        let cases = self.prepare(cases);
+        let mut evidence = intake.evidence.lock();
+        let kept = evidence.imported.among(&cases);
+        let mut added = Added::default();
+        let mut new = Vec::new();
+        let mut replaced = BTreeSet::new();
+        let mut first_graded = Vec::new();
+        for case in cases {
+            let earlier = kept.get(&case.kept.entry.id);
+            let is_run = case.case.digest.source.run.is_some();
+            let is_seen = is_run && intake.has_seen(&case.case);
+            let is_known = earlier.is_some_and(|(fingerprint, _)| *fingerprint == case.kept.fingerprint);
+            if let Some((_, file)) = earlier.filter(|_| is_known || is_seen) {
+                self.files.insert(file.clone());
+            }
+            if is_seen {
+                added.seen_runs.push(case.case);
+                continue;
+            }
+            if is_run {
+                first_graded.push(case.case.clone());
+            }
+            if is_known {
+                added.known += 1;
+                continue;
+            }
+            if earlier.is_some() {
+                added.replaced += 1;
+                replaced.insert(case.kept.entry.id);
+            } else {
+                added.new += 1;
+            }
+            new.push(case);
+        }
+        if let Some(previewed) = &mut self.previewed {
+            let first_ms = evidence.next_graded_ms() + previewed.iter().map(|it| it.cases.len() as u64).sum::<u64>();
+            let drafts = CaseFile::drafts(&evidence.imported.dir, new, first_ms);
+            previewed.extend(drafts.into_iter().map(|(file, cases)| file.hold(cases)));
+        } else if !new.is_empty() || !first_graded.is_empty() {
+            before_writing()?;
+            self.files.extend(evidence.add_imported(new, &replaced)?);
+            intake.note_first_grades(&first_graded, self.stamp_ms)?;
+        }
+        Ok(added)
+    }
+
+    /// A file may have a run twice, and the later grade counts.
+    fn prepare(&self, cases: Vec<ImportedCase>) -> Vec<NewCase> {
+        let intake = &*self.reflections.intake;
+        let last = BTreeMap::from_iter(cases.iter().enumerate().map(|(at, it)| (it.case.digest.source.id(), at)));
+        let last = BTreeSet::from_iter(last.into_values());
+        let mut cases =
+            Vec::from_iter(cases.into_iter().enumerate().filter(|(at, _)| last.contains(at)).map(|it| it.1));
+        let instructions = intake.fixed_texts(&cases);
+        for ImportedCase { case, .. } in &mut cases {
+            case.digest.source.model = self.plan.as_ref().and_then(|plan| intake.other_model(plan));
+            case.digest.source.replaces_induction = true;
+        }
+        let with_instructions = |ImportedCase { case, .. }: ImportedCase| {
+            let fixed = instructions.get(&case.digest.source.work).cloned().unwrap_or_default();
+            (case, fixed)
+        };
+        NewCase::of_all(cases.into_iter().map(with_instructions).collect())
+    }
+
+    /// Durably queues the calls about the import's unread cases. Those of an interrupted import are among them.
+    pub fn finish(self, before_writing: impl FnOnce() -> Answer<()>) -> Answer<Reading> {
+        let intake = &*self.reflections.intake;
+        let mut evidence = intake.evidence.lock();
+        let mut reading = Reading::default();
+        if self.previewed.is_none() && !self.files.is_empty() {
+            reading.dropped = evidence.imported.limit()?;
+        }
+        let ledger = Ledger::new(intake.ingest.store());
+        let is_unread =
+            |file: &&CaseFile| self.files.contains(&file.path) && ledger.get(&ledger::offered(&file.path)) == 0;
+        let files =
+            Vec::from_iter(evidence.imported.files.iter().filter(is_unread).chain(self.previewed.iter().flatten()));
+        reading.unread = files.iter().map(|file| file.cases.len()).sum();
+        let Some(plan) = &self.plan else { return Ok(reading) };
+
+        let mut by_agent = BTreeMap::new();
+        for file in &files {
+            let (_, cases) = by_agent.entry(agent_key(&file.agent)).or_insert((&file.agent, Vec::new()));
+            cases.extend(&file.cases);
+        }
+        let mut digests = Vec::new();
+        for (agent, cases) in by_agent.into_values() {
+            digests.extend(self.plan_calls(plan, &evidence, agent, cases, &mut reading)?);
+        }
+        if self.previewed.is_none() && !digests.is_empty() {
+            before_writing()?;
+            self.queue(plan, &digests, &files)?;
+        }
+        Ok(reading)
+    }
+
+    /// The digests of the calls about one agent's cases. Adds their number and cost to `reading`.
+    fn plan_calls(
+        &self,
+        plan: &Plan,
+        evidence: &Evidence,
+        agent: &Source,
+        mut cases: Vec<&ImportedEntry>,
+        reading: &mut Reading,
+    ) -> Answer<Vec<Digest>> {
+        cases.sort_unstable_by_key(|case| case.entry.order());
+        let candidates = Vec::from_iter(cases.iter().map(|case| case.candidate));
+        let is_dated = candidates.iter().any(|it| it.is_dated);
+        let mut digests = Vec::new();
+        let mut measured = Vec::new();
+        for call in reading_plan::plan(&candidates, plan.prompt_bytes) {
+            let entries = Vec::from_iter(call.iter().map(|at| &cases[*at].entry));
+            let runs = entries.iter().map(|it| it.id).collect();
+            let digest =
+                self.digest_of_call(agent, Inquiry::History { runs, total: cases.len(), is_dated }, entries[0].id);
+            reading.chosen += entries.len();
+            if measured.len() < MAX_MEASURED_CALLS {
+                let mut filled = digest.clone();
+                evidence.fill_history(&mut filled, entries)?;
+                if let Some((prompt, _)) = self.reflections.preview(filled).fit(plan.prompt_bytes, u64::MAX) {
+                    measured.push(prompt.tokens());
+                    if self.previewed.is_some() && reading.first_prompt.is_none() {
+                        reading.first_prompt = Some(prompt_view(&prompt, plan));
+                    }
+                }
+            }
+            digests.push(digest);
+        }
+        let calls = digests.len() as u64;
+        reading.calls += calls;
+        reading.tokens += measured.iter().sum::<u64>() * calls / measured.len().max(1) as u64;
+        reading.tokens += calls.saturating_sub(1) * RULES_TOKENS;
+        Ok(digests)
+    }
+
+    /// The job names its cases and has no copy of them, so an erasure has nothing to find there.
+    fn digest_of_call(&self, agent: &Source, inquiry: Inquiry, first_case: SourceId) -> Digest {
+        let name = format!("history of import {} from {first_case}", self.stamp_ms);
+        let mut digest = self.reflections.intake.without_run(agent, inquiry).digest;
+        digest.source = Source {
+            session: name.clone(),
+            conversation: name,
+            model: agent.model.clone(),
+            import_stamp_ms: Some(self.stamp_ms),
+            ..digest.source
+        };
+        digest
+    }
+
+    /// Queues the jobs, atomically with the marks that keep a further import from paying for `files` again.
+    fn queue(&self, plan: &Plan, digests: &[Digest], files: &[&CaseFile]) -> Answer<()> {
+        let Intake { queue, ingest, .. } = &*self.reflections.intake;
+        let _updating = queue.updating.lock();
+        let mut jobs = Vec::new();
+        for digest in digests {
+            jobs.push(queue.save_digest(plan, digest_id(plan, &digest.source.conversation, digest), digest)?);
+        }
+        let mut ledger = Ledger::new(ingest.store());
+        files.iter().for_each(|file| ledger.set(&ledger::offered(&file.path), 1));
+        queue.queue_jobs(digests[0].source.bank, jobs, queue.undoable(Some(self.stamp_ms), ledger)?)
+    }
+}
+
+impl Intake {
+    /// Whether a run has been offered to the writer before, with any grade or none.
+    fn has_seen(&self, case: &GradedCase) -> bool {
+        let ledger = Ledger::new(self.ingest.store());
+        let keys = [ledger::covered, ledger::graded, ledger::corrected];
+        keys.iter().any(|key| ledger.get(&key(&case.digest.source.bank, &case.identity)) != 0)
+    }
+
+    /// Notes the grades of imported runs, so that a repeated one is no news and a changed one is.
+    fn note_first_grades(&self, cases: &[GradedCase], stamp_ms: u64) -> Answer<()> {
+        let Some(bank) = cases.first().map(|case| case.digest.source.bank) else { return Ok(()) };
+        let _updating = self.queue.updating.lock();
+        let mut ledger = Ledger::new(self.ingest.store());
+        for case in cases {
+            support::note_reading(&mut ledger, case);
+            ledger.set(&ledger::covered(&bank, &case.identity), case.steps.max(1) as u64);
+            if let Some(correction) = &case.digest.grade.correction {
+                ledger.set(&ledger::corrected(&bank, &case.identity), corrections::fingerprint(correction));
+                let mut all = RunCorrections::default();
+                all.join(&mut correction.clone(), Some(stamp_ms));
+                self.corrections.put(case, &all)?;
+            } else {
+                ledger.set(&ledger::graded(&bank, &case.identity), grade_of(&case.digest.grade));
+            }
+        }
+        self.queue.write(bank, &self.queue.undoable(Some(stamp_ms), ledger)?)
+    }
+
+    /// The text that may be kept of each agent's system prompt, by the agent's work tags.
+    fn fixed_texts(&self, cases: &[ImportedCase]) -> BTreeMap<Vec<String>, Arc<str>> {
+        let mut prompts = BTreeMap::<&Vec<String>, Vec<&ImportedCase>>::new();
+        for imported in cases.iter().filter(|it| it.system_prompt.is_some()) {
+            prompts.entry(&imported.case.digest.source.work).or_default().push(imported);
+        }
+        let fixed_text = |cases: &[&ImportedCase]| {
+            let strictness = self.ingest.library().strictness(&cases[0].case.digest.source.bank);
+            let texts = Vec::from_iter(cases.iter().filter_map(|it| it.system_prompt.as_deref()));
+            let fixed = FixedText::among(&texts, cases[0].is_prompt_fixed);
+            Arc::from(without_secrets(&fixed, strictness))
+        };
+        prompts.into_iter().map(|(work, cases)| (work.clone(), fixed_text(&cases))).collect()
+    }
+}

@@ -1,0 +1,260 @@
+//! Makes graded cases of an import's runs and table rows, and says what became of them.
+
+use std::{slice, sync::Arc};
+
+use data_encoding::HEXLOWER;
+use folklore_protocol::{BankId, Outcome};
+use folklore_store::{
+    example::agent::may_be_same,
+    run::{MAX_STEP_TEXT_BYTES, MAX_TASK_BYTES, Run, Step, elide, one_line, shorten},
+};
+use rayon::prelude::*;
+
+use crate::{
+    api::{self, Answer, DEFAULT_PROJECT, Grade, ImportNotes, NoteKind, TimeMs},
+    formats::table::CaseRow,
+    learning::{
+        induction::Plan,
+        ingest::{ImportLog, Ingest},
+        reflections::{Added, CaseImport, GradedCase, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading},
+    },
+    memory::jobs::Jobs,
+    privacy::sanitize::{OperatorText, Redactions, Strictness, brief},
+    recall::kind_of_work::work_tag,
+    workspace::project,
+};
+
+/// Each agent's cases need calls of their own. Where the system prompts hardly resemble each other, the further cases
+/// are read together, as the project's.
+const MAX_AGENTS: usize = 16;
+const RUNS_APART: &str = "these runs' rules are for every project, and a gateway's grades cannot change them: to make \
+                          them the gateway's, set gateway.imported_runs = true and restart the daemon before you import";
+const REPLACED: &str =
+    "they were imported before with another task, answer or agent, and now have those of this import";
+
+/// The cases of one import.
+pub(super) struct ImportedCases<'a> {
+    import: CaseImport<'a>,
+    ingest: &'a Ingest,
+    log: &'a ImportLog<'a>,
+    bank: BankId,
+    dry_run: bool,
+    /// The name of the project that the request gives.
+    project: Option<&'a str>,
+    /// The system prompt that the request gives.
+    system_prompt: Option<Arc<str>>,
+    /// The latest system prompt and tools, with their work tag. Consecutive cases usually share them.
+    latest_agent: Option<(Arc<str>, Vec<String>, Option<String>)>,
+    /// The work tag of each agent so far.
+    agents: Vec<String>,
+    /// The setting `gateway.imported_runs`.
+    runs_join_gateway: bool,
+    /// Without that setting, some of a fleet's runs have got no project.
+    has_runs_apart: bool,
+    has_shown_case: bool,
+}
+
+impl<'a> ImportedCases<'a> {
+    pub fn new(
+        jobs: &'a Jobs,
+        ingest: &'a Ingest,
+        log: &'a ImportLog<'a>,
+        bank: BankId,
+        plan: Option<Plan>,
+        dry_run: bool,
+        options: &'a super::ImportOptions,
+    ) -> Self {
+        let system_prompt = options.cases.system_prompt.as_deref().map(Arc::from);
+        Self {
+            import: CaseImport::new(&jobs.reflections, plan, log.stamp_ms, dry_run),
+            ingest,
+            log,
+            bank,
+            dry_run,
+            project: options.project.as_deref(),
+            system_prompt,
+            latest_agent: None,
+            agents: Vec::new(),
+            runs_join_gateway: jobs.banks.home.config().gateway.imported_runs == Some(true),
+            has_runs_apart: false,
+            has_shown_case: false,
+        }
+    }
+
+    /// Whether a model is asked to read the cases.
+    pub fn has_model(&self) -> bool {
+        self.import.has_model()
+    }
+
+    /// The project of a row that names `own`.
+    pub fn project_of<'p>(&'p self, own: Option<&'p str>) -> &'p str {
+        self.project.or(own).unwrap_or(DEFAULT_PROJECT)
+    }
+
+    /// Gives a run's case the project and the agent that a gateway would have given it.
+    pub fn of_run(&mut self, mut case: GradedCase, system_prompt: Option<&str>, tools: &[String]) -> ImportedCase {
+        let is_fleet = self.ingest.library().is_fleet_bank(&self.bank);
+        if !self.runs_join_gateway && self.project.is_none() && self.system_prompt.is_none() {
+            self.has_runs_apart |= is_fleet && case.digest.source.projects.is_empty();
+            return self.with_agent(case, None, &[]);
+        }
+        if self.project.is_some() || (is_fleet && case.digest.source.projects.is_empty()) {
+            case.digest.source.projects = project::tags(self.project_of(None), &[]);
+        }
+        self.with_agent(case, system_prompt.map(Arc::from), tools)
+    }
+
+    /// The cases of some rows, without their secrets.
+    pub fn of_rows(&mut self, rows: &[CaseRow], redactions: &mut Redactions) -> Vec<ImportedCase> {
+        let strictness = self.ingest.library().strictness(&self.bank);
+        let convert = |row: &CaseRow| {
+            let projects = project::tags(self.project_of(row.project.as_deref()), &[]);
+            case_of_row(row, self.bank, projects, self.log.stamp_ms, strictness)
+        };
+        // Redaction is most of an import's work.
+        let converted: Vec<_> = rows.par_iter().map(convert).collect();
+        let mut cases = Vec::new();
+        for (row, (case, found)) in rows.iter().zip(converted) {
+            redactions.merge(found);
+            cases.push(self.with_agent(case, row.system_prompt.clone(), &[]));
+        }
+        cases
+    }
+
+    fn with_agent(&mut self, mut case: GradedCase, own_prompt: Option<Arc<str>>, tools: &[String]) -> ImportedCase {
+        let system_prompt = self.system_prompt.clone().or(own_prompt);
+        let work = self.work_tag(system_prompt.clone().unwrap_or_default(), tools);
+        let source = &mut case.digest.source;
+        if source.work.is_empty() {
+            source.work.extend(work);
+        }
+        source.import_stamp_ms = Some(self.log.stamp_ms);
+        source.drops_personal = !self.ingest.keeps_personal();
+        ImportedCase { case, system_prompt, is_prompt_fixed: self.system_prompt.is_some() }
+    }
+
+    /// Also tells redaction the prompt's words and labels, as a gateway's request does.
+    fn work_tag(&mut self, prompt: Arc<str>, tools: &[String]) -> Option<String> {
+        if let Some((latest_prompt, latest_tools, tag)) = &self.latest_agent
+            && *latest_prompt == prompt
+            && latest_tools == tools
+        {
+            return tag.clone();
+        }
+        let operator = OperatorText::new(&prompt, tools.iter().map(String::as_str))?;
+        if !self.dry_run {
+            self.ingest.note_operator(self.bank, &operator);
+        }
+        let mut tag = None;
+        if self.ingest.library().is_fleet_bank(&self.bank) {
+            tag = work_tag(&operator).and_then(|tag| self.agent_like(tag));
+        }
+        self.latest_agent = Some((prompt, tools.to_vec(), tag.clone()));
+        tag
+    }
+
+    /// The tag of the first agent that `tag` resembles. `None` for one beyond the limit.
+    fn agent_like(&mut self, tag: String) -> Option<String> {
+        let known = self.agents.iter().find(|known| may_be_same(slice::from_ref(known), slice::from_ref(&tag)));
+        if known.is_some() || self.agents.len() == MAX_AGENTS {
+            return known.cloned();
+        }
+        self.agents.push(tag.clone());
+        Some(tag)
+    }
+
+    /// Durably keeps some cases. `file` names their origin in the notes.
+    pub fn add(&mut self, cases: Vec<ImportedCase>, file: &str, notes: &mut ImportNotes) -> Answer<Added> {
+        if !self.has_shown_case
+            && let Some(first) = cases.first()
+        {
+            notes.add(NoteKind::Remark, &format!("one case, as it was understood: {}", describe(&first.case)), file);
+            self.has_shown_case = true;
+        }
+        let added = self.import.add(cases, || Ok(self.log.prepare(self.bank, Vec::new())?))?;
+        (0..added.replaced).for_each(|_| notes.add(NoteKind::ReplacedCase, REPLACED, file));
+        Ok(added)
+    }
+
+    /// Queues the writer's calls, and adds them to `response`.
+    pub fn finish(self, response: &mut api::ImportResponse, notes: &mut ImportNotes) -> Answer<()> {
+        let has_model = self.import.has_model();
+        let reading = self.import.finish(|| Ok(self.log.prepare(self.bank, Vec::new())?))?;
+        if reading.dropped > 0 {
+            let reason = format!(
+                "a site keeps {MAX_IMPORTED_CASES} imported cases at most, so the {} oldest were deleted",
+                reading.dropped
+            );
+            notes.add(NoteKind::Remark, &reason, "");
+        }
+        if self.has_runs_apart {
+            notes.add(NoteKind::Remark, RUNS_APART, "");
+        }
+        if reading.unread > 0 {
+            notes.add(NoteKind::Remark, &describe_reading(&reading, has_model), "");
+        }
+        response.queued += reading.calls;
+        if let Some(estimate) = &mut response.dry_run {
+            estimate.estimated_tokens += reading.tokens;
+            estimate.prompt = reading.first_prompt.or(estimate.prompt.take());
+        }
+        Ok(())
+    }
+}
+
+fn case_of_row(
+    row: &CaseRow,
+    bank: BankId,
+    projects: Vec<String>,
+    now_ms: u64,
+    strictness: Strictness,
+) -> (GradedCase, Redactions) {
+    let mut run = Run { task: row.task.clone(), ..Run::default() };
+    run.steps.extend(row.answer.as_deref().map(Step::message));
+    run.outcome.status = row.status;
+    run.outcome.reason.clone_from(&row.reason);
+    run.tidy();
+    let mut redactions = Redactions::default();
+    redactions.sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
+    let key = blake3::hash(format!("{bank} {} {}", projects.join(" "), HEXLOWER.encode(&row.key)).as_bytes());
+    let mut case = GradedCase::of_row(format!("row:{}", &key.to_hex()[..32]), bank, projects, &run, now_ms);
+    case.digest.source.dated_ms = row.at_ms;
+    case.mask(strictness);
+    case.attach_grade(&grade_of(&run, None, row.expected.clone()), Vec::new(), strictness);
+    (case, redactions)
+}
+
+/// The grade that a file gives a sanitized run.
+pub(super) fn grade_of(run: &Run, correction: Option<String>, expected: Option<String>) -> Grade {
+    let expected = expected.map(|text| elide(&text, MAX_TASK_BYTES));
+    Grade { reason: run.outcome.reason.clone(), correction, expected, ..Outcome::from(run.outcome.status).into() }
+}
+
+/// The parts of a case, so that the user notices a wrong column.
+fn describe(case: &GradedCase) -> String {
+    const SHOWN_TASK_BYTES: usize = 400;
+    let digest = &case.digest;
+    let task = shorten(&digest.transcript.task, SHOWN_TASK_BYTES);
+    let mut parts = vec![format!("task: {}", one_line(&task))];
+    if let Some(answer) = digest.transcript.steps.last().and_then(Step::words) {
+        parts.push(format!("the agent's answer: {} ({})", brief(answer), digest.grade.outcome));
+    }
+    parts.extend(digest.grade.expected.as_deref().map(|expected| format!("right answer: {}", brief(expected))));
+    parts.extend(digest.source.dated_ms.map(|at_ms| format!("date: {}", TimeMs(at_ms))));
+    parts.join(" | ")
+}
+
+fn describe_reading(reading: &Reading, has_model: bool) -> String {
+    let Reading { unread, chosen, calls, tokens, .. } = reading;
+    if !has_model {
+        return format!(
+            "no rules were worked out, and your model will see these cases only beside later failures: import the same \
+             with --induce and its provider, such as --induce openai, which takes up to {MAX_SAMPLE_CALLS} calls"
+        );
+    }
+    let which = if chosen == unread { "all".to_owned() } else { format!("a sample of {chosen}") };
+    format!(
+        "the model reads {which} of the {unread} unread cases; calls: {calls}, with about {tokens} tokens of prompts; \
+         an answer that must be mended repeats its call, twice at most"
+    )
+}
