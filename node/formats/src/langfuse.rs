@@ -123,8 +123,10 @@ pub(super) fn to_run(trace: &Value, observations: &[Observation]) -> Parsed<Deta
     let output = returned_answer(&trace["output"]);
     if steps.is_empty() {
         // A program may be traced without its model calls.
-        let answer = output.as_deref().filter(|_| !trace["input"].is_null());
-        steps.push(Step::message(answer.ok_or(ItemError::EmptyObservations(observations.len()))?));
+        match &output {
+            Some(answer) if !trace["input"].is_null() => steps.push(Step::message(answer)),
+            _ => return Err(ItemError::EmptyObservations(observations.len())),
+        }
         if task.trim().is_empty() {
             task = text_of(&trace["input"]);
         }

@@ -1,4 +1,4 @@
-//! Finds the system prompt and the tools in a model's request, in the shapes of OpenAI, Anthropic, Gemini and LangChain.
+//! Finds the system prompt and the tools in a request of OpenAI, Anthropic, Gemini or LangChain.
 
 use serde_json::Value;
 

@@ -95,7 +95,9 @@ impl Row {
     /// Parses an object, whose id is `key` if given. `None` if it is left blank.
     pub(super) fn parse(row: &Value, key: Option<&str>) -> Result<Option<Self>, TableError> {
         let fields = row.as_object().ok_or(TableError::NotAnObject)?;
-        if let Some((id, scores)) = exported_row(row).filter(|_| columns(row, &VERDICTS).next().is_none()) {
+        if columns(row, &VERDICTS).next().is_none()
+            && let Some((id, scores)) = exported_row(row)
+        {
             return Ok(Some(Self { id, agent: String::new(), label: None, scores }));
         }
         let id = key.map(str::to_owned).or_else(|| row_id(row)).ok_or(TableError::NoId)?;
