@@ -9,7 +9,7 @@ fn stored(correction: &str) -> Value {
             "conversation": "claim-7",
             "session": "claim-7",
             "agent": "claims",
-            "bank": "07".repeat(32),
+            "bank": vec![7; 32],
             "projects": [],
             "is_unattended": true,
             "serves_callers": true,
